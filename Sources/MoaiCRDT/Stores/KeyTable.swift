@@ -11,6 +11,9 @@ package struct KeyTable<Key: Hashable & Sendable>: Sendable {
   /// By slot: 31 bits of the key's hash with the lowest bit set; 0 marks a free slot.
   @usableFromInline var marks: [UInt32] = []
   /// Slot + 1 of the key that hashed here or before here; 0 is empty. Empty as a whole while a scan is faster.
+  ///
+  /// There are fewer slots than buckets, and the bits above are those of the key's mark. So a search passes the buckets of other keys
+  /// without a look at their slots, each of which would be another wait for memory in a large table.
   @usableFromInline var buckets: [UInt32] = []
   @usableFromInline var free: [UInt32] = []
 
@@ -39,11 +42,13 @@ package struct KeyTable<Key: Hashable & Sendable>: Sendable {
     while true {
       let taken = buckets[bucket]
       if taken == 0 { return nil }
-      let slot = Int(taken) - 1
-      if marks[slot] == mark, keys[slot] == key { return slot }
+      if Int(taken ^ mark) <= mask, keys[slot(in: taken)] == key { return slot(in: taken) }
       bucket = (bucket + 1) & mask
     }
   }
+
+  @inlinable
+  func slot(in bucket: UInt32) -> Int { Int(bucket) & (buckets.count - 1) - 1 }
 
   /// Gives a slot to `key`, which has none. A slot behind all others is new, any other was free.
   @inlinable
@@ -77,7 +82,7 @@ package struct KeyTable<Key: Hashable & Sendable>: Sendable {
     let mask = buckets.count - 1
     var bucket = Int(marks[slot] >> 1) & mask
     while buckets[bucket] != 0 { bucket = (bucket + 1) & mask }
-    buckets[bucket] = UInt32(slot + 1)
+    buckets[bucket] = marks[slot] & ~UInt32(mask) | UInt32(slot + 1)
   }
 
   @inlinable
@@ -100,10 +105,10 @@ package struct KeyTable<Key: Hashable & Sendable>: Sendable {
   mutating func unlink(_ slot: Int) {
     let mask = buckets.count - 1
     var hole = Int(marks[slot] >> 1) & mask
-    while buckets[hole] != UInt32(slot + 1) { hole = (hole + 1) & mask }
+    while self.slot(in: buckets[hole]) != slot { hole = (hole + 1) & mask }
     var next = (hole + 1) & mask
     while buckets[next] != 0 {
-      let home = Int(marks[Int(buckets[next]) - 1] >> 1) & mask
+      let home = Int(marks[self.slot(in: buckets[next])] >> 1) & mask
       if (next - home) & mask >= (next - hole) & mask {
         buckets[hole] = buckets[next]
         hole = next
