@@ -15,6 +15,8 @@ import sys
 LIBRARIES = ("MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite", "MoaiFlowNATS", "MoaiFlowHub", "MoaiFlowClient")
 # An enum that has it may get cases: a switch that names all of them gets a warning, and compiles.
 GROWING = "@nonexhaustive(warn) "
+# Says where the payload of a case lies, of which no program knows.
+BOXED = "indirect "
 
 
 def is_there(line: str, now: set[str]) -> bool:
@@ -47,7 +49,7 @@ def symbols(folder: pathlib.Path) -> list[str]:
         for symbol in symbols.values():
             if symbol["accessLevel"] in ("public", "open"):
                 declaration = "".join(part["spelling"] for part in symbol.get("declarationFragments", []))
-                declaration = declaration.removeprefix(GROWING)
+                declaration = declaration.removeprefix(GROWING).removeprefix(BOXED)
                 first, *rest = symbol["pathComponents"]
                 for name in [first, *heirs.get(first, [])]:
                     said = declaration if rest else declaration.replace(first, name)

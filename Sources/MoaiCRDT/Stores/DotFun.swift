@@ -77,6 +77,13 @@ public struct DotFun<Value: Sendable>: Sendable {
     }
   }
 
+  /// What `body` makes of the write, if there is exactly one.
+  @inlinable
+  @inline(__always)
+  package func withOnlyWrite<Result>(_ body: (Dot, Value) -> Result) -> Result? {
+    if case .one(let dot, let value) = storage { body(dot, value) } else { nil }
+  }
+
   /// Adds the write, or replaces the value of a write of the same dot.
   @inlinable
   public mutating func insert(_ dot: Dot, _ value: Value) {
@@ -87,8 +94,7 @@ public struct DotFun<Value: Sendable>: Sendable {
     case .one(let only, _) where only == dot:
       storage = .one(dot, value)
     case .one(let only, let other):
-      let writes = [Write(only, other), Write(dot, value)]
-      storage = .many(only < dot ? writes : [writes[1], writes[0]])
+      storage = .many(only < dot ? [Write(only, other), Write(dot, value)] : [Write(dot, value), Write(only, other)])
     case .many(var writes):
       let isNewest = writes.last.map { $0.dot < dot } ?? true
       let position = isNewest ? writes.count : Self.position(of: dot, in: writes)

@@ -6,17 +6,18 @@ package import MoaiCRDT
 @nonexhaustive(warn)
 public enum Command: Sendable, Hashable {
   case state(StateCommand)
-  case settings(SettingsCommand)
-  case journal(JournalCommand)
-  case replica(ReplicaCommand)
-  case agent(AgentCommand)
+  // The others are indirect: each entry would be as large as the largest of them.
+  indirect case settings(SettingsCommand)
+  indirect case journal(JournalCommand)
+  indirect case replica(ReplicaCommand)
+  indirect case agent(AgentCommand)
   /// The epoch in which it was asked: what it makes is named by it, in restored copies of the journal, too, whose epoch is
   /// another one.
-  case task(TaskCommand, Epoch)
-  case message(MessageCommand, Epoch)
-  case consensus(ConsensusCommand, Epoch)
-  case reservation(ReservationCommand, Epoch)
-  case question(QuestionCommand, Epoch)
+  indirect case task(TaskCommand, Epoch)
+  indirect case message(MessageCommand, Epoch)
+  indirect case consensus(ConsensusCommand, Epoch)
+  indirect case reservation(ReservationCommand, Epoch)
+  indirect case question(QuestionCommand, Epoch)
 }
 
 extension Command {

@@ -8,19 +8,20 @@ public struct Outcome: Sendable, Hashable {
   public internal(set) var isRepeat: Bool
   public let result: Result
 
+  // What is large and seldom is indirect: each outcome would be as large, and is copied several times on its way to the caller.
   @nonexhaustive(warn)
   public enum Result: Sendable, Hashable {
     case state(StateOutcome)
     case settings
     case journal
-    case replica(ReplicaOutcome)
-    case agent(AgentOutcome)
-    case task(TaskOutcome)
-    case message(MessageOutcome)
-    case consensus(ConsensusOutcome)
-    case reservation(ReservationOutcome)
-    case question(QuestionOutcome)
-    case refused(Refusal)
+    indirect case replica(ReplicaOutcome)
+    indirect case agent(AgentOutcome)
+    indirect case task(TaskOutcome)
+    indirect case message(MessageOutcome)
+    indirect case consensus(ConsensusOutcome)
+    indirect case reservation(ReservationOutcome)
+    indirect case question(QuestionOutcome)
+    indirect case refused(Refusal)
   }
 
   init(revision: Revision, isRepeat: Bool = false, result: Result) {

@@ -7,113 +7,26 @@ import MoaiCRDT
 /// into `bytesPerAgent`, none longer than `window` milliseconds of journal time. A command sent again later than that
 /// applies again. Outcomes stay whole, however large: a repeat is told what was done, not only that it was.
 struct RememberedCommands: Sendable {
-  /// Raising it lengthens the time in which a busy agent may retry, at about 150 bytes an id.
+  /// Raising it lengthens the time in which a busy agent may retry, at about 80 bytes an id.
   static let perAgent = 10_000
   /// What the outcomes may take. It is reached by commands of many keys only, at about 20 bytes a key: the newest 400 of
   /// 1,000 keys each. The newest command is remembered whatever it takes.
   static let bytesPerAgent = 8 << 20
   static let window: Int64 = 24 * 60 * 60 * 1000
 
-  struct Key: Hashable, Sendable {
+  struct Key: Sendable {
     let agent: AgentIndex
     let id: CommandID
-  }
+    /// Worked out once: each command is looked for, and then remembered.
+    let mark: UInt32
 
-  struct Remembered: Sendable {
-    let requestHash: UInt64
-    let time: Int64
-    private let kept: Kept
-
-    /// Nearly all are of writes of one key, so what others need more lies outside.
-    private enum Kept: Sendable {
-      case write(KeyResult, revision: Revision)
-      /// Of a command of many keys: less than half as many bytes.
-      case encoded([UInt8], revision: Revision)
-      /// The same of a task's completion, which counts as 150 bytes, however many writes it came with.
-      case completion([UInt8], revision: Revision)
-      indirect case whole(Outcome)
-    }
-
-    init(requestHash: UInt64, outcome: Outcome, time: Int64) {
-      self.requestHash = requestHash
-      self.time = time
-      // Any answer but those to writes counts as 150 bytes, as it did in every version: all hubs forget at the same moment.
-      switch outcome.result {
-      case .state(let state) where !state.isEmpty:
-        if let key = state.onlyKey {
-          kept = .write(key, revision: outcome.revision)
-        } else {
-          kept = .encoded(Self.bytes(of: outcome), revision: outcome.revision)
-        }
-      case .task(.completed(_, let keys)) where keys.count > 1:
-        kept = .completion(Self.bytes(of: outcome), revision: outcome.revision)
-      default: kept = .whole(outcome)
-      }
-    }
-
-    private static func bytes(of outcome: Outcome) -> [UInt8] {
-      var writer = ByteWriter()
-      outcome.encode(into: &writer)
-      return writer.bytes
-    }
-
-    var outcome: Outcome {
-      switch kept {
-      case .write(let key, let revision): return Outcome(revision: revision, result: .state(StateOutcome(key)))
-      case .whole(let outcome): return outcome
-      case .encoded(let bytes, _), .completion(let bytes, _):
-        do {
-          var reader = ByteReader(bytes)
-          return try Outcome(from: &reader)
-        } catch {
-          preconditionFailure("what was encoded here can be decoded: \(error)")
-        }
-      }
-    }
-
-    var revision: Revision {
-      switch kept {
-      case .whole(let outcome): outcome.revision
-      case .write(_, let revision), .encoded(_, let revision), .completion(_, let revision): revision
-      }
-    }
-
-    /// Bytes that it takes, about: the same on every hub.
-    fileprivate var size: Int {
-      switch kept {
-      case .write, .whole, .completion: 150
-      case .encoded(let bytes, _): 150 + bytes.count
-      }
-    }
-
-    func encodeOutcome(into writer: inout ByteWriter) {
-      switch kept {
-      case .write, .whole: outcome.encode(into: &writer)
-      case .encoded(let bytes, _), .completion(let bytes, _): writer.raw(bytes)
-      }
-    }
-
-    /// Whether it is the answer to a write of shared state, which may name keys.
-    fileprivate var isOfWrite: Bool {
-      switch kept {
-      case .write, .encoded: true
-      case .completion: false
-      case .whole(let outcome):
-        switch outcome.result {
-        case .state, .refused(.state): true
-        default: false
-        }
-      }
-    }
-
-    /// When the command is forgotten.
-    fileprivate var endOfWindow: Int64 {
-      Deadlines.after(time, RememberedCommands.window)
+    init(agent: AgentIndex, id: CommandID) {
+      (self.agent, self.id, mark) = (agent, id, id.mark)
     }
   }
 
   /// By agent index: looking an agent's memory up takes no hashing.
-  private var memories: [AgentMemory] = []
+  private var memories: [AnswerQueue] = []
   /// The revisions of commands that the last checkpoint holds and the memory does not any more.
   private var removed: [Revision] = []
   /// Commands that the last checkpoint holds in a form that is not written any more; the next one has them anew.
@@ -123,24 +36,24 @@ struct RememberedCommands: Sendable {
   /// Those of which only is known that they were there.
   var spent = SpentCommands()
   /// From a checkpoint that is being read.
-  private var loaded: [(key: Key, remembered: Remembered)] = []
+  private var loaded: [(key: Key, remembered: RememberedAnswer)] = []
 
-  subscript(key: Key) -> Remembered? {
-    Int(key.agent) < memories.count ? memories[Int(key.agent)][key.id] : nil
+  subscript(key: Key) -> RememberedAnswer? {
+    Int(key.agent) < memories.count ? memories[Int(key.agent)][key.id, mark: key.mark] : nil
   }
 
   var count: Int { memories.reduce(0) { $0 + $1.count } }
 
   /// Remembers an outcome and forgets the agent's oldest ones beyond the limits. Amortised O(1).
-  mutating func remember(_ remembered: Remembered, as key: Key, deadlines: inout Deadlines) {
+  mutating func remember(_ remembered: consuming RememberedAnswer, as key: Key, deadlines: inout Deadlines) {
     append(remembered, as: key, deadlines: &deadlines)
     while memories[Int(key.agent)].isOverfull { forgetOldest(of: key.agent) }
   }
 
-  private mutating func append(_ remembered: Remembered, as key: Key, deadlines: inout Deadlines) {
+  private mutating func append(_ remembered: consuming RememberedAnswer, as key: Key, deadlines: inout Deadlines) {
     let agent = Int(key.agent)
-    while memories.count <= agent { memories.append(AgentMemory()) }
-    memories[agent].append(remembered, id: key.id)
+    while memories.count <= agent { memories.append(AnswerQueue()) }
+    memories[agent].append(remembered, id: key.id, mark: key.mark)
     if memories[agent].count == 1 { scheduleForgetting(of: key.agent, deadlines: &deadlines) }
   }
 
@@ -189,84 +102,6 @@ struct RememberedCommands: Sendable {
 
   private func scheduleForgetting(of agent: AgentIndex, deadlines: inout Deadlines) {
     deadlines.set(.forgetCommands(agent), at: memories[Int(agent)].oldest?.endOfWindow)
-  }
-}
-
-/// One agent's commands, oldest first.
-private struct AgentMemory: Sendable {
-  private struct Item: Sendable {
-    let id: CommandID
-    let remembered: RememberedCommands.Remembered
-  }
-
-  /// From `head` on; before it is room that was given up.
-  private var items: [Item] = []
-  private var head = 0
-  /// How many commands were ever forgotten: the number of the item at `head`.
-  private var forgotten = 0
-  /// The number of each command since the first.
-  private var numbers: [CommandID: Int] = [:]
-  /// Commands with smaller numbers are in the last checkpoint.
-  var saved = 0
-  private var bytes = 0
-
-  var isOverfull: Bool {
-    count > RememberedCommands.perAgent || bytes > RememberedCommands.bytesPerAgent && count > 1
-  }
-  var count: Int { items.count - head }
-  var oldest: RememberedCommands.Remembered? { head < items.count ? items[head].remembered : nil }
-  /// The number that the next command gets.
-  var next: Int { forgotten + count }
-
-  subscript(id: CommandID) -> RememberedCommands.Remembered? {
-    numbers[id].map { items[head + $0 - forgotten].remembered }
-  }
-
-  mutating func append(_ remembered: RememberedCommands.Remembered, id: CommandID) {
-    numbers[id] = next
-    bytes += remembered.size
-    items.append(Item(id: id, remembered: remembered))
-  }
-
-  /// Forgets the oldest command; returns its revision, and whether the last checkpoint of this process holds it.
-  mutating func removeOldest() -> (revision: Revision, isSaved: Bool) {
-    let oldest = items[head]
-    bytes -= oldest.remembered.size
-    numbers[oldest.id] = nil
-    head += 1
-    forgotten += 1
-    if head > 64, head * 2 > items.count {
-      items.removeFirst(head)
-      head = 0
-    }
-    return (oldest.remembered.revision, forgotten <= saved)
-  }
-
-  /// Takes out the answers to writes up to a revision, oldest first.
-  mutating func removeWrites(
-    upTo horizon: Revision
-  ) -> [(id: CommandID, remembered: RememberedCommands.Remembered, isSaved: Bool)] {
-    var kept = AgentMemory()
-    // Those that come after the horizon keep their numbers.
-    kept.forgotten = next - items[head...].count { $0.remembered.revision > horizon || !$0.remembered.isOfWrite }
-    kept.saved = kept.forgotten
-    var gone: [(id: CommandID, remembered: RememberedCommands.Remembered, isSaved: Bool)] = []
-    for (index, item) in items[head...].enumerated() {
-      let isSaved = forgotten + index < saved
-      if item.remembered.revision <= horizon, item.remembered.isOfWrite {
-        gone.append((item.id, item.remembered, isSaved))
-      } else {
-        kept.append(item.remembered, id: item.id)
-        if isSaved { kept.saved = kept.next }
-      }
-    }
-    if !gone.isEmpty { self = kept }
-    return gone
-  }
-
-  /// The commands numbered `start` and later.
-  func items(from start: Int) -> [(CommandID, RememberedCommands.Remembered)] {
-    items[(head + max(0, start - forgotten))...].map { ($0.id, $0.remembered) }
   }
 }
 
@@ -320,10 +155,10 @@ extension RememberedCommands: CheckpointedTable {
       let key = try Key(from: &id, agents: reading.agents)
       try id.finish("commands.id")
       outdated.append(key)
-      loaded.append((key, try Remembered(from: &reader)))
+      loaded.append((key, try RememberedAnswer(from: &reader)))
     } else {
       let key = try Key(from: &reader, agents: reading.agents)
-      let command = try Remembered(from: &reader)
+      let command = try RememberedAnswer(from: &reader)
       guard outdated.isEmpty, position.id == command.revision.bytes else {
         throw reader.failure(.malformed("a command cannot have revision \(command.revision) here"), "commands.id")
       }
@@ -368,7 +203,7 @@ extension RememberedCommands.Key {
   }
 }
 
-extension RememberedCommands.Remembered {
+extension RememberedAnswer {
   fileprivate func encoded(as key: RememberedCommands.Key) -> [UInt8] {
     var writer = ByteWriter(reservingCapacity: 68)
     key.encode(into: &writer)

@@ -90,32 +90,33 @@ package struct SwarmState: Sendable {
     let author = agents.index(of: entry.author)
     let timestamp = nextTimestamp
     let key = RememberedCommands.Key(agent: author, id: entry.id)
-    let applied: Applied
-    if let known = outcome(of: key, requestHash: entry.requestHash) {
-      applied = Applied(
-        outcome: known, author: entry.author, timestamp: timestamp,
-        changes: expired.changes, agentEvent: nil, losses: tasks.lost.newest, feedsClaims: tasks.feedsClaims,
-        hasNewEnd: tasks.hasNewEnd, freesReservations: freesReservations, arrivals: mail.arrivals, consensusNews: [],
-        decidedWrites: nil)
+    var (changes, event): ([StateChange], AgentEvent?) = (expired.changes, nil)
+    let outcome: Outcome
+    if let known = self.outcome(of: key, requestHash: entry.requestHash) {
+      outcome = known
+    } else if expired.slots.isEmpty, let write = PlainWrite(entry.command),
+      let result = execute(write, author: author, timestamp: timestamp, changes: &changes)
+    {
+      remembered.remember(
+        .init(requestHash: entry.requestHash, result: result, revision: revision, time: time), as: key,
+        deadlines: &deadlines)
+      outcome = Outcome(revision: revision, result: .state(StateOutcome(result)))
     } else {
-      var event: AgentEvent?
-      let (result, changes) = execute(
-        entry, author: author, timestamp: timestamp, expired: expired.slots, event: &event)
-      let outcome = Outcome(revision: revision, result: result)
+      let (result, own) = execute(entry, author: author, timestamp: timestamp, expired: expired.slots, event: &event)
+      changes = changes.isEmpty ? own : changes + own
+      outcome = Outcome(revision: revision, result: result)
       // What was not taken of a replica may be taken later: a delta that came before the one before it.
       if !result.isReplicaRefusal {
         remembered.remember(
           .init(requestHash: entry.requestHash, outcome: outcome, time: time), as: key, deadlines: &deadlines)
       }
-      applied = Applied(
-        outcome: outcome, author: entry.author, timestamp: timestamp,
-        changes: expired.changes.isEmpty ? changes : expired.changes + changes, agentEvent: event,
-        losses: tasks.lost.newest, feedsClaims: tasks.feedsClaims, hasNewEnd: tasks.hasNewEnd,
-        freesReservations: freesReservations, arrivals: mail.arrivals, consensusNews: consensusNews,
-        decidedWrites: decidedWrites)
     }
-    extendChain(payloadHash: payloadHash, appendedAt: appendedAt, applied: applied)
-    return applied
+    extendChain(payloadHash: payloadHash, appendedAt: appendedAt, outcome: outcome)
+    return Applied(
+      outcome: outcome, author: entry.author, timestamp: timestamp, changes: changes, agentEvent: event,
+      losses: tasks.lost.newest, feedsClaims: tasks.feedsClaims, hasNewEnd: tasks.hasNewEnd,
+      freesReservations: freesReservations, arrivals: mail.arrivals, consensusNews: consensusNews,
+      decidedWrites: decidedWrites)
   }
 
   /// A reservation may end with a task's lease.
@@ -157,6 +158,23 @@ package struct SwarmState: Sendable {
     return idle.isEmpty ? ([], []) : (Set(idle), deleteIdle(idle))
   }
 
+  /// - Returns: nil: nothing was done, and the entry has to go the long way.
+  private mutating func execute(
+    _ write: PlainWrite, author: AgentIndex, timestamp: Timestamp, changes: inout [StateChange]
+  ) -> KeyResult? {
+    let origin = PlainWrite.Origin(
+      author: author, revision: revision, timestamp: timestamp,
+      dot: Dot(journal: epoch, revision: revision, operation: 0))
+    guard let slot = state.apply(write, from: origin, settings: settings.settings, agents: agents) else { return nil }
+    lastTimestamp = timestamp
+    var hash = StableHash()
+    state.digest(slot, into: &hash)
+    digest(hash, of: [slot])
+    let (last, version) = (state.keys[slot].revision, state.keys[slot].record.header.version)
+    if last == revision { changes = [state.change(of: slot, .operations(write.operations), agents: agents)] }
+    return KeyResult(key: write.key, revision: last, version: version, changed: last == revision, overwrote: [])
+  }
+
   private mutating func execute(
     _ entry: Entry, author: AgentIndex, timestamp: Timestamp, expired: Set<Int>, event: inout AgentEvent?
   ) -> (Outcome.Result, [StateChange]) {
@@ -184,7 +202,7 @@ package struct SwarmState: Sendable {
         digest(transaction)
         return (.state(state.outcome(of: rewind, at: revision)), changes)
       case .settings(let command):
-        try settings.apply(command, in: &transaction)
+        try settings.apply(command)
         links = nil
         scheduleIdleKeys()
         scheduleReplicas()
@@ -251,11 +269,13 @@ package struct SwarmState: Sendable {
   var nextTimestamp: Timestamp { max(Timestamp(milliseconds: time), lastTimestamp.successor) }
 
   /// Notes what the entry changed for the chain hash, and until when the keys it changed are kept.
-  mutating func digest(_ transaction: Transaction) {
+  mutating func digest(_ transaction: Transaction) { digest(transaction.digest, of: transaction.touchedKeys) }
+
+  private mutating func digest(_ changes: StableHash, of slots: @autoclosure () -> [Int]) {
     var digest = StableHash(seed: changesDigest)
-    digest.combine(transaction.digest.finalize())
+    digest.combine(changes.finalize())
     changesDigest = digest.finalize()
-    if settings.deletesIdleKeys { scheduleIdleKeys(transaction.touchedKeys) }
+    if settings.deletesIdleKeys { scheduleIdleKeys(slots()) }
   }
 
   mutating func noteTimestamp(_ timestamp: Timestamp) {
@@ -264,7 +284,6 @@ package struct SwarmState: Sendable {
 
   mutating func rollBack(_ transaction: borrowing Transaction) {
     for step in transaction.inverses.reversed() { state.undo(step) }
-    if let previous = transaction.settingsBefore { settings.undo(previous) }
   }
 
   private mutating func takeBuffers() -> TransactionBuffers {
@@ -273,12 +292,12 @@ package struct SwarmState: Sendable {
     return taken
   }
 
-  private mutating func extendChain(payloadHash: UInt64, appendedAt: Int64, applied: Applied) {
+  private mutating func extendChain(payloadHash: UInt64, appendedAt: Int64, outcome: Outcome) {
     var hash = StableHash(seed: chain)
     hash.combine(UInt64(revision))
     hash.combine(UInt64(bitPattern: appendedAt))
     hash.combine(payloadHash)
-    applied.outcome.combine(into: &hash)
+    outcome.combine(into: &hash)
     hash.combine(changesDigest)
     changesDigest = 0
     chain = hash.finalize()

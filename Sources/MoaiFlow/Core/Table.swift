@@ -160,6 +160,6 @@ struct Table<ID: Hashable & Sendable, Record: Sendable>: Sendable {
   }
 
   private mutating func dropStaleChanges() {
-    changes = changes.filter { rows[Int($0.slot)].revision == $0.revision }
+    changes.removeAll { [rows] in rows[Int($0.slot)].revision != $0.revision }
   }
 }

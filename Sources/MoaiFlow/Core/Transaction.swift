@@ -23,8 +23,6 @@ struct Transaction {
   /// When so many inverses are noted, those that are not needed go.
   private var inversesToLookThrough = Transaction.fewInverses
   private static let fewInverses = 256
-  /// The settings to go back to, where the entry changed them.
-  var settingsBefore: SwarmSettings?
   /// Feeds on what the entry changed, for the chain hash.
   var digest = StableHash()
   private var operations: UInt64 = 0
@@ -116,8 +114,8 @@ struct Transaction {
   }
 }
 
-/// Where the writes of an entry come from that were made offline.
-struct OfflineOrigin: Sendable {
+/// Where the writes of an entry come from that were made offline. A class: few entries have one, and it would make each step of all larger.
+final class OfflineOrigin: Sendable {
   let replica: ReplicaID
   /// The number of the delta's first write.
   let firstNumber: UInt64
@@ -125,7 +123,12 @@ struct OfflineOrigin: Sendable {
   /// The writes of other replicas that the writer had seen before the journal did.
   let seen: VectorClock<ReplicaID>
   /// What of its writes others have removed already.
-  var removed = EarlyRemovals()
+  let removed: EarlyRemovals
+
+  init(_ delta: ReplicaDelta, removed: EarlyRemovals?) {
+    (replica, firstNumber, timestamp, seen) = (delta.replica, delta.first, delta.timestamp, delta.seen)
+    self.removed = removed ?? EarlyRemovals()
+  }
 }
 
 /// The arrays that every transaction fills and empties: allocated once for all of them.

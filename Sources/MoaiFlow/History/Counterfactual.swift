@@ -114,14 +114,12 @@ struct Counterfactual {
   }
 
   private func offline(_ command: Command) -> OfflineOrigin? {
-    guard var origin = command.offline else { return nil }
-    origin.removed = removed[origin.replica] ?? EarlyRemovals()
-    return origin
+    command.delta.map { OfflineOrigin($0, removed: removed[$0.replica]) }
   }
 
   private mutating func noteEarlyRemovals(by write: KeyWrite, of command: Command) {
-    guard let origin = command.offline, table.earlyRemoves(write) else { return }
-    for (replica, last) in origin.seen.entries.map({ ($0.id, $0.number) }) where replica != origin.replica {
+    guard let delta = command.delta, table.earlyRemoves(write) else { return }
+    for (replica, last) in delta.seen.entries.map({ ($0.id, $0.number) }) where replica != delta.replica {
       removed[replica, default: EarlyRemovals()].note(write, upTo: last)
     }
   }

@@ -153,17 +153,13 @@ extension SwarmState {
 extension SwarmState {
   /// The same with what of the replica's writes is gone already.
   func offline(_ command: Command) -> OfflineOrigin? {
-    guard var origin = command.offline else { return nil }
-    if let slot = replicas.replicas.slot(of: origin.replica) { origin.removed = replicas.replicas[slot].record.removed }
-    return origin
+    guard let delta = command.delta else { return nil }
+    return OfflineOrigin(
+      delta, removed: replicas.replicas.slot(of: delta.replica).map { replicas.replicas[$0].record.removed })
   }
 }
 
 extension Command {
-  /// Where the entry's writes come from, if they were made offline.
-  var offline: OfflineOrigin? {
-    guard case .replica(.delta(let delta)) = self else { return nil }
-    return OfflineOrigin(
-      replica: delta.replica, firstNumber: delta.first, timestamp: delta.timestamp, seen: delta.seen)
-  }
+  /// Its writes, if they were made offline.
+  var delta: ReplicaDelta? { if case .replica(.delta(let delta)) = self { delta } else { nil } }
 }

@@ -14,13 +14,10 @@ struct SettingsTable: Sendable {
   /// Whether checkpoints hold a record of them: not before they were set for the first time.
   private var isKept = false
 
-  mutating func apply(
-    _ command: SettingsCommand, in transaction: inout Transaction
-  ) throws(SettingsRefusal) {
+  mutating func apply(_ command: SettingsCommand) throws(SettingsRefusal) {
     switch command {
     case .replace(let new):
       try SettingsTable.check(new)
-      transaction.settingsBefore = settings
       take(new)
       isDirty = true
       isKept = true
@@ -60,10 +57,6 @@ struct SettingsTable: Sendable {
         throw .limit("the policy for \(policy.pattern.text) deletes after \(idle) ms, allowed are \(durationText)")
       }
     }
-  }
-
-  mutating func undo(_ previous: SwarmSettings) {
-    take(previous)
   }
 
   private mutating func take(_ new: SwarmSettings) {

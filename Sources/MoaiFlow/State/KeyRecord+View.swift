@@ -13,9 +13,14 @@ extension DotFun where Value == Written {
     return best?.written
   }
 
+  /// Its value. Nearly always there is one write, of which nothing else is copied.
+  func shownValue(_ agents: Agents) -> StateValue? {
+    withOnlyWrite { $1.value } ?? (isEmpty ? nil : shown(agents)?.value)
+  }
+
   /// The writes that somebody had not seen. Nearly always there is one, and the next has seen it.
   func unseen(by sight: Sight) -> Writes {
-    if allSatisfy({ sight.contains($0.dot, $0.value) }) { return Writes() }
+    if withOnlyWrite(sight.contains) ?? isEmpty { return Writes() }
     var unseen = self
     unseen.removeAll { sight.contains($0, $1) }
     return unseen
@@ -43,11 +48,11 @@ extension Written {
 
 extension Part {
   /// Bytes that the part takes in the canonical value.
-  func viewSize(showing written: Written?) -> Int {
-    guard let written else { return 0 }
+  func viewSize(showing value: StateValue?) -> Int {
+    guard let value else { return 0 }
     return switch self {
-    case .whole: written.value.encodedSize
-    case .field(let name): StateValue.string(name).encodedSize + 1 + written.value.encodedSize
+    case .whole: value.encodedSize
+    case .field(let name): StateValue.string(name).encodedSize + 1 + value.encodedSize
     case .element(let element): element.encodedSize
     }
   }
@@ -86,7 +91,7 @@ extension KeyRecord {
   func view(_ agents: Agents) -> StateValue {
     switch contents {
     case .counter(let shares): return .int(shares.sum)
-    case .register(let writes): return writes.shown(agents)?.value ?? .null
+    case .register(let writes): return writes.shownValue(agents) ?? .null
     case .parts(let parts):
       if header.type == .set {
         return .array(parts.keys.compactMap { if case .element(let value) = $0 { value } else { nil } }.sorted())

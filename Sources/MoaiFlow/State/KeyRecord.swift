@@ -107,8 +107,9 @@ struct KeyRecord: Sendable {
 
   /// Changes a set's or map's parts in place: the record lets go of the dictionary meanwhile, so it is never copied.
   private mutating func withParts<Result>(_ body: (inout [Part: Writes]) -> Result) -> Result {
-    guard case .parts(var parts) = contents else { preconditionFailure("only sets and maps have parts") }
-    contents = .deleted
+    guard case .parts(var parts) = exchange(&contents, with: .deleted) else {
+      preconditionFailure("only sets and maps have parts")
+    }
     defer { contents = .parts(parts) }
     return body(&parts)
   }
@@ -135,14 +136,13 @@ struct KeyRecord: Sendable {
       return body(&writes)
     case .parts:
       return withParts { parts in
-        guard let index = parts.index(forKey: part) else {
-          var writes = Writes()
-          let result = body(&writes)
-          if !writes.isEmpty { parts[part] = writes }
-          return result
+        var isLeftEmpty = false
+        func change(_ writes: inout Writes) -> Result {
+          defer { isLeftEmpty = writes.isEmpty }
+          return body(&writes)
         }
-        let result = body(&parts.values[index])
-        if parts.values[index].isEmpty { parts.remove(at: index) }
+        let result = change(&parts[part, default: Writes()])
+        if isLeftEmpty { parts[part] = nil }
         return result
       }
     case .counter, .deleted: preconditionFailure("a counter has no writes")
@@ -199,6 +199,20 @@ struct CounterShares: Sendable, Equatable {
   mutating func set(_ share: Int64, of agent: AgentIndex) -> Bool {
     guard let newSum = Int64(exactly: Int128(sum) - Int128(shares[agent] ?? 0) + Int128(share)) else { return false }
     shares[agent] = share
+    sum = newSum
+    return true
+  }
+
+  /// The same for a step from the share that the agent has.
+  mutating func add(_ amount: Int64, by agent: AgentIndex) -> Bool {
+    func step(_ number: inout Int64) -> Bool {
+      let (new, overflows) = number.addingReportingOverflow(amount)
+      if !overflows { number = new }
+      return !overflows
+    }
+    var newSum = sum
+    // A share that is new cannot overflow, so a refusal leaves none behind.
+    guard step(&newSum), step(&shares[agent, default: 0]) else { return false }
     sum = newSum
     return true
   }

@@ -6,7 +6,7 @@ public enum StateCommand: Sendable, Hashable {
   /// Writes on one or several keys: all or nothing (rule §4.5).
   case write([KeyWrite])
   /// Takes recorded writes back (rule §6.2).
-  case rewind(RewindCommand)
+  indirect case rewind(RewindCommand)
 }
 
 /// The write of one key inside an entry.

@@ -91,8 +91,8 @@ extension KeyRecord.Contents {
   fileprivate func size(_ agents: Agents) -> Int {
     switch self {
     case .deleted, .counter: 0
-    case .register(let writes): Part.whole.viewSize(showing: writes.shown(agents))
-    case .parts(let parts): parts.reduce(0) { $0 + $1.key.viewSize(showing: $1.value.shown(agents)) }
+    case .register(let writes): Part.whole.viewSize(showing: writes.shownValue(agents))
+    case .parts(let parts): parts.reduce(0) { $0 + $1.key.viewSize(showing: $1.value.shownValue(agents)) }
     }
   }
 

@@ -104,9 +104,9 @@ extension StateTable {
       switch step {
       case .part(_, let part, let writes):
         if mayRepeat, !seen.insert(part).inserted { continue }
-        let before = writes.shown(agents)?.value
+        let before = writes.shownValue(agents)
         let now = contents.writes(of: part)
-        let shown = now.shown(agents)?.value
+        let shown = now.shownValue(agents)
         guard shown != before || strategy == .vector && now.siblings(agents) != writes.siblings(agents)
         else { continue }
         changes.operations.append(part.operation(showing: shown))
@@ -139,8 +139,10 @@ extension KeyRecord {
   fileprivate mutating func remember(_ changes: [RecentChanges.Change]) {
     if changes.isEmpty { return }
     for change in changes { recent.append(change) }
-    recent.trim(to: RecentChanges.freeBytes + viewSize)
+    trimRecent()
   }
+
+  mutating func trimRecent() { recent.trim(to: RecentChanges.freeBytes + viewSize) }
 
   /// Whether the key was absent before the entry whose inverses are given.
   fileprivate static func wasAbsent(before steps: [StateInverse]) -> Bool {

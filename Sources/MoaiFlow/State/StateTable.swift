@@ -242,8 +242,8 @@ struct StateTable: Sendable {
     _ replacement: Replacement, of part: Part, in slot: Int, _ transaction: inout Transaction, _ agents: Agents
   ) {
     transaction.record(.part(slot: slot, part, replacement.before))
-    let sizeBefore = part.viewSize(showing: replacement.before.shown(agents))
-    let sizeAfter = part.viewSize(showing: replacement.after.shown(agents))
+    let sizeBefore = part.viewSize(showing: replacement.before.shownValue(agents))
+    let sizeAfter = part.viewSize(showing: replacement.after.shownValue(agents))
     keys[slot].record.header.contentSize += sizeAfter - sizeBefore
   }
 }
