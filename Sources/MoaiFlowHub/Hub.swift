@@ -68,6 +68,8 @@ public struct Hub: Sendable {
       )
     }
     BackupFile.removeLeftovers(configuration)
+    // Before the first request.
+    await context.shareSettings()
     let outcome: Result<Void, any Error>
     do {
       try await services.run()
@@ -177,6 +179,9 @@ private struct HubClock: Service {
         context.becomeReady()
       }
       group.addTask { await forever(every: context.configuration.heartbeat) { context.streams.pokeAll() } }
+      if context.sharedSettings != nil {
+        group.addTask { await forever(every: SharedSettings.interval) { await context.shareSettings() } }
+      }
       if let tokens = context.sharedTokens {
         group.addTask {
           let told = Mutex<String?>(nil)

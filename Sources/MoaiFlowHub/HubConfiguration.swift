@@ -33,6 +33,11 @@ public struct HubConfiguration: Sendable {
   /// After how much silence an agent is asked whether it is there, if somebody waits for what it holds, and how long it has to answer.
   public var askAfter = Duration.milliseconds(SwarmOptions().askAfter)
   public var answerWithin = Duration.milliseconds(SwarmOptions().answerWithin)
+  /// Where several hubs share an engine, `retention`, `failureDetection`, `askAfter` and `answerWithin` are the same at all of them: as the
+  /// hub says that started last and names them. A hub names what differs from its default, and what stands here.
+  public var namedSettings: Set<HubSetting> = []
+  /// By which those hubs know this one again after a restart, so that it can take back what it has named; nil: the name of the machine.
+  public var name: String?
   /// How often somebody looks whether a deadline has passed though nobody writes.
   public var tickInterval = Duration.seconds(1)
   /// Where tokens stand; they are needed once the file is there. Nil: there are none.

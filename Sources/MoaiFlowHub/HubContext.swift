@@ -15,6 +15,7 @@ final class HubContext: Sendable {
   let swarms: HubSwarms
   /// Nil: no other hub serves these swarms.
   let sharedTokens: SharedTokens?
+  let sharedSettings: SharedSettings?
   let streams: StreamRegistry
   /// Requests that wait.
   let waits = StreamRegistry(limit: .max)
@@ -43,6 +44,7 @@ final class HubContext: Sendable {
     sharedTokens = (store as? any SharedNotes).flatMap { notes in
       configuration.tokens.map { SharedTokens($0, notes) }
     }
+    sharedSettings = (store as? any SharedNotes).map { SharedSettings($0, configuration, logger: logger) }
     streams = StreamRegistry(limit: configuration.streams)
     noteRequest()
   }
@@ -80,6 +82,11 @@ final class HubContext: Sendable {
     let now = now()
     streams.revoke { access.stillAllows($0, now: now) }
     waits.revoke { access.stillAllows($0, now: now) }
+  }
+
+  /// Takes the settings that hold at all hubs. While the engine does not answer they stay, and the log hears of that from who writes there.
+  func shareSettings() async {
+    if let settings = try? await sharedSettings?.synchronise() { await swarms.adopt(settings) }
   }
 
   /// The swarm that the request's path names.

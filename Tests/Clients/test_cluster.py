@@ -156,6 +156,31 @@ class TwoHubs(ClusterTests):
         self.assertEqual(heard, ["failed", "recovered"])
         self.hubs[0].start()
 
+    def test_settings_of_one_hub_hold_at_all(self) -> None:
+        """At hubs that run already, when the hub that named them is dead, and until it comes back without them"""
+        usual = self.ready(self.hubs[0])["settings"]
+        ann, ben = self.swarms[0].join("ann"), self.swarms[1].join("ben")
+        ann.register(heartbeat_interval_ms=600_000)
+        ann.add_task("write the parser")
+        self.assertEqual(len(ann.claim(lease_ms=600_000)), 1)
+        named = {"ask_after_ms": 200, "answer_within_ms": 300, "failure_detection": "phi"}
+        with tempfile.NamedTemporaryFile("w") as file:
+            json.dump(named, file)
+            file.flush()
+            third = RealHub("--engine", self.servers.url, "--config", file.name, "--retention", "1h")
+        self.addCleanup(third.close)
+        third.kill()
+        expected = named | {"retention": {"history_ms": 3_600_000}}
+        eventually(lambda: [self.ready(hub)["settings"] for hub in self.hubs] == [expected] * 2)
+        self.assertIn(third.folder.name, self.hubs[0].log)
+        eventually(lambda: self.swarms[0].status()["settings"].get("retention") == expected["retention"])
+        # Ann says nothing, and would have two and a half minutes.
+        self.assertEqual(len(ben.claim(wait_ms=25_000)), 1)
+
+        third.options = ("--engine", self.servers.url)
+        third.start()
+        eventually(lambda: [self.ready(hub)["settings"] for hub in [*self.hubs, third]] == [usual] * 3)
+
     def test_the_demo_finds_every_write(self) -> None:
         """On servers and hubs of its own, of which one each is killed"""
         path = os.pathsep.join([os.path.dirname(PROGRAM), os.environ["PATH"]])

@@ -17,7 +17,7 @@ struct FailureDetector: Sendable, Hashable {
   /// How far below a threshold the level must fall before the health is better.
   static let hysteresis = 0.2
 
-  let kind: FailureDetection
+  var kind: FailureDetection
   /// In milliseconds.
   let interval: Int64
   private(set) var health = AgentHealth.healthy

@@ -67,7 +67,7 @@ package struct HealthTracker: Sendable {
   /// lets that one declare agents failed that have said that they would be silent.
   static let repetition: Int64 = 10_000
 
-  let detection: FailureDetection
+  private(set) var detection: FailureDetection
   /// Longer between two looks than this, in milliseconds, and the hub itself was away.
   let pauseLimit: Int64
   /// How long, in milliseconds, a suspect is given for a sign that another hub heard; 0: there is no other. Raising it lets the
@@ -109,6 +109,16 @@ package struct HealthTracker: Sendable {
       incarnation: incarnation, detector: detector, isDeclared: isFailed, progressedAt: now,
       told: Told(health: isFailed ? .failed : .healthy, isStuck: false))
     look(at: agent, after: now)
+  }
+
+  /// Suspects all agents in another way from now on.
+  mutating func detect(by detection: FailureDetection, at now: Int64) {
+    guard detection != self.detection else { return }
+    self.detection = detection
+    for agent in watched {
+      agents[agent]?.detector.kind = detection
+      look(at: agent, at: now)
+    }
   }
 
   mutating func dismiss(_ agent: AgentID) {

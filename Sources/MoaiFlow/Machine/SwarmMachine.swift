@@ -17,7 +17,7 @@ package struct SwarmMachine: Sendable {
 
   let name: SwarmName
   let epoch: Epoch
-  let options: SwarmOptions
+  var options: SwarmOptions
   /// When it happens what the machine is told.
   var instant = Instant()
 

@@ -152,16 +152,16 @@ extension SwarmLimits {
 }
 
 extension HistoryRetention {
-  fileprivate static let described: [JSONSchema.Field] = [.number("history_ms"), .number("history_entries")]
+  package static let described: [JSONSchema.Field] = [.number("history_ms"), .number("history_entries")]
 
-  fileprivate var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("history_ms", milliseconds.map { .int($0) })
     fields.add("history_entries", entries.map { .int($0) })
     return fields.json
   }
 
-  fileprivate init(json: StateValue?) throws(WireError) {
+  package init(json: StateValue?) throws(WireError) {
     self.init()
     guard let json else { return }
     let fields = try WireObject(json, at: JSONPointer("retention"), allowing: ["history_ms", "history_entries"])

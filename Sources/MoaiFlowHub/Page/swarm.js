@@ -1,5 +1,5 @@
 // The hub, the links between agents, and replicas that work offline.
-import {agentLink, h, place, said, svg, time, visible} from "./dom.js";
+import {agentLink, duration, h, place, said, svg, time, visible} from "./dom.js";
 
 /**
  * Agents in a circle, with their names outside of it, and who is linked with whom.
@@ -114,7 +114,8 @@ export const overview = {
       ["values", status.keys], ["size on the disk", size(metrics)], ["place in the journal", status.revision],
       ["history reaches back to", status.horizon], ["checkpoint", status.checkpoint],
       ["durability", [ready.durability, ready.durability_reason].filter(Boolean).join(": ")], ["state", ready.status],
-      ["open streams", ready.streams]
+      ["open streams", ready.streams], ["silent holders are asked after", duration(ready.settings.ask_after_ms)],
+      ["they must answer within", duration(ready.settings.answer_within_ms)]
     ];
     return [
       h("h1", {}, "Hub"),

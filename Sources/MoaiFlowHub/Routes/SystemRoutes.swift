@@ -16,7 +16,7 @@ extension Route {
         .text("status").required, .text("durability").required, .text("durability_reason"), .number("lag").required,
         .number("streams").required,
         .list("swarms", [.text("swarm").required, .text("epoch").required, .revision]).required,
-        .texts("failed").required,
+        .texts("failed").required, .record("settings", HubSettings.described),
         .record("writes_fail", [.text("code").required, .text("detail").required, .text("since").required]),
       ]
     ) { request, hub in
@@ -53,6 +53,7 @@ extension Route {
       fields.add("streams", integer: hub.streams.count)
       fields.add("swarms", .array(swarms))
       fields.add("failed", .array(failed.filter(request.caller.sees).sorted().map { .string($0.name) }))
+      fields.add("settings", hub.swarms.settings.json)
       fields.add("writes_fail", trouble?.json)
       return .json(fields.json)
     },

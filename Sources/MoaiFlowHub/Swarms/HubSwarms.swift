@@ -23,10 +23,9 @@ actor HubSwarms {
   private static let farewell = Duration.seconds(5)
 
   private let store: any JournalStore
-  private let options: SwarmOptions
+  private var options: SwarmOptions
   private let limit: Int
-  /// Of swarms whose own settings keep all history.
-  private nonisolated let retention: HistoryRetention
+  private nonisolated let adopted: Mutex<HubSettings>
   private let writeBackup: (@Sendable (any JournalStore, String) async throws(JournalError) -> Void)?
   private let logger: Logger
   /// Whether what is written reaches the disk.
@@ -70,9 +69,8 @@ actor HubSwarms {
     if !(store is any SharedNotes) {
       (options.checkpointEntries, options.checkpointBytes, options.checkpointKeys) = (1_000, 512 << 10, 4_000)
     }
-    options.failureDetection = configuration.failureDetection
-    options.askAfter = configuration.askAfter.milliseconds
-    options.answerWithin = configuration.answerWithin.milliseconds
+    let settings = HubSettings(configuration)
+    options.supervision = settings.supervision
     let storage = StorageWatch(isOnServers: store is any SharedNotes, logger: logger)
     let now = options.wallMilliseconds
     options.writingWatcher = { storage.note($0, bytes: $1, at: now()) }
@@ -80,7 +78,7 @@ actor HubSwarms {
     self.options = options
     self.store = store
     limit = configuration.swarms
-    retention = configuration.retention
+    adopted = Mutex(settings)
     writeBackup = configuration.writeBackup
     self.logger = logger
   }
@@ -161,11 +159,32 @@ actor HubSwarms {
     return task
   }
 
+  /// What holds at this hub.
+  nonisolated var settings: HubSettings { adopted.withLock { $0 } }
+
+  /// Goes on with other settings, in swarms that are open as in those that are opened later.
+  func adopt(_ new: HubSettings) async {
+    guard new != settings else { return }
+    adopted.withLock { $0 = new }
+    options.supervision = new.supervision
+    var swarms: [Swarm] = []
+    for place in places.values {
+      switch place {
+      case .open(let swarm): swarms.append(swarm)
+      case .opening(let task): if case .success(let swarm) = await task.value { swarms.append(swarm) }
+      case .leaving, .failed: break
+      }
+    }
+    for swarm in swarms { await swarm.supervise(by: new.supervision) }
+    // What cannot be written now is bounded by another hub, or when it is opened next.
+    for swarm in swarms { try? await bound(swarm) }
+  }
+
   /// The settings with this hub's retention, if they have none.
   nonisolated func bounded(_ settings: SwarmSettings) -> SwarmSettings {
     guard !settings.retention.isBounded else { return settings }
     var bounded = settings
-    bounded.retention = retention
+    bounded.retention = self.settings.retention
     return bounded
   }
 

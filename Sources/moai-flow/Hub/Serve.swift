@@ -37,7 +37,8 @@ struct Serve: AsyncParsableCommand {
   @Option(
     help: """
       Where swarms are kept: sqlite, in the data folder, or nats://HOST:PORT,HOST:PORT, on servers of NATS JetStream \
-      that several hubs share (or MOAI_FLOW_ENGINE; default: sqlite).
+      that several hubs share (or MOAI_FLOW_ENGINE; default: sqlite). There --retention, --failure-detection, \
+      --ask-after-ms and --answer-within-ms of one hub hold at all.
       """)
   var engine: String?
 
@@ -115,6 +116,8 @@ struct Serve: AsyncParsableCommand {
     configuration.failureDetection = settings.failureDetection
     configuration.askAfter = settings.askAfter
     configuration.answerWithin = settings.answerWithin
+    configuration.namedSettings = settings.named
+    configuration.name = "\(ProcessInfo.processInfo.hostName):\(DataFolder(path: settings.data).absolutePath)"
     configuration.tokens = settings.tokens
     configuration.scratchFolder = settings.data
     // For tests, which hold both ways against the same expectations.

@@ -41,6 +41,8 @@ struct ServeSettings {
   /// When silent agents are asked whether they are there, and how long they have to answer.
   let askAfter: Duration
   let answerWithin: Duration
+  /// What somebody has said of the settings that all hubs of an engine share.
+  let named: Set<HubSetting>
 
   /// - Parameters:
   ///   - project: where a search for the data folder begins that nothing names.
@@ -129,6 +131,13 @@ struct ServeSettings {
     self.idleTimeout = try duration(idleTimeout, .idleTimeout, default: 75_000)
     self.askAfter = try duration(askAfter, .askAfter, default: Int(SwarmOptions().askAfter))
     self.answerWithin = try duration(answerWithin, .answerWithin, default: Int(SwarmOptions().answerWithin))
+    func isSaid(_ given: Int?, _ item: Item) throws(Failure) -> Bool { given == nil ? try text(item) != nil : true }
+    let said: [HubSetting: Bool] = [
+      .retention: retention != nil || givenRetention != nil,
+      .failureDetection: failureDetection != nil || givenDetection != nil,
+      .askAfter: try isSaid(askAfter, .askAfter), .answerWithin: try isSaid(answerWithin, .answerWithin),
+    ]
+    named = Set(said.filter(\.value).keys)
   }
 
   private static let forever = "forever"

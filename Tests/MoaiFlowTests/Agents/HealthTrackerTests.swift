@@ -46,6 +46,21 @@ import Testing
     #expect(tracker.standing(of: alice, at: 5_500)?.health == .healthy)
   }
 
+  @Test("§7.3 after a change of the detection agents are judged as if it had always been so, their silence included")
+  func otherDetection() {
+    var changed = tracker(alice, pauseLimit: .max)
+    var always = HealthTracker(.phiAccrual, pauseLimit: .max)
+    always.admit(alice, incarnation: 1, interval: 1_000, isFailed: false, at: 0)
+    var never = changed
+    changed.detect(by: .phiAccrual, at: 500)
+    func failure(_ tracker: inout HealthTracker) -> Int64? {
+      stride(from: Int64(500), to: 5_000, by: 100).first { !tracker.advance(to: $0).suspects.isEmpty }
+    }
+    let instant = failure(&changed)
+    #expect(instant != nil && instant == failure(&always))
+    #expect(instant != failure(&never))
+  }
+
   @Test("§7.4 what is declared of an older incarnation is about nobody")
   func olderIncarnation() {
     var tracker = tracker(alice)
