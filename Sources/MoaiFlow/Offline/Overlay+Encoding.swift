@@ -197,8 +197,8 @@ extension OverlayWrite: BinaryValue {
     }
     self.init(
       timestamp: Timestamp(milliseconds: milliseconds, logical: UInt16(logical)), content: content, origin: origin)
-    // One write has one encoding: the shortest.
-    guard self.head(after: previous) == head else {
+    // One write has one encoding: the shortest. Most leave out all that they can.
+    guard head & ~Head.content == Head.sameAgent | Head.sameBase || self.head(after: previous) == head else {
       throw DecodingFailure(
         .notCanonical("the write must leave out what it shares with the one before it"), field: "write", offset: start)
     }

@@ -39,6 +39,27 @@ import Testing
     #expect(try await swarm.value("c") == 11)
   }
 
+  /// So its value must travel, though nobody sees it at first (decision 0026).
+  @Test("§5.6 a hidden write is shown once the one over it is removed by a replica that never had it")
+  func hiddenWriteComesOut() async throws {
+    let bench = try await ReplicaBench()
+    let (alice, bob) = (try await bench.replica("alice"), try await bench.replica("bob"))
+    let (carol, dave) = (try await bench.replica("carol"), try await bench.replica("dave"))
+    try await bob.put("bob's", field: "f", in: "m")
+    bench.time.now += 10
+    try await alice.put("alice's", field: "f", in: "m")
+    try await carol.exchange(with: alice)
+    try await carol.exchange(with: bob)
+    try await dave.exchange(with: carol)
+    #expect(try await dave.value("m") == ["f": "alice's"])
+    try await alice.removeField("f", from: "m")
+    try await dave.exchange(with: alice)
+    let swarm = try await bench.swarmBench.open()
+    #expect(try await [dave.value("m"), alice.value("m")] == [["f": "bob's"], ["f": "bob's"]])
+    for replica in [bob, alice] { try await replica.exchange(with: swarm) }
+    #expect(try await swarm.value("m") == ["f": "bob's"])
+  }
+
   @Test("§5.6 a removal of what another replica wrote reaches the journal with what its writer had seen")
   func seenThroughPeers() async throws {
     let bench = try await ReplicaBench()
