@@ -1,3 +1,5 @@
+import Synchronization
+
 #if canImport(Glibc)
   import Glibc
 #elseif canImport(Musl)
@@ -7,13 +9,21 @@
 #endif
 
 extension CommandID {
+  /// Ids that nobody has had yet. The call into the system is what an id costs, so each fetches as many as it can.
+  private static let unused = Mutex<[CommandID]>([])
+  /// `getentropy` gives 256 bytes at most.
+  private static let fetched = 256 / MemoryLayout<CommandID>.size
+
   /// From the system's generator, for shells: the core gets its randomness from outside.
   public static func random() -> CommandID {
-    var halves: (UInt64, UInt64) = (0, 0)
-    // Both at once: the call into the system is what an id costs.
-    let isFilled = withUnsafeMutableBytes(of: &halves) { getentropy($0.baseAddress, $0.count) == 0 }
-    guard !isFilled else { return CommandID(high: halves.0, low: halves.1) }
-    var system = SystemRandomNumberGenerator()
-    return CommandID(using: &system)
+    if let id = unused.withLock({ $0.popLast() }) { return id }
+    var ids = Array(repeating: CommandID(high: 0, low: 0), count: fetched)
+    guard ids.withUnsafeMutableBytes({ getentropy($0.baseAddress, $0.count) == 0 }) else {
+      var system = SystemRandomNumberGenerator()
+      return CommandID(using: &system)
+    }
+    let id = ids.removeLast()
+    unused.withLock { [ids] in $0 = ids }
+    return id
   }
 }

@@ -82,8 +82,9 @@ actor FrameTail {
   private var expecting: [Expectation] = []
   /// Whether a task looks after them: one for all, since each would wake a thread for itself.
   private var isWatching = false
-  /// How much later those who wait are woken by this process's own frames, in milliseconds.
-  private static let ringingDelay = 5
+  /// How much later those who wait are woken by this process's own frames, in milliseconds. The swarm that wrote them has them already.
+  /// Lowering it costs a single writer time: each ring wakes three threads.
+  private static let ringingDelay = 50
   /// For how long a frame may be on its way before it is asked for, in milliseconds.
   private static let delivery = 50
 
