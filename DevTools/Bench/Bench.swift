@@ -54,7 +54,7 @@ struct Bench: AsyncParsableCommand {
 
 extension Bench.Suite {
   /// What a machine lacks is left out.
-  fileprivate var isAmongAll: Bool { self != .all && (self != .cluster || ClusterBenchServer.program != nil) }
+  fileprivate var isAmongAll: Bool { self != .all && (self != .cluster || ClusterBenchServers.program != nil) }
 
   fileprivate func rows() async throws -> [BenchRow] {
     switch self {
@@ -81,7 +81,9 @@ extension Bench.Suite {
             try VoteBench(voters: BenchSize.of(1_000, least: 10), proposals: $0)
           }
           + TopologyPlan.Kind.allCases.map(TopologyBench.init)) + (try await VoteLoad().run())
-    case .cluster: try await ClusterBench().run() + (try await ClusterReaderBench().run())
+    case .cluster:
+      try await ClusterBench(servers: 3).run() + (try await ClusterBench(servers: 1).run())
+        + (try await ClusterReaderBench().run())
     case .all: []
     }
   }

@@ -12,9 +12,12 @@ enum BenchRounds {
   static func medians(of workloads: [any BenchRound]) throws -> [BenchRow] {
     var rounds: [[BenchRow]] = []
     for _ in 0..<3 { rounds.append(try workloads.flatMap { try $0.measure() }) }
-    return rounds[0].indices.map { row in
-      rounds[0][row].with(value: rounds.map { $0[row].value }.median)
-    }
+    return medians(of: rounds)
+  }
+
+  /// The median of each row, of rounds that have the same ones.
+  static func medians(of rounds: [[BenchRow]]) -> [BenchRow] {
+    rounds[0].indices.map { row in rounds[0][row].with(value: rounds.map { $0[row].value }.median) }
   }
 }
 

@@ -9,7 +9,7 @@ struct ClusterReaderBench {
   private static let clock = ContinuousClock()
 
   func run() async throws -> [BenchRow] {
-    try await ClusterBenchServer.with { options in
+    try await ClusterBenchServers.with { options, _ in
       let (here, there) = (try await NATSStore.open(options), try await NATSStore.open(options))
       let bucket = try await ClusterBucket(options)
       defer { bucket.close() }

@@ -23,8 +23,9 @@ final class BenchServer {
 
   deinit { stop() }
 
-  static func hub(_ folder: String) throws -> BenchServer {
-    try BenchServer(DeveloperCommand.product, ["serve", "--data", folder, "--port", "0", "--log-level", "error"])
+  static func hub(_ folder: String, _ options: String...) throws -> BenchServer {
+    try BenchServer(
+      DeveloperCommand.product, ["serve", "--data", folder, "--port", "0", "--log-level", "error"] + options)
   }
 
   func stop() {
