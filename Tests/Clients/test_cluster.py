@@ -173,7 +173,7 @@ class TwoHubs(ClusterTests):
         expected = named | {"retention": {"history_ms": 3_600_000}}
         eventually(lambda: [self.ready(hub)["settings"] for hub in self.hubs] == [expected] * 2)
         self.assertIn(third.folder.name, self.hubs[0].log)
-        eventually(lambda: self.swarms[0].status()["settings"].get("retention") == expected["retention"])
+        eventually(lambda: self.swarms[0].status().get("retention") == expected["retention"])
         # Ann says nothing, and would have two and a half minutes.
         self.assertEqual(len(ben.claim(wait_ms=25_000)), 1)
 
