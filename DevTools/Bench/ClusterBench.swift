@@ -7,8 +7,9 @@ import Synchronization
 ///
 /// They take many short turns, so that a disk that is slow for a while is so for both.
 struct ClusterBench {
-  private static let turns = BenchSize.of(15)
-  private static let seconds = BenchSize.seconds(0.2)
+  private static let turns = BenchSize.of(11)
+  /// Long beside what clients need to connect.
+  private static let seconds = BenchSize.seconds(0.5)
   private static let many = 64
   private static let values = Atomic(0)
 

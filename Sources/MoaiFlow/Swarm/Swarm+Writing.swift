@@ -49,8 +49,24 @@ extension Swarm {
         if case .uncertain(let what) = error { await settleByReading(what) } else { step { $0.settle(after: error) } }
       }
       saveCheckpointIfDue()
+      if batch.count >= Swarm.crowd, options.writersPatience > .zero { await expectWriters(batch.count) }
     }
     writing.end()
+  }
+
+  /// From so many commands in a batch on, their callers are taken for busy. Lowering it makes a few agents wait for each other.
+  static let crowd = 8
+
+  /// Waits for those who were just answered to write again, but not for the last quarter. Without that, busy writers fall into several
+  /// groups that take turns, and each turn costs an append.
+  private func expectWriters(_ answered: Int) async {
+    let count = (machine.queue.pending.count + answered) * 3 / 4
+    guard machine.queue.pending.count < count else { return }
+    let (waiter, patience) = (Waiter(), Patience(options.writersPatience, options.clock))
+    expected = (count, waiter)
+    _ = await patience.ending(of: waiter)
+    patience.end()
+    expected = nil
   }
 
   /// Applies what the engine took of a batch, after what others appended before it; the rest goes to the head of the next batch.

@@ -25,6 +25,8 @@ public actor Swarm {
 
   /// Taken while a loop is at the queue.
   let writing = Turn()
+  /// While that loop waits for more commands: for how many in all.
+  var expected: (count: Int, waiter: Waiter)?
   /// Taken while a checkpoint is saved, or history let go of.
   let saving = Turn()
   /// Where callers read the past for an answer, and where for what they write: no question holds up a writer.
@@ -130,6 +132,7 @@ public actor Swarm {
         writing.begin()
         Task { await self.writePending() }
       }
+      if let expected, machine.queue.pending.count >= expected.count { expected.waiter.end(.woken) }
       if machine.room.count > 0 || alarm.isSet { armAlarm() }
     }
     return try body(&machine)

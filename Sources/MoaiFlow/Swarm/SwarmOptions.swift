@@ -47,6 +47,9 @@ public struct SwarmOptions: Sendable {
   /// How long, in milliseconds, nobody may have looked after the agents before their silence begins anew: this process itself
   /// was away. Twice as long as it is between two looks.
   public var pauseLimit: Int64 = 2_000
+  /// After a batch of many commands: how long the next one waits at most for their callers to write again; zero: it does not. For engines
+  /// on which an append costs as much as many entries. Raising it makes whoever comes alone after a crowd wait longer.
+  package var writersPatience = Duration.zero
   /// What all who apply this swarm's entries must agree on.
   package var tableLimits = TableLimits()
   /// Why the journal will never take an entry of so many bytes.

@@ -68,6 +68,9 @@ actor HubSwarms {
     // long as it takes to gather what they changed: 4 ms for so many, three times that for half a MiB of small ones.
     if !(store is any SharedNotes) {
       (options.checkpointEntries, options.checkpointBytes, options.checkpointKeys) = (1_000, 512 << 10, 4_000)
+    } else {
+      // As long as 64 clients need to come back. Each append costs three servers a flush; on SQLite to wait gains nothing.
+      options.writersPatience = .milliseconds(5)
     }
     let settings = HubSettings(configuration)
     options.supervision = settings.supervision
