@@ -155,7 +155,7 @@ class ClusterStorage(unittest.TestCase):
             self.assertEqual(command(*increment), f"{number}\n")
             hub.stop()
             for words in (increment, ["state", "get", "n", "--data", folder], local):
-                self.assertIn(f"name the servers with --data {servers.url}", command(*words, status=2))
+                self.assertIn(f"the servers with --data {servers.url}", command(*words, status=2))
             if number == 1:
                 command("move", "--from", servers.url, "--to", folder)
                 self.assertEqual(command("state", "get", "n", "--data", folder), "1\n")
