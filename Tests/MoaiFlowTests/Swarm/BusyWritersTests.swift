@@ -24,6 +24,7 @@ import Testing
   func theyComeBack() async throws {
     try await write(Swarm.crowd)
     await clock.untilSleeping()
+    try #require(await swarm.expected?.count == 6)
     async let first: Void = write(5)
     await swarm.untilPending(5)
     #expect(try await bench.entries().count == Swarm.crowd)
