@@ -69,7 +69,7 @@ public final class ClusterJournal: Journal {
       throw .trimmed(horizon: max(record.floor, record.origin))
     }
     // Whether there is something behind the last entry is known only when that is known of the own ones.
-    if await revision >= tail.place.revision { try await writer.whenSettled() }
+    if revision >= tail.place.revision { try await writer.whenSettled() }
     let items: [FrameTail.Item]
     do { items = try await tail.read(after: revision, limit: entryLimit, byteLimit: byteLimit) } catch .trimmed {
       let record = try await resume()
@@ -94,7 +94,7 @@ public final class ClusterJournal: Journal {
       _ = try await resume()
       try await tail.reach(nil)
     }
-    return await tail.place.revision
+    return tail.place.revision
   }
 
   /// Goes on behind what other processes have trimmed.
@@ -113,7 +113,7 @@ public final class ClusterJournal: Journal {
   public func wait(after revision: Revision) async throws(JournalError) {
     try check()
     func isThere() -> Bool {
-      tail.isOver.load(ordering: .acquiring) || tail.revision.load(ordering: .acquiring) > revision
+      tail.isOver.load(ordering: .acquiring) || tail.place.revision > revision
     }
     while !Task.isCancelled, !isThere() { await tail.bell.wait(unless: isThere) }
     try check()
@@ -229,7 +229,7 @@ public final class ClusterJournal: Journal {
       throw .invalid("entry \(revision) is intact, so it cannot be skipped")
     }
     let before = revision - 1 > max(known.floor, known.origin) ? try await self.item(at: revision - 1).item.entry : nil
-    let head = await tail.place.revision
+    let head = tail.place.revision
     try await change { record throws(JournalError) in
       let time = record.replacement(at: revision - 1)?.appendedAt ?? before?.appendedAt ?? item.entry.appendedAt
       record.skipped.removeAll { $0.revision == revision }

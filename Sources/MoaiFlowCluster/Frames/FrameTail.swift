@@ -50,12 +50,11 @@ actor FrameTail {
   private let epoch: Epoch
   /// Rings whenever there is something new, and when nothing more will come.
   nonisolated let bell = Bell()
-  /// The revision up to which everything was taken, for who waits.
-  nonisolated let revision = Atomic<Revision>(0)
   nonisolated let isOver = Atomic(false)
 
+  private let reached: Mutex<FramePlace>
   /// Up to where everything was taken.
-  private(set) var place: FramePlace
+  nonisolated var place: FramePlace { reached.withLock { $0 } }
   fileprivate var recent: [Taken] = []
   private var bytes = 0
   /// Places between frames, ascending.
@@ -100,8 +99,7 @@ actor FrameTail {
     self.swarm = swarm
     self.epoch = epoch
     self.marks = marks
-    place = marks.last ?? FramePlace()
-    revision.store(place.revision, ordering: .releasing)
+    reached = Mutex(marks.last ?? FramePlace())
   }
 
   /// - Parameter whenGone: is called when the swarm turns out to be deleted, whoever did it.
@@ -280,11 +278,10 @@ actor FrameTail {
     let taken = Taken(start: place, frame: frame, time: time)
     recent.append(taken)
     bytes += size
-    place = taken.end
-    revision.store(place.revision, ordering: .releasing)
-    let reached = place.sequence
-    release { $0.sequence <= reached }
-    if place.sequence % FrameTail.markEvery == 0 { marks.append(place) }
+    let end = taken.end
+    reached.withLock { $0 = end }
+    release { $0.sequence <= end.sequence }
+    if end.sequence % FrameTail.markEvery == 0 { marks.append(end) }
     if bytes > FrameTail.recentBytes {
       let kept = recent.suffix(max(1, recent.count / 2))
       recent = Array(kept)
@@ -358,8 +355,8 @@ actor FrameTail {
   /// Goes on at the first of these places, if what came next here was trimmed before it was read.
   func resume(at places: [FramePlace]) {
     guard case .trimmed? = failure, let first = places.first, first.sequence > place.sequence else { return }
-    (place, marks, recent, bytes, lastRead) = (first, places, [], 0, nil)
-    revision.store(place.revision, ordering: .releasing)
+    (marks, recent, bytes, lastRead) = (places, [], 0, nil)
+    reached.withLock { $0 = first }
     failure = nil
   }
 

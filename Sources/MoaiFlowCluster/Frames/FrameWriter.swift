@@ -70,7 +70,7 @@ actor FrameWriter {
     var isSettled = true
     defer { if isSettled { leave() } }
     if let failure { throw failure }
-    let frame = Frame(number: count + 1, known: await tail.place, entries: try fitting(entries))
+    let frame = Frame(number: count + 1, known: tail.place, entries: try fitting(entries))
     let bytes = frame.bytes
     switch await send(bytes) {
     case .success(let place): return try await taken(place, frame, size: bytes.count)
@@ -197,7 +197,7 @@ actor FrameWriter {
   /// Finds out what became of a frame: an empty one takes its place, or finds it there.
   private func settle() async {
     while !isClosed {
-      let empty = Frame(number: count + 1, known: await tail.place, entries: [])
+      let empty = Frame(number: count + 1, known: tail.place, entries: [])
       let bytes = empty.bytes
       switch await send(bytes, forEver: true) {
       case .success(let place):
