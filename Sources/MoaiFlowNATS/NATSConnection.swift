@@ -77,6 +77,9 @@ package final class NATSConnection: Sendable {
   private let warn: @Sendable (String) -> Void
   private let route: Mutex<Route>
   private let waste: NATSWaste
+  private let outbox = NATSOutbox()
+  /// What the server took at most when it was last asked, in bytes.
+  private let payloadLimit: Atomic<Int>
   private let inbox: String
   private let requests = Mutex(Requests())
 
@@ -87,12 +90,16 @@ package final class NATSConnection: Sendable {
     (self.options, self.warn) = (options, warn)
     route = Mutex(Route(line: line))
     waste = NATSWaste(line.library)
+    payloadLimit = Atomic(line.largestPayload)
     inbox = "_INBOX.moai\(UInt64.random(in: 1 ... .max))"
     _ = hear("\(inbox).*", { [weak self] message in self?.take(message) })
   }
 
   /// What a message may have at most, in bytes.
-  var largestPayload: Int { line.largestPayload }
+  var largestPayload: Int {
+    if outbox.isFree { payloadLimit.store(line.largestPayload, ordering: .relaxed) }
+    return payloadLimit.load(ordering: .relaxed)
+  }
 
   var isClosed: Bool { hasClosed.load(ordering: .acquiring) }
 
@@ -111,6 +118,7 @@ package final class NATSConnection: Sendable {
       defer { route.hearers = [:] }
       return route
     }
+    outbox.drain()
     route.line.close()
     let open = requests.withLock { requests in
       defer { (requests.open, requests.echoed) = ([:], [:]) }
@@ -174,10 +182,11 @@ package final class NATSConnection: Sendable {
       idle = isLong ? nil : (since, now)
       return isLong
     }
-    if mustMoveOn, !isClosed { line.moveOn() }
+    if mustMoveOn, !isClosed { outbox.pass(line.moveOn) }
   }
 
   private func take(_ message: Message) {
+    outbox.noteMessage()
     guard let number = UInt64(message.subject.dropFirst(inbox.count + 1)) else { return }
     let done: Requests.Open? = requests.withLock { requests in
       guard var request = requests.remove(number) else { return nil }
@@ -222,8 +231,12 @@ package final class NATSConnection: Sendable {
   }
 
   /// Sends without waiting for an answer.
-  @discardableResult
-  func publish(_ subject: String, _ bytes: [UInt8], headers: [(String, String)] = [], reply: String? = nil) -> Bool {
+  func publish(_ subject: String, _ bytes: [UInt8], headers: [(String, String)] = []) {
+    outbox.pass { _ = self.send(subject, bytes, headers: headers, reply: nil) }
+  }
+
+  /// - Returns: whether the library has taken the message.
+  private func send(_ subject: String, _ bytes: [UInt8], headers: [(String, String)], reply: String?) -> Bool {
     let line = line
     let library = line.library.pointee
     var message: OpaquePointer?
@@ -265,8 +278,9 @@ package final class NATSConnection: Sendable {
           return !requests.isWatched
         }
         if mustWatch { Task { await watchRequests() } }
-        if Task.isCancelled || !publish(subject, bytes, headers: headers, reply: "\(inbox).\(number)") {
-          giveUp(number)
+        guard !Task.isCancelled else { return giveUp(number) }
+        outbox.pass { [self] in
+          if !send(subject, bytes, headers: headers, reply: "\(inbox).\(number)") { giveUp(number) }
         }
       }
     } onCancel: {

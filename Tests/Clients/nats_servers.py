@@ -37,11 +37,12 @@ class Servers:
 
     `disk`: the size of the first one's disk, as `mount` has it; who may not mount one skips the test.
     `wired`: they reach each other through lines that `cut_off` cuts.
+    `host`: where they listen for hubs; another one is for a network namespace of the test's own.
     """
 
     def __init__(
         self, count: int = 1, sync: str = "always", disk: str = "", accounts: str = ACCOUNTS, wired: bool = False,
-        payload: str = "8MB",
+        payload: str = "8MB", host: str = "127.0.0.1",
     ) -> None:
         self.folder = tempfile.TemporaryDirectory()
         self.disk = f"{self.folder.name}/0" if disk else ""
@@ -64,7 +65,7 @@ class Servers:
                 f'"nats-route://127.0.0.1:{self.wires[index, other].port if wired else routes[other]}"'
                 for other in range(count) if other != index)
             pathlib.Path(self.folder.name, f"{index}.conf").write_text(
-                f'server_name: "server-{index}"\nlisten: "127.0.0.1:{port}"\nhttp: "127.0.0.1:{monitor}"\n'
+                f'server_name: "server-{index}"\nlisten: "{host}:{port}"\nhttp: "127.0.0.1:{monitor}"\n'
                 f'jetstream {{ store_dir: "{self.folder.name}/{index}", sync_interval: {sync}, max_file_store: 1GB }}\n'
                 f"max_payload: {payload}\n{accounts}{cluster.format(route, peers, nowhere) if count > 1 else ''}\n")
             self.start(index)

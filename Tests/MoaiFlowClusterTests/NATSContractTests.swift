@@ -175,7 +175,8 @@ struct NATSContractTests {
       // No server ever counts from 0.
       other.publish("echo", [9], headers: [("Nats-Sequence", "0")])
       other.publish("echo", [9], headers: [("Nats-Sequence", "6")])
-      return other.publish("echo", message.bytes, headers: [("Nats-Sequence", "7")])
+      other.publish("echo", message.bytes, headers: [("Nats-Sequence", "7")])
+      return true
     }
     // The server has to know of both before anybody asks.
     _ = other.stream("unused", .unbounded) { _ in 0 }
