@@ -41,6 +41,8 @@ package final class NATSConnection: Sendable {
       /// The message, and the subject on which the servers publish it again once it is stored.
       let echo: (subject: String, bytes: [UInt8])?
       let caller: CheckedContinuation<[Message]?, Never>
+      /// On which the caller runs: the thread that hears the echo is lent to it.
+      let relay = Relay.current
       var answers: [Message] = []
       var heardAt = ContinuousClock.now
     }
@@ -207,8 +209,13 @@ package final class NATSConnection: Sendable {
       }
       return requests.remove(number)
     }
-    done?.caller.resume(returning: [message])
-    return done != nil
+    guard let done else { return false }
+    if let relay = done.relay {
+      relay.lend { done.caller.resume(returning: [message]) }
+    } else {
+      done.caller.resume(returning: [message])
+    }
+    return true
   }
 
   private func giveUp(_ number: UInt64) {

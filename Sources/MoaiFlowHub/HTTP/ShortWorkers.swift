@@ -1,3 +1,5 @@
+import HTTPTypes
+import MoaiFlow
 import NIOCore
 import Synchronization
 
@@ -6,6 +8,7 @@ import Synchronization
 final class ShortWorkers: Sendable {
   /// A request that came by the short way.
   struct Arrival: Sendable {
+    let time = NIODeadline.now()
     let request: ArrivedRequest
     let route: Route
     let segments: PathSegments
@@ -17,6 +20,8 @@ final class ShortWorkers: Sendable {
   private struct State {
     /// Those that wait for work, the last one to have had some at the end.
     var idle: [Inbox<Arrival>] = []
+    /// The one that runs on the relay, while it waits for work.
+    var relayed: Inbox<Arrival>?
     var isOver = false
   }
 
@@ -24,36 +29,58 @@ final class ShortWorkers: Sendable {
   private static let idleLimit = 256
 
   private let state = Mutex(State())
+  private let streak = Mutex(WritingStreak())
+  private let relay: Relay?
+
+  /// - Parameter relay: where the writes of a ``WritingStreak`` are answered; nil: where all others are.
+  init(relay: Relay?) { self.relay = relay }
 
   /// Has a request answered.
   func give(_ arrival: Arrival, _ hub: HubContext) {
-    if let worker = state.withLock({ $0.idle.popLast() }) { return worker.give(arrival) }
-    let worker = Inbox<Arrival>()
-    worker.give(arrival)
-    Task {
-      while let arrival = await worker.next() {
-        arrival.reply(await hub.answerWhole(arrival.request, by: arrival.route, arrival.segments, arrival.body))
-        guard rest(worker) else { return }
-      }
+    guard let relay, isOfStreak(arrival) else {
+      return (state.withLock { $0.idle.popLast() } ?? newWorker(hub, on: nil)).give(arrival)
+    }
+    relay.lend { (state.withLock { $0.relayed.take() } ?? newWorker(hub, on: relay)).give(arrival) }
+  }
+
+  private func isOfStreak(_ arrival: Arrival) -> Bool {
+    streak.withLock {
+      $0.begin(isWrite: arrival.route.writesOneKey, bytes: arrival.body.readableBytes, at: arrival.time)
     }
   }
 
+  private func newWorker(_ hub: HubContext, on executor: Relay?) -> Inbox<Arrival> {
+    let worker = Inbox<Arrival>()
+    Task(executorPreference: executor) { [self] in
+      while let arrival = await worker.next() {
+        let answer = await hub.answerWhole(arrival.request, by: arrival.route, arrival.segments, arrival.body)
+        // Before the reply, which the next request may follow at once.
+        if relay != nil {
+          let hasSucceeded = answer.status.kind == .successful
+          streak.withLock { $0.end(isWrite: arrival.route.writesOneKey, hasSucceeded: hasSucceeded, of: arrival.time) }
+        }
+        arrival.reply(answer)
+        guard rest(worker, isRelayed: executor != nil) else { return }
+      }
+    }
+    return worker
+  }
+
   /// - Returns: false: enough others wait already.
-  private func rest(_ worker: Inbox<Arrival>) -> Bool {
+  private func rest(_ worker: Inbox<Arrival>, isRelayed: Bool) -> Bool {
     state.withLock { state in
-      guard !state.isOver, state.idle.count < ShortWorkers.idleLimit else { return false }
-      state.idle.append(worker)
+      guard !state.isOver, isRelayed ? state.relayed == nil : state.idle.count < ShortWorkers.idleLimit else {
+        return false
+      }
+      if isRelayed { state.relayed = worker } else { state.idle.append(worker) }
       return true
     }
   }
 
   /// Lets them go. Requests that still come are answered.
   func end() {
-    let idle = state.withLock { state in
-      state.isOver = true
-      defer { state.idle = [] }
-      return state.idle
-    }
-    for worker in idle { worker.end() }
+    let waiting = state.withLock { exchange(&$0, with: State(isOver: true)) }
+    for worker in waiting.idle { worker.end() }
+    waiting.relayed?.end()
   }
 }
