@@ -147,7 +147,7 @@ let package = Package(
       dependencies: [
         "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowNATS", "MoaiFlowSetup", "MoaiFlowSQLite",
         "MoaiFlowTesting", "example-worker", "moai-flow", "moai-flow-dev",
-        .product(name: "Logging", package: "swift-log"),
+        .product(name: "Logging", package: "swift-log"), .product(name: "NIOEmbedded", package: "swift-nio"),
       ],
       swiftSettings: features),
     .testTarget(

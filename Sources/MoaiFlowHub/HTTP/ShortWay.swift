@@ -221,7 +221,7 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
     let measurement = RequestMeasurement(under: hub.meters.active(head.method.rawValue))
     let (loop, handler, hub) = (context.eventLoop, NIOLoopBound(self, eventLoop: context.eventLoop), hub)
     let arrival = ShortWorkers.Arrival(
-      request: ArrivedRequest(head, context.channel), route: route, segments: segments, body: body
+      time: .now(), request: ArrivedRequest(head, context.channel), route: route, segments: segments, body: body
     ) { answer in
       measurement.answered(hub.meters.of(route.path, head.method.rawValue, answer.status))
       let bytes = answer.bytes(isLast: head.isLast)

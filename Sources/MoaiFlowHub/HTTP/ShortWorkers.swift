@@ -8,7 +8,7 @@ import Synchronization
 final class ShortWorkers: Sendable {
   /// A request that came by the short way.
   struct Arrival: Sendable {
-    let time = NIODeadline.now()
+    let time: NIODeadline
     let request: ArrivedRequest
     let route: Route
     let segments: PathSegments
