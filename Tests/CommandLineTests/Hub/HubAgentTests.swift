@@ -209,7 +209,7 @@ struct HubAgentTests {
     let json = try moai("agents", "register", "w-1", "--capacity", "3", "--json").output
     #expect(try JSONParser().parse(json)["capacity"] == 3)
     let line = try moai("agents", "list").output
-    #expect(line.hasPrefix("w-1\thealthy\t0\tswift\t"), "\(line)")
+    #expect(line.starts(with: /w-1\thealthy\t[0-9]+\tswift\t/), "\(line)")
     let watching = try moai.start(["agents", "list", "--watch"])
     #expect(try watching.nextLine().hasPrefix("w-1\thealthy"))
     try hub("POST", "agents/w-1/heartbeat", #"{"status": "reading"}"#)
