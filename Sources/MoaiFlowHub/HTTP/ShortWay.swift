@@ -93,8 +93,13 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
     if isBusy, unread.readableBytes > 0 { wantsMore = true } else { context.read() }
   }
 
-  /// Whether a request is being answered, here or by the router.
-  private var isBusy: Bool { use.isAnswering || use.atRouter > 0 }
+  func channelWritabilityChanged(context: ChannelHandlerContext) {
+    context.fireChannelWritabilityChanged()
+    if context.channel.isWritable { resume() }
+  }
+
+  /// Whether a request is being answered, here or by the router, or more than 64 KiB of answers wait for the client to read.
+  private var isBusy: Bool { use.isAnswering || use.atRouter > 0 || context?.channel.isWritable == false }
 
   private var isWaitingForMore: Bool { !isBusy && unread.readableBytes > 0 }
 
@@ -189,7 +194,18 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
     guard unread.readableBytes == 0 else { return }
     let happened = events
     events = []
-    for event in happened { context.fireUserInboundEventTriggered(event) }
+    for event in happened { tell(event, context) }
+  }
+
+  /// The router closes a connection whose input has ended, and does not know of the answers that are still on their way from here.
+  private func tell(_ event: Any, _ context: ChannelHandlerContext) {
+    guard event as? ChannelEvent == .inputClosed, context.unsentBytes > 0 else {
+      return context.fireUserInboundEventTriggered(event)
+    }
+    context.writeAndFlush(wrapOutboundOut(.byteBuffer(ByteBuffer()))).assumeIsolatedUnsafeUnchecked().whenComplete {
+      _ in
+      context.fireUserInboundEventTriggered(event)
+    }
   }
 
   private func limitWait(_ context: ChannelHandlerContext) {
@@ -240,14 +256,16 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
     guard let context else { return }
     // A short one fits into the socket's buffer.
     let sent = answer.readableBytes > WholeAnswers.longest ? use.sending(nil, context) : nil
+    if isLast { (isOver, unread) = (true, ByteBuffer()) }
     context.writeAndFlush(wrapOutboundOut(.byteBuffer(answer)), promise: sent)
-    if isLast {
-      isOver = true
-      unread = ByteBuffer()
-      WholeAnswers.end(context)
-    }
+    if isLast { WholeAnswers.end(context) }
     resume()
   }
+}
+
+extension ChannelHandlerContext {
+  /// What waits for the system to take it.
+  fileprivate var unsentBytes: Int { (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
 }
 
 extension ArrivedRequest {

@@ -93,6 +93,39 @@ struct ShortWayTests {
     }
   }
 
+  @Test("a client that does not read is taken no further requests from, and has every answer once it does")
+  func slowReader() throws {
+    let hub = try HubProcess()
+    let state = "\(ShortWayTests.swarm)/state"
+    try hub("PUT", "state/large", #"{"agent_id": "a", "value": "\#(String(repeating: "x", count: 500_000))"}"#)
+    let connection = try HubConnection(port: hub.port)
+    let reads = String(repeating: ShortWayTests.request("GET \(state)/large"), count: 30)
+    try connection.send(reads + ShortWayTests.request("PUT \(state)/last", "", #"{"agent_id": "a", "value": 1}"#))
+    connection.finish()
+    // A hub that went on would be through with them before it is with these.
+    for _ in 0..<45 { try hub("GET", "state/large") }
+    #expect(try hub("GET", "state/last").status == 404)
+    let bytes = try connection.readToEnd()
+    #expect(bytes.count > 30 * 500_000)
+    #expect(String(decoding: bytes.suffix(1_000), as: UTF8.self).contains("HTTP/1.1 201"))
+  }
+
+  @Test("a client that says no more has all answers before the end, also those that wait in the hub")
+  func endsEarly() throws {
+    let hub = try HubProcess()
+    try hub("PUT", "state/large", #"{"agent_id": "a", "value": "\#(String(repeating: "x", count: 500_000))"}"#)
+    // At one of these counts the system has taken all answers but the last one.
+    let connections = try (1...10).map { count in
+      let connection = try HubConnection(port: hub.port)
+      let read = ShortWayTests.request("GET \(ShortWayTests.swarm)/state/large")
+      try connection.send(String(repeating: read, count: count))
+      connection.finish()
+      return connection
+    }
+    for _ in 0..<15 { try hub("GET", "state/large") }
+    #expect(try connections.map { try $0.readToEnd().count / 500_000 } == Array(1...10))
+  }
+
   @Test("requests of many connections at once are all answered, again and again")
   func crowd() throws {
     let hub = try HubProcess()
