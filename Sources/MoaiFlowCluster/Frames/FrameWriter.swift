@@ -13,6 +13,9 @@ actor FrameWriter {
   private static let blindness = 10.0
   /// Between two tries, in milliseconds.
   private static let pause = 20
+  /// Before the second try, in milliseconds. Servers tell of a frame a moment before they take the next one of its writer, and a quick
+  /// writer meets that moment.
+  private static let firstPause = 1
   /// How long others wait for what became of an append without an answer, in seconds.
   private static let doubtLimit = 5.0
 
@@ -180,7 +183,7 @@ actor FrameWriter {
         guard isOpen else { return .failure(.invalid(what)) }
         return .failure(.uncertain("\(reason); then it was refused: \(what)"))
       }
-      await MoaiFlowCluster.pause(milliseconds: FrameWriter.pause)
+      await MoaiFlowCluster.pause(milliseconds: tried == 1 ? FrameWriter.firstPause : FrameWriter.pause)
     }
     isBehind = lacksEntries
     return .failure(isOpen ? .uncertain(reason) : isClosed ? .closed : .failed(reason))
