@@ -36,11 +36,15 @@ final class ShortWorkers: Sendable {
   init(relay: Relay?) { self.relay = relay }
 
   /// Has a request answered.
-  func give(_ arrival: Arrival, _ hub: HubContext) {
+  ///
+  /// - Returns: whether it goes on with a streak.
+  func give(_ arrival: Arrival, _ hub: HubContext) -> Bool {
     guard let relay, isOfStreak(arrival) else {
-      return (state.withLock { $0.idle.popLast() } ?? newWorker(hub, on: nil)).give(arrival)
+      (state.withLock { $0.idle.popLast() } ?? newWorker(hub, on: nil)).give(arrival)
+      return false
     }
     relay.lend { (state.withLock { $0.relayed.take() } ?? newWorker(hub, on: relay)).give(arrival) }
+    return true
   }
 
   private func isOfStreak(_ arrival: Arrival) -> Bool {

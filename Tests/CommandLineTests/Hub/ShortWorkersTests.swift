@@ -44,11 +44,12 @@ struct ShortWorkersTests {
       let request = ArrivedRequest(
         method: method, path: path, query: nil, headers: [:], authority: "localhost", channel: channel)
       let body = ByteBuffer(string: method == .put ? #"{"agent_id": "ann", "value": \#(found.count)}"# : "")
-      hub.shortWorkers.give(
+      let isOfStreak = hub.shortWorkers.give(
         .init(time: time, request: request, route: place.route, segments: place.segments, body: body) {
           answer.yield(($0.status.code, Relay.current != nil))
         }, hub)
       found.append(try #require(await answers.first { _ in true }))
+      #expect(isOfStreak == found.last?.isRelayed)
     }
     #expect(found.map(\.status) == [201, 200, 200, 200])
     #expect(found.map(\.isRelayed) == [false, isOnServers, false, isOnServers])
