@@ -246,10 +246,13 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
     ) { answer in
       measurement.answered(hub.meters.of(route.path, head.method.rawValue, answer.status))
       var bytes = answer.bytes(isLast: head.isLast)
-      // First, so that who has the answer finds it counted.
-      measurement.end()
-      door.send(&bytes)
-      if bytes.readableBytes > 0 { loop.execute { [bytes] in handler.value.send(bytes, isLast: head.isLast) } }
+      // Whoever sends it counts it first, so that who has the answer finds it counted.
+      door.send(&bytes, after: measurement.end)
+      guard bytes.readableBytes > 0 else { return }
+      loop.execute { [bytes] in
+        measurement.end()
+        handler.value.send(bytes, isLast: head.isLast)
+      }
     }
     let isOfStreak = hub.shortWorkers.give(arrival, hub)
     if isOfStreak, !head.isLast { openSideDoor(context) }

@@ -29,9 +29,12 @@ final class SideDoor: Sendable {
   }
 
   /// Sends as much as the system takes at once, and leaves the rest in `answer`, for the event loop.
-  func send(_ answer: inout ByteBuffer) {
+  ///
+  /// - Parameter prepare: is called first, if the door is open.
+  func send(_ answer: inout ByteBuffer, after prepare: () -> Void = {}) {
     state.withLock { state in
       guard case .open(let socket) = state else { return }
+      prepare()
       // The event loop meets the same error, and knows what to do.
       answer.readWithUnsafeReadableBytes { max(0, write(socket, $0.baseAddress, $0.count)) }
       close(socket)

@@ -27,9 +27,10 @@ struct SideDoorTests {
     open()
     var (first, second) = (ByteBuffer(bytes: [1, 2]), ByteBuffer(bytes: [3]))
     let before = NIODeadline.now()
-    door.send(&first)
-    door.send(&second)
-    #expect((first.readableBytes, second.readableBytes) == (0, 1))
+    var prepared = 0
+    door.send(&first) { prepared += 1 }
+    door.send(&second) { prepared += 1 }
+    #expect((first.readableBytes, second.readableBytes, prepared) == (0, 1, 1))
     #expect(try #require(door.shut()) >= before)
     #expect(door.shut() == nil)
     #expect(try received() == [1, 2])
