@@ -135,7 +135,7 @@ class LoneWriter(unittest.TestCase):
         self.assertEqual(self.answers.read(), b"")
         self.assertEqual(self.hub.process.wait(timeout=30), 0)
 
-    def test_answers_that_wait_for_a_slow_reader_are_not_overtaken(self) -> None:
+    def test_a_writer_that_reads_slowly_is_held_back_and_has_all_answers(self) -> None:
         self.begin()
         large = "x" * 500_000
         self.line.sendall(request("PUT", "large", large))
