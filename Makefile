@@ -111,7 +111,7 @@ api-list: setup ## print the public symbols of the libraries
 	@Tests/Released/symbols.py .build/symbols
 
 .PHONY: rules
-rules: ## fail if a rule of docs/Semantics.md that is built has no test
+rules: ## fail if a rule of docs/internals/Semantics.md that is built has no test
 	@Tools/rules --self-check
 	@Tools/rules
 
