@@ -20,7 +20,7 @@ ROOT = Path(__file__).resolve().parents[2]
 INLINE_LINK = re.compile(r"\]\(\s*<?([^\s)>]+)>?(?:\s+\"[^\"]*\")?\s*\)")
 OTHER_LINK = re.compile(r"(?:^ {0,3}\[[^\]^]+\]: +|\b(?:src|href)=\")([^\s\"]+)", re.MULTILINE)
 # Pages of the manual are capitalized or numbered. Tests use lower-case names for the files of imaginary projects.
-MANUAL_PATH = re.compile(r"(?<![\w/.-])(docs/(?:[a-z]+/)*[A-Z0-9][\w-]*\.md(?:#[\w-]+)?)")
+MANUAL_PATH = re.compile(r"(?<![\w/.-])(docs/(?:[a-z]+/)*(?!README)[A-Z0-9][\w-]*\.md(?:#[\w-]+)?)")
 
 
 def tracked() -> list[Path]:

@@ -2,7 +2,8 @@
 
     MOAI_FLOW=.build/debug/moai-flow python3 -B -m unittest Tests/Docs/test_transcripts.py
 
-DOCS_PAGE=docs/Tasks.md limits the run to one page.
+DOCS_PAGE=docs/Tasks.md limits the run to one page. DOCS_UPDATE=1 writes changed output into the pages, except where the
+expected output has a `…` line or comes from the background. Review the result with `git diff`.
 
 A `console` block is a transcript. Lines that start with `$ ` are commands, and the lines below each are its expected
 stdout and stderr. All commands of a page run in order in one bash, in an empty folder (shown as /home/you/demo), with
@@ -156,12 +157,22 @@ def match(expected: list[str], printed: list[str]) -> dict[str, str] | None:
     return dict(zip(shown, found.groups(), strict=True)) if found else None
 
 
-def difference(expected: list[str], printed: list[str]) -> str:
-    # A line that matches appears in the page's form, so that only real differences are marked.
-    expected = tidy(expected)
+def as_shown(printed: list[str], expected: list[str], real: dict[str, str]) -> list[str]:
+    """The printed lines with the page's own ids and times, so that only real differences remain."""
+    shown = {value: key for key, value in real.items()}
     candidates = [line for line in expected if line.strip() != "…"]
-    printed = [next((e for e in candidates if match([e], [line]) is not None), line) for line in tidy(printed)]
-    return "\n".join(difflib.unified_diff(expected, printed, "page", "printed", lineterm="", n=100))
+    return [
+        next((candidate for candidate in candidates if match([candidate], [line]) is not None), None)
+        or ANY_REUSABLE.sub(lambda found: shown.get(found[0], found[0]), line)
+        for line in tidy(printed)]
+
+
+def updated(text: str, updates: list[tuple[Step, list[str]]]) -> str:
+    lines = text.split("\n")
+    for step, output in reversed(updates):
+        indentation, start = lines[step.line - 1].partition("$")[0], step.line + step.command.count("\n")
+        lines[start : start + len(tidy(step.output))] = [(indentation + line).rstrip() for line in output]
+    return "\n".join(lines)
 
 
 def wait_until(condition: Callable[[], bool], seconds: float) -> bool:
@@ -274,7 +285,8 @@ class Shell:
             self.bash.wait(5)
 
 
-def transcript_faults(text: str) -> list[str]:
+def transcript_faults(text: str, updates: list[tuple[Step, list[str]]] | None = None) -> list[str]:
+    """Runs a page. If `updates` is given, it collects the outputs that can be rewritten, which are then not faults."""
     transcript, faults, real = steps(text), [], {}
     if not transcript:
         return []
@@ -296,10 +308,15 @@ def transcript_faults(text: str) -> list[str]:
                 wait_until(lambda lines=expected: match(lines, shell.printed()) is not None, BACKGROUND_SECONDS)
             printed = shell.printed()
             if (found := match(expected, printed)) is None:
-                faults.append(place + difference(expected, printed))
                 # Keep the ids even so. Otherwise one wrong word would fail every later command.
                 ids = (ANY_REUSABLE.findall("\n".join(lines)) for lines in (expected, printed))
                 found = dict(zip(*ids, strict=False)) | real
+                printed = as_shown(printed, expected, found)
+                if updates is not None and "…" not in map(str.strip, expected):
+                    updates.append((step, printed))
+                else:
+                    lines = difflib.unified_diff(tidy(expected), printed, "page", "printed", lineterm="", n=100)
+                    faults.append(place + "\n".join(lines))
             real |= found
     return faults
 
@@ -375,17 +392,24 @@ def usage_faults(text: str) -> list[str]:
 
 
 class ManualTests(unittest.TestCase):
-    def check_pages(self, faults_of: Callable[[str], list[str]]) -> None:
+    def check_pages(self, faults_of: Callable[[Path], list[str]]) -> None:
         for page in pages():
             with self.subTest(page=os.path.relpath(page, ROOT)):
-                if faults := faults_of(page.read_text(encoding="utf-8")):
+                if faults := faults_of(page):
                     self.fail("\n\n" + "\n\n".join(faults))
 
     def test_transcripts_print_what_the_pages_show(self) -> None:
-        self.check_pages(transcript_faults)
+        def faults_of(page: Path) -> list[str]:
+            text, updates = page.read_text(encoding="utf-8"), [] if os.environ.get("DOCS_UPDATE") else None
+            faults = transcript_faults(text, updates)
+            if updates:
+                page.write_text(updated(text, updates), encoding="utf-8")
+            return faults
+
+        self.check_pages(faults_of)
 
     def test_commands_that_are_not_run_exist(self) -> None:
-        self.check_pages(usage_faults)
+        self.check_pages(lambda page: usage_faults(page.read_text(encoding="utf-8")))
 
 
 @unittest.skipIf(os.environ.get("DOCS_PAGE"), "only one page was asked for")
@@ -406,6 +430,11 @@ class RunnerTests(unittest.TestCase):
         shown, real = "a" * 16, "b" * 16
         self.assertEqual(self.faults(f"$ echo {real}-1", f"{shown}-1", f"$ echo {shown} | cut -c 1", "b"), [])
         self.assertEqual(len(self.faults(f"$ echo {real}-1", f"{shown}-2")), 1)
+
+    def test_an_update_rewrites_only_the_changed_output(self) -> None:
+        text, updates = "  ```console\n  $ seq \\\n  2\n  {}\n  $ echo a\n  a\n  ```", []
+        self.assertEqual(transcript_faults(text.format("old"), updates), [])
+        self.assertEqual(updated(text.format("old"), updates), text.format("1\n  2"))
 
     def test_a_project_page_runs_in_a_repository(self) -> None:
         lines = ["$ pwd; echo $MOAI_FLOW_DATA; git ls-files", "/home/you/shop", "", *PROJECT_FILES]
