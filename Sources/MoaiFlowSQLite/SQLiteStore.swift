@@ -6,7 +6,7 @@ import Synchronization
 /// The default engine: the journals of many swarms in one SQLite file, `swarms.sqlite`, in a folder of their own.
 ///
 /// What an append returned is on the disk (WAL with `synchronous = FULL`); concurrent appends, also to different
-/// swarms, share commits. One store at a time holds the folder. `docs/SQLite.md` describes the file and says what is
+/// swarms, share commits. One store at a time holds the folder. `docs/internals/SQLite.md` describes the file and says what is
 /// guaranteed under which failure.
 ///
 ///     let store = try await SQLiteStore(folder: "data")

@@ -1,6 +1,6 @@
 import GRDB
 
-/// The tables of the file, as `docs/SQLite.md` describes them, and the steps from one version to the next.
+/// The tables of the file, as `docs/internals/SQLite.md` describes them, and the steps from one version to the next.
 enum Schema {
   /// "Moai" in ASCII: what tells our files from other programs'.
   static let applicationID: Int32 = 0x4D6F_6169

@@ -6,7 +6,7 @@ import MoaiFlowTesting
 struct Simulate: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "simulate", abstract: "Run the swarm in a simulated world, once for each seed.",
-    discussion: "docs/Simulation.md says what a run is and what it checks.")
+    discussion: "docs/internals/Simulation.md says what a run is and what it checks.")
 
   @Option(help: "How many seeds to run.")
   var seeds = 2_000

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// The bugs that the simulator is known to find (docs/Simulation.md). Planting them takes an hour and is for `make bugs`;
+/// The bugs that the simulator is known to find (docs/internals/Simulation.md). Planting them takes an hour and is for `make bugs`;
 /// that they can still be planted is checked here.
 @Suite struct PlantedBugsTests {
   private static let root = URL(filePath: #filePath)

@@ -1,6 +1,6 @@
 extension CausalContext {
   /// Appends the replicas in order, each with its ranges: numbers as distances, so that a range which overlaps or
-  /// touches its predecessor, or starts at 0, has no encoding (`docs/Encoding.md`, "context").
+  /// touches its predecessor, or starts at 0, has no encoding (`docs/internals/Encoding.md`, "context").
   public func encode(into writer: inout ByteWriter) {
     let replicas = ranges.reduce(into: (count: 0, last: ReplicaID?.none)) { seen, range in
       if seen.last != range.replica { seen = (seen.count + 1, range.replica) }

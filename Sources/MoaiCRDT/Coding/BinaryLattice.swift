@@ -1,4 +1,4 @@
-/// The type of an encoded lattice: the second byte of every encoding (`docs/Encoding.md`).
+/// The type of an encoded lattice: the second byte of every encoding (`docs/internals/Encoding.md`).
 @frozen
 public enum LatticeKind: UInt8, Hashable, Sendable {
   case counter = 1

@@ -16,7 +16,7 @@ public struct DecodingFailure: Error, Hashable, Sendable {
   }
 
   public let reason: Reason
-  /// The field that was being read, in the words of `docs/Encoding.md`.
+  /// The field that was being read, in the words of `docs/internals/Encoding.md`.
   public let field: String
   /// Bytes from the start of the input.
   public let offset: Int

@@ -1,4 +1,4 @@
-/// Appends the primitives of the binary encodings (`docs/Encoding.md`) to a byte array.
+/// Appends the primitives of the binary encodings (`docs/internals/Encoding.md`) to a byte array.
 public struct ByteWriter: Sendable {
   public private(set) var bytes: [UInt8]
 

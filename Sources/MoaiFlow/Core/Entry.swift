@@ -48,7 +48,7 @@ extension Entry {
   /// What an entry has beside its command takes no more bytes than this.
   static let frameBytes = 320
 
-  /// The bytes that the journal keeps (`docs/Encoding.md`, "Entries").
+  /// The bytes that the journal keeps (`docs/internals/Encoding.md`, "Entries").
   public func encoded() -> [UInt8] {
     var writer = ByteWriter(reservingCapacity: 96)
     writer.varint(version)

@@ -9,7 +9,7 @@ extension StateTable: SlotTable {
     _modify { yield &keys }
   }
 
-  /// The bytes of a key's record for a checkpoint (`docs/Encoding.md`, "Checkpoint records").
+  /// The bytes of a key's record for a checkpoint (`docs/internals/Encoding.md`, "Checkpoint records").
   func record(in slot: Int) -> [UInt8] {
     let row = keys[slot]
     let header = row.record.header

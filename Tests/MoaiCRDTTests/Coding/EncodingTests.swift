@@ -2,7 +2,7 @@ import MoaiCRDT
 import MoaiFlowTesting
 import Testing
 
-/// The bytes of `docs/Encoding.md`, what the decoders refuse and where, and every damage to small encodings.
+/// The bytes of `docs/internals/Encoding.md`, what the decoders refuse and where, and every damage to small encodings.
 @Suite("§4.9 encoding") struct EncodingTests {
   static let a = ReplicaID(0x11)
   static let b = ReplicaID(0x22)
