@@ -101,7 +101,8 @@ extension SwarmMachine {
   mutating func superviseAgents(now: Int64, isWriting: Bool) {
     guard stopped == nil else { return }
     if !hasPaused {
-      supervisedAt = instant.monotonic
+      supervisedAt = instant
+      retireAgents()
     } else if !isWriting {
       // The writer sees it, too, and resumes the leases first.
       accept(entry(.journal(.tick)))
@@ -124,7 +125,7 @@ extension SwarmMachine {
       }
       let lastSign = suspect.silence.map { now - $0 }
       accused[suspect.agent] = instant.monotonic
-      accept(entry(.agent(.fail(suspect.agent, incarnation: suspect.incarnation, lastSign: lastSign))))
+      accept(entry(.agent(.fail(suspect.agent, incarnation: suspect.incarnation, lastSign: lastSign)), version: 1))
     }
   }
 

@@ -26,9 +26,11 @@ public struct AgentConcerns: Sendable, Hashable {
   public let notice: AgentNotice
   /// From where the next wait goes on, so that it hears of nothing twice.
   public let cursor: Cursor
+  /// How many tasks the agent lost without releasing them. They are one cause of the kind `outcome`.
+  public let lostLeases: Int
 
-  package init(kinds: [Kind], notice: AgentNotice, cursor: Cursor) {
-    (self.kinds, self.notice, self.cursor) = (kinds, notice, cursor)
+  package init(kinds: [Kind], notice: AgentNotice, cursor: Cursor, lostLeases: Int = 0) {
+    (self.kinds, self.notice, self.cursor, self.lostLeases) = (kinds, notice, cursor, lostLeases)
   }
 }
 
@@ -80,7 +82,11 @@ private struct ConcernsErrand: FacetErrand {
       var isOver = !kinds.isEmpty
       if case .gaveUp = news { isOver = true }
       guard !isOver else {
-        return .done(AgentConcerns(kinds: kinds, notice: swarm.notice(for: agent), cursor: swarm.cursor))
+        let known = since.flatMap { $0.epoch == swarm.epoch ? $0.revision : nil }
+        let lost = swarm.core.tasks.lost.losses(
+          of: agent, after: known ?? swarm.core.roster.catchUps[agent].position[.outcomes].order)
+        return .done(
+          AgentConcerns(kinds: kinds, notice: swarm.notice(for: agent), cursor: swarm.cursor, lostLeases: lost.count))
       }
       // Who holds a task may wait for an answer that it needs.
       let isIdle = swarm.core.tasks.held[agent]?.isEmpty != false

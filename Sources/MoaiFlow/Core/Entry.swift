@@ -42,6 +42,17 @@ public struct Entry: Sendable, Hashable {
 
   /// Whether reservations go on, too, that nobody could renew (rule §9.5).
   package var prolongsReservations: Bool { version == 1 && command.resumes }
+
+  /// Whether the entry applies the rules for long-lived task lists and short-lived agents (rules §7.7, §9.2, §9.6).
+  ///
+  /// A claim uses the swarm's aging setting, an edited task keeps its place, a broadcast skips a failed agent whose mailbox
+  /// is full, and an ephemeral agent that leaves or fails loses its assigned tasks.
+  package var followsSessionRules: Bool { version == 1 && command.hasSessionRules }
+
+  /// Whether a hub wrote the entry to retire an agent (rule §7.7).
+  package var retiresAgent: Bool {
+    if case .agent(.unregister) = command { followsSessionRules && author == .journal } else { false }
+  }
 }
 
 extension Entry {
@@ -84,13 +95,24 @@ extension Command {
   fileprivate var movesHorizon: Bool { if case .journal(.trim) = self { true } else { false } }
   fileprivate var resumes: Bool { if case .journal(.resumed) = self { true } else { false } }
 
+  fileprivate var hasSessionRules: Bool {
+    switch self {
+    case .task(.claim, _), .task(.change, _), .agent(.unregister), .agent(.fail): true
+    case .task(.complete(_, _, _, let messages), _), .message(.send(let messages), _):
+      messages.contains { $0.recipient == .everyone }
+    default: false
+    }
+  }
+
   fileprivate static let newestVersion = HorizonRelease.answers.rawValue
   fileprivate var newestVersion: UInt64 {
-    movesHorizon ? Command.newestVersion : removesAhead || resumes ? 1 : 0
+    movesHorizon ? Command.newestVersion : removesAhead || resumes || hasSessionRules ? 1 : 0
   }
 
   /// The one that it gets unless somebody chooses: the oldest that says all, which hubs of before understand, too.
-  fileprivate var version: UInt64 { movesHorizon ? HorizonRelease.deletions.rawValue : removesAhead ? 1 : 0 }
+  fileprivate var version: UInt64 {
+    movesHorizon ? HorizonRelease.deletions.rawValue : removesAhead || hasSessionRules ? 1 : 0
+  }
 }
 
 extension ByteReader {

@@ -212,15 +212,7 @@ package struct SwarmState: Sendable {
         if !changes.isEmpty { digest(transaction) }
         return (.replica(outcome), changes)
       case .agent(let command):
-        let outcome: AgentOutcome
-        (outcome, event) = try roster.apply(command, at: revision, time)
-        guard event != nil else { return (.agent(outcome), []) }
-        links = nil
-        returnLeases(after: event)
-        mail.note(event)
-        // It may have registered with more than it had.
-        tasks.feedsClaims = true
-        return (.agent(outcome), [])
+        return (.agent(try apply(command, by: entry, event: &event)), [])
       case .task(let command, let epoch):
         let (result, changes) = try apply(command, of: epoch, by: entry, in: &transaction, expired: expired)
         if !changes.isEmpty || !command.writes.isEmpty {
@@ -228,7 +220,7 @@ package struct SwarmState: Sendable {
           digest(transaction)
         }
         return (result, changes)
-      case .message(let command, let epoch): return (.message(try apply(command, of: epoch, by: entry.author)), [])
+      case .message(let command, let epoch): return (.message(try apply(command, of: epoch, by: entry)), [])
       case .consensus(let command, let epoch):
         let (outcome, changes) = try apply(command, of: epoch, by: entry, in: &transaction, expired: expired)
         if decidedWrites != nil {

@@ -36,7 +36,7 @@ extension SwarmMachine {
   ) -> CommandQueue.Answer? {
     let applied = core.apply(entry, revision: revision, appendedAt: appendedAt, payloadHash: payload.stableHash)
     bytesSinceCheckpoint += payload.count
-    if case .journal(.resumed) = entry.command { supervisedAt = instant.monotonic }
+    if case .journal(.resumed) = entry.command { supervisedAt = instant }
     if case .journal(.trim) = entry.command { latestWrites.forget(upTo: core.horizon.revision) }
     publish(applied)
     let item = queue.takeWritten(entry)

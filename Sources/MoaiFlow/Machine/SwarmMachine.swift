@@ -46,7 +46,9 @@ package struct SwarmMachine: Sendable {
   /// Agents whose failure is on its way, and since when.
   var accused: [AgentID: Int64] = [:]
   /// When the agents were last looked after, or leases were resumed.
-  var supervisedAt: Int64?
+  var supervisedAt: Instant?
+  /// When agents were last checked for retirement, by the wall clock.
+  var retirementCheckedAt: Int64?
 
   /// The last entry after which there was more to claim than before, as far as this process knows.
   var fedAt: Revision = 0

@@ -58,17 +58,20 @@ struct MailTable: Sendable {
     fileprivate var routes: [MessageRoute?] = []
   }
 
-  /// - Parameter links: where one of them is routed.
+  /// - Parameters:
+  ///   - links: where one of them is routed.
+  ///   - skippingFailedIfFull: whether a broadcast leaves out a failed agent that has no room for it.
   /// - Throws: if one of the recipients is unknown, cannot be reached, or has no room.
   mutating func plan(
-    _ messages: [OutgoingMessage], by sender: AgentID, to roster: AgentTable, along links: Topology?, at time: Int64
+    _ messages: [OutgoingMessage], by sender: AgentID, to roster: AgentTable, along links: Topology?, at time: Int64,
+    skippingFailedIfFull: Bool
   ) throws(MessageRefusal) -> Plan {
     var plan = Plan()
     var added: [AgentID: (count: Int, bytes: Int)] = [:]
     for message in messages {
       let links = message.isRouted ? links : nil
       if let links, !links.contains(sender) { throw .unreachable(sender) }
-      let recipients: [AgentID]
+      var recipients: [AgentID]
       var route = links.map { MessageRoute.links($0) }
       switch message.recipient {
       case .agent(let agent):
@@ -81,6 +84,13 @@ struct MailTable: Sendable {
       case .everyone: recipients = (links?.members ?? roster.registered).filter { $0 != sender }
       }
       let weight = message.body.encodedSize + 64
+      if skippingFailedIfFull, message.recipient == .everyone, roster.failed > 0 {
+        recipients.removeAll { agent in
+          let before = added[agent] ?? (0, 0)
+          return roster[agent]?.failure != nil
+            && !hasRoom(agent, for: (before.count + 1, before.bytes + weight), at: time)
+        }
+      }
       for agent in recipients {
         let before = added[agent] ?? (0, 0)
         added[agent] = (before.count + 1, before.bytes + weight)
@@ -90,13 +100,16 @@ struct MailTable: Sendable {
     }
     for agent in added.keys.sorted() {
       guard let new = added[agent] else { continue }
-      settle(agent, at: time)
-      let box = boxes[agent]
-      guard (box?.openCount ?? 0) + new.count <= limits.mailbox,
-        (box?.openBytes ?? 0) + new.bytes <= MailTable.mailboxBytes
-      else { throw .mailboxFull(agent) }
+      guard hasRoom(agent, for: new, at: time) else { throw .mailboxFull(agent) }
     }
     return plan
+  }
+
+  private mutating func hasRoom(_ agent: AgentID, for new: (count: Int, bytes: Int), at time: Int64) -> Bool {
+    settle(agent, at: time)
+    let box = boxes[agent]
+    return (box?.openCount ?? 0) + new.count <= limits.mailbox
+      && (box?.openBytes ?? 0) + new.bytes <= MailTable.mailboxBytes
   }
 
   mutating func send(
@@ -202,10 +215,10 @@ struct MailTable: Sendable {
   private mutating func depart(_ agent: AgentID) {
     guard boxes[agent] != nil else { return }
     departed.append(agent)
-    if departed.count > limits.departedMailboxes { empty(departed.removeFirst()) }
+    if departed.count > limits.departedMailboxes { discardMailbox(of: departed.removeFirst()) }
   }
 
-  private mutating func empty(_ agent: AgentID) {
+  mutating func discardMailbox(of agent: AgentID) {
     for id in boxes[agent]?.order ?? [] { _ = remove(id, from: agent) }
   }
 

@@ -2,11 +2,12 @@ import MoaiCRDT
 
 extension SwarmState {
   mutating func apply(
-    _ command: MessageCommand, of epoch: Epoch, by agent: AgentID
+    _ command: MessageCommand, of epoch: Epoch, by entry: Entry
   ) throws(MessageRefusal) -> MessageOutcome {
+    let agent = entry.author
     switch command {
     case .send(let messages):
-      let plan = try plan(messages, by: agent)
+      let plan = try plan(messages, by: entry)
       return send(messages, plan, by: agent, of: epoch)
     case .receive(let limit, let visibility, let replyTo):
       return mail.receive(limit, for: agent, visibility: visibility, replyTo: replyTo, at: time)
@@ -15,9 +16,10 @@ extension SwarmState {
   }
 
   /// - Throws: if one of the recipients is unknown, cannot be reached, or has no room.
-  mutating func plan(_ messages: [OutgoingMessage], by sender: AgentID) throws(MessageRefusal) -> MailTable.Plan {
+  mutating func plan(_ messages: [OutgoingMessage], by entry: Entry) throws(MessageRefusal) -> MailTable.Plan {
     let links = messages.contains { $0.isRouted } ? topology() : nil
-    return try mail.plan(messages, by: sender, to: roster, along: links, at: time)
+    return try mail.plan(
+      messages, by: entry.author, to: roster, along: links, at: time, skippingFailedIfFull: entry.followsSessionRules)
   }
 
   @discardableResult

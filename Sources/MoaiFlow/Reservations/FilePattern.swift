@@ -22,15 +22,16 @@ public struct FilePattern: Sendable, Hashable, CustomStringConvertible {
   /// Signs in it that stand for any number of others. Each makes a comparison as much longer as the other pattern is.
   static let starLimit = 16
 
-  /// Several slashes behind each other count as one.
+  /// Creates one pattern. Use ``expanding(_:)`` for text from a person or a model, which may stand for several.
   ///
-  /// - Throws: for what is empty, too long, or steps out of the project.
+  /// A leading `./`, repeated slashes and trailing spaces are dropped, and classes such as `[[:digit:]]` are supported.
+  ///
+  /// - Throws: if the text is empty, too long, outside the project, or lists alternatives in braces.
   public init(_ text: String) throws(NameError) {
-    var plain = ""
-    for sign in text.unicodeScalars where sign != "/" || plain.unicodeScalars.last != "/" {
-      plain.unicodeScalars.append(sign)
+    guard !FilePattern.hasBraceGroup(text) else {
+      throw FilePattern.refusal("lists alternatives in braces; use FilePattern.expanding(_:), or give each of them")
     }
-    try self.init(stored: plain)
+    try self.init(stored: try FilePattern.normalized(text))
   }
 
   /// A pattern as an entry has it. By its text was decided what it excludes, also where that has several slashes, and replays need the same
@@ -62,7 +63,30 @@ public struct FilePattern: Sendable, Hashable, CustomStringConvertible {
   /// - Parameter path: from the top of the project, without a slash at its beginning.
   public func matches(_ path: String) -> Bool {
     // Behind a slash stands what lies below a folder, and not that itself.
-    automaton.matches(path) || Array((path + (text.string.hasSuffix("/") ? "" : "/")).utf8).starts(with: literal)
+    let whole = path + (text.string.hasSuffix("/") ? "" : "/")
+    if whole.utf8.starts(with: literal) { return true }
+    // Comparing characters makes the composed and the decomposed spelling of a letter equal, as they are on macOS.
+    if literal.contains(where: { $0 >= 0x80 }), whole.starts(with: String(decoding: literal, as: UTF8.self)) {
+      return true
+    }
+    return automaton.matches(path)
+  }
+
+  /// The file or folder below which all matches lie. Empty if they can be anywhere in the project.
+  package var fixedPrefix: String {
+    let segments = text.string.split(separator: "/")
+    guard text.string.hasPrefix("/") || segments.count > 1 || isPath else { return "" }
+    var fixed: [String] = []
+    for segment in segments {
+      var (name, isEscaped) = (String.UnicodeScalarView(), false)
+      for scalar in segment.unicodeScalars {
+        if !isEscaped, scalar == "*" || scalar == "?" || scalar == "[" { return fixed.joined(separator: "/") }
+        isEscaped = !isEscaped && scalar == "\\"
+        if !isEscaped { name.append(scalar) }
+      }
+      fixed.append(String(name))
+    }
+    return fixed.joined(separator: "/")
   }
 
   /// Whether it surely matches whatever another one does. If both stand for several files, only equal ones count.
@@ -230,6 +254,8 @@ private struct PathAutomaton: Sendable {
   }
 
   func matches(_ path: String) -> Bool {
+    // Hooks compare a file with every reservation, and most differ in their first letters.
+    guard zip(beginning.utf8, path.utf8).allSatisfy({ $0 == $1 }) || beginning.contains("//") else { return false }
     var current = spread([0])
     for sign in path.unicodeScalars {
       var next: Set<Int> = []

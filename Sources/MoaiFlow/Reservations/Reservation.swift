@@ -47,7 +47,7 @@ public struct ReservationPage: Sendable, Hashable {
 
 extension ReservationRequest {
   /// Names, and patterns, in one reservation. Raising it makes each comparison with others longer.
-  static let thingLimit = 64
+  package static let thingLimit = 64
   static let nameBytes = 512
   static let purposeBytes = 1_024
 

@@ -83,7 +83,10 @@ extension SwarmSettings {
     writer.optional(retention.milliseconds)
     writer.optional(retention.entries)
     // Left out where it is the usual one, as by versions that knew no other.
-    if topology != TopologyPlan() { topology.encode(into: &writer) }
+    if topology != TopologyPlan() || limits.hasLaterFields { topology.encode(into: &writer) }
+    guard limits.hasLaterFields else { return }
+    writer.optional(limits.taskAgingMilliseconds)
+    writer.signed(limits.retireAfterMilliseconds)
   }
 
   init(from reader: inout ByteReader) throws(DecodingFailure) {
@@ -118,9 +121,24 @@ extension SwarmSettings {
     self.init(policies: policies, limits: limits, retention: retention)
     guard !reader.isAtEnd else { return }
     topology = try TopologyPlan(from: &reader)
+    guard reader.isAtEnd else {
+      self.limits.taskAgingMilliseconds = try reader.optionalSigned("settings.task_aging_ms")
+      self.limits.retireAfterMilliseconds = try reader.signed("settings.retire_after_ms")
+      guard self.limits.hasLaterFields else {
+        throw reader.failure(.malformed("the default limits must be left out"), "settings.retire_after_ms")
+      }
+      return
+    }
     guard topology != TopologyPlan() else {
       throw reader.failure(.malformed("the default topology must be left out"), "topology")
     }
+  }
+}
+
+extension SwarmLimits {
+  /// Whether a limit that is stored after the topology differs from its default.
+  fileprivate var hasLaterFields: Bool {
+    taskAgingMilliseconds != nil || retireAfterMilliseconds != SwarmLimits.defaultRetireAfter
   }
 }
 

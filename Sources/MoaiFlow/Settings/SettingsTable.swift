@@ -39,6 +39,13 @@ struct SettingsTable: Sendable {
     guard durations ~= settings.limits.replicaIdleMilliseconds else {
       throw .limit("limits.replica_idle_ms is \(settings.limits.replicaIdleMilliseconds), allowed are \(durationText)")
     }
+    let limits = settings.limits
+    for (name, duration) in [
+      ("task_aging_ms", limits.taskAgingMilliseconds), ("retire_after_ms", limits.retireAfterMilliseconds),
+    ] {
+      guard let duration, !durations.contains(duration) else { continue }
+      throw .limit("limits.\(name) is \(duration), allowed are \(durationText)")
+    }
     guard TopologyPlan.widths ~= settings.topology.width else {
       throw .limit(
         "topology.width is \(settings.topology.width), allowed are \(TopologyPlan.widths.lowerBound) to "

@@ -82,7 +82,15 @@ public struct SwarmLimits: Sendable, Hashable {
   /// Milliseconds of journal time after which an offline replica that sent nothing is closed (rule §5.6). Raising it
   /// keeps what it reserved longer from others; lowering it makes replicas that were away long take a new name.
   public var replicaIdleMilliseconds: Int64
+  /// Milliseconds of waiting after which a ready task counts as one priority higher (rule §9.2). Nil: a higher priority
+  /// always comes first, so a steady supply of urgent tasks can starve the others.
+  public var taskAgingMilliseconds: Int64?
+  /// Milliseconds after which a failed agent is unregistered (rule §7.7). Until then it collects broadcasts and keeps its
+  /// assigned tasks.
+  public var retireAfterMilliseconds = SwarmLimits.defaultRetireAfter
 
+  /// One day.
+  public static let defaultRetireAfter: Int64 = 24 * 60 * 60 * 1000
   public static let maximumValueBytes = 512 * 1024
   /// Thirty days.
   public static let defaultReplicaIdle: Int64 = 30 * 24 * 60 * 60 * 1000

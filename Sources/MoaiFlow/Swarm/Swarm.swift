@@ -93,7 +93,7 @@ public actor Swarm {
     step { $0.admitAgents() }
     try await resumeLeases()
     step { machine in
-      machine.supervisedAt = machine.instant.monotonic
+      machine.supervisedAt = machine.instant
       machine.trustHolders()
     }
     await finishTrimming()

@@ -39,13 +39,15 @@ extension SwarmMachine {
   var hasPaused: Bool {
     guard options.resumesLeases else { return false }
     // Nor could anybody while nothing could be written.
-    let mayHave = [supervisedAt, writesFailSince]
+    let mayHave = [supervisedAt?.monotonic, writesFailSince]
       .contains { $0.map { instant.monotonic - $0 > options.pauseLimit } ?? false }
-    return mayHave && core.hasLeases
+    // Leases follow the wall clock. If it jumps forward, they lose time in which their holders could not renew.
+    let hasJumped = supervisedAt.map { instant.wall - $0.wall > options.pauseLimit } ?? false
+    return (mayHave || hasJumped) && core.hasLeases
   }
 
   /// Notes that leases could be renewed all the time, here or at another hub.
-  mutating func noteService() { (supervisedAt, writesFailSince) = (instant.monotonic, nil) }
+  mutating func noteService() { (supervisedAt, writesFailSince) = (instant, nil) }
 
   var resumption: Entry {
     entry(.journal(.resumed(after: core.revision)), version: core.reservations.hasTimed ? 1 : 0)

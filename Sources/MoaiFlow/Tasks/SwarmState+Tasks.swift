@@ -24,16 +24,18 @@ extension SwarmState {
       // A proposal that it waits for already may have been decided long ago, and be forgotten.
       let known = tasks[task].flatMap { record in record.specification.approval.map { ($0, record.approval) } }
       let approval = try specification.approval.map { try $0 == known?.0 ? known?.1 : standing(of: $0) } ?? nil
-      return (
-        .task(try tasks.change(task, to: specification, since: since, approval: approval, moment, &deadlines)), []
-      )
+      let outcome = try tasks.change(
+        task, to: specification, since: since, approval: approval, keepingPlace: entry.followsSessionRules, moment,
+        &deadlines)
+      return (.task(outcome), [])
     case .claim(let count, let lease):
       let (capabilities, capacity) = ability(of: entry.author)
       return (
         .task(
           tasks.claim(
             count, for: entry.author, capabilities: capabilities, capacity: capacity, lease: lease,
-            reserved: reservedByOthers(than: entry.author), moment, &deadlines)),
+            in: entry.followsSessionRules ? claimOrder : .original, reserved: reservedByOthers(than: entry.author),
+            moment, &deadlines)),
         []
       )
     case .take(let task, let lease):
@@ -62,7 +64,7 @@ extension SwarmState {
         return (.task(.completed(token.task, first.keys)), [])
       }
       try tasks.requireHeld(token, by: entry.author)
-      let mail = try plan(messages, by: entry.author)
+      let mail = try plan(messages, by: entry)
       let (keys, changes) = try write(writes, in: &transaction, expired: expired)
       send(messages, mail, by: entry.author, of: epoch)
       let completion = TaskCompletion(
@@ -102,15 +104,20 @@ extension SwarmState {
     return (Set(profile.capabilities).union([name]), profile.capacity)
   }
 
+  /// The order in which a new claim takes tasks.
+  var claimOrder: ClaimOrder { ClaimOrder(agingMilliseconds: settings.settings.limits.taskAgingMilliseconds) }
+
   /// Whether a claim would get something now.
   ///
   /// - Parameter looks: how many tasks are looked at whose files others have reserved, before there is said to be one.
   mutating func hasTask(for agent: AgentID, looks: Int = TaskTable.looks) -> Bool {
     let (capabilities, capacity) = ability(of: agent)
-    guard let next = tasks.nextTask(for: agent, capabilities: capabilities, capacity: capacity) else { return false }
+    guard let next = tasks.nextTask(for: agent, capabilities: capabilities, capacity: capacity, in: claimOrder) else {
+      return false
+    }
     if tasks[next]?.specification.files.isEmpty != false { return true }
     let reserved = reservedByOthers(than: agent)
-    return reserved.isEmpty || tasks.hasFreeTask(for: capabilities, reserved: reserved, looks: looks)
+    return reserved.isEmpty || tasks.hasFreeTask(for: capabilities, in: claimOrder, reserved: reserved, looks: looks)
   }
 
   private mutating func create(

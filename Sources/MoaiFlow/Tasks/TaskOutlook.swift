@@ -53,6 +53,8 @@ public struct TaskOutlook: Sendable, Hashable {
   public let fileHolder: AgentID?
   /// What others hold, the most awaited first: the first ten.
   public let holdings: [Holding]
+  /// An agent that has a ready task assigned to it, but is not registered or has failed.
+  public internal(set) var absentAssignee: AgentID?
 
   static let holdingLimit = 10
   /// Tasks that are looked at for their reasons. Raising it makes claims slower that find nothing.
@@ -76,6 +78,10 @@ extension TaskOutlook: CustomStringConvertible {
       )
     } else if let first = holdings.first {
       parts.append("others are at tasks such as \(first.quotedTitle), which \(first.holder)")
+    }
+    if let absentAssignee {
+      parts.append(
+        "a task is assigned to \(absentAssignee), which is not in the swarm now: assign it to another agent or to none")
     }
     if dead > 0 {
       parts.append("\(tasks(dead)) \(dead == 1 ? "is" : "are") dead: requeue or cancel \(dead == 1 ? "it" : "them")")
@@ -128,10 +134,11 @@ extension SwarmMachine {
         silence: health.standing(of: holder, at: instant.monotonic)?.silence, waiting: waiting)
     }
     func count(_ state: TaskState) -> Int { tasks.counts[state] ?? 0 }
-    let (reasons, fileHolder) = core.reasonsAgainstTasks(for: agent)
+    let (reasons, fileHolder, absentAssignee) = core.reasonsAgainstTasks(for: agent)
     return TaskOutlook(
       ready: count(.ready), held: count(.leased), waiting: count(.waiting), blocked: count(.blocked),
-      dead: count(.dead), completed: count(.completed), reasons: reasons, fileHolder: fileHolder, holdings: holdings)
+      dead: count(.dead), completed: count(.completed), reasons: reasons, fileHolder: fileHolder, holdings: holdings,
+      absentAssignee: absentAssignee)
   }
 
   // MARK: Silent holders
@@ -187,20 +194,26 @@ extension SwarmState {
   /// Why an agent does not get tasks that nobody holds, and who has files that one of them needs.
   fileprivate func reasonsAgainstTasks(
     for agent: AgentID
-  ) -> (reasons: [TaskOutlook.Reason: Int], fileHolder: AgentID?) {
+  ) -> (reasons: [TaskOutlook.Reason: Int], fileHolder: AgentID?, absentAssignee: AgentID?) {
     let open: [TaskState] = [.ready, .waiting, .blocked]
     var left = min(TaskOutlook.looks, open.reduce(0) { $0 + (tasks.counts[$1] ?? 0) })
-    guard left > 0 else { return ([:], nil) }
+    guard left > 0 else { return ([:], nil, nil) }
     let (capabilities, capacity) = ability(of: agent)
     let hasRoom = tasks.hasRoom(for: agent, capacity: capacity)
     let reserved = tasks.nameFiles ? reservations.holdings(ofOthersThan: agent, tasks) : []
 
     var fileHolder: AgentID?
+    var absentAssignee: AgentID?
     func reason(against task: TaskRecord) -> TaskOutlook.Reason? {
       let wanted = task.specification
       switch task.state {
       case .ready:
-        if wanted.agent ?? agent != agent { return .assigned }
+        if let assignee = wanted.agent, assignee != agent {
+          // An agent that has never registered may be a script that only claims.
+          let hasGone = roster.rows.slot(of: assignee) != nil && roster[assignee].map { $0.failure != nil } ?? true
+          if hasGone { absentAssignee = min(absentAssignee ?? assignee, assignee) }
+          return .assigned
+        }
         if !wanted.requiredCapabilities.allSatisfy({ capabilities.contains(UTF8String($0)) }) { return .capabilities }
         if !hasRoom { return .capacity }
         guard let holder = tasks.holder(of: wanted.files, among: reserved) else { return nil }
@@ -221,6 +234,6 @@ extension SwarmState {
       left -= 1
       if left == 0 { break }
     }
-    return (reasons, fileHolder)
+    return (reasons, fileHolder, absentAssignee)
   }
 }

@@ -3,7 +3,7 @@ public import MoaiCRDT
 /// What the journal knows of a task.
 public struct TaskRecord: Sendable, Hashable {
   public var specification: TaskSpecification { request.specification }
-  private let request: Request
+  private var request: Request
   public let author: AgentID
   /// Journal time, in milliseconds since 1970; so are all instants here.
   public let createdAt: Int64
@@ -67,6 +67,14 @@ public struct TaskRecord: Sendable, Hashable {
     var new = TaskRecord(specification, by: author, at: revision, createdAt)
     (new.state, new.attempt, new.failures, new.end, new.readyAt) = (state, attempt, failures, end, readyAt)
     return new
+  }
+
+  /// The same task in the same state, for any agent.
+  var unassigned: TaskRecord {
+    var (record, wanted) = (self, specification)
+    wanted.agent = nil
+    record.request = Request(wanted)
+    return record
   }
 
   init(_ specification: TaskSpecification, by author: AgentID, at revision: Revision, _ time: Int64) {

@@ -8,11 +8,11 @@ extension TaskTable {
 
   /// Whether there is a ready task whose files nobody else has, or may be one behind so many others.
   mutating func hasFreeTask(
-    for capabilities: Set<UTF8String>, reserved: [ReservationTable.Holding], looks: Int
+    for capabilities: Set<UTF8String>, in order: ClaimOrder, reserved: [ReservationTable.Holding], looks: Int
   ) -> Bool {
     var seen: [TaskID] = []
     defer { for task in seen { if let record = tasks[task] { queue.insert(task, record) } } }
-    while let task = pop(for: capabilities) {
+    while let task = pop(for: capabilities, in: order) {
       seen.append(task)
       guard seen.count < looks else { return true }
       if holder(of: tasks[task]?.specification.files ?? [], among: reserved) == nil { return true }
@@ -21,9 +21,11 @@ extension TaskTable {
   }
 
   /// What a claim would get first, if nobody has reserved its files.
-  mutating func nextTask(for agent: AgentID, capabilities: Set<UTF8String>, capacity: Int64?) -> TaskID? {
+  mutating func nextTask(for agent: AgentID, capabilities: Set<UTF8String>, capacity: Int64?, in order: ClaimOrder)
+    -> TaskID?
+  {
     guard (counts[.ready] ?? 0) > 0, room(for: agent, capacity: capacity) > 0 else { return nil }
     let tasks = tasks
-    return queue.peek(for: capabilities) { TaskTable.isReady($0, in: tasks) }
+    return queue.peek(for: capabilities, in: order) { TaskTable.isReady($0, $1, in: tasks) }
   }
 }

@@ -78,9 +78,11 @@ struct TaskTable: Sendable {
   }
 
   /// Lets a task that nobody holds say something else. O(tasks that it waits for, and those that ask for the same capabilities).
+  ///
+  /// - Parameter keepingPlace: whether a task that stays ready keeps the time at which it became ready.
   mutating func change(
     _ task: TaskID, to specification: TaskSpecification, since: Revision, approval: TaskRecord.Approval?,
-    _ moment: Moment, _ deadlines: inout Deadlines
+    keepingPlace: Bool, _ moment: Moment, _ deadlines: inout Deadlines
   ) throws(TaskRefusal) -> TaskOutcome {
     let specification = specification.normalized
     guard let record = tasks[task] else { throw .unknown(task) }
@@ -108,7 +110,7 @@ struct TaskTable: Sendable {
     link(task)
     if record.state != .dead {
       deadlines.set(.giveUpTask(task), at: specification.deadline)
-      settle(task, moment, &deadlines)
+      settle(task, readySince: keepingPlace && record.state == .ready ? record.readyAt : nil, moment, &deadlines)
     }
     return .moved(task, tasks[task]?.state ?? .waiting)
   }
@@ -141,11 +143,12 @@ struct TaskTable: Sendable {
   /// among that waits for them.
   mutating func claim(
     _ count: Int, for agent: AgentID, capabilities: Set<UTF8String>, capacity: Int64?, lease: Int64,
-    reserved: [ReservationTable.Holding] = [], _ moment: Moment, _ deadlines: inout Deadlines
+    in order: ClaimOrder, reserved: [ReservationTable.Holding] = [], _ moment: Moment, _ deadlines: inout Deadlines
   ) -> TaskOutcome {
     var claimed: [ClaimedTask] = []
     var busy: [TaskID] = []
-    while claimed.count < min(count, room(for: agent, capacity: capacity)), let task = pop(for: capabilities) {
+    while claimed.count < min(count, room(for: agent, capacity: capacity)), let task = pop(for: capabilities, in: order)
+    {
       if !reserved.isEmpty, holder(of: tasks[task]?.specification.files ?? [], among: reserved) != nil {
         busy.append(task)
       } else {
@@ -207,14 +210,14 @@ struct TaskTable: Sendable {
     return Int(clamping: capacity) > holds ? .max : 0
   }
 
-  mutating func pop(for capabilities: Set<UTF8String>) -> TaskID? {
+  mutating func pop(for capabilities: Set<UTF8String>, in order: ClaimOrder) -> TaskID? {
     let tasks = tasks
-    return queue.pop(for: capabilities) { TaskTable.isReady($0, in: tasks) }
+    return queue.pop(for: capabilities, in: order) { TaskTable.isReady($0, $1, in: tasks) }
   }
 
-  static func isReady(_ place: ReadyQueue.Place, in tasks: [TaskID: TaskRecord]) -> Bool {
+  static func isReady(_ place: ReadyQueue.Place, _ priority: TaskPriority, in tasks: [TaskID: TaskRecord]) -> Bool {
     guard let record = tasks[place.task], record.state == .ready else { return false }
-    return ReadyQueue.Place(place.task, record) == place
+    return ReadyQueue.Place(place.task, record) == place && record.specification.priority == priority
   }
 
   mutating func renew(
@@ -365,7 +368,8 @@ struct TaskTable: Sendable {
   }
 
   /// Gives a task that nobody holds and that has not ended the state that fits.
-  private mutating func settle(_ task: TaskID, _ moment: Moment, _ deadlines: inout Deadlines) {
+  private mutating func settle(_ task: TaskID, readySince: Int64? = nil, _ moment: Moment, _ deadlines: inout Deadlines)
+  {
     guard let record = tasks[task] else { return }
     let isEarly = record.notBefore.map { $0 > moment.time } ?? false
     let state: TaskState = record.broken > 0 ? .blocked : record.missing > 0 || isEarly ? .waiting : .ready
@@ -373,7 +377,7 @@ struct TaskTable: Sendable {
     guard state != record.state else { return }
     change(task, at: moment.revision) { record in
       record.state = state
-      if state == .ready { record.readyAt = moment.time }
+      if state == .ready { record.readyAt = readySince ?? moment.time }
     }
     guard state == .ready, let ready = tasks[task] else { return }
     feedsClaims = true

@@ -109,6 +109,8 @@ extension StateVersion {
   }
 
   static func integer(_ value: StateValue, _ field: @autoclosure () -> JSONPointer) throws(StateVersionError) -> Int64 {
+    // JavaScript and many JSON libraries write 1 as 1.0. Beyond 2^53 a double is no longer one exact integer.
+    if case .double(let number) = value, abs(number) <= 0x1p53, let exact = Int64(exactly: number) { return exact }
     guard case .int(let number) = value else {
       throw StateVersionError(field(), "must be an integer, not \(value.kindName)")
     }

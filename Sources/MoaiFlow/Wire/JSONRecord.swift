@@ -131,7 +131,13 @@ extension JSONMember {
   static func some<Element>(
     _ name: String, _ part: any KeyPath<Record, [Element]> & Sendable, _ form: JSONForm<Element>
   ) -> JSONMember where Part == [Element] {
-    let whole = field(name, part, .list(form), else: [])
+    some(name, part, list: .list(form))
+  }
+
+  static func some<Element>(
+    _ name: String, _ part: any KeyPath<Record, [Element]> & Sendable, list: JSONForm<[Element]>
+  ) -> JSONMember where Part == [Element] {
+    let whole = field(name, part, list, else: [])
     return JSONMember(
       answered: whole.asked, asked: whole.asked,
       write: { record, fields in if !record[keyPath: part].isEmpty { whole.write(record, &fields) } }, read: whole.read)

@@ -1,17 +1,28 @@
 import MoaiCRDT
 
-extension JSONForm where Value == FilePattern {
-  static var filePattern: JSONForm {
-    JSONForm(schema: ["type": "string"], write: { .string($0.text) }) { json, place throws(WireError) in
-      guard let text = json.stringValue else { throw WireError(place, "must be a string, not \(json.kindName)") }
-      do throws(NameError) { return try FilePattern(text) } catch { throw WireError(place, error.problem) }
+extension JSONForm where Value == [FilePattern] {
+  /// A list of strings, each of which may expand to several patterns.
+  static var filePatterns: JSONForm {
+    let texts = JSONForm<[String]>.list(.string)
+    return JSONForm(schema: texts.schema, write: { .array($0.map { .string($0.text) }) }) {
+      json, place throws(WireError) in
+      var patterns: [FilePattern] = []
+      for (index, text) in try texts.read(json, place).enumerated() {
+        let expanded: [FilePattern]
+        do throws(NameError) { expanded = try FilePattern.expanding(text) } catch {
+          throw WireError(place.appending(index), error.problem)
+        }
+        // A list that is too long is refused later, so comparing with its beginning is enough.
+        patterns += expanded.filter { !patterns.prefix(ReservationRequest.thingLimit).contains($0) }
+      }
+      return patterns
     }
   }
 }
 
 extension ReservationRequest {
   package static let form = JSONRecord<ReservationRequest>(
-    .field("names", \.names, .list(.string), else: []), .field("files", \.files, .list(.filePattern), else: []),
+    .field("names", \.names, .list(.string), else: []), .field("files", \.files, .filePatterns, else: []),
     .field("shared", \.isShared, .flag, else: false), .field("purpose", \.purpose, .string, else: ""),
     .optional("lease_ms", \.milliseconds, .integer(in: TaskCommand.leaseRange)), .optional("lease", \.lease, .lease)
   ) {

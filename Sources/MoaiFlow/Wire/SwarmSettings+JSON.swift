@@ -14,7 +14,7 @@ extension SwarmSettings {
   ]
 
   /// `{policies: [{pattern, crdt_type?, strategy?, writers?, min?, max?, retention?: {idle_ms}}], limits: {value_bytes,
-  /// siblings, replica_idle_ms}, retention?: {history_ms?, history_entries?}, topology?: {kind, center?, width}}`.
+  /// siblings, replica_idle_ms, task_aging_ms?, retire_after_ms?}, retention?: {history_ms?, history_entries?}, topology?: {kind, center?, width}}`.
   public var json: StateValue { fields.json }
 
   static let fieldNames: Set<UTF8String> = ["policies", "limits", "retention", "topology"]
@@ -24,6 +24,10 @@ extension SwarmSettings {
     limits.add("value_bytes", integer: self.limits.valueBytes)
     limits.add("siblings", integer: self.limits.siblings)
     limits.add("replica_idle_ms", integer: self.limits.replicaIdleMilliseconds)
+    limits.add("task_aging_ms", self.limits.taskAgingMilliseconds.map { .int($0) })
+    if self.limits.retireAfterMilliseconds != SwarmLimits.defaultRetireAfter {
+      limits.add("retire_after_ms", integer: self.limits.retireAfterMilliseconds)
+    }
     var fields = WireFields()
     fields.add("policies", .array(policies.map(\.json)))
     fields.add("limits", limits.json)
@@ -134,20 +138,25 @@ extension KeyPolicy {
 
 extension SwarmLimits {
   fileprivate static let described: [JSONSchema.Field] = [
-    .number("value_bytes"), .number("siblings"), .number("replica_idle_ms"),
+    .number("value_bytes"), .number("siblings"), .number("replica_idle_ms"), .number("task_aging_ms"),
+    .number("retire_after_ms"),
   ]
 
   fileprivate init(json: StateValue?) throws(WireError) {
     self.init()
     guard let json else { return }
     let fields = try WireObject(
-      json, at: JSONPointer("limits"), allowing: ["value_bytes", "siblings", "replica_idle_ms"])
+      json, at: JSONPointer("limits"),
+      allowing: ["value_bytes", "siblings", "replica_idle_ms", "task_aging_ms", "retire_after_ms"])
     valueBytes = Int(
       try fields.integer(
         "value_bytes", in: 1...Int64(SwarmLimits.maximumValueBytes), default: Int64(valueBytes)))
     siblings = Int(try fields.integer("siblings", in: 1...4096, default: Int64(siblings)))
     replicaIdleMilliseconds = try fields.integer(
       "replica_idle_ms", in: SettingsTable.durations, default: replicaIdleMilliseconds)
+    taskAgingMilliseconds = try fields.optionalInteger("task_aging_ms", in: SettingsTable.durations)
+    retireAfterMilliseconds = try fields.integer(
+      "retire_after_ms", in: SettingsTable.durations, default: retireAfterMilliseconds)
   }
 }
 

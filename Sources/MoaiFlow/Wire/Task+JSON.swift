@@ -48,7 +48,7 @@ extension TaskSpecification {
     .optional("deadline", \.deadline, .instant),
     .field("max_attempts", \.attempts, .integer(in: attemptRange), else: Int64(3)),
     .optional("title", \.title, .string), .optional("assigned_to", \.agent, .member),
-    .some("files", \.files, .filePattern), .optional("approval", \.approval, .proposal)
+    .some("files", \.files, list: .filePatterns), .optional("approval", \.approval, .proposal)
   ) {
     var task = TaskSpecification(
       payload: $0, priority: $1, requiredCapabilities: $2, dependencies: $3, notBefore: $4, deadline: $5, attempts: $6)
@@ -84,7 +84,7 @@ private struct HeldTerms: Sendable {
 extension Lease {
   package static let form = JSONRecord<Lease>(
     .field("id", \.task, .task), .optional("title", \.title, .string), .field("payload", \.payload, .anything),
-    .some("files", \.files, .filePattern), .field("priority", \.priority, .word),
+    .some("files", \.files, list: .filePatterns), .field("priority", \.priority, .word),
     .field("attempt", \.attempt, .integer), .optional("last_failure", \.lastFailure, TaskFailure.form.form),
     .field("lease", \.terms, LeaseTerms.form.form)
   ) { _, title, payload, files, priority, attempt, failure, terms in

@@ -13,11 +13,11 @@ extension TaskOutlook {
     .field("waiting", \.waiting, .count), .field("blocked", \.blocked, .count),
     .field("dead", \.dead, .count), .field("completed", \.completed, .count),
     .field("reasons", \.reasons, .reasons, else: [:]), .optional("file_holder", \.fileHolder, .author),
-    .field("holdings", \.holdings, .list(Holding.form.form))
+    .field("holdings", \.holdings, .list(Holding.form.form)), .optional("absent_assignee", \.absentAssignee, .author)
   ) {
     TaskOutlook(
       ready: $1, held: $2, waiting: $3, blocked: $4, dead: $5, completed: $6, reasons: $7, fileHolder: $8,
-      holdings: $9)
+      holdings: $9, absentAssignee: $10)
   }
 
   /// `{detail, ready, held, waiting, blocked, dead, completed, reasons: {files: 2, …}, file_holder,
@@ -54,10 +54,12 @@ extension JSONForm where Value == Cursor {
 extension AgentConcerns {
   package static let form = JSONRecord<AgentConcerns>(
     .field("kinds", \.kinds, .list(.word)), .field("waiting", \.notice, AgentNotice.form.form),
-    .field("cursor", \.cursor, .cursor)
-  ) { AgentConcerns(kinds: $0, notice: $1, cursor: $2) }
+    .field("cursor", \.cursor, .cursor), .optional("lost_leases", \.lostLeasesIfAny, .count)
+  ) { AgentConcerns(kinds: $0, notice: $1, cursor: $2, lostLeases: $3 ?? 0) }
 
-  /// `{kinds, waiting: {messages, votes, tasks}, cursor}`.
+  private var lostLeasesIfAny: Int? { lostLeases == 0 ? nil : lostLeases }
+
+  /// `{kinds, waiting: {messages, votes, tasks}, cursor, lost_leases?}`.
   public var json: StateValue { AgentConcerns.form.json(of: self) }
 }
 

@@ -6,6 +6,7 @@ struct PlainAgent: Equatable {
   var incarnation: Revision
   var profile: AgentProfile.Change
   var hasFailed = false
+  var failedAt: Int64 = 0
 }
 
 extension PlainModel {
@@ -24,6 +25,7 @@ extension PlainModel {
         return .agent(.unchanged)
       }
       members[agent]?.hasFailed = true
+      members[agent]?.failedAt = time
       return .agent(.failed)
     case .recover(_, let incarnation):
       guard let known = members[agent], known.incarnation == incarnation, known.hasFailed else {
@@ -33,6 +35,22 @@ extension PlainModel {
       return .agent(.recovered)
     case .acknowledge: return members[agent] == nil ? .refused(.agent) : .agent(.acknowledged)
     }
+  }
+}
+
+extension PlainModel {
+  /// §7.7: does what a hub's own `unregister` does first, and returns whether the agent is then unregistered.
+  mutating func retire(_ agent: AgentID) -> Bool {
+    guard let member = members[agent] else {
+      if let left = departedAt[agent], time - left >= SwarmState.departedMailMilliseconds { discardMailbox(of: agent) }
+      return false
+    }
+    guard member.hasFailed, time - member.failedAt >= settings.limits.retireAfterMilliseconds else { return false }
+    for index in tasks.indices where tasks[index].specification.agent == agent && tasks[index].state != .completed {
+      tasks[index].specification.agent = nil
+      tasks[index].changedAt = revision
+    }
+    return true
   }
 }
 

@@ -27,7 +27,7 @@ extension PlainModel {
     for message in messages {
       if case .agent(let agent) = message.recipient, members[agent] == nil { return false }
     }
-    let recipients = messages.flatMap { self.recipients(of: $0, by: sender) }
+    let recipients = deliverable(messages, by: sender).flatMap(\.self)
     for agent in Set(recipients).sorted() {
       tidyMailbox(of: agent)
       let waiting = mail.count { $0.recipient == agent && !$0.isDead }
@@ -46,6 +46,7 @@ extension PlainModel {
   mutating func noteDeparture(of agent: AgentID) {
     departed.removeAll { $0 == agent }
     departed.append(agent)
+    departedAt[agent] = time
     let left = departed.filter { agent in members[agent] == nil && mail.contains { $0.recipient == agent } }
     for agent in left.dropLast(limits.departedMailboxes) { lose(of: agent, mail.map(\.id)[...]) }
   }
@@ -62,10 +63,32 @@ extension PlainModel {
     }
   }
 
+  /// The recipients of each message. A broadcast skips a failed agent whose mailbox is full.
+  private mutating func deliverable(_ messages: [OutgoingMessage], by sender: AgentID) -> [[AgentID]] {
+    var all: [[AgentID]] = []
+    for message in messages {
+      var kept: [AgentID] = []
+      for agent in recipients(of: message, by: sender) {
+        if message.recipient == .everyone, members[agent]?.hasFailed == true {
+          tidyMailbox(of: agent)
+          let waiting = mail.count { $0.recipient == agent && !$0.isDead } + all.count { $0.contains(agent) }
+          if waiting >= limits.mailbox { continue }
+        }
+        kept.append(agent)
+      }
+      all.append(kept)
+    }
+    return all
+  }
+
+  /// §7.7: the mailbox of an agent that left long ago is discarded.
+  mutating func discardMailbox(of agent: AgentID) { lose(of: agent, mail.map(\.id)[...]) }
+
   @discardableResult
   mutating func send(_ messages: [OutgoingMessage], of epoch: Epoch, by sender: AgentID) -> PlainVerdict {
     var ids: [MessageID] = []
     var count = 0
+    let deliverable = deliverable(messages, by: sender)
     for (index, message) in messages.enumerated() {
       let deadline = message.replyWithinMilliseconds.map { ".\(time + $0)" } ?? ""
       guard let id = MessageID("\(epoch)-\(revision).\(index)\(deadline)") else { return .refused(.other) }
@@ -73,11 +96,15 @@ extension PlainModel {
       // A reply that is waited for is kept for whoever waits, an hour at most.
       let keptUntil = message.replyTo?.replyBy.map { min($0, time + 3_600_000) } ?? 0
       for recipient in recipients(of: message, by: sender) {
+        let copy = PlainMail(
+          id: id, recipient: recipient, body: message.body, replyTo: message.replyTo,
+          hiddenUntil: keptUntil > time ? keptUntil : nil)
+        guard deliverable[index].contains(recipient) else {
+          lostMail.append(copy)
+          continue
+        }
         count += 1
-        mail.append(
-          PlainMail(
-            id: id, recipient: recipient, body: message.body, replyTo: message.replyTo,
-            hiddenUntil: keptUntil > time ? keptUntil : nil))
+        mail.append(copy)
       }
     }
     return .message(.sent(ids, recipients: count))

@@ -201,7 +201,6 @@ extension PlainModel {
       tasks[index].notBefore = specification.notBefore
       tasks[index].deadline = specification.deadline
       tasks[index].changedAt = revision
-      if tasks[index].state != .dead { tasks[index].state = .waiting }
       settle(in: &tasks)
       return .task(.moved(id, tasks[index].state))
     case .create(let specification):
@@ -224,10 +223,13 @@ extension PlainModel {
           tasks[index].state == .ready && tasks[index].specification.agent ?? agent == agent
             && abilities.isSuperset(of: tasks[index].specification.requiredCapabilities)
         }
-        func rank(_ index: Int) -> (Int64, TaskID) {
+        func rank(_ index: Int) -> (Int64, Int64, TaskID) {
           let priority = tasks[index].specification.priority
           let urgency = Int64(TaskPriority.allCases.firstIndex(of: priority) ?? 0)
-          return (tasks[index].readyAt + 60_000 * urgency, tasks[index].id)
+          guard let aging = settings.limits.taskAgingMilliseconds else {
+            return (urgency, tasks[index].readyAt, tasks[index].id)
+          }
+          return (0, tasks[index].readyAt + aging * urgency, tasks[index].id)
         }
         guard let first = fitting.min(by: { rank($0) < rank($1) }) else { break }
         claimed.append(give(first, for: lease))

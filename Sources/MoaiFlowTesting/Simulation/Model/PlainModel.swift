@@ -88,6 +88,7 @@ struct PlainModel {
   var lostMail: [PlainMail] = []
   /// Who has left, in that order.
   var departed: [AgentID] = []
+  var departedAt: [AgentID: Int64] = [:]
   /// In the order in which they were opened.
   var proposals: [PlainProposal] = []
   /// Keys that the last entry wrote because it decided a proposal.
@@ -232,6 +233,7 @@ struct PlainModel {
     case .journal: return .settings
     case .replica(let command): return decide(command, by: entry.author, removesAhead: entry.removesAhead)
     case .agent(let command):
+      if entry.retiresAgent, !retire(command.agent) { return .agent(.unchanged) }
       let verdict = decide(command)
       switch verdict {
       case .agent(.failed), .agent(.unregistered):
