@@ -15,15 +15,16 @@ static const char *failure;
 static char text[256];
 
 static void load(void) {
-  // Debian 12 has 3.4, newer systems later ones; the functions below are in all of them.
-  static const char *const names[] = {
-      "libnats.so",     "libnats.so.3.12", "libnats.so.3.11", "libnats.so.3.10", "libnats.so.3.9", "libnats.so.3.8",
-      "libnats.so.3.7", "libnats.so.3.6",  "libnats.so.3.5",  "libnats.so.3.4",  "libnats.dylib",
-  };
+  // Each minor version has its own library name. The functions below are in all of them from 3.4 on.
   void *library = NULL;
-  for (size_t i = 0; !library && i < sizeof names / sizeof *names; i++) library = dlopen(names[i], RTLD_NOW | RTLD_LOCAL);
+  for (int minor = 63; !library && minor >= 4; minor--) {
+    snprintf(text, sizeof text, "libnats.so.3.%d", minor);
+    library = dlopen(text, RTLD_NOW | RTLD_LOCAL);
+  }
+  if (!library) library = dlopen("libnats.so", RTLD_NOW | RTLD_LOCAL);
+  if (!library) library = dlopen("libnats.dylib", RTLD_NOW | RTLD_LOCAL);
   if (!library) {
-    failure = "libnats is not installed; on Debian and Ubuntu 'apt install libnats3.4', or libnats-dev, has it";
+    failure = "libnats is not installed; on Debian and Ubuntu, run 'apt install libnats-dev'";
     return;
   }
   const struct {
@@ -34,6 +35,7 @@ static void load(void) {
       FUNCTION(options_create, "natsOptions_Create"),
       FUNCTION(options_destroy, "natsOptions_Destroy"),
       FUNCTION(options_set_servers, "natsOptions_SetServers"),
+      FUNCTION(options_set_no_randomize, "natsOptions_SetNoRandomize"),
       FUNCTION(options_set_name, "natsOptions_SetName"),
       FUNCTION(options_set_user, "natsOptions_SetUserInfo"),
       FUNCTION(options_set_credentials, "natsOptions_SetUserCredentialsFromFiles"),

@@ -1,6 +1,7 @@
 import CNats
 import Dispatch
 import MoaiFlow
+import Synchronization
 
 /// What libnats calls a connection. It goes on at the next server by itself, until one refuses the password a second time, or says something
 /// else that the library takes to be final: then it is of no use any more.
@@ -23,8 +24,9 @@ final class NATSLine: @unchecked Sendable {
 
   /// Blocks until one of the servers lets it in, or all have been tried, for a second each.
   ///
+  /// - Parameter first: the index of the server to try first. Nil: the library picks one at random.
   /// - Throws: `.failed` with what to do.
-  init(_ options: NATSOptions) throws(JournalError) {
+  init(_ options: NATSOptions, first: Int? = nil) throws(JournalError) {
     var problem: UnsafePointer<CChar>?
     guard let library = moai_nats_load(&problem) else {
       throw .failed(problem.map { String(cString: $0) } ?? "there is no libnats")
@@ -42,7 +44,7 @@ final class NATSLine: @unchecked Sendable {
       let text = library.pointee.status_text(status).map { String(cString: $0) } ?? "status \(status)"
       throw .failed("\(what): \(text)\(words.isEmpty || words == text ? "" : " (\(words))")")
     }
-    let servers = options.servers.map { server in
+    let servers = (options.servers[(first ?? 0)...] + options.servers[..<(first ?? 0)]).map { server in
       let text = UnsafeMutableBufferPointer<CChar>.allocate(capacity: server.utf8.count + 1)
       _ = text.initialize(from: server.utf8CString)
       return text
@@ -64,6 +66,7 @@ final class NATSLine: @unchecked Sendable {
     }
     for status in [
       library.pointee.options_set_name(settings, "moai-flow"), library.pointee.options_set_max_reconnect(settings, -1),
+      library.pointee.options_set_no_randomize(settings, first != nil),
       library.pointee.options_set_reconnect_wait(settings, 50),
       library.pointee.options_set_reconnect_jitter(settings, 50, 50),
       library.pointee.options_set_write_deadline(settings, NATSLine.writeLimit),
@@ -83,12 +86,40 @@ final class NATSLine: @unchecked Sendable {
 
   deinit { library.pointee.connection_destroy(connection) }
 
-  /// The same, without blocking a thread that others need.
+  /// Connects without blocking the caller's thread.
+  ///
+  /// libnats before 3.11 has no timeout for the TLS handshake, so one stalled server blocks an attempt for good. While an
+  /// attempt is overdue, further ones start with each server in turn, and the first to finish decides.
   static func connect(_ options: NATSOptions) async -> Result<NATSLine, JournalError> {
-    await withCheckedContinuation { caller in
-      DispatchQueue.global().async {
-        caller.resume(returning: Result { () throws(JournalError) in try NATSLine(options) })
+    await withCheckedContinuation { continuation in
+      let caller = PendingConnection(continuation)
+      let overdue = options.servers.count + 1
+      func attempt(first: Int?, after seconds: Int) {
+        DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(seconds)) {
+          guard caller.isWaiting else { return }
+          caller.finish(Result { () throws(JournalError) in try NATSLine(options, first: first) })
+        }
       }
+      attempt(first: nil, after: 0)
+      for index in options.servers.indices { attempt(first: index, after: overdue + index) }
+      DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(3 * overdue)) {
+        caller.finish(.failure(.failed("no server of \(options.shownServers) completes its handshake")))
+      }
+    }
+  }
+
+  /// Resumes the caller of ``connect(_:)`` once, with the first result.
+  private final class PendingConnection: Sendable {
+    private let continuation: Mutex<CheckedContinuation<Result<NATSLine, JournalError>, Never>?>
+
+    init(_ continuation: CheckedContinuation<Result<NATSLine, JournalError>, Never>) {
+      self.continuation = Mutex(continuation)
+    }
+
+    var isWaiting: Bool { continuation.withLock { $0 != nil } }
+
+    func finish(_ result: Result<NATSLine, JournalError>) {
+      continuation.withLock { $0.take() }?.resume(returning: result)
     }
   }
 

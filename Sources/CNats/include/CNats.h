@@ -32,6 +32,7 @@ typedef struct {
   natsStatus (*options_set_ping_interval)(natsOptions *, int64_t milliseconds);
   natsStatus (*options_set_max_pings_out)(natsOptions *, int);
   natsStatus (*options_set_no_echo)(natsOptions *, bool);
+  natsStatus (*options_set_no_randomize)(natsOptions *, bool);
   natsStatus (*options_set_send_asap)(natsOptions *, bool);
   natsStatus (*options_use_global_delivery)(natsOptions *, bool);
   natsStatus (*connect)(natsConnection **, natsOptions *);
