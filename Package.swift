@@ -96,11 +96,15 @@ let package = Package(
       dependencies: ["MoaiCRDT", "MoaiFlow", .product(name: "HeapModule", package: "swift-collections")],
       swiftSettings: features),
     .target(name: "MoaiFlowSetup", dependencies: ["MoaiCRDT", "MoaiFlow"], swiftSettings: features),
+    .target(
+      name: "MoaiFlowWorkspace",
+      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowSetup", .product(name: "Crypto", package: "swift-crypto")],
+      swiftSettings: features),
     .executableTarget(
       name: "moai-flow",
       dependencies: [
         "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowNATS", "MoaiFlowSetup", "MoaiFlowSQLite",
-        .product(name: "ArgumentParser", package: "swift-argument-parser"),
+        "MoaiFlowWorkspace", .product(name: "ArgumentParser", package: "swift-argument-parser"),
         .product(name: "CoreMetrics", package: "swift-metrics"),
         .product(name: "Logging", package: "swift-log"),
       ],
@@ -121,7 +125,8 @@ let package = Package(
       dependencies: ["MoaiFlowTesting", .product(name: "ArgumentParser", package: "swift-argument-parser")],
       swiftSettings: features),
     .target(
-      name: "FuzzTargets", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowCluster", "MoaiFlowSetup"],
+      name: "FuzzTargets",
+      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowCluster", "MoaiFlowSetup", "MoaiFlowWorkspace"],
       path: "Fuzz/Targets",
       swiftSettings: features),
     .executableTarget(name: "fuzz", dependencies: ["FuzzTargets"], path: "Fuzz/Driver", swiftSettings: features),
@@ -143,10 +148,17 @@ let package = Package(
       ],
       swiftSettings: features),
     .testTarget(
+      name: "MoaiFlowWorkspaceTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting", "MoaiFlowWorkspace"],
+      swiftSettings: features),
+    .testTarget(
+      name: "DocumentationTests",
+      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowSQLite", "MoaiFlowTesting"],
+      swiftSettings: features),
+    .testTarget(
       name: "CommandLineTests",
       dependencies: [
         "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowNATS", "MoaiFlowSetup", "MoaiFlowSQLite",
-        "MoaiFlowTesting", "example-worker", "moai-flow", "moai-flow-dev",
+        "MoaiFlowTesting", "MoaiFlowWorkspace", "example-worker", "moai-flow", "moai-flow-dev",
         .product(name: "Logging", package: "swift-log"), .product(name: "NIOEmbedded", package: "swift-nio"),
       ],
       swiftSettings: features),

@@ -27,9 +27,7 @@ public struct HubClient: Sendable {
     _ url: String, token: String?, options: HubClientOptions = HubClientOptions(),
     folder: (path: String, hub: String)?
   ) throws(SwarmError) {
-    // A path may have commas, too.
-    let hubs = url.split(separator: /,\s*(?=https?:\/\/)/, omittingEmptySubsequences: false)
-    let bases = try hubs.map { hub throws(SwarmError) in try HubClient.base(String(hub)) }
+    let bases = try HubClient.bases(in: url)
     transport = HubTransport(bases: bases, token: try HubClient.secret(token), options: options, folder: folder)
   }
 
@@ -40,6 +38,14 @@ public struct HubClient: Sendable {
       throw .invalid(field: "/token", "cannot have such characters; it must be what 'moai-flow token create' printed")
     }
     return token.isEmpty ? nil : token
+  }
+
+  /// The addresses in a comma-separated list.
+  static func bases(in list: String) throws(SwarmError) -> [String] {
+    // A path may have commas, too.
+    let hubs =
+      list.contains(",") ? list.split(separator: /,\s*(?=https?:\/\/)/, omittingEmptySubsequences: false) : [list[...]]
+    return try hubs.map { hub throws(SwarmError) in try HubClient.base(String(hub)) }
   }
 
   private static func base(_ url: String) throws(SwarmError) -> String {

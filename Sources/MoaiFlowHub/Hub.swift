@@ -32,6 +32,8 @@ public struct Hub: Sendable {
   /// By which it knows itself, new at every start.
   public var id: String { context.id }
 
+  package var openSwarms: [Swarm] { get async { await context.swarms.running } }
+
   /// How long nobody has asked for anything, or had a stream open.
   public var idle: Duration { context.idle }
 

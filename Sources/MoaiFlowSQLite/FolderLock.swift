@@ -11,6 +11,8 @@ import Synchronization
 package final class FolderLock: Sendable {
   static let fileName = "swarms.lock"
 
+  package static func path(in folder: String) -> String { PathName.of(fileName, in: folder) }
+
   private let descriptor: Mutex<CInt?>
 
   /// - Parameter now: for the note in the file, in milliseconds since 1970.

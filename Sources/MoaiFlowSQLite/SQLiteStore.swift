@@ -62,6 +62,15 @@ public final class SQLiteStore: JournalStore {
     }
   }
 
+  /// The size in bytes of a folder's database and its write-ahead log. Does not open them.
+  package static func fileSize(in folder: String) -> Int64 {
+    guard let path = try? DatabaseFile(folder: folder).path else { return 0 }
+    var status = stat()
+    var size: Int64 = 0
+    for file in [path, path + "-wal"] where stat(file, &status) == 0 { size += Int64(status.st_size) }
+    return size
+  }
+
   /// Whether a folder holds a file of swarms, whatever is in it, or a link to one, wherever that leads. Where nobody may look it is taken to be
   /// there.
   package static func isThere(in folder: String) -> Bool {

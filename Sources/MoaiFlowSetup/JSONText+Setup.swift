@@ -110,7 +110,11 @@ extension JSONText: SetupText {
       node = item.value
     }
     guard case .element(_, let held) = place else { return path }
-    guard node.isList, let item = node.items.first(where: { holds(held, $0.value) }) else { return nil }
+    // A string element must be equal: "mcp__swarm__wait" is not the permission "mcp__swarm".
+    func isMatch(_ value: Node) -> Bool {
+      value.isObject || value.isList ? holds(held, value) : plain(value).stringValue == held
+    }
+    guard node.isList, let item = node.items.first(where: { isMatch($0.value) }) else { return nil }
     return path + [item]
   }
 

@@ -17,7 +17,8 @@ extension SetupPlace: CustomStringConvertible {
   package var description: String {
     switch self {
     case .field(let path): path.joined(separator: ".")
-    case .element(let path, _): "a hook of ours at \(path.joined(separator: "."))"
+    case .element(let path, let held):
+      "\(path.first == "hooks" ? "MoaiFlow's hook" : held.debugDescription) at \(path.joined(separator: "."))"
     case .table(let path): "[\(path.joined(separator: "."))]"
     case .lines: "our lines"
     }

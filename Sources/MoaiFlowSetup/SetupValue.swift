@@ -22,7 +22,7 @@ package indirect enum SetupValue: Sendable {
   }
 
   /// Nil: there is something in it that `init` never writes.
-  init?(_ plain: StateValue) {
+  package init?(_ plain: StateValue) {
     switch plain {
     case .string(let text): self = .text(text.string)
     case .int(let number): self = .number(Int(number))

@@ -8,52 +8,79 @@ package import MoaiFlow
   import Darwin
 #endif
 
-/// The hub of a data folder on this machine, asked one short question by a plain socket.
+/// A swarm of the hub that serves a data folder on this machine, called over a plain blocking socket.
 ///
-/// For hooks that an agent waits for at each edit: starting a client takes longer than everything else. Whatever is unusual gives nil, and
-/// a client finds out what it is.
-package struct LocalHub: Sendable {
-  /// Bytes of an answer at most.
+/// Hooks run on every tool call, and starting the HTTP client would take longer than all their other work. This connection
+/// handles only the short reservation and notification requests, and only when the hub responds normally. Everything else
+/// goes to the regular client.
+package struct LocalHub: ForwardingConnection {
+  /// The largest response that is read, in bytes.
   private static let longest = 4 << 20
-  /// Seconds for each step.
+  /// The timeout of each socket call, in seconds.
   private static let patience = 1
 
   private let port: UInt16
   private let id: String
   private let token: String?
+  private let swarm: SwarmName
+  private let regular: @Sendable () -> any SwarmConnection
 
-  /// Nil: no hub has noted itself in the folder, or not at this machine's own address.
-  package init?(folder: String, token: String?) {
+  package var base: any SwarmConnection { regular() }
+
+  /// Nil unless the folder names a hub on this machine's loopback address, and that hub responds.
+  package init?(folder: String, swarm: SwarmName, token: String?) {
     let prefix = "http://127.0.0.1:"
     guard let text = FileManager.default.contents(atPath: folder + "/hub.json"), let note = HubNote(text, in: folder),
       note.url.hasPrefix(prefix), let port = UInt16(note.url.dropFirst(prefix.count)),
       (note.id + (token ?? "")).utf8.allSatisfy({ 0x21...0x7E ~= $0 })
     else { return nil }
-    (self.port, self.id, self.token) = (port, note.id, token)
-  }
-
-  /// What is reserved of a file in a swarm.
-  package func reservations(covering file: String, in swarm: SwarmName) -> [Reservation]? {
-    let call = HubCall(
-      .get, ["v1", "swarms", swarm.description, "reservations"], query: [("file", file), ("limit", "1000")])
-    guard let json = get(call.target), let fields = try? WireObject(answer: json) else { return nil }
-    return try? ReservationPage.form.read(fields).reservations
-  }
-
-  private func get(_ target: String) -> StateValue? {
-    // The id keeps another hub from answering that listens there by now.
-    let authorization = token.map { "Authorization: Bearer \($0)\r\n" } ?? ""
-    let request = """
-      GET \(target) HTTP/1.1\r\nHost: 127.0.0.1:\(port)\r\nMoai-Hub: \(id)\r\n\(authorization)Connection: close\r\n\r\n
-      """
-    guard let answer = exchange(Array(request.utf8)) else { return nil }
-    let end = Array("\r\n\r\n".utf8)
-    guard let body = answer.firstRange(of: end)?.upperBound else { return nil }
-    let head = String(decoding: answer[..<body], as: UTF8.self).lowercased()
-    guard head.hasPrefix("http/1.1 200 "), head.contains("\r\ncontent-length: \(answer.count - body)\r\n") else {
-      return nil
+    (self.port, self.id, self.token, self.swarm) = (port, note.id, token, swarm)
+    regular = {
+      guard let hub = try? HubClient(note.url, token: try? HubClient.secret(token), folder: (folder, note.id)) else {
+        preconditionFailure("an address with a loopback host and a valid port is a valid URL")
+      }
+      return hub.swarm(swarm)
     }
-    return try? JSONParser().parse(Array(answer[body...]))
+    guard port != 0, case .answer(let health)? = send(HubCall(.get, ["healthz"]), id: nil),
+      health.fields.optional("id")?.stringValue == id
+    else { return nil }
+  }
+
+  package func run<Wanted: FacetErrand>(_ wanted: Wanted) async throws(SwarmError) -> Wanted.Answer {
+    let asked = wanted.call
+    let path = ["v1", "swarms", swarm.description] + asked.path
+    let reply: HubReply? =
+      switch asked.kind {
+      case .question where wanted.patience == .zero: send(HubCall(.get, path, query: asked.query), id: nil)
+      case .command("POST", let id) where wanted.patience == .zero:
+        send(HubCall(.post, path, query: asked.query, body: asked.body), id: id ?? .random())
+      default: nil
+      }
+    switch reply {
+    case .answer(let answer)?: return try answer.reading { try wanted.answer($0) }
+    case .problem(let problem)? where !problem.isPassing: throw problem.error
+    default: return try await base.run(wanted)
+    }
+  }
+
+  private func send(_ call: HubCall, id command: CommandID?) -> HubReply? {
+    let body = call.body.map { JSONWriter.bytes($0) }
+    // The hub's id keeps another hub that now listens on the port from responding.
+    var head = "\(call.method.rawValue) \(call.target) HTTP/1.1\r\nHost: 127.0.0.1:\(port)\r\nMoai-Hub: \(id)\r\n"
+    if let token { head += "Authorization: Bearer \(token)\r\n" }
+    if let command { head += "Idempotency-Key: \(command)\r\n" }
+    if let body { head += "Content-Type: application/json\r\nContent-Length: \(body.count)\r\n" }
+    guard let response = exchange(Array((head + "Connection: close\r\n\r\n").utf8) + (body ?? [])),
+      let start = response.firstRange(of: Array("\r\n\r\n".utf8))?.upperBound
+    else { return nil }
+    let lines = String(decoding: response[..<start], as: UTF8.self).lowercased()
+    guard let status = Int(lines.dropFirst("http/1.1 ".count).prefix(3)),
+      let json = try? JSONParser().parse(Array(response[start...])), let fields = try? WireObject(answer: json)
+    else { return nil }
+    if 200..<300 ~= status {
+      return .answer(HubAnswer(status: status, fields: fields, place: "http://127.0.0.1:\(port)"))
+    }
+    return fields.optional("code") == nil ? nil : .problem(HubProblem(status: status, fields, retryAfter: nil))
   }
 
   /// What the hub sends until it closes the connection.
@@ -83,7 +110,7 @@ package struct LocalHub: Sendable {
         connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) == 0
       }
     }
-    guard isConnected, send(descriptor, request, request.count, quietly) == request.count else { return nil }
+    guard isConnected, Foundation.send(descriptor, request, request.count, quietly) == request.count else { return nil }
     var answer: [UInt8] = []
     var part = [UInt8](repeating: 0, count: 65_536)
     while answer.count <= LocalHub.longest {

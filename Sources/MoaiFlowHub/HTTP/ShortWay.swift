@@ -139,7 +139,9 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
     }
     guard let head else { return false }
     let length = head.headBytes + head.bodyBytes
-    guard head.bodyBytes <= ShortWay.longestBody, let place = ShortRoutes.all.find(head) else {
+    guard head.bodyBytes <= min(ShortWay.longestBody, hub.configuration.bodyBytes),
+      let place = ShortRoutes.all.find(head)
+    else {
       giveToRouter(length, context)
       return true
     }
@@ -154,6 +156,8 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
   }
 
   private func giveToRouter(_ length: Int, _ context: ChannelHandlerContext) {
+    // No request after `Connection: close` may be processed (RFC 9112, section 9.6). The router's parser ensures that.
+    if head?.isLast == true { isRouters = true }
     head = nil
     taken += 1
     owed = length

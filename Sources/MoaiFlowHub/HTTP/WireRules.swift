@@ -43,7 +43,8 @@ final class WireRules: ChannelDuplexHandler, RemovableChannelHandler {
       return context.fireErrorCaught(HTTPParserError.invalidHeaderToken)
     }
     if isOld { head.headers.remove(name: "Expect") }
-    let isLast = isOld || !head.isKeepAlive
+    // The hub ignores `Upgrade` (RFC 9110, section 7.8), but SwiftNIO's decoder stops parsing after such a request.
+    let isLast = isOld || !head.isKeepAlive || head.headers.contains(name: "Upgrade")
     if isLast { head.headers.replaceOrAdd(name: "Connection", value: "close") }
     asked.append(Asked(isOld: isOld, isHead: head.method == .HEAD, isLast: isLast))
     context.fireChannelRead(wrapInboundOut(.head(head)))

@@ -86,6 +86,11 @@ extension MCPTool {
     // Where the interface has a budget of its own, it is this one; what it does not count has room, too.
     if name == "catch_up" { left = left.setting("max_bytes", to: .int(Int64(MCPTool.newsBytes(of: bytes)))) }
     if name == "state_changes" { left = left.setting("max_bytes", to: .int(Int64(bytes - bytes / 8))) }
+    // Clients send null for arguments that they leave out, so an empty string is what clears a field.
+    for field in ["assigned_to", "title", "deadline", "approval"] as [UTF8String]
+    where name == "task_change" && left[field] == "" {
+      left = left.setting(field, to: .null)
+    }
     left = answeredInTime(left)
     if isSigned, effect != .reads { left = left.setting("agent_id", to: .string(agent.name)) }
     var call = MCPCall(method: method, path: segments, isBelowSwarm: !path.hasPrefix("/"))

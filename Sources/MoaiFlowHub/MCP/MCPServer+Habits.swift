@@ -15,19 +15,16 @@ extension MCPServer {
     }
   }
 
-  /// Coding agents know files by their whole paths, or from `.` on, for which no guard would ever ask.
+  /// Rewrites the file arguments of a tool call to the names that the guard checks.
   ///
-  /// - Parameter naming: nil: nobody here knows the project's folder.
+  /// - Parameter naming: nil if this server does not know the project's folder.
   package static func named(_ fields: StateObject, at place: JSONPointer, _ naming: Naming?) throws(WireError)
     -> StateObject
   {
     func names(_ file: StateValue, at place: JSONPointer, isPattern: Bool) throws(WireError) -> [StateValue] {
-      guard var path = file.stringValue else { return [file] }
-      while path.hasPrefix("./") { path.removeFirst(2) }
-      guard path.hasPrefix("/"), let naming else { return [StateValue(path)] }
-      if let names = naming(path, isPattern) { return names.map { StateValue($0) } }
-      throw WireError(
-        place, "\(path) is no file of this project; give paths from the top of the project, such as src/a.swift")
+      guard let path = file.stringValue else { return [file] }
+      guard let naming else { return [isPattern ? file : StateValue(String(path.trimmingPrefix("./")))] }
+      do { return try naming(path, isPattern).map { StateValue($0) } } catch { throw WireError(place, "\(error)") }
     }
     var fields = fields
     if let file = fields["file"] {
@@ -38,7 +35,10 @@ extension MCPServer {
       var named: [StateValue] = []
       for (index, element) in elements.enumerated() {
         let place = place.appending(list).appending(index)
-        if case .object(let task) = element {
+        // The request is refused for its length later, so do not spend time on its paths.
+        if list == "files", elements.count > 1_000 {
+          named.append(element)
+        } else if case .object(let task) = element {
           named.append(.object(try MCPServer.named(task, at: place, naming)))
         } else {
           named += try names(element, at: place, isPattern: true)

@@ -1,5 +1,5 @@
 import MoaiCRDT
-import MoaiFlow
+package import MoaiFlow
 
 /// Arguments as clients send them: some keep every number as a double, some write as text what is none.
 extension MCPTool {
@@ -18,10 +18,8 @@ extension MCPTool {
   func normalized(_ given: StateValue) -> StateValue {
     let meant = given.isNull ? [:] : MCPTool.meant(given, by: taken)
     // Nobody changes a task so that it says nothing: it is null for what was left out.
-    guard name == "task_change", case .object(let fields) = meant, fields["payload"]?.isNull == true else {
-      return meant
-    }
-    return .object(fields.removing("payload"))
+    guard name == "task_change", case .object(let fields) = meant else { return meant }
+    return .object(fields["payload"]?.isNull == true ? fields.removing("payload") : fields)
   }
 
   /// A value as a schema has it, to the last field. Where the schema takes anything, agents have what is their own: there 5.0 stays what
@@ -102,12 +100,12 @@ extension MCPTool {
     return min(max(0, integer(arguments[name]) ?? integer(standard) ?? 0), longestWait)
   }
 
-  /// With an answer that comes before the client has gone. What is out of its bounds the hub refuses.
+  /// With an answer that comes before the client has gone. A longer wait is shortened.
   func answeredInTime(_ arguments: StateObject) -> StateObject {
     // Of these nobody waits for the whole time.
     let waits = ["propose", "ask"].contains(name) ? ["wait_ms"] : MCPTool.waits
     return waits.reduce(arguments) { arguments, name in
-      guard let wait = arguments[name]?.intValue, MCPTool.longestWait...60_000 ~= wait else { return arguments }
+      guard let wait = arguments[name]?.intValue, wait > MCPTool.longestWait else { return arguments }
       return arguments.setting(name, to: .int(MCPTool.longestWait))
     }
   }
@@ -161,5 +159,13 @@ extension MCPTool {
     case .bool, .null: return text
     case .string, nil: return nil
     }
+  }
+}
+
+extension MCPServer {
+  /// Reads a plan's numbers and lists as leniently as the tool `task_plan` does.
+  package static func normalized(plan tasks: [StateValue]) -> StateObject {
+    let arguments = StateObject.empty.setting("tasks", to: .array(tasks))
+    return MCPTool.all.first { $0.name == "task_plan" }?.normalized(.object(arguments)).objectValue ?? arguments
   }
 }

@@ -26,7 +26,7 @@ extension MCPTool {
         what waiting counts, or call again.
         """,
       method: "GET", path: "agents/{agent}/concerns", effect: .reads,
-      arguments: [text("since"), number("wait_ms"), text("key")], defaults: ["wait_ms": 50_000]),
+      arguments: [text("since"), number("wait_ms"), text("key")], defaults: ["wait_ms": 25_000]),
     MCPTool(
       name: "agents_list",
       description: """
@@ -64,7 +64,7 @@ extension MCPTool {
     MCPTool(
       name: "task_change",
       description: """
-        Let a task say something else that nobody holds: give only the fields that change. wrong_state: somebody is at it, or it has ended.
+        Edit a task that no agent holds. Give only the fields that change; assigned_to "" opens it to all agents. wrong_state: it is held or finished.
         """,
       method: "PATCH", path: "tasks/{id}", effect: .replaces,
       arguments: [

@@ -49,7 +49,9 @@ extension Route {
       }
       let status: TaskStatus?
       if case .task(let made)? = aftermath.answers?.first {
-        status = made
+        // A repeated request gets the first response, unless the task has finished: that response would look like new work.
+        let current = aftermath.outcome.isRepeat ? try await swarm.tasks.status(of: id) : nil
+        status = current?.record.state.isFinal == true ? current : made
       } else {
         // The first answer is no longer kept; how the task is now is the nearest to it.
         status = try await swarm.tasks.status(of: id)

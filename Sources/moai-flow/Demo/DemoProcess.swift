@@ -1,49 +1,39 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowWorkspace
 
 /// One of the demo's agents: a process that does its part and prints what it knows, as JSON in one line.
 final class DemoProcess {
-  private let process = Process()
-  private let output = Pipe()
+  private let process: ChildProcess
   let name: String
-
-  /// This program, wherever it was started from.
-  static var executable: URL {
-    Bundle.main.executableURL ?? URL(fileURLWithPath: CommandLine.arguments[0])
-  }
 
   /// Starts this program as an agent.
   convenience init(_ name: String, _ arguments: [String]) throws {
-    try self.init(name, DemoProcess.executable, ["demo-agent", "--as", name] + arguments, [:])
+    try self.init(name, [CurrentProgram.launchPath, "demo-agent", "--as", name] + arguments, [:])
   }
 
-  init(_ name: String, _ program: URL, _ arguments: [String], _ environment: [String: String]) throws {
+  init(_ name: String, _ command: [String], _ environment: [String: String]) throws {
     self.name = name
-    process.executableURL = program
-    process.arguments = arguments
-    process.environment = ProcessInfo.processInfo.environment.merging(environment) { $1 }
-    process.standardOutput = output
-    try process.run()
+    var options = ChildProcess.Options(output: .captured, errors: .inherited)
+    options.environment.merge(environment) { $1 }
+    process = try ChildProcess(command, options)
   }
 
   deinit { stop() }
 
-  /// Lets it go on that had stopped itself.
-  func goOn() { kill(process.processIdentifier, SIGCONT) }
+  /// Resumes an agent that has suspended itself.
+  func goOn() { process.send(SIGCONT) }
 
-  func stop() {
-    if process.isRunning { kill(process.processIdentifier, SIGKILL) }
-  }
+  func stop() { process.send(SIGKILL) }
 
   /// What it printed, once it has ended.
   func result() async throws -> StateValue {
-    let (name, process, handle) = (name, process, output.fileHandleForReading)
-    return try await Task.detached {
-      let bytes = try handle.readToEnd() ?? Data()
-      process.waitUntilExit()
-      guard process.terminationStatus == 0, let json = try? JSONParser().parse(Array(bytes)) else {
-        throw DemoFailure("\(name) ended with \(process.terminationStatus): \(String(decoding: bytes, as: UTF8.self))")
+    try await Task.detached { [name, process] in
+      let bytes = try process.readToEnd(timeout: .seconds(3_600))
+      let status = process.wait(timeout: .seconds(10)) ?? -1
+      guard status == 0, let json = try? JSONParser().parse(bytes) else {
+        throw DemoFailure("\(name) ended with \(status): \(String(decoding: bytes, as: UTF8.self))")
       }
       return json
     }.value

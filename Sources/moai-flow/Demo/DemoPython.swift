@@ -1,26 +1,20 @@
 import Foundation
 import MoaiFlow
+import MoaiFlowWorkspace
 
 /// The demo's agent in Python: the standard library and `clients/python/moaiflow.py`, nothing else.
 enum DemoPython {
   /// Nil: python3 or the client is not here.
   static func writer(hub: String, seconds: Double) throws -> DemoProcess? {
-    guard let client, let python else { return nil }
+    guard let client, let python = ProgramPath(ProcessInfo.processInfo.environment).find("python3") else { return nil }
     return try DemoProcess(
-      "pythonista", python, ["-B", "-c", script, hub, "\(seconds)"], ["PYTHONPATH": client])
-  }
-
-  private static var python: URL? {
-    (ProcessInfo.processInfo.environment["PATH"] ?? "").split(separator: ":")
-      .map { PathName.of("python3", in: String($0)) }
-      .first { FileManager.default.isExecutableFile(atPath: $0) }
-      .map { URL(fileURLWithPath: $0) }
+      "pythonista", [python, "-B", "-c", script, hub, "\(seconds)"], ["PYTHONPATH": client])
   }
 
   /// The folder of the client: below where the demo is started, or below a folder that holds this program.
   private static var client: String? {
     var places = [URL(fileURLWithPath: FileManager.default.currentDirectoryPath)]
-    var folder = DemoProcess.executable.resolvingSymlinksInPath()
+    var folder = URL(fileURLWithPath: CurrentProgram.path)
     while folder.path != "/" {
       folder.deleteLastPathComponent()
       places.append(folder)

@@ -1,26 +1,24 @@
 import Foundation
 import MoaiFlow
+import MoaiFlowWorkspace
 
 /// Three servers of NATS JetStream on free ports of this machine, which keep each entry together.
 final class DemoServers {
   /// By which the hubs sign in, as docs/Cluster.md has it.
   static let environment = ["MOAI_FLOW_NATS_USER": "hub", "MOAI_FLOW_NATS_PASSWORD": "demo"]
 
-  private let program: URL
+  private let program: String
   private let folder: String
   private let ports: [Int]
-  private var processes: [Process] = []
+  private var processes: [ChildProcess] = []
 
   /// - Throws: with what to install, if there is no server.
   init(folder: String) throws {
-    let places = (ProcessInfo.processInfo.environment["PATH"] ?? "").split(separator: ":")
-    let found = places.map { PathName.of("nats-server", in: String($0)) }
-      .first { FileManager.default.isExecutableFile(atPath: $0) }
-    guard let found else {
+    guard let found = ProgramPath(ProcessInfo.processInfo.environment).find("nats-server") else {
       throw DemoFailure(
         "nats-server is not on the PATH; get 2.15.1 or later from https://nats.io/download")
     }
-    program = URL(fileURLWithPath: found)
+    program = found
     self.folder = folder
     try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
     let free = try DemoServers.freePorts(6)
@@ -55,7 +53,7 @@ final class DemoServers {
   }
 
   deinit {
-    for process in processes where process.isRunning { kill(process.processIdentifier, SIGKILL) }
+    for process in processes { process.send(SIGKILL) }
   }
 
   /// As `--engine` takes it.
@@ -70,29 +68,21 @@ final class DemoServers {
     return text.split(whereSeparator: \.isNewline).last.map { String($0).harmless } ?? "it does not say why"
   }
 
-  private func start(_ index: Int) throws -> Process {
+  private func start(_ index: Int) throws -> ChildProcess {
     try Data().write(to: URL(fileURLWithPath: log(of: index)))
-    let process = Process()
-    process.executableURL = program
-    process.arguments = ["-c", configuration(of: index)]
-    process.standardOutput = FileHandle.nullDevice
-    process.standardError = try FileHandle(forWritingTo: URL(fileURLWithPath: log(of: index)))
-    try process.run()
-    return process
+    return try ChildProcess(
+      [program, "-c", configuration(of: index)], .init(errors: .appended(toFile: log(of: index))))
   }
 
   /// Kills one without warning.
-  func killHard(_ index: Int) {
-    kill(processes[index].processIdentifier, SIGKILL)
-    processes[index].waitUntilExit()
-  }
+  func killHard(_ index: Int) { processes[index].stop() }
 
   func restart(_ index: Int) throws { processes[index] = try start(index) }
 
   /// Ends them as an operator would.
   func terminate() {
-    for process in processes { process.terminate() }
-    for process in processes { process.waitUntilExit() }
+    for process in processes { process.send(SIGTERM) }
+    for process in processes { process.stop(grace: .seconds(60)) }
   }
 
   /// Different ones.

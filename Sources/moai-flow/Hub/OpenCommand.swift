@@ -3,6 +3,7 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowWorkspace
 
 /// `moai-flow open`: shows the page of the project's hub.
 struct OpenCommand: SwarmCommand {
@@ -48,16 +49,13 @@ struct OpenCommand: SwarmCommand {
   }
 
   private func openBrowser(_ page: String) -> Bool {
-    let process = Process()
-    process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
     #if os(macOS)
-      process.arguments = ["open", page]
+      let opener = "open"
     #else
-      process.arguments = ["xdg-open", page]
+      let opener = "xdg-open"
     #endif
-    (process.standardOutput, process.standardError) = (FileHandle.nullDevice, FileHandle.nullDevice)
-    guard (try? process.run()) != nil else { return false }
-    process.waitUntilExit()
-    return process.terminationStatus == 0
+    guard let child = try? ChildProcess([opener, page]) else { return false }
+    // Some openers keep running until the browser is closed.
+    return child.wait(timeout: .seconds(5)) ?? 0 == 0
   }
 }

@@ -30,7 +30,7 @@ struct Serve: AsyncParsableCommand {
   var data: String?
 
   @Option(
-    help: "A folder of the project; its .moai-flow is there or above (default: the working folder).",
+    help: "A folder of the project (default: the working folder).",
     completion: .directory)
   var project: String?
 
@@ -151,6 +151,12 @@ struct Serve: AsyncParsableCommand {
       throw Failure(.usage, "\(error)")
     }
     if let idleExit { try Serve.end(hub, whenIdleFor: try DurationText.duration(idleExit, of: "--idle-exit")) }
+    let watch = FolderWatch(settings.data)
+    let watching = [
+      Task { [logger] in await watch.exitWhenLost(logger) },
+      Task { if settings.nats == nil { await watch.saveReservations(of: hub) } },
+    ]
+    defer { for task in watching { task.cancel() } }
     let host = settings.host.contains(":") ? "[\(settings.host)]" : settings.host
     let address = HubAddress(folder: settings.data)
     let (tokens, hasSwarmsHere) = (settings.ownAuth, settings.nats == nil)
@@ -206,6 +212,7 @@ struct Serve: AsyncParsableCommand {
     let opened: Result<SQLiteStore, JournalError>
     do { opened = .success(try await SQLiteStore(folder: settings.data)) } catch { opened = .failure(error) }
     if case .failure(.locked(let folder, let holder)) = opened {
+      if let hub = UnreachableHub(folder: folder), !hub.isListening { throw hub.failure }
       let hub = HubAddress(folder: folder).url.map { ", whose hub is at \($0)" } ?? ""
       throw Failure(.engine, "\(folder) is in use by \(holder)\(hub); stop it, or use another folder")
     }

@@ -4,6 +4,7 @@ import MoaiCRDT
 import MoaiFlow
 import MoaiFlowHub
 import MoaiFlowNATS
+import MoaiFlowWorkspace
 
 /// What `serve` runs with: what the command line says, else the environment, else the file, else the default.
 struct ServeSettings {
@@ -75,14 +76,14 @@ struct ServeSettings {
       guard !named.isEmpty else { throw Failure(.usage, "--data cannot be empty; name a folder") }
       try DataFolder(path: named).requireFolder(
         "name servers with --engine, and with --data a folder for what this hub has to itself")
-      folder = HomeFolder.expanding(named)
+      folder = Project.resolvingMissingLink(HomeFolder.expanding(named))
       isOwnFolder = false
     } else {
-      let found = FoundFolder.first(from: project)
-      folder = try found.requiredPath()
-      isOwnFolder = found.how == .user
+      let found = CurrentProject.locate(option: project)
+      folder = try found.requiredDataFolder()
+      isOwnFolder = found.origin == .user
       // Swarms that servers keep are nobody's own.
-      if engine == "sqlite" { found.noteIfOwn() }
+      if engine == "sqlite" { found.noteIfPerUser() }
     }
     self.data = folder
     if engine == "sqlite" {

@@ -5,6 +5,7 @@ import MoaiFlow
 import MoaiFlowHub
 import MoaiFlowNATS
 import MoaiFlowSQLite
+import MoaiFlowWorkspace
 
 struct MoveCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

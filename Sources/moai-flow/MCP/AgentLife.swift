@@ -2,6 +2,7 @@ import Foundation
 import MoaiFlow
 import MoaiFlowClient
 import MoaiFlowHub
+import MoaiFlowWorkspace
 import Synchronization
 
 /// Gives signs of life for an agent that thinks for minutes, and holds its leases for it.
@@ -28,21 +29,29 @@ final class AgentLife: Sendable {
   private let presence: AgentPresence
   private let tasks: TaskAllocator
   private let capabilities: [String]
+  private let isEphemeral: Bool
   private let thinkLimit: Duration
+  private let activity: ActivityLog
   private let state = Mutex(State())
 
-  init(of agent: AgentID, in swarm: HubSwarm, capabilities: [String], thinkLimit: Duration) {
+  init(
+    of agent: AgentID, in swarm: HubSwarm, capabilities: [String], isEphemeral: Bool, thinkLimit: Duration,
+    activity: ActivityLog
+  ) {
     (self.agent, self.swarm) = (agent, swarm)
     presence = swarm.presence(of: agent)
     tasks = swarm.tasks(of: agent)
     self.capabilities = capabilities
+    self.isEphemeral = isEphemeral
     self.thinkLimit = thinkLimit
+    self.activity = activity
   }
 
   /// Registers the agent: its next incarnation begins.
   func begin() async throws(SwarmError) {
     var profile = AgentProfile.Change(heartbeatInterval: AgentLife.interval)
     if !capabilities.isEmpty { profile.capabilities = capabilities }
+    if isEphemeral { profile.metadata = AgentProfile.ephemeralMetadata }
     try await presence.register(profile)
   }
 
@@ -83,7 +92,13 @@ final class AgentLife: Sendable {
   private func giveSigns() async {
     var quiet: Int64 = 0
     var renewed: [LeaseToken: ContinuousClock.Instant] = [:]
+    var lastActivity = activity.stamp
     while (try? await Task.sleep(for: .milliseconds(AgentLife.tick))) != nil {
+      // The session's hooks record its edits and shell commands, which count like calls of the swarm's tools.
+      if let stamp = activity.stamp, stamp != lastActivity {
+        lastActivity = stamp
+        state.withLock { ($0.calledAt, $0.calls) = (.now, $0.calls + 1) }
+      }
       quiet += AgentLife.tick
       let pause = min(AgentLife.interval, state.withLock { $0.shortestLease }) / 3
       guard quiet >= pause else { continue }

@@ -1,111 +1,104 @@
 import Foundation
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowHub
 import MoaiFlowSQLite
+import MoaiFlowWorkspace
 import Synchronization
 
-/// The hub of a data folder, which is started if there is none: so that agents on one machine share a folder without knowing of
-/// each other.
+/// Finds the hub of a data folder, and starts one if none runs. It follows the folder if the project is renamed or moved.
 final class FolderHub: Sendable {
-  /// How long a hub may take that starts. A large folder takes a second.
-  private static let patience = Duration.seconds(20)
-  /// How long an answer takes before somebody looks whether the hub is still there.
-  private static let pause = Duration.seconds(1)
+  /// How long a hub may take to start. One with a large folder takes about a second.
+  private static let startTimeout = Duration.seconds(20)
+  private static let checkInterval = Duration.milliseconds(500)
+  /// The longest pause between two attempts to start a hub, in check intervals.
+  private static let longestBackoff = 16
 
-  private struct State {
-    var calls = 0
-    var watch: Task<Void, Never>?
-    /// The last one that this process started.
-    var started: Process?
-  }
-
-  let folder: String
+  private let folder: TrackedFolder
   private let token: String?
-  /// After how long without a client it ends, as the command line has it.
+  /// The value of the hub's `--idle-exit`.
   private let idleExit: String
-  private let state = Mutex(State())
+  /// The last hub that this process started.
+  private let started = Mutex<ChildProcess?>(nil)
 
-  init(folder: String, token: String?, idleExit: String) {
-    self.folder = folder
+  init(folder: String, token: String?, idleExit: String) throws {
+    try DataFolder(path: folder).requireFolder("start a hub with 'moai-flow serve --engine', and name it with --hub")
+    try FolderHub.create(folder)
+    self.folder = try TrackedFolder(folder)
     self.token = token
     self.idleExit = idleExit
   }
 
-  /// The folder as every process finds it.
-  var place: String { URL(fileURLWithPath: folder).standardizedFileURL.path }
+  /// A path to the folder that stays valid in this process.
+  var stablePath: String { folder.stablePath }
 
-  /// Where the next hub listens: always the same for a folder, so that a page which is open finds it. 0: somebody else is there, and
-  /// any free one must do.
-  var port: Int {
-    var hash = StableHash()
-    hash.combine(bytes: Array(place.utf8))
-    let own = LocalPort.range.lowerBound + Int(hash.finalize() % UInt64(LocalPort.range.count))
-    return LocalPort.isFree(own) ? own : 0
-  }
+  /// The folder's absolute path, for messages.
+  var path: String { folder.currentPath ?? stablePath }
 
   func client() async throws -> HubClient {
-    let end = ContinuousClock.now + FolderHub.patience
+    let deadline = ContinuousClock.now + FolderHub.startTimeout
+    var unreachableCount = 0
     while true {
-      if let hub = await HubClient.live(in: folder, token: token) { return hub }
-      try startIfNeeded()
-      guard ContinuousClock.now < end else {
+      if let hub = await HubClient.live(in: stablePath, token: token) { return hub }
+      // A hub that is shutting down looks unreachable for a moment too.
+      if let hub = UnreachableHub(folder: stablePath) {
+        unreachableCount += 1
+        if !hub.isListening && unreachableCount > 25 || ContinuousClock.now > deadline { throw hub.failure }
+      } else {
+        try startIfNeeded()
+      }
+      guard ContinuousClock.now < deadline else {
         throw Failure(
-          .engine, "no hub starts to serve \(folder); \(log) says why, or 'moai-flow serve --data \(folder)'")
+          .engine, "no hub starts to serve \(path); \(path)/hub.log says why, or 'moai-flow serve --data \(path)'")
       }
       try await Task.sleep(for: .milliseconds(200))
     }
   }
 
-  /// Does what needs the hub. If that ends meanwhile, or had ended, another one is started, which its clients find.
-  func needingHub<Result: Sendable, Problem: Error>(
-    _ body: () async throws(Problem) -> Result
-  ) async throws(Problem) -> Result {
-    state.withLock { state in
-      state.calls += 1
-      guard state.watch == nil else { return }
-      state.watch = Task { [weak self] in
-        while (try? await Task.sleep(for: FolderHub.pause)) != nil, let self {
-          if await HubClient.place(in: folder) == nil { try? startIfNeeded() }
-        }
+  /// Starts a new hub whenever the current one has ended, until the task is cancelled. Existing clients find the new one.
+  func supervise() async {
+    var (checks, failures, nextAttempt) = (0, 0, 0)
+    while (try? await Task.sleep(for: FolderHub.checkInterval)) != nil {
+      checks += 1
+      // Connecting is cheap. Only a request shows whether the port still belongs to this folder's hub.
+      let isListening = HubAddress(folder: stablePath).url.flatMap(LocalPort.of).map(LocalPort.isServed) ?? false
+      if isListening, failures == 0, !checks.isMultiple(of: 10) { continue }
+      guard checks >= nextAttempt else { continue }
+      if await HubClient.place(in: stablePath) != nil {
+        failures = 0
+      } else if !Task.isCancelled {
+        if UnreachableHub(folder: stablePath) == nil { try? startIfNeeded() }
+        nextAttempt = checks + min(1 << min(failures, 8), FolderHub.longestBackoff)
+        failures += 1
       }
     }
-    defer {
-      state.withLock { state in
-        state.calls -= 1
-        guard state.calls == 0 else { return }
-        state.watch?.cancel()
-        state.watch = nil
-      }
-    }
-    return try await body()
   }
 
-  private var log: String { folder + "/hub.log" }
-
-  /// Of several that processes start at once one gets the folder; the others end, and are not needed.
+  /// If several processes start a hub at once, one hub gets the folder's lock and the others exit.
   private func startIfNeeded() throws {
-    try state.withLock { state in
-      if state.started?.isRunning != true { state.started = try start() }
+    try started.withLock { hub in
+      guard hub?.isRunning != true else { return }
+      let path = try folder.restore(creating: FolderHub.create)
+      try DataFolder(path: path).requireOwnPlace()
+      var options = ChildProcess.Options(errors: .appended(toFile: PathName.of("hub.log", in: path)))
+      options.isDetached = true
+      let arguments = ["serve", "--data", path, "--port", "\(FolderHub.port(for: path))", "--idle-exit", idleExit]
+      hub = try ChildProcess([CurrentProgram.launchPath] + arguments, options)
     }
   }
 
-  /// It outlives this process, and has nothing of its input and output.
-  private func start() throws -> Process {
-    try DataFolder(path: folder).requireFolder("start a hub with 'moai-flow serve --engine', and name it with --hub")
-    try DataFolder(path: folder).requireOwnPlace()
+  private static func create(_ folder: String) throws {
+    guard FileKind(at: folder) != .folder || access(folder, W_OK) == 0 else { return }
     do { try SQLiteStore.makeFolder(folder) } catch {
       throw Failure(.engine, "\(folder) is not a folder, and cannot be made one")
     }
-    // Several may write to it.
-    let descriptor = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { throw Failure(.engine, "\(log) cannot be written") }
-    let process = Process()
-    process.executableURL = DemoProcess.executable
-    process.arguments = ["serve", "--data", folder, "--port", "\(port)", "--idle-exit", idleExit]
-    process.standardInput = FileHandle.nullDevice
-    process.standardOutput = FileHandle.nullDevice
-    process.standardError = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
-    try process.run()
-    return process
+  }
+
+  /// The same port for each hub of a folder, so that an open dashboard reconnects. If it is taken, 0 selects any free port.
+  private static func port(for folder: String) -> Int {
+    var hash = StableHash()
+    hash.combine(bytes: Array(folder.utf8))
+    let port = LocalPort.range.lowerBound + Int(hash.finalize() % UInt64(LocalPort.range.count))
+    return LocalPort.isFree(port) ? port : 0
   }
 }

@@ -4,6 +4,7 @@ import MoaiCRDT
 import MoaiFlow
 import MoaiFlowClient
 import MoaiFlowHub
+import MoaiFlowWorkspace
 
 /// `moai-flow mcp`: a swarm as a language model's tools.
 struct MCPCommand: AsyncParsableCommand {
@@ -11,14 +12,13 @@ struct MCPCommand: AsyncParsableCommand {
     commandName: "mcp",
     abstract: "Give a language model the swarm as tools, over standard input and output.",
     discussion: """
-      A server of the Model Context Protocol for one agent; the client that the model runs in starts it. Without --hub it uses the \
-      hub of the project's folder, and starts one if there is none. It registers the agent, gives signs of life for it while the client is \
-      there, and renews its leases for as long as it calls tools. Without --agent each \
-      session has a name of its own.
+      Runs a Model Context Protocol (MCP) server for one agent. The model's client starts it. Without --hub it uses the \
+      project's hub, and starts one if none runs. It registers the agent, sends heartbeats while the client is connected, \
+      and renews the agent's leases while the agent uses any tool. Without --agent, each session gets its own name.
 
       Example, as a client's configuration ('moai-flow init' writes it):
         {"mcpServers": {"swarm": {"command": "moai-flow",
-          "args": ["mcp", "--project", "/path/to/project"]}}}
+          "args": ["mcp"]}}}
       """)
 
   @Option(
@@ -26,7 +26,7 @@ struct MCPCommand: AsyncParsableCommand {
     help: "Something the agent can do, for tasks that need it; may be given several times.")
   var capabilities: [String] = []
 
-  @Option(help: "How long to renew leases after the last call of a tool.")
+  @Option(help: "How long to renew leases after the agent's last tool call, edit or shell command.")
   var think = "10m"
 
   @Option(help: "How long a hub that this starts stays after its last client.")
@@ -34,82 +34,107 @@ struct MCPCommand: AsyncParsableCommand {
 
   @OptionGroup(title: "Target") var target: TargetOptions
 
+  /// Requests that a client sends before any conversation. They are answered without an agent.
+  private static let setupMethods: Set = [
+    "initialize", "server/discover", "ping", "logging/setLevel", "tools/list", "prompts/list", "resources/list",
+    "resources/templates/list",
+  ]
+
   func run() async throws {
-    let target = target.ofSession()
+    CurrentProject.beginSession(in: nil)
     let think = try DurationText.duration(think, of: "--think")
     _ = try DurationText.duration(idleExit, of: "--idle-exit")
     let name = try target.agentName()
-    let (hub, folder) = try await hub(of: target)
+    let (hub, folder) = try await hub()
+    let supervising = Task { await folder?.supervise() }
+    defer { supervising.cancel() }
     let swarm = hub.swarm(try target.swarmName())
-    guard let session = try await AgentSession.begin(as: name, in: swarm, of: folder, target) else { return }
-    let agent = session.agent
-    let life = AgentLife(of: agent, in: swarm, capabilities: capabilities, thinkLimit: think)
-    do throws(SwarmError) {
-      if let folder { try await folder.needingHub(life.begin) } else { try await life.begin() }
-    } catch {
-      guard case .denied = error, !session.isNamed else { throw error }
-      throw Failure(.no, "\(error); if the token stands for one agent, name it with --agent")
-    }
-    let writer = MessageWriter()
+
+    // An agent whose name is already known is registered even if the client stays silent.
+    let environment = ProcessInfo.processInfo.environment
+    let hasName = name != nil || ClientSession(serverEnvironment: environment, clientName: nil) != nil
+    let input = await StandardSession.Input.begun(timeout: hasName ? .seconds(1) : nil)
+    guard hasName || input.first != nil else { return }
+    let naming = AgentNaming(
+      chosenName: name, clientName: input.clientName, root: target.projectRoot, swarm: swarm, isRemote: folder == nil,
+      registry: try folder.map { SessionRegistry(of: swarm.name, in: $0.stablePath) } ?? target.sessionRegistry())
     let subscriptions = MCPSubscriptions()
-    let server = MCPServer(
-      agent: agent, in: swarm.name, of: swarm, subscriptions: subscriptions, place: folder?.place,
-      naming: { target.reservedNames(of: $0, isPattern: $1) }
-    ) { call in
-      life.note(call)
-      // What it has waited for it holds only now.
-      defer { life.note(call) }
-      guard let folder else { return await swarm.answer(to: call) }
-      return await folder.needingHub { await swarm.answer(to: call) }
+    let settings = settings(naming, think: think, place: folder?.path, subscriptions)
+    let slot = ServerAgentSlot(settings)
+    // Codex identifies its session only in tool calls.
+    if name != nil || ClientKind(mcpClient: input.clientName) != .codex {
+      _ = try await slot.agent(for: ClientSession(serverEnvironment: environment, clientName: input.clientName))
     }
-    let beating = Task { await life.goOn() }
-    defer { beating.cancel() }
-    let telling = Task {
-      // It ends early only if the hub refuses it, which may be mended.
+
+    let writer = MessageWriter()
+    let notifying = Task {
+      // Following ends early only if the hub refuses it, which a new token can fix.
       repeat {
         try? await subscriptions.follow(swarm) { uri, _ in
           if let uri { writer.tell(MCPSubscriptions.notification(of: uri)) }
         }
       } while (try? await Task.sleep(for: .seconds(10))) != nil
     }
-    defer { telling.cancel() }
-    let conversation = StandardSession(session.input, writer) { message in
-      await server.answer(message) { writer.tell($0) }
+    defer { notifying.cancel() }
+    let placeholder = try AgentID(ClientKind.agentPrefix(for: input.clientName))
+    let conversation = StandardSession(input, writer) { message in
+      await MCPCommand.server(for: message, slot, settings, placeholder).answer(message) { writer.tell($0) }
     }
     let signals = EndSignals { conversation.end() }
     await conversation.run()
-    beating.cancel()
-    if !session.isNamed, await life.end() { session.seat?.remove() }
-    withExtendedLifetime((session.seat, signals)) {}
+    supervising.cancel()
+    await slot.existing?.end()
+    withExtendedLifetime(signals) {}
   }
 
-  /// The hub that is named, or that of the folder that is named or found.
-  private func hub(of target: TargetOptions) async throws -> (HubClient, FolderHub?) {
+  private func settings(
+    _ naming: AgentNaming, think: Duration, place: String?, _ subscriptions: MCPSubscriptions
+  ) -> ServerAgent.Settings {
+    let tracked = naming.root.flatMap { try? TrackedFolder($0) }
+    let root: @Sendable () -> String? = { tracked?.currentPath ?? naming.root }
+    return ServerAgent.Settings(
+      naming: naming, capabilities: capabilities, thinkLimit: think,
+      makeServer: { agent, exchange in
+        MCPServer(
+          agent: agent, in: naming.swarm.name, of: naming.swarm, subscriptions: subscriptions, place: place,
+          naming: { try PatternResolver(root: root()).names(of: $0, isPattern: $1) }, exchange: exchange)
+      }, root: root)
+  }
+
+  /// The handler for a message. Creates the agent if the message is the first that needs one.
+  private static func server(
+    for message: MCPMessage, _ slot: ServerAgentSlot, _ settings: ServerAgent.Settings, _ placeholder: AgentID
+  ) async -> MCPServer {
+    func withoutAgent(_ reason: String) -> MCPServer {
+      var server = settings.makeServer(placeholder) { _ in .failure(MCPFailure(code: "unreachable", detail: reason)) }
+      server.announcesAgent = false
+      return server
+    }
+    let envelope = message.envelope
+    if let method = envelope["method"]?.stringValue, setupMethods.contains(method) || envelope["id"] == nil {
+      return await slot.existing?.server ?? withoutAgent("the session has no agent yet")
+    }
+    let session = ClientSession(request: envelope)
+    do {
+      let agent = try await slot.agent(for: session)
+      if let session { agent.bind(to: session) }
+      return agent.server
+    } catch {
+      return withoutAgent(Failure(error).message)
+    }
+  }
+
+  /// The hub that the options name, or else the hub of the data folder.
+  private func hub() async throws -> (HubClient, FolderHub?) {
+    if let url = try target.hubURL() { return (try await target.client(of: url, HubClientOptions()), nil) }
+    let path = try target.namedFolder()
+    let isNew = FileKind(at: path) == .none
     let token = TargetOptions.value(target.token, or: "MOAI_FLOW_TOKEN")
-    if let url = try target.hubURL() { return (try HubClient(url, token: token), nil) }
-    let folder = FolderHub(folder: try target.namedFolder(), token: token, idleExit: idleExit)
+    let folder = try FolderHub(folder: path, token: token, idleExit: idleExit)
     target.noteOwnFolder()
-    if target.namedBy != nil, !folder.folder.contains("://"), !FileManager.default.fileExists(atPath: folder.folder) {
-      Terminal.note("\(folder.place) is new: agents meet only where they name the same folder")
+    if target.namedBy != nil, isNew {
+      Terminal.note("\(folder.path) is new: agents meet only where they name the same folder")
     }
     return (try await folder.client(), folder)
-  }
-}
-
-extension HubSwarm {
-  /// Makes the request that a tool is.
-  fileprivate func answer(to call: MCPCall) async -> Result<StateObject, MCPFailure> {
-    do throws(SwarmError) {
-      let exchange = try await exchange(
-        call.method, call.path, isBelowSwarm: call.isBelowSwarm, query: call.query, body: call.body,
-        waitMilliseconds: call.wait, marks: call.marks)
-      switch exchange {
-      case .answer(let fields): return .success(fields)
-      case .problem(let code, let detail): return .failure(MCPFailure(code: code, detail: detail))
-      }
-    } catch {
-      return .failure(
-        MCPFailure(code: "unreachable", detail: "\(error); the hub may have done what you asked: look first"))
-    }
   }
 }

@@ -24,15 +24,23 @@ struct StandardSession {
     /// A line that was read before the session.
     private(set) var first: MessageReader.Line?
 
-    /// Reads the first line, for who must know it before the session; nil: there is none.
-    static func begun() async -> Input? {
+    /// Reads the first line, which names the client. ``first`` is nil if the input ends or stays empty until the timeout.
+    static func begun(timeout: Duration?) async -> Input {
       await withCheckedContinuation { continuation in
         Thread.detachNewThread {
           var input = Input()
-          input.first = input.reader.next()
-          continuation.resume(returning: input.first == nil ? nil : input)
+          var request = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
+          if poll(&request, 1, timeout.map { Int32($0.milliseconds) } ?? -1) != 0 { input.first = input.reader.next() }
+          continuation.resume(returning: input)
         }
       }
+    }
+
+    var clientName: String? {
+      guard case .whole(let bytes)? = first, let params = MCPMessage(reading: bytes).envelope["params"] else {
+        return nil
+      }
+      return (params["clientInfo"] ?? params["_meta"]?["io.modelcontextprotocol/clientInfo"])?["name"]?.stringValue
     }
   }
 

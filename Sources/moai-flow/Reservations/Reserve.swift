@@ -1,6 +1,7 @@
 import ArgumentParser
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowWorkspace
 
 struct ReserveCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
@@ -43,7 +44,7 @@ struct ReserveCommand: SwarmCommand {
   func run() async throws {
     let agent = try target.requiredAgentName()
     var request = ReservationRequest(names: names, isShared: shared, purpose: purpose)
-    request.files = try files.flatMap { try target.patterns(of: $0) }
+    request.files = try files.flatMap { try target.patternResolver.patterns(for: $0) }
     request.milliseconds = try DurationText.milliseconds(lease, of: "--lease")
     let wait = try DurationText.duration(wait, of: "--wait")
     let (wanted, isPatient) = (request, wait > .zero)
@@ -122,7 +123,7 @@ struct ReservationsCommand: SwarmCommand {
 
   func run() async throws {
     let output = output
-    let file = try file.map { try target.name(ofWhole: $0) ?? $0 }
+    let file = try file.map { try target.patternResolver.name(of: $0) }
     let found = try await target.readingSwarm { try await $0.allReservations(covering: file) }
     if output.json { return try output.write(["reservations": .array(found.map(\.json))]) }
     var table = TextTable("AGENT", "WHAT", "FOR", "SINCE", "UNTIL")
@@ -133,29 +134,5 @@ struct ReservationsCommand: SwarmCommand {
       ])
     }
     try table.write()
-  }
-}
-
-extension SwarmTarget {
-  /// What is reserved, or only what covers a file; oldest first.
-  func allReservations(covering file: String? = nil) async throws -> [Reservation] {
-    var found: [Reservation] = []
-    var after: TaskID?
-    repeat {
-      let page = try await reservations.list(covering: file, after: after, limit: 1_000)
-      found += page.reservations
-      after = page.next
-    } while after != nil
-    return found
-  }
-
-  /// Gives back what an agent has reserved, but for what ends with a task.
-  func releaseReservations(of agent: AgentID) async throws {
-    for one in try await allReservations() where one.agent == agent && one.request.lease == nil {
-      do throws(SwarmError) { try await reservations(of: agent).release(one.token) } catch {
-        // It has ended meanwhile.
-        guard case .refused(.reservation(.lost)) = error else { throw error }
-      }
-    }
   }
 }

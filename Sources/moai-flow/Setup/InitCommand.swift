@@ -3,6 +3,7 @@ import Foundation
 import MoaiFlow
 import MoaiFlowSQLite
 import MoaiFlowSetup
+import MoaiFlowWorkspace
 
 /// `moai-flow init`: a project's coding agents get its swarm, and lose it again.
 struct InitCommand: ParsableCommand {
@@ -10,9 +11,10 @@ struct InitCommand: ParsableCommand {
     commandName: "init",
     abstract: "Give a project's coding agents a swarm: tools, hooks and instructions.",
     discussion: """
-      Makes the folder .moai-flow, and adds a few lines to the files of each coding agent that is used here: \
-      \(CodingAgent.all.map(\.title).joined(separator: ", ")). It asks first, and changes nothing else in these files; \
-      --dry-run shows every line. --undo takes out exactly what was put in.
+      Creates the project's data folder, and adds the MCP server, hooks and instructions to the configuration of each \
+      coding agent in use: \(CodingAgent.all.map(\.title).joined(separator: ", ")). In a git repository the data folder \
+      is inside git's folder, and .moai-flow links to it. init shows its plan and asks before it writes. --dry-run shows \
+      every changed line, and --undo removes exactly what init added.
 
       Example:
         moai-flow init
@@ -37,6 +39,11 @@ struct InitCommand: ParsableCommand {
   )
   var wake = false
 
+  @Flag(
+    inversion: .prefixedNo,
+    help: "Let agents call the swarm's tools without a permission prompt. Headless runs need this.")
+  var allowTools = true
+
   @Flag(help: "Take out what was put in.")
   var undo = false
 
@@ -56,9 +63,10 @@ struct InitCommand: ParsableCommand {
   }
 
   func run() throws {
-    var site = user ? try SetupSite.ofUser() : try SetupSite.ofProject(project)
+    var site = try SetupSite(forUser: user, project: project)
     site.wakes = wake || undo
-    let lock = SetupLock(on: site.project ?? site.root)
+    site.allowsTools = allowTools || undo
+    let lock = SetupLock(on: site.lockedFolder) { Terminal.note("waiting for another 'moai-flow init' in this folder") }
     defer { withExtendedLifetime(lock) {} }
     let record = try site.record()
     try undo ? takeOut(record, of: site) : putIn(record, site)
@@ -69,11 +77,17 @@ struct InitCommand: ParsableCommand {
     let plan = SetupPlan.putting(site.wishes(for: clients), into: site.root, record)
     var screen = SetupScreen(plan, isWhole: dryRun)
     let isNew = FileKind(at: site.folder) != .folder
-    if isNew {
-      screen.add(site.folderName, "new", "the swarm's folder" + (site.project == nil ? "" : ", which git passes over"))
+    let needsLink = site.link.map { !$0.exists } ?? false
+    let program = clients.isEmpty ? nil : site.missingProgramSetting
+    if let program {
+      screen.add(
+        "git config", "set", "\(Launcher.gitSetting) = \(program.harmless), because moai-flow is not on the PATH")
     }
+    if needsLink { screen.add(Project.folderName, "new", "a link to the swarm's folder, ignored by git") }
+    if isNew { screen.add(site.folderName, "new", "the swarm's folder") }
     if clients.isEmpty {
-      let command = (["moai-flow"] + site.scope.serverWords).map(ShellWord.quoted).joined(separator: " ")
+      let command = (["moai-flow", "mcp"] + (site.project.map { ["--project", $0] } ?? [])).map(ShellWord.quoted)
+        .joined(separator: " ")
       try Terminal.write("No coding agent is found here; --client names one of: \(CodingAgent.names).")
       try Terminal.write("Any other agent can start this as a server (MCP): \(command)")
     } else {
@@ -86,21 +100,26 @@ struct InitCommand: ParsableCommand {
       )
     }
     try screen.show()
-    guard isNew || !plan.changes.isEmpty else {
+    guard isNew || needsLink || program != nil || !plan.changes.isEmpty else {
       try SetupScreen.show(plan.problems)
       try Terminal.write("Nothing to change.")
       return try end(plan.problems)
     }
     guard try mayGoOn(plan) else { return }
     do { try SQLiteStore.makeFolder(site.folder) } catch { throw Failure(error) }
+    if needsLink { site.link?.create() }
+    if let program { try Git(in: site.root).run(["config", Launcher.gitSetting, program]) }
     try plan.record.write()
     let failed = plan.write()
     try SetupScreen.show(plan.problems + failed)
     let changed = Set(plan.changes.map(\.name))
     let doctor = "moai-flow doctor" + (site.project == nil ? " --user" : "")
     try Terminal.write("Done. Restart your agents; '\(doctor)' says whether all is well.")
-    for client in clients where client.wishes(in: site.scope).contains(where: { changed.contains($0.name) }) {
+    for client in clients where client.files(site.scope).contains(where: { changed.contains($0.name) }) {
       try Terminal.write("  \(client.title) \(client.nextStep).")
+    }
+    if site.project != nil, !changed.isEmpty, GitCheckout(containing: site.root) != nil {
+      try Terminal.write("Commit the changed files, so that other worktrees and clones get the tools and the guard.")
     }
     try end(plan.problems + failed)
   }
@@ -129,7 +148,11 @@ struct InitCommand: ParsableCommand {
     // What is still in a file stays known.
     if failed.isEmpty { try plan.record.write() }
     if isLast, failed.isEmpty {
+      let link = site.link
       SetupRecord.removeFolder(site.folder)
+      link?.remove()
+      // This fails if the setting does not exist.
+      if link != nil { _ = try? Git(in: site.root).run(["config", "--local", "--remove-section", "moai-flow"]) }
     } else if FileKind(at: site.folder) == .folder {
       try Terminal.write("The swarm stays. If you do not need it any more, delete its folder:\n  \(site.folder)")
     }
@@ -166,5 +189,15 @@ struct InitCommand: ParsableCommand {
 
   private func end(_ problems: [SetupPlan.Problem]) throws {
     if !problems.isEmpty { throw ExitCode(Failure.Status.no.rawValue) }
+  }
+}
+
+extension SetupSite {
+  /// The site that the options `--user` and `--project` select.
+  init(forUser: Bool, project: String?) throws {
+    self =
+      forUser
+      ? try SetupSite(forUserWith: ProcessInfo.processInfo.environment)
+      : try SetupSite(ProjectQuery(option: project), remark: Terminal.note)
   }
 }

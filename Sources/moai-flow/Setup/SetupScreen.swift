@@ -1,4 +1,5 @@
 import MoaiFlow
+import MoaiFlowWorkspace
 
 /// What people see of a plan before it is done: a line for each file, so that it fits a screen, or every line that comes and goes.
 struct SetupScreen {

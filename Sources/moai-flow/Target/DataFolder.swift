@@ -49,7 +49,9 @@ struct DataFolder {
       do throws(JournalError) {
         return try await SQLiteStore(folder: path)
       } catch {
-        guard case .locked = error, ContinuousClock.now < end else { throw error }
+        guard case .locked = error, ContinuousClock.now < end else {
+          throw UnreachableHub(folder: path)?.failure ?? error as any Error
+        }
       }
       // A hub that has just started keeps it, and can be asked.
       if await HubClient.place(in: path) != nil { throw JournalError.locked(folder: path, holder: "a hub") }
@@ -106,6 +108,7 @@ extension DataFolder {
         try? await swarm.close()
         throw error
       }
+      if isLarge { try? await ReservationSnapshot(of: swarm).save(for: name, in: path) }
       try? await swarm.close()
       return result
     }

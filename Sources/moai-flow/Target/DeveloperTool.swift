@@ -1,5 +1,7 @@
 import ArgumentParser
 import Foundation
+import MoaiFlow
+import MoaiFlowWorkspace
 
 /// Commands that developers measure with. They stand in a program of their own, `moai-flow-dev`, which this one becomes.
 protocol DeveloperTool: ParsableCommand {
@@ -13,9 +15,7 @@ extension DeveloperTool {
   }
 
   func run() throws {
-    let here = Bundle.main.executableURL ?? URL(fileURLWithPath: CommandLine.arguments[0])
-    let folder = here.resolvingSymlinksInPath().deletingLastPathComponent()
-    let program = folder.appendingPathComponent("moai-flow-dev").path
+    let program = PathName.of("moai-flow-dev", in: PathName.folder(of: CurrentProgram.path))
     var words = ([program, Self.name] + arguments).map { strdup($0) } + [nil]
     execv(program, &words)
     throw Failure(

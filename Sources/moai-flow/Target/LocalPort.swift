@@ -11,6 +11,9 @@ enum LocalPort {
   /// Whether a server is there.
   static func isServed(_ port: Int) -> Bool { works(connect, port) }
 
+  /// The port of a hub's URL.
+  static func of(_ url: String) -> Int? { url.split(separator: ":").last.flatMap { UInt16($0) }.map(Int.init) }
+
   private static func works(_ call: (Int32, UnsafePointer<sockaddr>?, socklen_t) -> Int32, _ port: Int) -> Bool {
     #if os(Linux)
       let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)

@@ -2,6 +2,7 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowHub
+import MoaiFlowWorkspace
 
 /// Which servers keep the swarms of a data folder: a hub notes it there, and the note outlives it.
 ///

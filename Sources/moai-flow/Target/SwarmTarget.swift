@@ -40,21 +40,21 @@ enum TargetPlace {
 
 extension TargetOptions {
   /// How long a command waits for a hub that does not answer.
-  private static var patience: HubClientOptions {
+  static var patience: HubClientOptions {
     var options = HubClientOptions()
     options.patience = .seconds(5)
     return options
   }
 
-  /// A client of a hub, with the token that is named.
-  func client(of url: String) throws -> HubClient {
-    let token = TargetOptions.value(token, or: "MOAI_FLOW_TOKEN")
-    return try HubClient(url, token: token, options: TargetOptions.patience)
+  /// A client for a hub's address, or for the first hub that responds if there are several.
+  func client(of url: String, _ options: HubClientOptions = TargetOptions.patience) async throws -> HubClient {
+    try await HubClient(
+      startingAtResponsive: url, token: TargetOptions.value(token, or: "MOAI_FLOW_TOKEN"), options: options)
   }
 
   /// The hub that is named, or the live one of the data folder, or the folder itself.
   func place() async throws -> TargetPlace {
-    if let url = try hubURL() { return .hub(try client(of: url)) }
+    if let url = try hubURL() { return .hub(try await client(of: url)) }
     let folder = DataFolder(path: try namedFolder())
     let token = TargetOptions.value(token, or: "MOAI_FLOW_TOKEN")
     if let hub = await HubClient.live(in: folder.path, token: token) {

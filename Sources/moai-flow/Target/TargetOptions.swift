@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import MoaiFlow
 import MoaiFlowSQLite
+import MoaiFlowWorkspace
 
 /// Which swarm a command is about, and who asks: from options, else from the environment.
 struct TargetOptions: ParsableArguments {
@@ -12,7 +13,7 @@ struct TargetOptions: ParsableArguments {
   var data: String?
 
   @Option(
-    help: "A folder of the project; its .moai-flow is there or above (default: the working folder).",
+    help: "A folder of the project (default: the working folder).",
     completion: .directory)
   var project: String?
 
@@ -36,7 +37,7 @@ struct TargetOptions: ParsableArguments {
   /// variables that clients set for their hooks.
   var words: String {
     var project = project
-    if namedBy == nil, let start = FoundFolder.first(from: project).start, case .variable = start.source {
+    if namedBy == nil, let start = locatedProject.start, case .variable = start.source {
       project = start.folder
     }
     return [("data", data), ("project", project), ("hub", hub), ("swarm", swarm)].compactMap { name, value in
@@ -71,10 +72,10 @@ struct TargetOptions: ParsableArguments {
   /// The data folder that is named, else the one that is found.
   func namedFolder() throws(Failure) -> String {
     guard let folder = TargetOptions.value(data, or: "MOAI_FLOW_DATA") else {
-      return try FoundFolder.first(from: project).requiredPath()
+      return try locatedProject.requiredDataFolder()
     }
     guard !folder.isEmpty else { throw Failure(.usage, "--data cannot be empty; name a folder") }
-    return HomeFolder.expanding(folder)
+    return Project.resolvingMissingLink(HomeFolder.expanding(folder))
   }
 
   /// The hub that is named; what the command line says wins over the environment.

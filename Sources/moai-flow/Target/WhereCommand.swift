@@ -3,6 +3,7 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowWorkspace
 
 /// `moai-flow where`: which swarms a command works on that is run here with the same options.
 struct WhereCommand: AsyncParsableCommand {
@@ -10,9 +11,9 @@ struct WhereCommand: AsyncParsableCommand {
     commandName: "where",
     abstract: "Show which folder or hub is used here, how it was found, and what else there is.",
     discussion: """
-      Without --data, --hub and their variables it is the nearest .moai-flow from the project's folder upwards; in a linked \
-      worktree of git without one, that of the main worktree; else your own, in ~/.local/share/moai-flow. Exit code 1 if \
-      no swarm is there yet.
+      Without --data, --hub or their variables, the search goes upwards from the working folder. It takes the first \
+      .moai-flow, or the data folder in the git repository, which all worktrees share. If there is none, it uses the \
+      per-user folder ~/.local/share/moai-flow. Exits with 1 if there is no swarm yet.
 
       Example:
         moai-flow where
@@ -55,13 +56,13 @@ struct WhereCommand: AsyncParsableCommand {
 
   private var how: DataPlace.How {
     if let name = target.namedBy { return name.hasPrefix("--") ? .option : .variable }
-    return .found(FoundFolder.first(from: target.project).how)
+    return .found(target.locatedProject.origin)
   }
 
   /// The option or variable that names the place, or where the search began; nil: the working folder does.
   private var namedBy: String? {
     if let name = target.namedBy { return name }
-    return switch FoundFolder.first(from: target.project).start?.source {
+    return switch target.locatedProject.start?.source {
     case .option?: "--project"
     case .variable(let name)?: name
     case .workingFolder?, nil: nil
@@ -95,13 +96,14 @@ struct WhereCommand: AsyncParsableCommand {
 private struct DataPlace {
   enum How {
     case option, variable
-    case found(FoundFolder.How)
+    case found(Project.Origin)
 
     var text: String {
       switch self {
       case .option, .variable: "by its name"
       case .found(.upwards(let folder)): "upwards from \(folder)"
       case .found(.worktree(let main)): "through git's main worktree \(main)"
+      case .found(.repository(let folder)): "in git's folder \(folder)"
       case .found(.user): "your own"
       }
     }
@@ -113,6 +115,7 @@ private struct DataPlace {
         case .variable: ("variable", nil)
         case .found(.upwards(let folder)): ("upwards", folder)
         case .found(.worktree(let main)): ("worktree", main)
+        case .found(.repository(let folder)): ("repository", folder)
         case .found(.user): ("user", nil)
         }
       fields.add("how", text: how)
@@ -143,10 +146,9 @@ extension TargetOptions {
   fileprivate var others: [DataPlace] {
     get async {
       var places: [DataPlace] = []
-      for (path, how) in ProjectFolder.all(
-        from: project, environment: ProcessInfo.processInfo.environment,
-        workingDirectory: FileManager.default.currentDirectoryPath)
-      { places.append(await DataPlace(path, .found(how))) }
+      for (path, how) in Project.alternatives(ProjectQuery(option: project)) {
+        places.append(await DataPlace(path, .found(how)))
+      }
       return places
     }
   }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import MoaiFlow
+import MoaiFlowWorkspace
 
 struct TasksAdd: SwarmCommand {
   static let configuration = CommandConfiguration(
@@ -71,7 +72,7 @@ struct TasksAdd: SwarmCommand {
     task.title = title
     task.approval = try approval.map { text throws(Failure) in try ProposalID(approvalOption: text) }
     do { task.agent = try assignee.map { try AgentID($0) } } catch { throw Failure(.usage, "\(error)") }
-    task.files = try files.flatMap { try target.patterns(of: $0) }
+    task.files = try files.flatMap { try target.patternResolver.patterns(for: $0) }
     let specification = task
     let command = try repetition.id([("--not-before", notBefore), ("--deadline", deadline)])
     let status = try await target.writingSwarm { swarm in

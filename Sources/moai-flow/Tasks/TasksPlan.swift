@@ -2,6 +2,7 @@ import ArgumentParser
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowHub
+import MoaiFlowWorkspace
 
 struct TasksPlan: SwarmCommand {
   static let configuration = CommandConfiguration(
@@ -34,9 +35,9 @@ struct TasksPlan: SwarmCommand {
     }
     let named: StateObject
     do throws(WireError) {
-      let target = target
-      named = try MCPServer.named(["tasks": .array(elements)], at: .root) {
-        target.reservedNames(of: $0, isPattern: $1)
+      let resolver = target.patternResolver
+      named = try MCPServer.named(MCPServer.normalized(plan: elements), at: .root) {
+        try resolver.names(of: $0, isPattern: $1)
       }
     } catch { throw Failure(.usage, "\(error)") }
     let places = (named["tasks"]?.arrayValue ?? []).enumerated().map { ($1, JSONPointer.root.appending($0)) }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import MoaiFlow
+import MoaiFlowWorkspace
 
 /// Why a command did not do what it was asked for: one line for a person, an exit code for a program.
 struct Failure: Error {
@@ -34,6 +35,8 @@ extension Failure {
     case let error as JournalError: self.init(error)
     case let error as SkipRefusal:
       self.init(.no, error.description + (error.mayBeForced ? "; if no version can, add --even-if-intact" : ""))
+    case let error as WorkspaceError:
+      self.init(error.kind == .usage ? .usage : error.kind == .refused ? .no : .engine, error.description)
     case let error as NameError: self.init(.usage, error.description)
     case let error as JSONError: self.init(.usage, error.description)
     case let error as WireError: self.init(.usage, error.description)

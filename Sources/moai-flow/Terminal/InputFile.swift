@@ -32,6 +32,9 @@ struct InputFile {
     throw Failure(.usage, "\(name): \(fault), at \(TextPlace(of: fault.offset, in: bytes))")
   }
 
+  /// The JSON in the file as UTF-8, neither parsed nor validated.
+  func bytes(limit: Int) throws(Failure) -> [UInt8] { try content(limit: limit, isJSON: true).text }
+
   /// Calls `body` with each line of a file of JSON, without its line feed, as soon as it is there, and with its number from
   /// 1. A file that does not end with a line feed gives its last line too.
   func lines(limit: Int, _ body: ([UInt8], Int) throws(Failure) -> Void) throws(Failure) {

@@ -4,6 +4,7 @@ import MoaiFlow
 import MoaiFlowClient
 import MoaiFlowHub
 import MoaiFlowSQLite
+import MoaiFlowWorkspace
 
 struct Token: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -35,7 +36,7 @@ struct TokenFileOptions: ParsableArguments {
     // What the command line says wins over the environment.
     let variable = target.hub == nil ? TargetOptions.value(nil, or: "MOAI_FLOW_AUTH") : nil
     if let path = auth ?? variable { return .file(TokenFile(path: path)) }
-    if let url = try target.hubURL() { return .hub(try target.client(of: url)) }
+    if let url = try target.hubURL() { return .hub(try await target.client(of: url)) }
     let folder = try target.namedFolder()
     try DataFolder(path: folder).requireFolder("name one of its hubs with --hub")
     // The hub that runs may have been told to look elsewhere.

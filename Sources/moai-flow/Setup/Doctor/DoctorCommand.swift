@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowWorkspace
 
 /// `moai-flow doctor`: what is wrong with the setup of a project.
 struct DoctorCommand: AsyncParsableCommand {
@@ -9,8 +10,9 @@ struct DoctorCommand: AsyncParsableCommand {
     commandName: "doctor",
     abstract: "Say what is wrong with a project's swarm and its coding agents, and what to do.",
     discussion: """
-      Looks at the swarm, its hub, and what 'moai-flow init' writes into the files of each coding agent; changes nothing. \
-      Exit code 0 if all is well, else 1.
+      Checks the data folder and the hub, and tries a write by reserving and releasing a name. For each coding agent, \
+      checks the configuration and what the client has trusted or approved, and runs the guard hook on a test file. Exits \
+      with 1 if a check reports "wrong".
 
       Example:
         moai-flow doctor
@@ -32,15 +34,20 @@ struct DoctorCommand: AsyncParsableCommand {
   }
 
   func run() async throws {
-    let site = user ? try SetupSite.ofUser() : try SetupSite.ofProject(project)
-    let findings = await SwarmCheck(site: site).findings() + ClientCheck(site: site).findings()
-    let isWell = findings.allSatisfy { $0.step == nil }
+    let site = try SetupSite(forUser: user, project: project)
+    var findings = await SwarmCheck(site: site).findings()
+    let probe = try? await GuardProbe(site)
+    findings += ClientCheck(site).findings { probe?.problem(ofHook: $0) }
+    if probe == nil { findings.append(.note("guard", "not tried, because no temporary folder can be created")) }
+    let isWell = !findings.contains { $0.level == .wrong }
     if output.json {
       try output.write(["ok": .bool(isWell), "findings": .array(findings.map(\.json))])
     } else {
       for finding in findings {
         let text = "\(finding.subject): \(finding.text)" + (finding.step.map { "; \($0)" } ?? "")
-        try Terminal.write("\(finding.step == nil ? "ok   " : "wrong") \(text.harmless.replacing("\n", with: " "))")
+        try Terminal.write(
+          "\(finding.level.rawValue.padding(toLength: 5, withPad: " ", startingAt: 0)) \(text.harmless.replacing("\n", with: " "))"
+        )
       }
     }
     if !isWell { throw ExitCode(Failure.Status.no.rawValue) }

@@ -2,6 +2,7 @@ import Foundation
 import MoaiFlow
 import MoaiFlowClient
 import MoaiFlowSQLite
+import MoaiFlowWorkspace
 
 /// Whether agents that start here find their swarm, and can use it.
 struct SwarmCheck {
@@ -12,7 +13,7 @@ struct SwarmCheck {
     var findings = [folder]
     guard FileKind(at: site.folder) == .folder else { return findings }
     findings += await ofHub(in: site.folder)
-    for note in SessionNote.all(in: AgentSeat.folder(of: .default, in: site.folder)) where note.isAlive {
+    for note in SessionRegistry(of: .default, in: site.folder).servers where note.isRunning {
       guard note.version != Release.version else { continue }
       findings.append(
         .bad(
@@ -24,7 +25,7 @@ struct SwarmCheck {
 
   private var folder: Finding {
     let data = TargetOptions.value(nil, or: "MOAI_FLOW_DATA")
-    if let data, FileKind.real(HomeFolder.expanding(data)) != site.folder {
+    if let data, FileKind.real(Project.resolvingMissingLink(HomeFolder.expanding(data))) != site.folder {
       return .bad("swarm", "MOAI_FLOW_DATA names \(data), not \(site.folder)", "remove it from the environment")
     }
     if FileKind(at: site.folder) != .folder {
@@ -48,24 +49,47 @@ struct SwarmCheck {
       return [.bad("hub", old, "end its process, and the next agent starts a new one"), answer]
     }
     if let absence = DataFolder(path: folder).absence { return [.bad("hub", absence.problem, absence.step)] }
-    guard SQLiteStore.isThere(in: folder) else { return [] }
+    if let hub = UnreachableHub(folder: folder) { return [.bad("hub", hub.problem, hub.step)] }
+    guard SQLiteStore.isThere(in: folder) else {
+      // A write would create the swarm, and `init --undo` could then no longer remove the folder.
+      return access(folder, W_OK) == 0 ? [] : [.bad("swarm", "\(folder) is not writable", "allow writing there")]
+    }
     do {
-      try await DataFolder(path: folder).writing { _ in }
+      try await DataFolder(path: folder).writing(swarmName) { try await tryWrite(to: $0) }
       return [.good("hub", "no hub runs; the next agent starts one")]
     } catch JournalError.locked(_, let holder) {
-      return [.bad("hub", "\(holder) holds \(folder), but does not answer", "end that process")]
+      return [.bad("hub", "\(holder) holds \(folder), and is not a hub", "try again when it has finished")]
     } catch {
       return [.bad("swarm", Failure(error).message, "'moai-flow check --data \(ShellWord.quoted(folder))' says more")]
     }
+  }
+
+  private var swarmName: SwarmName {
+    TargetOptions.value(nil, or: "MOAI_FLOW_SWARM").flatMap { try? SwarmName($0) } ?? .default
+  }
+
+  /// Reserves a name and releases it, which leaves the swarm's state as it was.
+  private func tryWrite(to swarm: any SwarmTarget) async throws {
+    let keeper = swarm.reservations(
+      of: try AgentID(TargetOptions.value(nil, or: "MOAI_FLOW_AGENT") ?? GuardProbe.holder))
+    let request = ReservationRequest(names: ["moai-flow doctor"], isShared: true, milliseconds: 10_000)
+    try await keeper.release(try await keeper.reserve(request).token)
   }
 
   /// Whether a hub lets this user in.
   private func ofHub(_ url: String) async -> Finding {
     var options = HubClientOptions()
     options.patience = .zero
+    options.timeout = .seconds(5)
     let token = TargetOptions.value(nil, or: "MOAI_FLOW_TOKEN")
     do {
-      _ = try await HubClient(url, token: token, options: options).swarms()
+      let hub = try await HubClient(startingAtResponsive: url, token: token, options: options)
+      _ = try await hub.swarms()
+      do { try await tryWrite(to: hub.swarm(swarmName)) } catch {
+        let problem = "the hub at \(url) answers, but a write fails: \(Failure(error).message)"
+        guard case SwarmError.denied = error else { return .bad("hub", problem, "see the hub's log") }
+        return .bad("token", problem, "use a token that may write, and set MOAI_FLOW_AGENT if it is for one agent")
+      }
       return .good("hub", "a hub answers at \(url)")
     } catch SwarmError.denied(let reason) {
       let step =

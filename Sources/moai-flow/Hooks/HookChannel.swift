@@ -1,0 +1,38 @@
+import Foundation
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowWorkspace
+import Synchronization
+
+/// A hook's standard input and output. A client reads one JSON document, so only the first response is printed.
+enum HookChannel {
+  /// The longest that a session waits for the swarm. Codex stops a session-end hook after 3 seconds.
+  private static let timeout = DispatchTimeInterval.milliseconds(2_500)
+  private static let hasResponded = Mutex(false)
+
+  /// Reads the input, and makes the session's folder the start of the project search.
+  static func readInput(declared client: ClientKind) throws -> HookInput {
+    let bytes = isatty(STDIN_FILENO) == 0 ? try InputFile(path: "-").bytes(limit: HookInput.limit) : []
+    let input = try HookInput(parsing: bytes, declared: client)
+    CurrentProject.beginSession(in: input.projectFolder)
+    return input
+  }
+
+  static func respond(_ response: StateValue?) throws(Failure) {
+    try hasResponded.withLock { hasResponded throws(Failure) in
+      guard !hasResponded else { return }
+      hasResponded = true
+      if let response { try Terminal.write(response.line) }
+    }
+  }
+
+  /// Ends the process with exit code 0 if it is still running after the timeout.
+  ///
+  /// - Parameter response: what to print in that case.
+  static func startTimeout(response: @escaping @Sendable () -> StateValue?) {
+    DispatchQueue.global().asyncAfter(deadline: .now() + timeout) {
+      try? respond(response())
+      _exit(0)
+    }
+  }
+}

@@ -1,0 +1,105 @@
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowClient
+import MoaiFlowHub
+import MoaiFlowWorkspace
+import Synchronization
+
+/// The registered agent of an MCP server, from the moment its name is known until the client disconnects.
+final class ServerAgent: Sendable {
+  /// What the server knows before it has an agent.
+  struct Settings: Sendable {
+    let naming: AgentNaming
+    let capabilities: [String]
+    let thinkLimit: Duration
+    /// Creates the protocol handler for an agent.
+    let makeServer: @Sendable (AgentID, @escaping MCPServer.Exchange) -> MCPServer
+    /// The project's current root.
+    let root: @Sendable () -> String?
+  }
+
+  let server: MCPServer
+  private let claim: AgentNaming.Claim
+  private let registry: SessionRegistry
+  private let life: AgentLife
+  private let heartbeats: Task<Void, Never>
+  private let lastSession = Mutex<ClientSession?>(nil)
+
+  init(for session: ClientSession?, _ settings: Settings) async throws {
+    let claim = try await settings.naming.claim(for: session)
+    let (agent, swarm, registry) = (claim.record.agent, settings.naming.swarm, settings.naming.registry)
+    if let session { registry.bind(claim.record, to: session) }
+    let life = AgentLife(
+      of: agent, in: swarm, capabilities: settings.capabilities, isEphemeral: !claim.record.isNamed,
+      thinkLimit: settings.thinkLimit, activity: ActivityLog(of: agent, in: registry))
+    do {
+      // A shared lock means that another server of this session has registered the agent.
+      if claim.lock?.isShared != true || claim.record.isNamed { try await life.begin() }
+    } catch {
+      guard case .denied = error, !claim.record.isNamed else { throw error }
+      throw Failure(.no, "\(error); if the token stands for one agent, name it with --agent")
+    }
+    let edits = ToolEditReservations(agent: agent, swarm: swarm, registry: registry, root: settings.root)
+    server = settings.makeServer(agent) { call in
+      life.note(call)
+      // A call that waits, such as a claim, gets its lease only at the end.
+      defer { life.note(call) }
+      return await edits.perform(call) { await swarm.answer(to: $0) }
+    }
+    heartbeats = Task { await life.goOn() }
+    (self.claim, self.registry, self.life) = (claim, registry, life)
+  }
+
+  /// Lets the hooks of the session that sent a request find this agent.
+  func bind(to session: ClientSession) {
+    lastSession.withLock { last in
+      if last != session { registry.bind(claim.record, to: session) }
+      last = session
+    }
+  }
+
+  /// Leaves the swarm, unless the user chose the name, the agent holds a task, or another server still uses it.
+  func end() async {
+    heartbeats.cancel()
+    guard !claim.record.isNamed, claim.lock?.becomeLastHolder() ?? true, await life.end() else { return }
+    claim.lock?.removeFiles()
+  }
+}
+
+/// Creates the agent at most once, when it is first needed.
+actor ServerAgentSlot {
+  private let settings: ServerAgent.Settings
+  private var creation: Task<ServerAgent, any Error>?
+
+  init(_ settings: ServerAgent.Settings) { self.settings = settings }
+
+  var existing: ServerAgent? { get async { try? await creation?.value } }
+
+  func agent(for session: ClientSession?) async throws -> ServerAgent {
+    let task = creation ?? Task { [settings] in try await ServerAgent(for: session, settings) }
+    creation = task
+    do { return try await task.value } catch {
+      // The next request tries again.
+      if creation == task { creation = nil }
+      throw error
+    }
+  }
+}
+
+extension HubSwarm {
+  /// Sends a tool's request to the hub.
+  fileprivate func answer(to call: MCPCall) async -> Result<StateObject, MCPFailure> {
+    do throws(SwarmError) {
+      let exchange = try await exchange(
+        call.method, call.path, isBelowSwarm: call.isBelowSwarm, query: call.query, body: call.body,
+        waitMilliseconds: call.wait, marks: call.marks)
+      switch exchange {
+      case .answer(let fields): return .success(fields)
+      case .problem(let code, let detail): return .failure(MCPFailure(code: code, detail: detail))
+      }
+    } catch {
+      return .failure(
+        MCPFailure(code: "unreachable", detail: "\(error); the hub may have done what you asked: look first"))
+    }
+  }
+}
