@@ -48,7 +48,8 @@ demo: setup ## build, then run the demonstration on a temporary folder
 .PHONY: install
 install: setup ## build with optimisations, and put moai-flow into PREFIX/bin
 	@Tools/build --configuration release --product moai-flow
-	@mkdir -p "$(PREFIX)/bin" && install -m 755 .build/release/moai-flow "$(PREFIX)/bin/moai-flow"
+	@Tools/build --configuration release --product moai-flow-dev
+	@mkdir -p "$(PREFIX)/bin" && install -m 755 .build/release/moai-flow .build/release/moai-flow-dev "$(PREFIX)/bin"
 	@echo "$(PREFIX)/bin/moai-flow"
 	@case ":$$PATH:" in *":$(PREFIX)/bin:"*) ;; *) echo "add $(PREFIX)/bin to your PATH" ;; esac
 
@@ -70,6 +71,11 @@ dist: setup ## build the packages of a release into dist/, and use each on a sys
 .PHONY: test
 test: setup ## all that continuous integration checks: form, build, agents, page, released states, simulated runs, tests
 	@Tools/test
+
+.PHONY: test-all
+test-all: test ## make test, then every scenario with the real Claude Code and Codex, and the longer suites
+	@$(PYTHON_TESTS) discover -v -s Tests/Clients/CodingAgents
+	@$(MAKE) --no-print-directory test-clients cluster model crash
 
 .PHONY: format
 format: ## rewrite the Swift sources in the repository's format

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Gives the tests what they use of Debian's or Ubuntu's packages, where it is missing and can be installed without asking: a browser, what
-# checks the form and the types of the page's sources, and the client library of NATS. A machine that cannot have them is told which tests
-# are skipped, and that is no failure.
+# checks the form and the types of the page's sources, the client library of NATS, and tmux and iproute2 for the real coding agents. A
+# machine that cannot have them is told which tests are skipped, and that is no failure.
 set -eu
 cd "$(dirname "$0")/.."
 
@@ -9,6 +9,8 @@ missing=
 command -v chromium >/dev/null 2>&1 && command -v chromedriver >/dev/null 2>&1 || missing="chromium chromium-driver"
 command -v clang-format >/dev/null 2>&1 || missing="$missing clang-format"
 command -v tsc >/dev/null 2>&1 || missing="$missing node-typescript"
+command -v tmux >/dev/null 2>&1 || missing="$missing tmux"
+PATH=$PATH:/usr/sbin:/sbin command -v ip >/dev/null 2>&1 || missing="$missing iproute2"
 find /usr/lib /usr/local/lib -name 'libnats.so*' 2>/dev/null | grep -q . || missing="$missing libnats-dev"
 [ -n "$missing" ] || exit 0
 # One by one, because some systems do not have all.
