@@ -61,14 +61,19 @@ def read_version(fields: Any) -> Version:
         rest["vector_clock"] = dict(clock)
     if crdt_type is not None:
         rest["crdt_type"] = crdt_type
-    key, agent, version = read_key(fields["state_key"]), read_agent(fields["agent_id"]), fields["version"]
+    key, agent, version = read_key(fields["state_key"]), read_agent(fields["agent_id"]), whole(fields["version"])
     if type(version) is not int or not 0 <= version < INT64_MAX:
         raise Refused("§2.2", "a version is an integer from 0 to below 2^63 - 1", "version")
-    timestamp = read_timestamp(fields["timestamp"], fields.get("logical"))
+    timestamp = read_timestamp(fields["timestamp"], whole(fields.get("logical")))
     # §3.4: (timestamp, agent, version, canonical value, canonical bytes of the rest without `metadata`)
     order = (timestamp, agent.encode(), version, value, canonical(rest))
     own = {name: item for name, item in metadata.items() if name not in LIFTED}
     return Version(key, value, version, timestamp, agent, clock, crdt_type, state, siblings, own, order)
+
+
+def whole(number: Any) -> Any:
+    """§2.2: an integer field also accepts a whole double up to 2^53."""
+    return int(number) if type(number) is float and number.is_integer() and abs(number) <= 2**53 else number
 
 
 def read_key(key: Any) -> str:
@@ -91,6 +96,8 @@ def read_clock(clock: Any) -> Clock | None:
     """§1.4: replica → highest n; an entry of 0 is absent."""
     if clock is None:
         return None
+    if isinstance(clock, dict):
+        clock = {replica: whole(n) for replica, n in clock.items()}
     if not isinstance(clock, dict) or any(type(n) is not int or n < 0 for n in clock.values()):
         raise Refused("§1.4", "not a vector clock", "vector_clock")
     return tuple(sorted((replica, n) for replica, n in clock.items() if n > 0))

@@ -125,7 +125,10 @@ extension SwarmMachine {
       }
       let lastSign = suspect.silence.map { now - $0 }
       accused[suspect.agent] = instant.monotonic
-      accept(entry(.agent(.fail(suspect.agent, incarnation: suspect.incarnation, lastSign: lastSign)), version: 1))
+      accept(
+        entry(
+          .agent(.fail(suspect.agent, incarnation: suspect.incarnation, lastSign: lastSign)),
+          version: Entry.sessionRulesVersion))
     }
   }
 

@@ -3,7 +3,7 @@ import MoaiCRDT
 extension AgentProfile {
   /// The metadata of an agent that lives only as long as one session, such as a coding agent's.
   ///
-  /// When such an agent leaves or fails, the tasks that are assigned to it become available to all agents (rule §7.7).
+  /// When such an agent leaves or fails, the tasks that are assigned to it become available to all agents (rule §7.8).
   package static let ephemeralMetadata = StateObject.empty.setting("ephemeral", to: true)
 
   package var isEphemeral: Bool { metadata["ephemeral"] == true }
@@ -61,18 +61,20 @@ extension SwarmMachine {
   /// The most agents that are retired at once, so that they do not fill the command queue.
   private static let retirementBatch = 100
 
-  /// Writes an entry for each agent that is due for retirement (rule §7.7). Looks at most once a minute.
+  /// Writes an entry for each agent that is due for retirement (rule §7.8). Looks at most once a minute.
   mutating func retireAgents() {
     let interval = min(60_000, core.settings.settings.limits.retireAfterMilliseconds)
     if let last = retirementCheckedAt, (0..<interval).contains(instant.wall - last) { return }
     let due = core.agentsDueForRetirement(at: now)
     retirementCheckedAt = due.count > SwarmMachine.retirementBatch ? nil : instant.wall
-    for agent in due.prefix(SwarmMachine.retirementBatch) { accept(entry(.agent(.unregister(agent)), version: 1)) }
+    for agent in due.prefix(SwarmMachine.retirementBatch) {
+      accept(entry(.agent(.unregister(agent)), version: Entry.sessionRulesVersion))
+    }
   }
 }
 
 extension TaskTable {
-  /// Makes the unfinished tasks that are assigned to an agent available to all. They keep their place. O(tasks).
+  /// Clears the assignment of an agent's tasks, except for completed ones. Ready tasks keep their place. O(tasks).
   fileprivate mutating func unassign(from agent: AgentID, at revision: Revision) {
     queue.removeTasks(of: agent)
     let assigned = tasks.filter { $0.value.specification.agent == agent && $0.value.state != .completed }

@@ -43,13 +43,16 @@ public struct Entry: Sendable, Hashable {
   /// Whether reservations go on, too, that nobody could renew (rule §9.5).
   package var prolongsReservations: Bool { version == 1 && command.resumes }
 
-  /// Whether the entry applies the rules for long-lived task lists and short-lived agents (rules §7.7, §9.2, §9.6).
+  /// Whether the entry applies the rules for long-lived task lists and short-lived agents (rules §7.8, §9.2, §9.6).
   ///
   /// A claim uses the swarm's aging setting, an edited task keeps its place, a broadcast skips a failed agent whose mailbox
   /// is full, and an ephemeral agent that leaves or fails loses its assigned tasks.
-  package var followsSessionRules: Bool { version == 1 && command.hasSessionRules }
+  package var followsSessionRules: Bool { version == Entry.sessionRulesVersion }
 
-  /// Whether a hub wrote the entry to retire an agent (rule §7.7).
+  /// The first version that release 80292beb reports as written by a newer program. It would report 1 or 2 as damage.
+  package static let sessionRulesVersion: UInt64 = 3
+
+  /// Whether a hub wrote the entry to retire an agent (rule §7.8).
   package var retiresAgent: Bool {
     if case .agent(.unregister) = command { followsSessionRules && author == .journal } else { false }
   }
@@ -77,14 +80,14 @@ extension Entry {
   public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
     var reader = ByteReader(bytes)
     let version = try reader.varint("entry.version")
-    guard version <= Command.newestVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
+    guard version <= Entry.sessionRulesVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
     let author = try reader.agent("entry.author")
     let via = try reader.bool("entry.via") ? try reader.agent("entry.via") : nil
     let id = CommandID(high: try reader.fixed64("entry.id"), low: try reader.fixed64("entry.id"))
     let hash = try reader.fixed64("entry.request_hash")
     let command = try Command(from: &reader)
     try reader.finish("entry")
-    guard version <= command.newestVersion else {
+    guard command.allows(version) else {
       throw reader.failure(.notCanonical("such an entry cannot have version \(version)"), "entry.version")
     }
     self.init(author: author, via: via, id: id, requestHash: hash, command: command, version: version)
@@ -104,14 +107,15 @@ extension Command {
     }
   }
 
-  fileprivate static let newestVersion = HorizonRelease.answers.rawValue
-  fileprivate var newestVersion: UInt64 {
-    movesHorizon ? Command.newestVersion : removesAhead || resumes || hasSessionRules ? 1 : 0
+  fileprivate func allows(_ version: UInt64) -> Bool {
+    if hasSessionRules { return version == 0 || version == Entry.sessionRulesVersion }
+    return version <= (movesHorizon ? HorizonRelease.answers.rawValue : removesAhead || resumes ? 1 : 0)
   }
 
   /// The one that it gets unless somebody chooses: the oldest that says all, which hubs of before understand, too.
   fileprivate var version: UInt64 {
-    movesHorizon ? HorizonRelease.deletions.rawValue : removesAhead || hasSessionRules ? 1 : 0
+    if hasSessionRules { return Entry.sessionRulesVersion }
+    return movesHorizon ? HorizonRelease.deletions.rawValue : removesAhead ? 1 : 0
   }
 }
 

@@ -15,6 +15,9 @@ extension FilePattern {
   public static func expanding(_ text: String) throws(NameError) -> [FilePattern] {
     var patterns: [FilePattern] = []
     for alternative in try alternatives(in: text) {
+      guard hasBalancedBraces(alternative) else {
+        throw refusal("has an unmatched brace; close it, or escape it with a backslash if it is part of the name")
+      }
       let pattern = try FilePattern(alternative)
       let literal = escapingBrackets(pattern.description)
       // `[...all]` is always a name. As a class it would conflict with any other name that shares a letter.
@@ -32,7 +35,7 @@ extension FilePattern {
   package static func escaping(_ path: String) -> String {
     var text = String.UnicodeScalarView()
     for scalar in path.unicodeScalars {
-      if "*?[\\{".unicodeScalars.contains(scalar) { text.append("\\") }
+      if "*?[\\{}".unicodeScalars.contains(scalar) { text.append("\\") }
       text.append(scalar)
     }
     if text.last == " " { text.insert("\\", at: text.index(before: text.endIndex)) }
@@ -101,6 +104,19 @@ extension FilePattern {
   }
 
   static func refusal(_ problem: String) -> NameError { NameError(kind: "file pattern", problem: problem) }
+
+  /// A list such as `*.{ts,tsx}` that was split at its comma leaves two patterns that cover nothing.
+  private static func hasBalancedBraces(_ text: String) -> Bool {
+    // For each open brace: whether it is escaped, and so does not have to be closed.
+    var open: [Bool] = []
+    var isEscaped = false
+    for byte in text.utf8 {
+      if byte == UInt8(ascii: "{") { open.append(isEscaped) }
+      if byte == UInt8(ascii: "}"), open.popLast() == nil, !isEscaped { return false }
+      isEscaped = !isEscaped && byte == UInt8(ascii: "\\")
+    }
+    return !open.contains(false)
+  }
 
   /// The first closed `{…,…}`. Braces without a comma are ordinary characters, as in a shell.
   private static func firstBraceGroup(

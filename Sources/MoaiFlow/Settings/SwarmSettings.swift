@@ -85,7 +85,7 @@ public struct SwarmLimits: Sendable, Hashable {
   /// Milliseconds of waiting after which a ready task counts as one priority higher (rule §9.2). Nil: a higher priority
   /// always comes first, so a steady supply of urgent tasks can starve the others.
   public var taskAgingMilliseconds: Int64?
-  /// Milliseconds after which a failed agent is unregistered (rule §7.7). Until then it collects broadcasts and keeps its
+  /// Milliseconds after which a failed agent is unregistered (rule §7.8). Until then it collects broadcasts and keeps its
   /// assigned tasks.
   public var retireAfterMilliseconds = SwarmLimits.defaultRetireAfter
 

@@ -18,22 +18,36 @@ extension JSONForm where Value == [FilePattern] {
       return patterns
     }
   }
+
+  /// A list of patterns exactly as they are stored, for responses. An older release may have stored other spellings.
+  static var storedFilePatterns: JSONForm {
+    .list(
+      JSONForm<FilePattern>(schema: JSONForm<String>.string.schema, write: { .string($0.text) }) {
+        json, place throws(WireError) in
+        let text = try JSONForm<String>.string.read(json, place)
+        do throws(NameError) { return try FilePattern(stored: text) } catch { throw WireError(place, error.problem) }
+      })
+  }
 }
 
 extension ReservationRequest {
-  package static let form = JSONRecord<ReservationRequest>(
-    .field("names", \.names, .list(.string), else: []), .field("files", \.files, .filePatterns, else: []),
-    .field("shared", \.isShared, .flag, else: false), .field("purpose", \.purpose, .string, else: ""),
-    .optional("lease_ms", \.milliseconds, .integer(in: TaskCommand.leaseRange)), .optional("lease", \.lease, .lease)
-  ) {
-    ReservationRequest(names: $0, files: $1, isShared: $2, purpose: $3, milliseconds: $4, lease: $5)
+  package static let form = makeForm(files: .filePatterns)
+
+  fileprivate static func makeForm(files: JSONForm<[FilePattern]>) -> JSONRecord<ReservationRequest> {
+    JSONRecord<ReservationRequest>(
+      .field("names", \.names, .list(.string), else: []), .field("files", \.files, files, else: []),
+      .field("shared", \.isShared, .flag, else: false), .field("purpose", \.purpose, .string, else: ""),
+      .optional("lease_ms", \.milliseconds, .integer(in: TaskCommand.leaseRange)), .optional("lease", \.lease, .lease)
+    ) {
+      ReservationRequest(names: $0, files: $1, isShared: $2, purpose: $3, milliseconds: $4, lease: $5)
+    }
   }
 }
 
 extension Reservation {
   package static let form = JSONRecord<Reservation>(
     .field("token", \.token, .lease), .field("agent_id", \.agent, .author),
-    .all(of: \.request, ReservationRequest.form),
+    .all(of: \.request, ReservationRequest.makeForm(files: .storedFilePatterns)),
     .field("since", \.since, .instant), .nullable("expires_at", \.expiresAt, .instant)
   ) { Reservation(token: $0, agent: $1, request: $2, since: $3, expiresAt: $4) }
 

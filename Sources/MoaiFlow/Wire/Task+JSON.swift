@@ -41,19 +41,24 @@ public struct Lease: Sendable, Hashable {
 }
 
 extension TaskSpecification {
-  package static let form = JSONRecord<TaskSpecification>(
-    .field("payload", \.payload, .anything), .field("priority", \.priority, .word, else: .medium),
-    .field("required_capabilities", \.requiredCapabilities, .list(.string), else: []),
-    .field("depends_on", \.dependencies, .list(.task), else: []), .optional("not_before", \.notBefore, .instant),
-    .optional("deadline", \.deadline, .instant),
-    .field("max_attempts", \.attempts, .integer(in: attemptRange), else: Int64(3)),
-    .optional("title", \.title, .string), .optional("assigned_to", \.agent, .member),
-    .some("files", \.files, list: .filePatterns), .optional("approval", \.approval, .proposal)
-  ) {
-    var task = TaskSpecification(
-      payload: $0, priority: $1, requiredCapabilities: $2, dependencies: $3, notBefore: $4, deadline: $5, attempts: $6)
-    (task.title, task.agent, task.files, task.approval) = ($7, $8, $9, $10)
-    return task
+  package static let form = makeForm(files: .filePatterns)
+
+  fileprivate static func makeForm(files: JSONForm<[FilePattern]>) -> JSONRecord<TaskSpecification> {
+    JSONRecord<TaskSpecification>(
+      .field("payload", \.payload, .anything), .field("priority", \.priority, .word, else: .medium),
+      .field("required_capabilities", \.requiredCapabilities, .list(.string), else: []),
+      .field("depends_on", \.dependencies, .list(.task), else: []), .optional("not_before", \.notBefore, .instant),
+      .optional("deadline", \.deadline, .instant),
+      .field("max_attempts", \.attempts, .integer(in: attemptRange), else: Int64(3)),
+      .optional("title", \.title, .string), .optional("assigned_to", \.agent, .member),
+      .some("files", \.files, list: files), .optional("approval", \.approval, .proposal)
+    ) {
+      var task = TaskSpecification(
+        payload: $0, priority: $1, requiredCapabilities: $2, dependencies: $3, notBefore: $4, deadline: $5, attempts: $6
+      )
+      (task.title, task.agent, task.files, task.approval) = ($7, $8, $9, $10)
+      return task
+    }
   }
 
   package var json: StateValue { TaskSpecification.form.json(of: self) }
@@ -84,7 +89,7 @@ private struct HeldTerms: Sendable {
 extension Lease {
   package static let form = JSONRecord<Lease>(
     .field("id", \.task, .task), .optional("title", \.title, .string), .field("payload", \.payload, .anything),
-    .some("files", \.files, list: .filePatterns), .field("priority", \.priority, .word),
+    .some("files", \.files, list: .storedFilePatterns), .field("priority", \.priority, .word),
     .field("attempt", \.attempt, .integer), .optional("last_failure", \.lastFailure, TaskFailure.form.form),
     .field("lease", \.terms, LeaseTerms.form.form)
   ) { _, title, payload, files, priority, attempt, failure, terms in
@@ -110,7 +115,7 @@ extension TaskFailure {
 extension TaskStatus {
   /// A lease's token works for its holder only, in whatever incarnation (rule §9.5).
   package static let form = JSONRecord<TaskStatus>(
-    .field("id", \.id, .task), .all(of: \.specification, TaskSpecification.form),
+    .field("id", \.id, .task), .all(of: \.specification, TaskSpecification.makeForm(files: .storedFilePatterns)),
     .field("state", \.record.state, .word), .field("attempt", \.record.attempt, .integer),
     .field("agent_id", \.record.author, .author), .field("created_at", \.record.createdAt, .instant),
     .field("revision", \.record.revision, .integer), .nullable("lease", \.lease, HeldTerms.form.form),

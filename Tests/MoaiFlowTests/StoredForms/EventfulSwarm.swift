@@ -14,6 +14,8 @@ struct EventfulSwarm {
 
   private(set) var steps: [Step] = []
   private var harness = CoreHarness()
+  /// The lines of `stored-forms.txt` that release 80292beb wrote must not change.
+  private var writesReleasedVersions = true
   private let ann = try! AgentID("ann")
   private let ben = try! AgentID("ben")
 
@@ -30,6 +32,8 @@ struct EventfulSwarm {
     try reservations()
     try plansAndQuestions()
     try earlyRemovals()
+    writesReleasedVersions = false
+    try sessionRules()
   }
 
   /// The revision of the next entry.
@@ -41,6 +45,8 @@ struct EventfulSwarm {
     _ command: Command, by agent: String = "ann", after wait: Int64 = 10, version: UInt64? = nil
   ) -> Outcome {
     harness.now += wait
+    let isNew = Entry(author: ann, id: CommandID(high: 0, low: 0), requestHash: 0, command: command).followsSessionRules
+    let version = writesReleasedVersions && isNew ? 0 : version
     let outcome = harness.apply(command, by: agent, hash: UInt64(next), version: version)
     steps.append(
       Step(
@@ -171,6 +177,24 @@ struct EventfulSwarm {
     apply(.replica(.delta(try delta(0xE4, "early/s", .operations([.remove("x")]), seen: seen))))
     apply(.replica(.delta(try delta(0xE5, "early/n", .delete, seen: seen))))
     for one in late.prefix(2) { apply(.replica(.delta(one))) }
+  }
+
+  private mutating func sessionRules() throws {
+    var limits = SwarmLimits()
+    (limits.taskAgingMilliseconds, limits.retireAfterMilliseconds) = (5_000, 60_000)
+    apply(.settings(.replace(SwarmSettings(limits: limits))), by: "operator")
+    let (session, incarnation) = (try AgentID("session"), next)
+    apply(.agent(.register(session, AgentProfile.Change(metadata: AgentProfile.ephemeralMetadata))), by: "session")
+    var assigned = TaskSpecification(payload: "for the session")
+    assigned.agent = session
+    let task = TaskID(epoch: epoch, revision: next)
+    apply(.task(.create(assigned), epoch))
+    assigned.priority = .critical
+    apply(.task(.change(task, assigned, since: task.revision), epoch))
+    apply(.agent(.fail(session, incarnation: incarnation, lastSign: nil)), by: "journal")
+    apply(.message(.send([OutgoingMessage(to: .everyone, "to all")]), epoch))
+    apply(.task(.claim(count: 1, leaseMilliseconds: 600_000), epoch), by: "ben")
+    apply(.agent(.unregister(session)), by: "journal", after: 60_000)
   }
 
   private mutating func tasks() throws {

@@ -70,7 +70,10 @@ import Testing
     bench.time.now += 1_500
     let again = try await hub.join(as: "alice").reservations
     _ = try await again.renew(made.token, for: .seconds(3))
-    bench.time.now += 3_500
+    for _ in 0..<7 {
+      bench.time.now += 500
+      await hub.superviseAgents(now: bench.time.now)
+    }
     try await hub.tickIfDue(now: bench.time.now)
     #expect(try await hub.reservations.list().reservations.isEmpty)
   }
@@ -88,6 +91,19 @@ import Testing
       #expect(ends == (version == 0 ? [] : [63_000]))
       #expect(harness.replayed().fingerprint == harness.core.fingerprint)
     }
+  }
+
+  @Test("§9.5 a wall clock that jumps forward takes no lease or reservation from its holder")
+  func clockJump() async throws {
+    let hub = try await bench.open { $0.resumesLeases = true }
+    let holder = try await hub.join(as: "bob")
+    try await holder.tasks.add(TaskSpecification(payload: 1))
+    let lease = try #require(try await holder.tasks.claim(lease: .seconds(10)).first)
+    _ = try await holder.reservations.reserve(ReservationRequest(names: ["port"], milliseconds: 10_000))
+    bench.time.now += 3_600_000
+    try await hub.tickIfDue(now: bench.time.now)
+    try await holder.tasks.renew(lease.token, lease: .seconds(10))
+    #expect(try await hub.reservations.list().reservations.count == 1)
   }
 
   @Test("§9.5 a hub that was suspended takes no lease by waking up; one that was not lets them end")

@@ -25,27 +25,13 @@ import Testing
 
   private func state(_ task: TaskID) async throws -> TaskState? { try await swarm.tasks.status(of: task)?.record.state }
 
-  @Test(
-    "§9.2 tasks come in the order of ready time and urgency; an urgent one overtakes what has waited for less than its lead"
-  )
-  func order() async throws {
-    for (payload, priority, delay) in [
-      ("old background", .background, 0), ("medium", .medium, 0), ("critical", .critical, 1_000),
-      ("late critical", .critical, 300_000),
-    ] as [(StateValue, TaskPriority, Int64)] {
-      bench.time.now += delay
-      try await alice.tasks.add(TaskSpecification(payload: payload, priority: priority))
-    }
-    let leases = try await bob.tasks.claim(10)
-    #expect(leases.map(\.payload) == ["critical", "medium", "old background", "late critical"], "nothing starves")
-  }
-
   @Test("§9.2 what only one agent may have stands in one order with what anybody may have", arguments: 0..<20)
   func assignedOrder(seed: Int) throws {
     var random = SplitMix64(seed: UInt64(seed))
     let agents = try (0..<4).map { try AgentID("worker-\($0)") }
     var queue = ReadyQueue()
-    var waiting: [(place: ReadyQueue.Place, agent: AgentID?)] = []
+    let order = ClaimOrder(agingMilliseconds: seed.isMultiple(of: 2) ? nil : 60_000)
+    var waiting: [(key: Int64, task: TaskID, agent: AgentID?)] = []
     for number in 1...300 {
       if random.below(3) > 0 {
         var specification = TaskSpecification(payload: 0, priority: TaskPriority.allCases[random.below(5)])
@@ -54,13 +40,14 @@ import Testing
         record.readyAt = Int64(random.below(300_000))
         let task = TaskID(epoch: Epoch(1), revision: Revision(number))
         queue.insert(task, record)
-        waiting.append((ReadyQueue.Place(task, record), specification.agent))
+        let step = order.agingMilliseconds ?? 1 << 40
+        waiting.append(((record.readyAt ?? 0) + specification.priority.rank * step, task, specification.agent))
       } else {
         let agent = agents[random.below(4)]
         let own = waiting.indices.filter { waiting[$0].agent ?? agent == agent }
-        let first = own.min { waiting[$0].place < waiting[$1].place }
-        let expected = first.map { waiting.remove(at: $0).place.task }
-        #expect(queue.pop(for: [ReadyQueue.name(of: agent)], where: { _ in true }) == expected)
+        let first = own.min { (waiting[$0].key, waiting[$0].task) < (waiting[$1].key, waiting[$1].task) }
+        let expected = first.map { waiting.remove(at: $0).task }
+        #expect(queue.pop(for: [ReadyQueue.name(of: agent)], in: order, where: { _, _ in true }) == expected)
       }
     }
   }

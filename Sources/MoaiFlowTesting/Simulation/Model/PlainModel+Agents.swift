@@ -39,7 +39,7 @@ extension PlainModel {
 }
 
 extension PlainModel {
-  /// §7.7: does what a hub's own `unregister` does first, and returns whether the agent is then unregistered.
+  /// §7.8: does what a hub's own `unregister` does first, and returns whether the agent is then unregistered.
   mutating func retire(_ agent: AgentID) -> Bool {
     guard let member = members[agent] else {
       if let left = departedAt[agent], time - left >= SwarmState.departedMailMilliseconds { discardMailbox(of: agent) }

@@ -81,7 +81,7 @@ extension PlainModel {
     return all
   }
 
-  /// §7.7: the mailbox of an agent that left long ago is discarded.
+  /// §7.8: the mailbox of an agent that left long ago is discarded.
   mutating func discardMailbox(of agent: AgentID) { lose(of: agent, mail.map(\.id)[...]) }
 
   @discardableResult

@@ -79,7 +79,7 @@ struct PlainModel {
   /// In the order in which they were asked.
   var questions: [PlainQuestion] = []
   /// In the order in which they were made.
-  private(set) var tasks: [PlainTask] = []
+  var tasks: [PlainTask] = []
   /// How each of them stood before the entry that is applied.
   private(set) var standings: [PlainTask.Standing] = []
   /// In the order in which they were sent.
