@@ -88,7 +88,7 @@ package final class NATSConnection: Sendable {
   /// - Parameter warn: is told whenever the library gives the connection up.
   /// - Throws: `.failed` with what to do.
   package init(_ options: NATSOptions, warn: @escaping @Sendable (String) -> Void = { _ in }) throws(JournalError) {
-    let line = try NATSLine(options)
+    let line = try NATSLine.open(options)
     (self.options, self.warn) = (options, warn)
     route = Mutex(Route(line: line))
     waste = NATSWaste(line.library)

@@ -1,5 +1,5 @@
 import CNats
-import Dispatch
+import Foundation
 import MoaiFlow
 import Synchronization
 
@@ -26,7 +26,7 @@ final class NATSLine: @unchecked Sendable {
   ///
   /// - Parameter first: the index of the server to try first. Nil: the library picks one at random.
   /// - Throws: `.failed` with what to do.
-  init(_ options: NATSOptions, first: Int? = nil) throws(JournalError) {
+  private init(_ options: NATSOptions, first: Int?) throws(JournalError) {
     var problem: UnsafePointer<CChar>?
     guard let library = moai_nats_load(&problem) else {
       throw .failed(problem.map { String(cString: $0) } ?? "there is no libnats")
@@ -86,40 +86,44 @@ final class NATSLine: @unchecked Sendable {
 
   deinit { library.pointee.connection_destroy(connection) }
 
-  /// Connects without blocking the caller's thread.
+  /// Connects, and blocks for a bounded time.
   ///
   /// libnats before 3.11 has no timeout for the TLS handshake, so one stalled server blocks an attempt for good. While an
   /// attempt is overdue, further ones start with each server in turn, and the first to finish decides.
+  static func open(_ options: NATSOptions) throws(JournalError) -> NATSLine {
+    let attempts = Attempts()
+    // A regular attempt takes at most a second for each server.
+    let regular = options.servers.count + 1
+    let schedule = [(nil, regular)] + options.servers.indices.map { (Optional($0), $0 == regular - 2 ? regular : 1) }
+    for (first, seconds) in schedule {
+      Thread.detachNewThread {
+        attempts.finish(Result { () throws(JournalError) in try NATSLine(options, first: first) })
+      }
+      if let result = attempts.firstResult(waiting: seconds) { return try result.get() }
+    }
+    throw .failed("no server of \(options.shownServers) completes its handshake")
+  }
+
+  /// Like ``open(_:)``, without blocking the caller's thread.
   static func connect(_ options: NATSOptions) async -> Result<NATSLine, JournalError> {
-    await withCheckedContinuation { continuation in
-      let caller = PendingConnection(continuation)
-      let overdue = options.servers.count + 1
-      func attempt(first: Int?, after seconds: Int) {
-        DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(seconds)) {
-          guard caller.isWaiting else { return }
-          caller.finish(Result { () throws(JournalError) in try NATSLine(options, first: first) })
-        }
-      }
-      attempt(first: nil, after: 0)
-      for index in options.servers.indices { attempt(first: index, after: overdue + index) }
-      DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(3 * overdue)) {
-        caller.finish(.failure(.failed("no server of \(options.shownServers) completes its handshake")))
-      }
+    await withCheckedContinuation { caller in
+      Thread.detachNewThread { caller.resume(returning: Result { () throws(JournalError) in try open(options) }) }
     }
   }
 
-  /// Resumes the caller of ``connect(_:)`` once, with the first result.
-  private final class PendingConnection: Sendable {
-    private let continuation: Mutex<CheckedContinuation<Result<NATSLine, JournalError>, Never>?>
+  /// Passes the result of the first attempt that finishes to the thread that waits.
+  private final class Attempts: Sendable {
+    private let result = Mutex<Result<NATSLine, JournalError>?>(nil)
+    private let finished = DispatchSemaphore(value: 0)
 
-    init(_ continuation: CheckedContinuation<Result<NATSLine, JournalError>, Never>) {
-      self.continuation = Mutex(continuation)
+    func finish(_ new: Result<NATSLine, JournalError>) {
+      result.withLock { $0 = $0 ?? new }
+      finished.signal()
     }
 
-    var isWaiting: Bool { continuation.withLock { $0 != nil } }
-
-    func finish(_ result: Result<NATSLine, JournalError>) {
-      continuation.withLock { $0.take() }?.resume(returning: result)
+    func firstResult(waiting seconds: Int) -> Result<NATSLine, JournalError>? {
+      _ = finished.wait(timeout: .now() + .seconds(seconds))
+      return result.withLock { $0.take() }
     }
   }
 

@@ -4,12 +4,15 @@ r"""How hubs get into servers of NATS: by files of credentials, and over encrypt
       python3 -m unittest Tests/Clients/test_cluster_access.py
 """
 
+import contextlib
 import json
 import os
 import pathlib
 import re
+import socket
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
 import unittest.mock
@@ -125,6 +128,26 @@ class ClusterAccess(unittest.TestCase):
             plain = self.servers("").url.removeprefix("nats://")
             refusal = self.refusal(f"tls://{plain}", MOAI_FLOW_NATS_CA=str(certificate))
             self.assertIn("Secure Connection not available", refusal)
+            # libnats picks its first server at random, so most of the list stalls.
+            stalled = ",".join(self.stalled_server() for _ in range(3))
+            working = address.split(",")[0]
+            self.assertEqual(
+                self.durability(f"tls://{working},{stalled}", MOAI_FLOW_NATS_CA=str(certificate)), "relaxed")
+
+    def stalled_server(self) -> str:
+        """The address of a server that asks for TLS and then never answers the handshake."""
+        listener = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(listener.close)
+        self.addCleanup(listener.shutdown, socket.SHUT_RDWR)
+
+        def serve() -> None:
+            with contextlib.ExitStack() as connections, contextlib.suppress(OSError):
+                while True:
+                    connection = connections.enter_context(listener.accept()[0])
+                    connection.sendall(b'INFO {"server_id": "stalled", "tls_required": true}\r\n')
+
+        threading.Thread(target=serve, daemon=True).start()
+        return f"127.0.0.1:{listener.getsockname()[1]}"
 
 
 if __name__ == "__main__":
