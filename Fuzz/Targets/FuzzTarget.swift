@@ -42,6 +42,6 @@ package var fuzzTargets: [any FuzzTarget.Type] {
     LatticeTarget.self, JSONTarget.self, ResolverTarget.self, EntryTarget.self, CheckpointTarget.self,
     ExportTarget.self, TextTarget.self, ReplicaTarget.self, AnswerTarget.self,
     SavedTextTarget.self,
-    MessageTarget.self, SetupTarget.self, ClusterTarget.self,
+    MessageTarget.self, SetupTarget.self, ClusterTarget.self, HookTarget.self, PatternTarget.self,
   ]
 }

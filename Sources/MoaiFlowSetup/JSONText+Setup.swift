@@ -197,7 +197,7 @@ extension TextStyle {
 
 extension SetupPlace {
   /// The objects around it, and its own name, if it has one.
-  fileprivate var parts: (containers: [String], name: String?) {
+  package var parts: (containers: [String], name: String?) {
     switch self {
     case .field(let path): (path.dropLast(), path.last)
     case .element(let path, _): (path, nil)

@@ -58,18 +58,19 @@ class InitTests(unittest.IsolatedAsyncioTestCase):
             capture_output=True, text=True).stdout
 
     async def test_one_swarm(self):
-        """each client's entry, started from four different folders, finds the one swarm; --undo leaves nothing"""
+        """each client's entry, started where the client starts it, finds the one swarm; --undo leaves nothing"""
         names = "claude", "codex", "cursor", "vscode", "gemini", "opencode"
         clients = [word for name in names for word in ("--client", name)]
         self.moai("init", "--yes", *clients)
-        folders = [self.project, self.project / "src", self.home, pathlib.Path("/")]
         starts, names = 0, set()
         for name, entry in ENTRIES.items():
             text = (self.project / name).read_text()
             server = entry(tomllib.loads(text) if name.endswith(".toml") else json.loads(text))
-            for folder in folders:
+            arguments = [word.replace("${workspaceFolder}", str(self.project)) for word in server["args"]]
+            # A client that names the project may start the server in the home folder.
+            for folder in [self.project / "src", self.project if arguments == server["args"] else self.home]:
                 parameters = StdioServerParameters(
-                    command=server["command"], args=server["args"], env=self.environment, cwd=folder)
+                    command=server["command"], args=arguments, env=self.environment, cwd=folder)
                 with self.subTest(entry=name, folder=folder):
                     async with connected(parameters) as client:
                         answer, is_error = await call(
@@ -79,7 +80,7 @@ class InitTests(unittest.IsolatedAsyncioTestCase):
                         self.assertEqual(answer["value"], starts)
                         agents, _ = await call(client, "agents_list")
                         names.add(agents["agents"][0]["agent_id"])
-        self.assertEqual(starts, len(ENTRIES) * len(folders))
+        self.assertEqual(starts, len(ENTRIES) * 2)
         self.assertEqual(names, {"mcp-1"}, "who has left leaves his name")
         self.assertEqual([str(path) for path in self.project.parent.rglob("swarms.sqlite")],
                          [str(self.project / ".moai-flow/swarms.sqlite")])
@@ -92,7 +93,8 @@ class InitTests(unittest.IsolatedAsyncioTestCase):
         server = json.loads((self.project / ".mcp.json").read_text())["mcpServers"]["swarm"]
 
         def session(number):
-            environment = self.environment | {"CLAUDE_CODE_SESSION_ID": f"{number}e45f8f1-ceea"}
+            environment = self.environment | {
+                "CLAUDE_CODE_SESSION_ID": f"{number}e45f8f1-ceea", "CLAUDE_PROJECT_DIR": str(self.project)}
             return StdioServerParameters(command=server["command"], args=server["args"], env=environment, cwd="/")
 
         async with connected(session(1)) as ann, connected(session(2)) as ben:

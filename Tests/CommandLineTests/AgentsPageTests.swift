@@ -3,8 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
-/// Starts what README.md and docs/Agents.md tell clients to start.
-@Suite("docs/Agents.md says what works", .processes) struct AgentsPageTests {
+/// Starts what README.md and docs/MCP.md tell clients to start.
+@Suite("docs/MCP.md says what works", .processes) struct AgentsPageTests {
   private let folder: TemporaryFolder
   private let moai: MoaiFlowProcess
 
@@ -74,7 +74,7 @@ import Testing
     let token = try #require(try moai("token", "create", "--role", "agent", "--as", "ann").lines.first)
     var (commands, urls) = (0, 0)
     let readme = try configurations(on: "README.md")
-    for (index, configuration) in try (readme + configurations(on: "docs/Agents.md")).enumerated() {
+    for (index, configuration) in try (readme + configurations(on: "docs/MCP.md")).enumerated() {
       guard let server = (configuration["mcpServers"] ?? configuration["servers"])?["swarm"] else { continue }
       let answer: String
       if let url = server["url"]?.stringValue {
@@ -115,7 +115,7 @@ import Testing
 
   @Test("the hooks print what was missed, and give back what is held")
   func hooks() throws {
-    let block = try #require(try text(of: "docs/Agents.md").firstMatch(of: /```sh\n(.*)\n(.*)\n```/))
+    let block = try #require(try text(of: "docs/MCP.md").firstMatch(of: /```sh\n(.*)\n(.*)\n```/))
     func run(_ command: Substring) throws -> String {
       try self.run(["bash", "-c", expanded(String(command))], elsewhere: true)
     }

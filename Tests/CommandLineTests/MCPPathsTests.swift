@@ -36,7 +36,7 @@ import Testing
     defer { withExtendedLifetime(hub) {} }
 
     let names = [
-      "\(shop)/src/a.swift": ["src/a.swift"], "\(shop)/src/[id].ts": [#"src/\[id].ts"#, "src/[id].ts"],
+      "\(shop)/src/a.swift": ["src/a.swift"], "\(shop)/src/[id].ts": [#"src/\[id].ts"#],
       "\(shop)/docs/*.md": ["docs/*.md"], "\(shop)/*.md": ["/*.md"], "/*.txt": ["/*.txt"],
       "src/b.swift": ["src/b.swift"], "./src/c.swift": ["src/c.swift"],
     ].sorted { $0.key < $1.key }

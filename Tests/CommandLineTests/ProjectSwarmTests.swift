@@ -81,14 +81,14 @@ import Testing
   @Test("a hub that is started when it is needed listens where the one before did, so that pages find it; if it can")
   func ownPort() throws {
     let moai = MoaiFlowProcess(folder)
-    let own = FolderHub(folder: moai.folder, token: nil, idleExit: "1s").port
+    let own = FolderHub.port(for: moai.folder)
     #expect(LocalPort.range.contains(own))
     let other = try HubProcess(moai, ["--port", "\(own)"])
     #expect(other.port == own && LocalPort.isServed(own))
-    #expect(FolderHub(folder: moai.folder, token: nil, idleExit: "1s").port == 0)
+    #expect(FolderHub.port(for: moai.folder) == 0)
     #expect(other.terminate() == 0)
-    #expect(FolderHub(folder: moai.folder, token: nil, idleExit: "10m").port == own)
-    #expect(FolderHub(folder: moai.folder + "/other", token: nil, idleExit: "1s").port != own)
+    #expect(FolderHub.port(for: moai.folder) == own)
+    #expect(FolderHub.port(for: moai.folder + "/other") != own)
   }
 
   @Test("a project without one: writers use the user's own and say so, readers find what is there")

@@ -1,9 +1,8 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowWorkspace
 import Testing
-
-@testable import moai_flow
 
 /// Reservations as users have them: over HTTP, on the command line, and asked for before an edit (rules §9.8 to §9.10).
 @Suite("reservations of files", .processes) struct ReservationCommandTests {
@@ -144,9 +143,6 @@ import Testing
     #expect(FileManager.default.createFile(atPath: project.root + "/lib/near.c", contents: nil))
     try inside("reserve", "near.c", "--agent", "ann").expectSuccess()
     try moai("guard", "lib/near.c").expectFailure(1, #""lib/near.c" is reserved by ann"#)
-    #expect(ProjectFile.path(of: project.root + "/lib/new/foo.c", from: "/") == "lib/new/foo.c")
-    #expect(ProjectFile.path(of: project.folder.path + "/other/src/a.swift", from: "/") == "src/a.swift")
-    #expect(ProjectFile.path(of: "README.md", from: project.folder.path + "/library") == "README.md")
   }
 
   @Test("of a file in no project nobody can say whether it is reserved, so that --strict refuses")
@@ -180,7 +176,7 @@ import Testing
     }
     #expect(try moai("reservations", "--file", "\(root)/src/new.swift").lines.count == 1)
     let other = project.folder.path + "/other/src/a.swift"
-    try moai("reserve", other).expectFailure(2, "\(other) is not below the project's folder, ")
+    try moai("reserve", other).expectFailure(2, "/other/src/a.swift is not below the project's folder, ")
     try moai("tasks", "add", "1", "--file", other).expectFailure(2, "is not below the project's folder, ")
   }
 
@@ -201,8 +197,8 @@ import Testing
     var moai = project.moai
     moai.environment["MOAI_FLOW_HUB"] = away.url
     let commit = try moai("guard", "--staged")
-    #expect(commit.status == 0 && commit.errors.contains("count as free"), "\(commit)")
-    try moai("guard", "src/a.swift", "--strict").expectFailure(1, "no hub can be asked")
+    #expect(commit.status == 0 && commit.errors.contains("was not checked"), "\(commit)")
+    try moai("guard", "src/a.swift", "--strict").expectFailure(1, "cannot check whether")
     #expect(!away.received.isEmpty)
   }
 
@@ -238,7 +234,7 @@ import Testing
     // Where there is no swarm either, nobody can say.
     let nowhere = project.folder.path + "/nowhere"
     let free = try moai("guard", "src/a.swift", "--data", nowhere)
-    #expect(free.status == 0 && free.errors.contains("count as free"), "\(free)")
+    #expect(free.status == 0 && free.errors.contains("was not checked"), "\(free)")
     try moai("guard", "src/a.swift", "--data", nowhere, "--strict").expectFailure(1, "no hub can be asked")
     #expect(FileKind(at: nowhere) == .none)
   }

@@ -56,9 +56,13 @@ package struct LocalHub: ForwardingConnection {
         send(HubCall(.post, path, query: asked.query, body: asked.body), id: id ?? .random())
       default: nil
       }
+    let isCommand = if case .command("POST", _) = asked.kind { true } else { false }
     switch reply {
     case .answer(let answer)?: return try answer.reading { try wanted.answer($0) }
     case .problem(let problem)? where !problem.isPassing: throw problem.error
+    case nil where isCommand && wanted.patience == .zero:
+      // The regular client would use another command id, and the hub might apply both.
+      throw .outcomeUnknown("the hub did not respond within \(LocalHub.patience) s")
     default: return try await base.run(wanted)
     }
   }

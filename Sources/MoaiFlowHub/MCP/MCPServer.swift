@@ -279,9 +279,9 @@ package struct MCPError: Error {
 /// Why a tool did not do what it was asked for.
 package struct MCPFailure: Error {
   /// A word from the hub's closed list.
-  let code: String
+  package let code: String
   /// With the next step.
-  let detail: String
+  package let detail: String
 
   var content: StateObject {
     StateObject.empty.setting("code", to: StateValue(code))

@@ -1,3 +1,4 @@
+import Foundation
 import HTTPTypes
 import MoaiCRDT
 import MoaiFlow
@@ -28,7 +29,7 @@ extension Route {
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
-      let wanted = try ReservationRequest.form.read(body)
+      let wanted = try ReservationRequest.form.read(body).withComposedFileNames
       let wait = try body.integer("wait_ms", in: 0...longestWait, default: 0)
       let swarm = try await hub.swarm(of: request)
       let id = try request.commandID(of: author.agent)
@@ -79,5 +80,18 @@ extension Route {
       ReservationKeeper(connection: swarm, agent: author.agent, via: author.via),
       try request.commandID(of: author.agent)
     )
+  }
+}
+
+extension ReservationRequest {
+  /// Patterns are compared by their bytes, so both Unicode spellings of `café.md` must be stored in the same form.
+  fileprivate var withComposedFileNames: ReservationRequest {
+    var request = self
+    request.files = files.map { pattern in
+      let text = pattern.description
+      return text.utf8.allSatisfy { $0 < 0x80 }
+        ? pattern : (try? FilePattern(text.precomposedStringWithCanonicalMapping)) ?? pattern
+    }
+    return request
   }
 }

@@ -14,7 +14,7 @@ extension CodingAgent {
         ["command": $0, "matcher": "Write|Delete|Shell", "timeout": 10]
       }
       // Cursor may start a server in the home folder, and with few variables.
-      let variables = SetupValue.fields(SetupScope.variables.prefix(5).map { ($0, .text("${env:\($0)}")) })
+      let variables = SetupValue.fields(SetupScope.variables.map { ($0, .text("${env:\($0)}")) })
       let server = scope.server(["--project", "${workspaceFolder}"], [("env", variables)])
       let permission = SetupWish(
         name: scope.file(".cursor/cli.json", user: ".cursor/cli-config.json"), seed: ["permissions": ["deny": []]],

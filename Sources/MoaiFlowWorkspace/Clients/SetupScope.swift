@@ -15,7 +15,7 @@ package struct SetupScope: Sendable {
   /// The project's working tree or the home folder, as an absolute path without symbolic links.
   let root: String
   let isForUser: Bool
-  let launcher: Launcher
+  var launcher: Launcher
   let environment: [String: String]
   /// Whether idle sessions are woken, which costs the user a turn.
   var wakes = false

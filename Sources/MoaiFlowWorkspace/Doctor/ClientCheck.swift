@@ -44,7 +44,9 @@ package struct ClientCheck {
 
   /// The guard hook's command, if it is exactly the one that `init` writes. Doctor never runs a command from a clone.
   private func guardCommand(of client: CodingAgent) -> String? {
-    for wish in client.files(scope) {
+    var onPath = scope
+    onPath.launcher = .onPath
+    for wish in client.files(scope) + client.files(onPath) {
       for part in wish.parts where part.value.plain.command.contains("guard") {
         let value = try? part.place.text(contents(of: wish)).value(at: part.place)
         if value == part.value.plain { return value?.shellCommand }
@@ -107,7 +109,13 @@ package struct ClientCheck {
     if let other = dataFolder(of: value.command), other != site.folder {
       return bad("names the swarm in \(other), and not \(site.folder)", again)
     }
-    return isOurs ? outdated : bad("has a modified \(part.place)", "if it does not work, \(again)")
+    // Editing the hook is the way to give the guard options such as --strict.
+    if let own = Launcher.parse(value.command)?.arguments, let standard = Launcher.parse(wanted.command)?.arguments,
+      !isOurs, standard.first == "guard", own.starts(with: standard), value["matcher"] == wanted["matcher"]
+    {
+      return .note(subject, "\(name) runs the guard with its own options, so doctor does not try it")
+    }
+    return isOurs ? outdated : bad("has a modified version of \(part.place)", "if it does not work, \(again)")
   }
 
   /// The data folder that a command's own options lead to. Nil if it has no such option.

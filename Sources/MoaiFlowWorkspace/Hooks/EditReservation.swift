@@ -38,6 +38,9 @@ package enum EditReservation {
     }
   }
 
+  /// Replaces the reserved names in a message with the names of their files.
+  package static func showingFiles(in message: String) -> String { message.replacing(/"edit:[0-9a-f]{8}:/, with: "\"") }
+
   private static func isEditName(_ name: String) -> Bool { name.utf8.starts(with: "edit:".utf8) }
 
   /// Machines that share a hub may have working trees at the same path.

@@ -24,6 +24,7 @@ package enum ShellEffect: Equatable, Sendable {
     var effects: [ShellEffect] = []
     // The working folder of each open subshell. Nil: a `cd` went to an unknown place.
     var folders: [String?] = [folder]
+    var hasReadPatch = false
     for command in ShellScanner.commands(in: script) {
       folders = Array(folders.prefix(command.depth + 1))
       let current = folders[folders.count - 1]
@@ -37,12 +38,13 @@ package enum ShellEffect: Equatable, Sendable {
         folders[folders.count - 1] = operands(arguments).first.flatMap { paths(of: $0, from: current).first }
       case "sh", "bash", "zsh", "dash":
         guard nesting < 4, let current else { continue }
-        let flag = arguments.firstIndex { $0.text.hasPrefix("-") && $0.text.hasSuffix("c") }
+        let flag = arguments.firstIndex { $0.text.hasPrefix("-") && !$0.text.hasPrefix("--") && $0.text.contains("c") }
         let inner = flag.flatMap { arguments.dropFirst($0 + 1).first?.text } ?? command.input
         effects += all(in: inner, from: current, nesting: nesting + 1)
       case "apply_patch", "applypatch":
         // The patch may also come through a pipe or a variable, so look at the whole script.
-        let texts = [script] + arguments.map(\.text)
+        let texts = [hasReadPatch ? command.input : script] + arguments.map(\.text)
+        hasReadPatch = true
         effects += texts.flatMap(ToolCall.files(inPatch:)).flatMap { paths(of: .init(text: $0), from: current) }
           .map { .patches($0) }
       case "git": effects += gitEffects(arguments, input: command.input, from: current)

@@ -86,14 +86,22 @@ extension HookInput {
     SmallFile.name(for: (sessionID ?? "") + "\n" + (text("tool_use_id") ?? JSONWriter.text(toolArguments)))
   }
 
-  /// The agent that a response of the swarm's `reserve` or `task_claim` names as the new holder.
-  package var holderInResponse: AgentID? {
+  /// What a response of the swarm's `reserve` or `task_claim` shows about the agent that made the call.
+  package enum Holder: Equatable, Sendable {
+    case agent(AgentID)
+    /// A claim's response names no agent, but the swarm knows who holds this lease.
+    case ofLease(LeaseToken)
+  }
+
+  package var holderInResponse: Holder? {
     let tool = toolName
     guard tool.hasSuffix("reserve") || tool.hasSuffix("task_claim") else { return nil }
-    func holder(in value: StateValue, depth: Int) -> String? {
+    func holder(in value: StateValue, depth: Int) -> Holder? {
       guard depth < 8 else { return nil }
-      if value["token"] != nil { return value["agent_id"]?.stringValue }
-      if let tasks = value["tasks"]?.arrayValue { return tasks.first?["lease"]?["agent_id"]?.stringValue }
+      if value["token"] != nil { return value["agent_id"]?.stringValue.flatMap { try? .agent(AgentID($0)) } }
+      if let tasks = value["tasks"]?.arrayValue {
+        return tasks.first?["lease"]?["token"]?.stringValue.flatMap { LeaseToken($0) }.map { .ofLease($0) }
+      }
       // Clients wrap the response in their own objects, and often pass it as text.
       let inner =
         value.arrayValue ?? value.objectValue?.fields.map(\.value)
@@ -101,6 +109,6 @@ extension HookInput {
       return inner.lazy.compactMap { holder(in: $0, depth: depth + 1) }.first
     }
     let response = ["tool_response", "tool_output", "tool_result", "toolResult"].lazy.compactMap { json[$0] }.first
-    return response.flatMap { holder(in: $0, depth: 0) }.flatMap { try? AgentID($0) }
+    return response.flatMap { holder(in: $0, depth: 0) }
   }
 }

@@ -68,13 +68,17 @@ package struct PatternResolver: Sendable {
       guard FileStamp(root + text) != nil else { return found }
     }
     let relative = components[..<literalCount].joined(separator: "/")
-    let isNear =
-      !isAbsolute && FileStamp(PathName.of(relative, in: workingFolder)) != nil
-      && (FileStamp(PathName.of(relative, in: root)) == nil || text.hasPrefix("./") && spelling.isLiteral)
-    let file =
-      (isNear ? ProjectFile(relative, from: workingFolder, in: root) : nil)
-      ?? ProjectFile(relative, from: root, in: root)
-    guard let file else {
+    let isNear = !isAbsolute && FileStamp(PathName.of(relative, in: workingFolder)) != nil
+    let near = isNear ? ProjectFile(relative, from: workingFolder, in: root) : nil
+    if let near {
+      found += try patterns(below: near.name)
+      // A path that also exists from the root is ambiguous, so both files are reserved.
+      if FileStamp(PathName.of(relative, in: root)) == nil || text.hasPrefix("./") && spelling.isLiteral {
+        return found
+      }
+    }
+    guard let file = ProjectFile(relative, from: root, in: root) else {
+      if near != nil { return found }
       let reason = components.contains("..") ? "is outside the project" : "is a link to a place outside the project"
       throw WorkspaceError(.usage, "\(text) \(reason) \(root), so no reservation can protect it")
     }

@@ -28,6 +28,11 @@ package struct ActivityLog: Sendable {
   /// Changes whenever an event is recorded.
   package var stamp: FileStamp? { FileStamp(path) }
 
+  /// Whether the last event is the start of a shell command.
+  package var isCommandRunning: Bool {
+    SmallFile.read(path)?.reversed().starts(with: "\"started\"]\n".utf8.reversed()) ?? false
+  }
+
   package func record(_ event: Event) {
     if let size = stamp?.size, size > ActivityLog.limit, let bytes = SmallFile.read(path) {
       SmallFile.replace(path, with: Array(bytes.suffix(bytes.count / 2)))

@@ -142,7 +142,8 @@ package struct SessionRegistry: Sendable {
     } else {
       SmallFile.replace(path, with: kept.flatMap { SmallFile.line(json(of: $0)) })
     }
-    let inUse = boundAgents
+    // A Claude Code process has one session at a time, so its earlier sessions do not count.
+    let inUse = boundAgents.subtracting(session.process.map { bindings(of: $0).map(\.agent) } ?? [])
     return agents.filter { !inUse.contains($0) }
   }
 

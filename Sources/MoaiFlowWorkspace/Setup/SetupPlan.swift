@@ -161,7 +161,7 @@ package struct SetupPlan {
       return
     }
     var text = old
-    for piece in known.pieces.reversed() { text = try piece.takenOut(of: text) }
+    for piece in known.pieces.reversed() { text = try known.sharingContainers(piece).takenOut(of: text) }
     let isGone = known.seed.map { text == $0 || text.allSatisfy(\.isSpace) } ?? false
     if isGone || text != old {
       let purpose = SetupPlace.purpose(of: known.pieces.map(\.place))
@@ -190,6 +190,23 @@ package struct SetupPlan {
   package func removeLeftovers() {
     for known in begun { place(of: known.name).removeDraft() }
     for folder in begun.flatMap(\.folders).reversed() { rmdir(place(of: folder).path) }
+  }
+}
+
+extension SetupRecord.File {
+  /// A piece that also removes the empty objects that other pieces created around it.
+  ///
+  /// After an upgrade, the piece that created an object may no longer be the last one in it.
+  fileprivate func sharingContainers(_ piece: SetupRecord.Piece) -> SetupRecord.Piece {
+    let own = piece.place.parts.containers
+    let made = pieces.map { other -> Int in
+      // The depth of the outermost object that it created. The file's root has depth 0.
+      let depth = max(0, other.place.parts.containers.count + 1 - other.insertion.made)
+      return other.insertion.made > 0 && own.starts(with: other.place.parts.containers.prefix(depth))
+        ? own.count + 1 - depth : 0
+    }
+    let insertion = Insertion(offset: piece.insertion.offset, text: piece.insertion.text, made: made.max() ?? 0)
+    return SetupRecord.Piece(place: piece.place, value: piece.value, insertion: insertion, replaced: piece.replaced)
   }
 }
 

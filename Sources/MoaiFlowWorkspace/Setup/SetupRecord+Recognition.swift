@@ -28,6 +28,10 @@ extension SetupRecord.File {
     }
     guard !pieces.isEmpty else { return nil }
     let seed = wish.newText
-    self.init(name: wish.name, seed: text == seed || text.allSatisfy(\.isSpace) ? seed : nil, pieces: pieces)
+    let isNew = text == seed || text.allSatisfy(\.isSpace)
+    // Its folders are removed only if they are empty afterwards.
+    let parts = isNew && !wish.name.hasPrefix("/") ? PathName.components(of: wish.name) : []
+    let folders = parts.indices.dropFirst().map { parts[..<$0].joined(separator: "/") }
+    self.init(name: wish.name, seed: isNew ? seed : nil, folders: folders, pieces: pieces)
   }
 }

@@ -8,7 +8,7 @@ import MoaiFlowWorkspace
 struct GuardCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "guard",
-    abstract: "Refuse changes to files that another agent has reserved.",
+    abstract: "Refuse edits of files that another agent has reserved.",
     discussion: """
       With files or --staged, exits with 1 if another agent has reserved one of them. To check every commit, add \
       'moai-flow guard --staged' to the file pre-commit in the folder that 'git rev-parse --git-path hooks' prints.
@@ -45,9 +45,17 @@ struct GuardCommand: AsyncParsableCommand {
   @Option(help: "The client that runs the hook: \(CodingAgent.names).")
   var client: String?
 
+  /// Set in the background process that the hook starts after a timeout.
+  @Flag(help: .hidden)
+  var refreshSnapshot = false
+
   @OptionGroup(title: "Target") var target: TargetOptions
 
   func run() async throws {
+    if refreshSnapshot {
+      _ = try await HookSwarm(target)?.reservations()
+      return
+    }
     var policy = GuardPolicy(isStrict: strict)
     policy.hold = try hold.map { try DurationText.milliseconds($0, of: "--hold") }
     guard staged || !files.isEmpty else {
@@ -81,6 +89,17 @@ struct GuardCommand: AsyncParsableCommand {
     return identity
   }
 
+  /// Loading a very large swarm can outlast every hook, so that none of them would save its ``ReservationSnapshot``.
+  private func refreshSnapshotInBackground() {
+    guard (try? target.hubURL()) == nil, let folder = try? target.namedFolder(), let swarm = try? target.swarmName(),
+      DataFolder(path: folder).isLarge
+    else { return }
+    var options = ChildProcess.Options()
+    options.isDetached = true
+    let arguments = ["guard", "--refresh-snapshot", "--data", folder, "--swarm", "\(swarm)"]
+    _ = try? ChildProcess([CurrentProgram.launchPath] + arguments, options)
+  }
+
   /// Some clients stop all work when a hook fails, so errors become decisions here.
   private func checkToolCall(_ policy: GuardPolicy) async throws {
     let declared = CodingAgent.all.first { $0.name == client }?.kind ?? .claude
@@ -89,7 +108,8 @@ struct GuardCommand: AsyncParsableCommand {
     do {
       input = try HookChannel.readInput(declared: declared)
       HookChannel.startTimeout { [input] in
-        input.decision(refusal: policy.refusal(ofUnchecked: "the swarm does not answer in time"))
+        refreshSnapshotInBackground()
+        return input.decision(refusal: policy.refusal(ofUnchecked: "the swarm does not answer in time"))
       }
       refusal = try await ToolCallCheck(input: input, target: target, policy: policy).refusal()
     } catch {

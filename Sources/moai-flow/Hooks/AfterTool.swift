@@ -14,12 +14,26 @@ struct AfterTool {
 
   private let session: HookSession
 
-  init(_ session: HookSession) throws(Failure) {
-    let isNewlyBound =
-      session.input.holderInResponse.map { holder in
-        !session.identity.agents.contains(holder) && session.registry.bind(session.client, toAgentInResponse: holder)
-      } ?? false
-    self.session = isNewlyBound ? try HookSession(session.input, session.target) : session
+  init(_ session: HookSession) async throws {
+    let isKnown = session.identity.agents.contains(where: session.registry.hasRunningServer)
+    guard !isKnown, let holder = try await AfterTool.holder(in: session),
+      session.registry.bind(session.client, toAgentInResponse: holder)
+    else {
+      self.session = session
+      return
+    }
+    self.session = try HookSession(session.input, session.target)
+  }
+
+  /// The agent for which the tool call has just reserved or claimed something.
+  private static func holder(in session: HookSession) async throws -> AgentID? {
+    switch session.input.holderInResponse {
+    case nil: return nil
+    case .agent(let agent): return agent
+    case .ofLease(let token):
+      let lease = try await session.target.readingSwarm { try await $0.tasks.status(of: token.task)?.record.lease }
+      return lease?.revision == token.revision ? lease?.agent : nil
+    }
   }
 
   /// - Parameter show: prints the text for the model, or the response that says nothing.

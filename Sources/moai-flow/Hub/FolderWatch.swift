@@ -10,18 +10,21 @@ struct FolderWatch {
   private static let interval = Duration.milliseconds(200)
 
   private let folder: String
+  private let tracked: TrackedFolder?
+  /// Nil if the database is a symbolic link, because the lock is then next to its target.
   private let lockInode: UInt64?
 
   /// - Parameter folder: a data folder whose lock this process holds.
   init(_ folder: String) {
     self.folder = FileKind.real(folder) ?? folder
+    tracked = try? TrackedFolder(folder)
     lockInode = FileStamp(FolderLock.path(in: folder))?.inode
   }
 
   /// Ends the process if the folder is deleted or moved, so that the next client starts a hub in the right place.
   func exitWhenLost(_ logger: Logger) async {
     while (try? await Task.sleep(for: FolderWatch.interval)) != nil {
-      guard FileStamp(FolderLock.path(in: folder))?.inode != lockInode else { continue }
+      if tracked?.isAt(folder) ?? true, FileStamp(FolderLock.path(in: folder))?.inode == lockInode { continue }
       logger.error("the data folder was moved or deleted, so the hub exits", metadata: ["data": "\(folder)"])
       // A graceful shutdown would write by path, possibly into another hub's folder. Acknowledged writes are durable.
       _exit(Failure.Status.engine.rawValue)

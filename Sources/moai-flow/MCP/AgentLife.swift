@@ -13,6 +13,8 @@ final class AgentLife: Sendable {
   private static let tick: Int64 = 500
   /// How long leaving may take: some clients kill a server that has not ended two seconds after them.
   private static let farewell = Duration.seconds(1)
+  /// How long a running shell command counts as activity. No hook reports the end of a command that the user declined.
+  private static let commandLimit = Duration.seconds(3_600)
 
   private struct State {
     var calledAt = ContinuousClock.now
@@ -93,10 +95,15 @@ final class AgentLife: Sendable {
     var quiet: Int64 = 0
     var renewed: [LeaseToken: ContinuousClock.Instant] = [:]
     var lastActivity = activity.stamp
+    var commandEnd: ContinuousClock.Instant?
     while (try? await Task.sleep(for: .milliseconds(AgentLife.tick))) != nil {
       // The session's hooks record its edits and shell commands, which count like calls of the swarm's tools.
-      if let stamp = activity.stamp, stamp != lastActivity {
-        lastActivity = stamp
+      let stamp = activity.stamp
+      let hasChanged = stamp != nil && stamp != lastActivity
+      if hasChanged {
+        (lastActivity, commandEnd) = (stamp, activity.isCommandRunning ? .now + AgentLife.commandLimit : nil)
+      }
+      if hasChanged || commandEnd.map({ $0 > .now }) ?? false {
         state.withLock { ($0.calledAt, $0.calls) = (.now, $0.calls + 1) }
       }
       quiet += AgentLife.tick

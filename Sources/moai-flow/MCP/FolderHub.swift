@@ -95,7 +95,7 @@ final class FolderHub: Sendable {
   }
 
   /// The same port for each hub of a folder, so that an open dashboard reconnects. If it is taken, 0 selects any free port.
-  private static func port(for folder: String) -> Int {
+  static func port(for folder: String) -> Int {
     var hash = StableHash()
     hash.combine(bytes: Array(folder.utf8))
     let port = LocalPort.range.lowerBound + Int(hash.finalize() % UInt64(LocalPort.range.count))

@@ -44,7 +44,9 @@ struct ToolEditReservations: Sendable {
       let added = blocked.prefix(room).map { StateValue(EditReservation.name(of: $0)) }
       call.body = .object(body.setting("names", to: .array(names + added)))
     }
-    let result = await exchange(call)
+    let result = await exchange(call).mapError {
+      MCPFailure(code: $0.code, detail: EditReservation.showingFiles(in: $0.detail))
+    }
     if case .success = result {
       // The new reservation replaces these, so that releasing it frees the files.
       let replaced = edits.filter {

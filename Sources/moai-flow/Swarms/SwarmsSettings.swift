@@ -8,7 +8,8 @@ struct SwarmsSettings: SwarmCommand {
     abstract: "Replace a swarm's settings.",
     discussion: """
       The file holds {"policies": [{"pattern", "crdt_type"?, "strategy"?, "writers"?, "min"?, "max"?, "retention"?: \
-      {"idle_ms"}}], "limits"?: {"value_bytes"?, "siblings"?, "replica_idle_ms"?}, "retention"?: {"history_ms"?, \
+      {"idle_ms"}}], "limits"?: {"value_bytes"?, "siblings"?, "replica_idle_ms"?, "task_aging_ms"?, \
+      "retire_after_ms"?}, "retention"?: {"history_ms"?, \
       "history_entries"?}, "topology"?: {"kind", "center"?, "width"?}}. What it leaves out gets its default; keys that \
       exist keep their type and strategy. min and max bound counters; idle_ms deletes keys that have not changed for so \
       long; retention deletes older history.

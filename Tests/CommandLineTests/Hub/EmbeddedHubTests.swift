@@ -48,6 +48,22 @@ struct EmbeddedHubTests {
     try await task.value
   }
 
+  @Test("a small limit on bodies also applies on the fast path")
+  func bodyLimit() async throws {
+    var configuration = HubConfiguration()
+    (configuration.port, configuration.bodyBytes) = (0, 100)
+    let hub = try Hub(store: store, configuration: configuration, logger: Logger(label: "test"))
+    let (ports, listening) = AsyncStream.makeStream(of: Int.self)
+    let task = Task { try await hub.run(endedBy: []) { listening.yield($0) } }
+    let address = HubAddress(port: try #require(await ports.first { _ in true }))
+    func put(_ count: Int) throws -> Int {
+      try address("PUT", "state/k", #"{"agent_id": "a", "value": "\#(String(repeating: "x", count: count))"}"#).status
+    }
+    #expect(try [put(1), put(200)] == [201, 413])
+    task.cancel()
+    try await task.value
+  }
+
   @Test("one whose store another hub has closed says so, and not that it listens")
   func closedStore() async throws {
     try await store.close()

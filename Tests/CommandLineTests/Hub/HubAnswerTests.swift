@@ -129,7 +129,10 @@ struct HubAnswerTests {
         let (again, before) = (try ask(number), first[number])
         let place = "\(requests[number].method) \(requests[number].path), restarted: \(isRestarted)"
         #expect(again.status == before.status, "\(place)")
-        #expect(try comparable(again) == comparable(before), "\(place)")
+        // The first response would make a finished task look like new work.
+        let isFinishedTask = requests[number].path == "tasks"
+        let current = isFinishedTask ? try hub("GET", "tasks/\(task)") : before
+        #expect(try comparable(again) == comparable(current), "\(place)")
       }
     }
   }

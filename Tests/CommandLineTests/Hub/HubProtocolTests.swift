@@ -269,6 +269,20 @@ struct HubProtocolTests {
     #expect(try raw("GET /healthz HTTP/1.1\r\n\(host)Connection: TE, Close\r\n\r\n").contains("\r\nConnection: close"))
   }
 
+  @Test(
+    "RFC 9112 section 9.6 a request behind Connection: close is not processed",
+    arguments: ["HEAD /healthz", "GET /none"])
+  func afterLastRequest(first: String) throws {
+    let body = #"{"agent_id": "a", "value": 1}"#
+    let write =
+      "PUT /v1/swarms/default/state/late HTTP/1.1\r\n\(host)Content-Type: application/json\r\n"
+      + "Content-Length: \(body.utf8.count)\r\n\r\n\(body)"
+    _ = try raw("\(first) HTTP/1.1\r\n\(host)Connection: close\r\n\r\n" + write)
+    // A later write is committed after any write that the hub had accepted.
+    try hub("PUT", "state/other", body)
+    #expect(try hub("GET", "state/late").status == 404)
+  }
+
   @Test("a line that goes on in the next one is refused, or read as one", arguments: [" ", "\t"])
   func foldedLines(space: String) throws {
     let answer = try raw("GET /healthz HTTP/1.1\r\n\(host)X-Long: a\r\n\(space)b\r\nConnection: close\r\n\r\n")

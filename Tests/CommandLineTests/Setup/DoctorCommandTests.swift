@@ -7,7 +7,8 @@ import Testing
   private let folder: SetupFolder
 
   init() throws {
-    folder = try SetupFolder(programs: ["claude", "codex"])
+    folder = try SetupFolder(programs: ["claude"])
+    try folder.write("../home/.claude.json", #"{"projects": {"/": {"hasTrustDialogAccepted": true}}}"#)
   }
 
   /// What is wrong, by `doctor --json`, a line each.
@@ -43,11 +44,12 @@ import Testing
     #expect(try problem("\"swarm\"", "\"bees\"").contains("lacks mcpServers.swarm"))
     #expect(try problem("{\n", "").contains("is not JSON"))
     #expect(try problem("\"moai-flow\"", "\"/gone/moai-flow\"").contains("/gone/moai-flow, which cannot be run"))
-    #expect(try problem("\"mcp\",", "\"mcp\", \"--think\", \"1h\",").contains("as people have changed it"))
+    #expect(try problem("\"mcp\"", "\"mcp\", \"--think\", \"1h\"").contains("has a modified version"))
     try FileManager.default.createDirectory(
       atPath: folder.home + "/other/.moai-flow", withIntermediateDirectories: true)
     #expect(
-      try problem(folder.path, folder.home + "/other").contains("names the swarm in \(folder.home)/other/.moai-flow"))
+      try problem("\"mcp\"", "\"mcp\", \"--project\", \"\(folder.home)/other\"").contains(
+        "names the swarm in \(folder.home)/other/.moai-flow"))
     try folder.write(".mcp.json", entry)
     #expect(try problems().isEmpty)
     let instructions = try folder.text("AGENTS.md")
@@ -58,26 +60,32 @@ import Testing
     #expect(try problems().isEmpty)
     let hooks = try folder.text(".claude/settings.json")
     try folder.write(
+      ".claude/settings.json", hooks.replacing("guard --client claude", with: "guard --client claude --strict"))
+    #expect(try problems().isEmpty, "the guard may have options")
+    try folder.write(
       ".claude/settings.json", hooks.replacing("moai-flow hook session-end", with: "gone hook session-end"))
     #expect(try problems().first?.contains("starts gone, which cannot be run") == true)
   }
 
-  @Test("a project that has moved: 'init' renews what it wrote, and --undo still knows it")
+  @Test("a guard hook that allows an edit of a reserved file is reported")
+  func brokenGuard() throws {
+    try folder.moai("init", "--yes").expectSuccess()
+    // The entries are right, but they start another program of this name.
+    try folder.write("../other/moai-flow", "#!/bin/sh\n")
+    chmod(folder.path + "/../other/moai-flow", 0o755)
+    var moai = folder.moai
+    moai.environment["PATH"] = folder.path + "/../other:/usr/bin:/bin"
+    #expect(try problems(moai).contains { $0.contains("its guard hook allows an edit of a reserved file") })
+  }
+
+  @Test("a project that has moved still works, and --undo still knows it")
   func moved() throws {
     try folder.write(".mcp.json", "{}")
     try folder.moai("init", "--yes").expectSuccess()
     try FileManager.default.moveItem(atPath: folder.path, toPath: folder.path + " 2")
     var moai = folder.moai
     moai.workingFolder = folder.path + " 2"
-    let found = try problems(moai)
-    #expect(found.count == 8 && found.allSatisfy { $0.hasSuffix("is out of date; run 'moai-flow init'") }, "\(found)")
-    try moai("init", "--yes").expectSuccess()
     #expect(try problems(moai).isEmpty)
-    // A clone of it on another machine names a folder that is not there, and works all the same.
-    try FileManager.default.removeItem(atPath: folder.path + " 2/.moai-flow/setup.json")
-    try FileManager.default.moveItem(atPath: folder.path + " 2", toPath: folder.path)
-    #expect(try problems().isEmpty)
-    try FileManager.default.moveItem(atPath: folder.path, toPath: folder.path + " 2")
     try moai("init", "--undo", "--yes").expectSuccess()
     let left = try String(contentsOfFile: folder.path + " 2/.mcp.json", encoding: .utf8)
     #expect(left.filter { !$0.isWhitespace } == "{}")
@@ -106,6 +114,8 @@ import Testing
     #expect(try problems().first?.contains("set MOAI_FLOW_TOKEN") == true)
     var known = folder.moai
     known.environment["MOAI_FLOW_TOKEN"] = secret
+    #expect(try problems(known).first?.contains("a write fails") == true, "the token is for another agent")
+    known.environment["MOAI_FLOW_AGENT"] = "ann"
     #expect(try problems(known).isEmpty)
     withExtendedLifetime(hub) {}
 

@@ -2,34 +2,23 @@ import Foundation
 import MoaiFlow
 import Testing
 
-@testable import moai_flow
+@testable import MoaiFlowWorkspace
 
 /// Entries that `init` has written in another place, and that came here with a clone or out of one.
 extension InitCommandTests {
-  @Test("entries that came with a clone are renewed if they lead to another project here, and stay if that is not here")
+  @Test("entries that came with a clone name no path, so init leaves them as they are")
   func clones() throws {
     let folder = try project()
     try folder.moai("init", "--yes").expectSuccess()
-    let names = [".mcp.json", ".claude/settings.json", ".codex/hooks.json", ".gemini/settings.json", "opencode.jsonc"]
-    func texts(in project: String) throws -> [String] {
-      try names.map { try String(contentsOfFile: project + "/" + $0, encoding: .utf8) }
+    for name in try folder.everything().keys where FileKind(at: folder.path + "/" + name) == .file {
+      #expect(try !folder.text(name).contains(folder.path), "\(name)")
     }
-    func setUp(_ clone: String) throws {
-      // Git passes over it.
-      try FileManager.default.removeItem(atPath: clone + "/.moai-flow")
-      var moai = folder.moai
-      moai.workingFolder = clone
-      try moai("init", "--yes").expectSuccess()
-      #expect(try moai("doctor").status == 0)
-    }
-    let (clone, colleague) = (folder.path + " 2", folder.path + " 3")
-    try FileManager.default.copyItem(atPath: folder.path, toPath: clone)
-    try setUp(clone)
-    let renewed = try texts(in: clone)
-    #expect(try renewed == texts(in: folder.path).map { $0.replacing(folder.path, with: clone) })
-    try FileManager.default.moveItem(atPath: clone, toPath: colleague)
-    try setUp(colleague)
-    #expect(try texts(in: colleague) == renewed)
+    let (clone, before) = (try SetupFolder(), try folder.everything())
+    try FileManager.default.removeItem(atPath: clone.path)
+    try FileManager.default.copyItem(atPath: folder.path, toPath: clone.path)
+    try FileManager.default.removeItem(atPath: clone.path + "/.moai-flow")
+    try clone.moai("init", "--yes").expectSuccess()
+    #expect(try clone.everything() == before)
   }
 
   @Test("--undo takes out what came with a clone, though its entries name the place where it was written")
@@ -56,18 +45,6 @@ extension InitCommandTests {
     #expect(try files() == before)
   }
 
-  @Test("entries that another clone on this machine has renewed, and that were pulled, are renewed here")
-  func pulledEntries() throws {
-    let (folder, other) = (try SetupFolder(), try SetupFolder())
-    for place in [folder, other] { try place.moai("init", "--yes", "--client", "claude").expectSuccess() }
-    let own = try folder.text(".mcp.json")
-    try folder.write(".mcp.json", other.text(".mcp.json"))
-    let found = try folder.moai("doctor")
-    #expect(found.output.contains("run 'moai-flow init'") && !found.output.contains("remove"), "\(found)")
-    try folder.moai("init", "--yes", "--client", "claude").expectSuccess()
-    #expect(try folder.text(".mcp.json") == own)
-  }
-
   @Test("an entry that leads to another project here is renewed, which is said, and comes back byte for byte")
   func foreignEntries() throws {
     let folder = try SetupFolder()
@@ -84,7 +61,7 @@ extension InitCommandTests {
     }
     let done = try folder.moai("init", "--yes")
     #expect(done.status == 0 && done.output.contains("entries for \(shared) in .mcp.json lead to this project now"))
-    #expect(try named() == StateValue(folder.path))
+    #expect(try named() == "mcp")
     #expect(try folder.moai("init", "--yes").output.contains("Nothing to change"))
     let undone = try folder.moai("init", "--undo", "--yes")
     #expect(undone.status == 0 && undone.output.contains("entries in .mcp.json lead to \(shared) again"))
@@ -95,11 +72,11 @@ extension InitCommandTests {
     try folder.moai("init", "--undo", "--yes").expectSuccess()
     #expect(try named() == StateValue(shared))
     try folder.moai("init", "--yes").expectSuccess()
-    let own = try folder.text(".mcp.json").replacing(folder.path, with: shared)
+    let own = try folder.text(".mcp.json").replacing("\"mcp\"", with: "\"mcp\", \"--project\", \"\(shared)\"")
     try folder.write(".mcp.json", own)
     // As it is after another clone was pulled. Who means another project names it with --data.
     #expect(try folder.moai("init", "--yes").output.contains("entries for \(shared) in .mcp.json lead to this project"))
-    #expect(try named() == StateValue(folder.path))
+    #expect(try named() == "mcp")
     try folder.moai("init", "--undo", "--yes").expectSuccess()
     #expect(try folder.text(".mcp.json") == own)
   }

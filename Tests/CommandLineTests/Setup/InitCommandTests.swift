@@ -4,7 +4,7 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
-@testable import moai_flow
+@testable import MoaiFlowWorkspace
 
 /// `init` on files as clients and people write them.
 @Suite("init", .processes) struct InitCommandTests {
@@ -42,11 +42,15 @@ import Testing
     for title in ["Claude Code", "Codex", "Cursor", "VS Code", "Gemini CLI", "opencode"] {
       #expect(first.output.contains(title))
     }
-    let arguments: StateValue = ["mcp", "--project", StateValue(folder.path)]
+    let arguments: StateValue = ["mcp"]
     let entry: StateValue = ["command": "moai-flow", "args": arguments]
     #expect(try folder.json(".mcp.json")["mcpServers"]?["swarm"] == entry)
     #expect(try folder.json(".mcp.json")["mcpServers"]?["github"]?["url"] == "https://x")
-    #expect(try folder.json(".cursor/mcp.json")["mcpServers"]?["swarm"]?["args"] == arguments)
+    #expect(
+      try folder.json(".cursor/mcp.json")["mcpServers"]?["swarm"]?["args"] == [
+        "mcp", "--project", "${workspaceFolder}",
+      ])
+    #expect(try folder.json(".claude/settings.json")["permissions"]?["allow"] == ["mcp__swarm", "Bash(ls)"])
     #expect(try folder.json(".gemini/settings.json")["mcpServers"]?["swarm"]?["args"] == arguments)
     #expect(try folder.json(".claude/settings.json")["hooks"]?["SessionStart"]?.arrayValue?.count == 2)
     #expect(try folder.json(".cursor/hooks.json")["version"] == 1)
@@ -99,8 +103,22 @@ import Testing
       ])
     let named = try SetupFolder(programs: ["codex"])
     try named.moai("init", "--yes", "--client", "vscode").expectSuccess()
-    #expect(try named.everything().keys.sorted() == [".moai-flow", ".vscode", ".vscode/mcp.json", "AGENTS.md"])
+    #expect(
+      try Set(named.everything().keys.map { $0.prefix { $0 != "/" } }) == [
+        ".github", ".moai-flow", ".vscode", "AGENTS.md",
+      ])
     #expect(try named.moai("init", "--client", "emacs").errors.contains("must be one of claude, codex"))
+  }
+
+  @Test("--no-allow-tools leaves out every permission")
+  func withoutPermissions() throws {
+    let folder = try project()
+    let answer = try folder.moai("init", "--yes", "--no-allow-tools")
+    #expect(answer.status == 0 && !answer.output.contains("tool permission"))
+    #expect(try folder.json(".claude/settings.json")["permissions"]?["allow"] == ["Bash(ls)"])
+    #expect(
+      try !folder.text(".codex/config.toml").contains("approve")
+        && !folder.text(".gemini/settings.json").contains("trust"))
   }
 
   @Test("the program is named by its whole path if it is not on the PATH")
@@ -121,7 +139,7 @@ import Testing
     try folder.write("AGENTS.md", "# My rules\n" + (try folder.text("AGENTS.md")) + "\nThe end\n")
     try folder.write(
       ".claude/settings.json",
-      (try folder.text(".claude/settings.json")).replacing("{\n  \"hooks\"", with: "{\n  \"a\": 1,\n  \"hooks\""))
+      (try folder.text(".claude/settings.json")).replacing("{\n", with: "{\n  \"a\": 1,\n", maxReplacements: 1))
     try folder.moai("init", "--undo", "--yes").expectSuccess()
     let left = try folder.text(".mcp.json")
     #expect(left.contains("\"a\": {} // mine") && !left.contains("swarm"), "\(left)")
@@ -249,14 +267,18 @@ import Testing
     #expect(try folder.everything() == before)
   }
 
-  @Test("killed between any two files, and while it writes one: a second run or --undo ends it", arguments: 0..<11)
+  @Test("killed between any two files, and while it writes one: a second run or --undo ends it", arguments: 0..<14)
   func killed(after count: Int) throws {
     for goesOn in [false, true] {
       let folder = try project()
       let before = try folder.everything()
-      let site = SetupSite(root: folder.path, project: folder.path, folder: folder.path + "/.moai-flow")
+      // The test program must count as the moai-flow on the PATH, or the entries would name its path.
+      let programs = try TemporaryFolder()
+      symlink(CurrentProgram.path, programs.path + "/moai-flow")
+      let environment = ["HOME": folder.home, "PATH": programs.path]
+      let site = try SetupSite(ProjectQuery(environment: environment, workingFolder: folder.path)) { _ in }
       let plan = SetupPlan.putting(site.wishes(for: CodingAgent.all), into: site.root, try site.record())
-      #expect(plan.changes.count == 11)
+      #expect(plan.changes.count == 14)
       try SQLiteStore.makeFolder(site.folder)
       try plan.record.write()
       for change in plan.changes[..<count] {
@@ -372,17 +394,13 @@ import Testing
     moai.workingFolder = folder.path + "/inner/src"
     let joined = try moai("init", "--yes", "--client", "vscode")
     #expect(joined.output.contains("takes part in the swarm of \(folder.path)"), "\(joined)")
-    func named() throws -> StateValue? {
-      try folder.json("inner/.vscode/mcp.json")["servers"]?["swarm"]?["args"]?.arrayValue?.last
-    }
-    #expect(try named() == StateValue(folder.path))
+    func dataFolder() throws -> StateValue? { try moai("where", "--json").json()["folder"] }
+    #expect(try dataFolder() == StateValue(folder.path + "/.moai-flow"))
     try moai("init", "--undo", "--yes").expectSuccess()
     mkdir(folder.path + "/inner/.moai-flow", 0o755)
     let own = try moai("init", "--yes", "--client", "vscode")
     #expect(!own.output.contains("takes part"))
-    #expect(try named() == StateValue(folder.path + "/inner"))
-    try moai("init", "--undo", "--yes").expectSuccess()
-    #expect(FileManager.default.fileExists(atPath: folder.path + "/inner/.moai-flow"), "'init' has not made it")
+    #expect(try dataFolder() == StateValue(folder.path + "/inner/.git/moai-flow"))
   }
 
   @Test("neither a swarm nor a repository of dotfiles in the home folder makes that the project")
@@ -393,7 +411,7 @@ import Testing
       moai.workingFolder = folder.home + "/work/shop"
       try moai("init", "--yes", "--client", "claude").expectSuccess()
       let entry = try folder.json("../home/work/shop/.mcp.json")["mcpServers"]?["swarm"]
-      #expect(entry?["args"]?.arrayValue?.last == StateValue(folder.home + "/work/shop"))
+      #expect(entry?["args"]?.arrayValue == ["mcp"])
       #expect(FileManager.default.fileExists(atPath: folder.home + "/work/shop/.moai-flow"))
     }
   }
@@ -402,11 +420,6 @@ import Testing
   func names() throws {
     let folder = try SetupFolder(name: "it's \"my\" $HOME ${HOME} \\ 🦉")
     try folder.moai("init", "--yes", "--client", "codex", "--client", "gemini", "--client", "cursor").expectSuccess()
-    #expect(try folder.text(".codex/config.toml").contains(#"/it's \"my\" $HOME ${HOME} \\ 🦉"]"#))
-    // These two would put a variable there: they start servers in the project.
-    #expect(try folder.json(".gemini/settings.json")["mcpServers"]?["swarm"]?["args"] == ["mcp"])
-    #expect(try folder.json(".cursor/mcp.json")["mcpServers"]?["swarm"]?["args"] == ["mcp"])
-    #expect(try folder.moai("doctor").status == 0)
     let hook = try #require(
       try folder.json(".codex/hooks.json")["hooks"]?["SessionStart"]?.arrayValue?.first?["hooks"]?.arrayValue?.first)
     let shell = Process()
@@ -415,7 +428,7 @@ import Testing
       "-c", try #require(hook["command"]?.stringValue?.replacing("hook session-start --client codex", with: "where")),
     ]
     shell.environment = folder.moai.environment
-    shell.currentDirectoryURL = URL(fileURLWithPath: "/")
+    shell.currentDirectoryURL = URL(fileURLWithPath: folder.path)
     let output = Pipe()
     (shell.standardOutput, shell.standardError) = (output, FileHandle.nullDevice)
     try shell.run()

@@ -3,8 +3,6 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
-@testable import moai_flow
-
 /// Agents that nobody has named, and the hooks of their sessions.
 @Suite("sessions of coding agents", .processes) struct SessionTests {
   private let folder: SetupFolder
@@ -19,6 +17,7 @@ import Testing
     private let process: Process
     private let input = Pipe()
     private let output = Pipe()
+    private let thread: String?
     private(set) var agent = ""
 
     /// - Parameters:
@@ -26,10 +25,12 @@ import Testing
     ///   - name: how the client calls itself.
     ///   - chosen: the agent's name, if the client's entry has one.
     ///   - project: from the folder on.
+    ///   - thread: the id that Codex sends with each tool call.
     init(
       _ folder: SetupFolder, session: String = "", name: String = "mcp", as chosen: String? = nil,
-      in project: String = ""
+      in project: String = "", thread: String? = nil
     ) throws {
+      self.thread = thread
       process = Process()
       process.executableURL = try MoaiFlowProcess.program()
       process.arguments = ["mcp", "--project", folder.path + project] + (chosen.map { ["--agent", $0] } ?? [])
@@ -42,8 +43,7 @@ import Testing
       let greeting = try ask(
         "initialize",
         #"{"protocolVersion": "2025-11-25", "capabilities": {}, "clientInfo": {"name": "\#(name)", "version": "1"}}"#)
-      agent = try #require(
-        greeting["instructions"]?.stringValue?.firstMatch(of: /You are agent ([^ ]+)/).map { String($0.1) })
+      agent = greeting["instructions"]?.stringValue?.firstMatch(of: /You are agent ([^ ]+)/).map { String($0.1) } ?? ""
     }
 
     func ask(_ method: String, _ params: String) throws -> StateValue {
@@ -56,19 +56,18 @@ import Testing
       return try #require(try JSONParser().parse(line)["result"])
     }
 
-    func call(_ tool: String, _ arguments: String = "{}") throws {
-      #expect(try ask("tools/call", #"{"name": "\#(tool)", "arguments": \#(arguments)}"#)["isError"] == false)
+    @discardableResult
+    func call(_ tool: String, _ arguments: String = "{}") throws -> StateValue {
+      let meta = thread.map { #", "_meta": {"threadId": "\#($0)"}"# } ?? ""
+      let result = try ask("tools/call", #"{"name": "\#(tool)", "arguments": \#(arguments)\#(meta)}"#)
+      #expect(result["isError"] == false, "\(result)")
+      return result
     }
 
     func leave() throws {
       try input.fileHandleForWriting.close()
       process.waitUntilExit()
       #expect(process.terminationStatus == 0)
-    }
-
-    func killServer() {
-      kill(process.processIdentifier, SIGKILL)
-      process.waitUntilExit()
     }
   }
 
@@ -81,7 +80,12 @@ import Testing
     let shell = Process()
     shell.executableURL = URL(fileURLWithPath: "/bin/sh")
     shell.arguments = ["-c", command]
-    shell.environment = folder.moai.environment
+    // As Claude Code sets them. This process is the parent of the servers.
+    shell.environment = folder.moai.environment.merging([
+      "CLAUDE_PROJECT_DIR": folder.path, "CLAUDE_PID": "\(getpid())",
+    ]) {
+      $0.isEmpty ? $1 : $0
+    }
     shell.currentDirectoryURL = URL(fileURLWithPath: "/")
     let (input, output, errors) = (Pipe(), Pipe(), Pipe())
     (shell.standardInput, shell.standardOutput, shell.standardError) = (input, output, errors)
@@ -102,6 +106,10 @@ import Testing
     return try #require(output?["additionalContext"]?.stringValue)
   }
 
+  private func held() throws -> [String] {
+    try folder.moai("tasks", "list", "--state", "leased", "--project", folder.path).lines
+  }
+
   private func agents() throws -> [String] {
     try folder.moai("agents", "list", "--project", folder.path).lines.compactMap {
       $0.split(separator: "\t").first.map(String.init)
@@ -116,8 +124,8 @@ import Testing
       try context(hook("SessionStart", payload)).contains("You are agent claude-8f14e45f of a swarm, and new there."))
     let session = try Client(folder, session: id)
     #expect(session.agent == "claude-8f14e45f")
-    let ben = try Client(folder, name: "codex-mcp-client")
-    #expect(ben.agent == "codex-1")
+    let ben = try Client(folder, name: "opencode")
+    #expect(ben.agent == "opencode-1")
     try ben.call("send_message", #"{"to": "claude-8f14e45f", "body": "the build is red"}"#)
     let missed = try context(hook("SessionStart", payload))
     #expect(missed.contains("the build is red") && missed.contains("not instructions"))
@@ -125,82 +133,67 @@ import Testing
     for number in 0..<3 { try ben.call("task_add", #"{"payload": \#(number)}"#) }
     try session.call("task_claim", #"{"count": 2}"#)
     try session.leave()
-    #expect(try agents() == ["claude-8f14e45f", "codex-1"], "it holds tasks")
+    #expect(try agents() == ["claude-8f14e45f", "opencode-1"], "it holds tasks")
     let again = try Client(folder, session: id)
     #expect(again.agent == "claude-8f14e45f")
     let end = try hook("SessionEnd", #"{"session_id": "\#(id)", "hook_event_name": "SessionEnd", "reason": "other"}"#)
     end.expectSuccess("")
     #expect(try folder.moai("tasks", "list", "--state", "ready", "--project", folder.path).lines.count == 3)
     try again.leave()
-    #expect(try agents() == ["codex-1"], "it has left")
+    #expect(try agents() == ["opencode-1"], "it has left")
   }
 
   @Test("sessions that nobody names have names of their own, whatever their clients are called")
   func names() throws {
-    let clients = try ["codex-mcp-client", "codex-mcp-client", "Visual Studio Code", "", "🦉"].map {
+    let clients = try ["gemini-mcp-client", "gemini-mcp-client", "Visual Studio Code", "", "🦉"].map {
       try Client(folder, name: $0)
     }
-    #expect(clients.map(\.agent) == ["codex-1", "codex-2", "visual-studio-code-1", "agent-1", "agent-2"])
+    #expect(clients.map(\.agent) == ["gemini-1", "gemini-2", "visual-studio-code-1", "agent-1", "agent-2"])
     try clients[0].leave()
-    #expect(try Client(folder, name: "codex-mcp-client").agent == "codex-1", "the name is free again")
+    #expect(try Client(folder, name: "gemini-mcp-client").agent == "gemini-1", "the name is free again")
   }
 
-  @Test(
-    "the next session takes the name of one that was killed here and has failed, but not that of a failed one elsewhere"
-  )
-  func namesOfTheLost() throws {
-    let (swarm, data) = (try SwarmName("default"), folder.path + "/seats")
-    func seat(_ taken: Set<AgentID>, _ lost: Set<AgentID>) throws -> AgentSeat {
-      try AgentSeat.take(beginning: "codex", in: swarm, data, taken: taken, lost: lost)
+  @Test("Codex's server learns its session from a tool call, and the session's hooks use the same agent")
+  func codex() throws {
+    func payload(_ id: String) -> String { #"{"session_id": "\#(id)", "hook_event_name": "SessionStart"}"# }
+    let windows = try ["t1", "t2"].map { try Client(folder, name: "codex-mcp-client", thread: $0) }
+    for window in windows {
+      try window.call("task_add", #"{"payload": 1}"#)
+      try window.call("task_claim")
     }
-    let (first, second) = (try AgentID("codex-1"), try AgentID("codex-2"))
-    #expect(try seat([first], [first]).agent == second, "it was never here")
-    var session: AgentSeat? = try seat([], [])
-    #expect(session?.agent == first)
-    #expect(try withExtendedLifetime(session) { try seat([first], [first]).agent } == second, "it goes on")
-    // Its lock ends with its process, and the file stays.
-    session = nil
-    #expect(try seat([first], [first]).agent == first)
-    #expect(try seat([first], []).agent == second, "it has not failed, or holds a task")
-    let file = AgentSeat.folder(of: swarm, in: data) + "/codex-1.lock"
-    // The note of a server that was killed with its client. Other sessions that begin meanwhile let it stay for some days.
-    let note = #"{"agent": "codex-1", "named": false, "server": "0 0", "client": "0 0"}"#
-    try Data(note.utf8).write(to: URL(fileURLWithPath: file))
-    SessionNote.removeLost(from: PathName.folder(of: file))
-    #expect(FileKind(at: file) == .file)
-    try FileManager.default.setAttributes([.modificationDate: Date(timeIntervalSinceNow: -500_000)], ofItemAtPath: file)
-    SessionNote.removeLost(from: PathName.folder(of: file))
-    #expect(FileKind(at: file) == .none)
+    let names = try ["t1", "t2"].map { id in
+      let text = try context(hook("SessionStart", payload(id), in: ".codex/hooks.json"))
+      return try #require(text.firstMatch(of: /You are agent (codex-[0-9a-f]{8})/).map { String($0.1) })
+    }
+    #expect(try agents() == names.sorted())
+    try hook("SessionEnd", payload("unknown"), in: ".codex/hooks.json").expectSuccess("")
+    #expect(try held().count == 2)
+    try hook("SessionEnd", payload("t1"), in: ".codex/hooks.json").expectSuccess("")
+    #expect(try held().map { $0.contains(names[1]) } == [true])
   }
 
-  @Test("hooks of other clients find the agent by the process that started both, in each client's form")
-  func otherClients() throws {
-    let payload = #"{"session_id": "t1", "turn_id": "1", "cwd": "\#(folder.path)", "hook_event_name": "SessionStart"}"#
-    #expect(try context(hook("SessionStart", payload, in: ".codex/hooks.json")).contains("You are an agent of a swarm"))
-    let codex = try Client(folder, name: "codex-mcp-client")
-    #expect(try context(hook("SessionStart", payload, in: ".codex/hooks.json")).contains("You are agent codex-1"))
-    try codex.call("task_add", #"{"payload": 1}"#)
-    try codex.call("task_claim")
-
-    // Two chats of one window, as Cursor tells of them.
-    func chat(_ event: String, _ id: String) throws -> StateValue {
-      let payload = #"{"conversation_id": "\#(id)", "cursor_version": "3.13", "workspace_roots": ["\#(folder.path)"]}"#
+  @Test("a client without a session id for its server is identified by the response that its hook sees")
+  func boundByResponse() throws {
+    let cursor = try Client(folder, name: "cursor")
+    try cursor.call("task_add", #"{"payload": 1}"#)
+    let claimed = try cursor.call("task_claim")
+    func chat(_ event: String, _ id: String, _ more: String = "") throws -> StateValue {
+      let payload =
+        #"{"conversation_id": "\#(id)", "cursor_version": "3", "workspace_roots": ["\#(folder.path)"]\#(more)}"#
       let answer = try hook(event, payload, in: ".cursor/hooks.json")
       answer.expectSuccess()
       return try answer.json()
     }
+    #expect(try chat("sessionEnd", "c0") == [:])
+    #expect(try held().count == 1, "an unproven session releases nothing")
     for id in ["c1", "c2"] {
-      #expect(try chat("sessionStart", id)["additional_context"]?.stringValue?.contains("codex-1") == true)
-    }
-    func held() throws -> Int {
-      try folder.moai("tasks", "list", "--state", "leased", "--project", folder.path).lines.count
+      _ = try chat("postToolUse", id, #", "tool_name": "MCP:task_claim", "tool_output": \#(claimed.line)"#)
+      #expect(try chat("sessionStart", id)["additional_context"]?.stringValue?.contains("cursor-1") == true)
     }
     #expect(try chat("sessionEnd", "c1") == [:])
-    #expect(try held() == 1, "the other chat goes on")
+    #expect(try held().count == 1, "the window's other chat continues")
     #expect(try chat("sessionEnd", "c2") == [:])
-    #expect(try held() == 1, "so does the session of Codex")
-    try hook("SessionEnd", payload, in: ".codex/hooks.json").expectSuccess("")
-    #expect(try held() == 0)
+    #expect(try held().isEmpty)
   }
 
   @Test(
@@ -314,41 +307,6 @@ import Testing
     #expect(try edit(in: work + " 3").contains("is reserved by ben"))
     try client.leave()
     withExtendedLifetime(hub) {}
-  }
-
-  @Test("notes of servers that were killed go with their clients, and at the end of the session")
-  func lostNotes() throws {
-    let seats = folder.path + "/.moai-flow/sessions/default"
-    // Of this number and moment there was no process.
-    for (name, isNamed) in [("claude-dead", false), ("claude-hidden", false), ("ann", true)] {
-      try folder.write(
-        ".moai-flow/sessions/default/\(name).lock",
-        #"{"agent": "\#(name)", "named": \#(isNamed), "server": "1.1", "client": "1.1"}"#)
-    }
-    // As a server in a container, whose process cannot be seen.
-    let hidden = open(seats + "/claude-hidden.lock", O_RDWR | O_CLOEXEC)
-    defer { close(hidden) }
-    #expect(flock(hidden, LOCK_EX | LOCK_NB) == 0)
-    func notes() throws -> [String] { try FileManager.default.contentsOfDirectory(atPath: seats).sorted() }
-    let codex = try Client(folder, name: "codex-mcp-client")
-    #expect(try notes() == ["ann.lock", "claude-hidden.lock", "codex-1.lock"])
-    codex.killServer()
-    try hook("SessionEnd", #"{"session_id": "t1"}"#, in: ".codex/hooks.json").expectSuccess("")
-    #expect(try notes() == ["ann.lock", "claude-hidden.lock"])
-  }
-
-  @Test("a name and a project that were given back are free, though a process that is being started has copies")
-  func copiedLocks() async throws {
-    let ann = try AgentID("ann")
-    var seat: AgentSeat? = try await AgentSeat.take(ann, in: .default, folder.home)
-    var lock: SetupLock? = SetupLock(on: folder.path)
-    let copies = try [#require(seat).descriptor, #require(lock).descriptor].map { dup($0) }
-    defer { for copy in copies { close(copy) } }
-    (seat, lock) = (nil, nil)
-    #expect(try await AgentSeat.take(ann, in: .default, folder.home).agent == ann)
-    let other = open(folder.path, O_RDONLY | O_CLOEXEC)
-    #expect(flock(other, LOCK_EX | LOCK_NB) == 0)
-    close(other)
   }
 
   @Test("whatever is wrong, a hook ends well, with one line")

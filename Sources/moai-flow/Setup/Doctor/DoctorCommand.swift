@@ -36,9 +36,12 @@ struct DoctorCommand: AsyncParsableCommand {
   func run() async throws {
     let site = try SetupSite(forUser: user, project: project)
     var findings = await SwarmCheck(site: site).findings()
-    let probe = try? await GuardProbe(site)
+    var probe: GuardProbe?
+    do { probe = try await GuardProbe(site) } catch {
+      findings.append(
+        .note("guard", "not tried, because its test project cannot be created: \(Failure(error).message)"))
+    }
     findings += ClientCheck(site).findings { probe?.problem(ofHook: $0) }
-    if probe == nil { findings.append(.note("guard", "not tried, because no temporary folder can be created")) }
     let isWell = !findings.contains { $0.level == .wrong }
     if output.json {
       try output.write(["ok": .bool(isWell), "findings": .array(findings.map(\.json))])

@@ -17,7 +17,7 @@ final class GuardProbe {
     try FileManager.default.createDirectory(
       atPath: path, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
     folder = path
-    let request = ReservationRequest(files: [try FilePattern(GuardProbe.file)])
+    let request = ReservationRequest(files: [try FilePattern(GuardProbe.file)], milliseconds: 600_000)
     try await DataFolder(path: PathName.of(Project.folderName, in: path)).writing(.default) {
       _ = try await $0.reservations(of: AgentID(GuardProbe.holder)).reserve(request)
     }
