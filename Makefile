@@ -150,6 +150,11 @@ power: setup ## cut the power of a virtual machine where agents write, at MOMENT
 	Tools/power/lose-power --engine sqlite --moments $(MOMENTS)
 	Tools/power/lose-power --engine nats --moments $(MOMENTS)
 
+.PHONY: bench-hooks
+bench-hooks: setup ## measure the time that the hooks add to a coding agent's tool call
+	@Tools/build --configuration release --product moai-flow
+	Tools/bench-hooks .build/release/moai-flow
+
 .PHONY: bench
 bench: setup ## measure this machine on the fixed work of SUITE=journal, hub, … (docs/Performance.md)
 	@Tools/build --configuration release --product moai-flow

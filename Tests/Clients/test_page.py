@@ -96,6 +96,9 @@ class PageTests(PageTestCase):
         self.sees("ann for the grammar")
         self.press("Free it")
         eventually(lambda: not list(self.swarm.reservations()))
+        self.ann.lock(names=["edit:0123abcd:src/lexer.py"], purpose="an edit")
+        self.open()
+        self.sees("ann reserved src/lexer.py")
 
     def test_three_questions_take_two_clicks_at_most(self) -> None:
         """Who is stuck, who wrote this value, what would be taken back; README.md shows the first view of it"""

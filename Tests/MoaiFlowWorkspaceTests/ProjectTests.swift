@@ -136,6 +136,9 @@ import Testing
     }
     #expect(find(in: "main/api").origin == .user)
     #expect(Project.resolvingMissingLink(folder["main/web/.moai-flow"]) == data)
+    rename(folder["main/web"], folder["main/site"])
+    Project.followRename(of: folder["main/site"], dataFolder: data)
+    #expect(find(in: "main/site/src").dataFolder == data)
   }
 
   @Test("a session ignores a committed --project that names another clone")

@@ -35,7 +35,7 @@ import Testing
       ("apply_patch <<'EOF'\n*** Begin Patch\n  *** Update File: src/a.py \n*** End Patch\nEOF", ["src/a.py"]),
       ("git apply <<EOF\n--- a/src/b.py\n+++ b/src/b.py\nEOF", ["src/b.py"]),
       ("git stash", ["src/a.py", "src/b.py"]), ("git stash push -u -m 'a note' -- new.txt", ["new.txt"]),
-      ("git -C src checkout -- a.py", ["src/a.py"]), ("git restore .", ["src/a.py", "src/b.py"]),
+      ("git -C src checkout -- a.py", ["src/a.py"]), ("timeout 5 env -i git restore .", ["src/a.py", "src/b.py"]),
       ("git reset --hard HEAD", ["src/a.py", "src/b.py"]), ("git clean -fd", ["new.txt"]),
     ] as [(String, Set<String>)])
   func changes(script: String, expected: Set<String>) throws {

@@ -152,7 +152,7 @@ export function sentence(entry, known) {
   }
   if (entry.reservation) {
     const {reserve, release, revoke} = entry.reservation;
-    if (reserve) return [who, " reserved ", said([...(reserve.files ?? []), ...(reserve.names ?? [])].join(", "), 90)];
+    if (reserve) return [who, " reserved ", said(reservedThings(reserve).join(", "), 90)];
     if (revoke) return [who, " freed what another had reserved"];
     return release ? [who, " gave back what it had reserved"] : null;
   }
@@ -259,9 +259,7 @@ export function card(agent, data) {
       held.length ?
           null :
           h("p", {class: "quiet"}, agent.health === "failed" ? "gone; others can take what it had" : "has no task"),
-      files.length ? h("p", {class: "quiet"}, "has ",
-                       said(files.flatMap((/** @type {any} */ one) => [...one.files, ...one.names]).join(", "), 120)) :
-                     null,
+      files.length ? h("p", {class: "quiet"}, "has ", said(files.flatMap(reservedThings).join(", "), 120)) : null,
       h("p", {class: "quiet"}, [
         agent.stuck ? "does not get on" : null, isSilent ? `silent for ${duration(agent.silence_ms)}` : null
       ].filter(Boolean).join(" · ")));
@@ -285,6 +283,14 @@ function rest(count, found) {
 }
 
 /**
+ * The files and names of a reservation. An edit reservation, `edit:TREE:FILE`, is shown as its file.
+ * @param {{files?: string[], names?: string[]}} reservation
+ */
+function reservedThings({files = [], names = []}) {
+  return [...files, ...names.map((name) => name.replace(/^edit:[0-9a-f]{8}:/, ""))];
+}
+
+/**
  * What agents have for themselves. A person may take it away.
  * @param {any[]} reservations
  * @param {import("./app.js").Context} context
@@ -294,7 +300,7 @@ function locks(reservations, context) {
     const take = context.act(
         (name) => context.swarm.post("/reservations/release", {agent_id: name, token: one.token, force: true}));
     return h(
-        "li", {}, time(one.since), said([...one.files, ...one.names].join(", "), 160), " – ", agentLink(one.agent_id),
+        "li", {}, time(one.since), said(reservedThings(one).join(", "), 160), " – ", agentLink(one.agent_id),
         one.purpose ? [" for ", said(one.purpose, 80)] : null, " ",
         context.mayWrite && !one.lease ? h("button", {click: take, "data-focus": one.token}, "Free it") : null);
   }));

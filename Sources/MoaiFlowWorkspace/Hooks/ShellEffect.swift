@@ -14,7 +14,8 @@ package enum ShellEffect: Equatable, Sendable {
 
   /// Words that come before the real command.
   private static let prefixes: Set = [
-    "sudo", "env", "command", "exec", "nohup", "time", "nice", "if", "then", "else", "elif", "do", "while", "!", "{",
+    "sudo", "env", "command", "exec", "nohup", "time", "timeout", "nice", "if", "then", "else", "elif", "do", "while",
+    "!", "{",
   ]
 
   /// The effects of a script, with absolute paths.
@@ -29,7 +30,7 @@ package enum ShellEffect: Equatable, Sendable {
       folders = Array(folders.prefix(command.depth + 1))
       let current = folders[folders.count - 1]
       folders += repeatElement(current, count: min(command.depth, 64) + 1 - min(folders.count, 65))
-      let words = Array(command.words.drop { prefixes.contains($0.text) || isAssignment($0.text) })
+      let words = Array(command.words.drop { isPrefix($0.text) })
       let name = words.first.flatMap { PathName.components(of: $0.text).last } ?? ""
       let arguments = Array(words.dropFirst())
       effects += command.outputs.flatMap { paths(of: $0, from: current) }.map { .changes($0) }
@@ -131,6 +132,11 @@ package enum ShellEffect: Equatable, Sendable {
     defer { globfree(&matches) }
     guard glob(pattern, GLOB_BRACE | GLOB_NOSORT, nil, &matches) == 0 else { return [] }
     return (0..<Int(matches.gl_pathc)).compactMap { matches.gl_pathv[$0].map { String(cString: $0) } }.sorted()
+  }
+
+  /// Options and numbers belong to a prefix, as in `timeout 60` or `env -i`. No program's name begins with either.
+  private static func isPrefix(_ word: String) -> Bool {
+    prefixes.contains(word) || isAssignment(word) || word.first.map { $0 == "-" || $0.isNumber } ?? false
   }
 
   private static func isAssignment(_ word: String) -> Bool {

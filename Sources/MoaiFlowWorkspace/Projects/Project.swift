@@ -89,6 +89,18 @@ package struct Project: Equatable, Sendable {
     return PathName.of(name, in: checkout.commonFolder)
   }
 
+  /// Lets the search find the data folder without the `.moai-flow` link, after a monorepo's subfolder was renamed.
+  ///
+  /// The folder's name follows from the subfolder's old path. This adds a link under the name for the new path.
+  package static func followRename(of root: String, dataFolder: String) {
+    guard let checkout = GitCheckout(containing: root),
+      PathName.same(PathName.folder(of: dataFolder), checkout.commonFolder),
+      let name = PathName.components(of: dataFolder).last, name.hasPrefix("moai-flow-")
+    else { return }
+    // This fails if the name exists, which is the usual case.
+    symlink(name, repositoryDataFolder(for: root, in: checkout))
+  }
+
   /// Redirects a path to a missing `.moai-flow` to the data folder in git's folder, because `git clean` deletes the link.
   package static func resolvingMissingLink(_ path: String) -> String {
     guard PathName.components(of: path).last == folderName, FileKind(at: path) == .none,

@@ -9,7 +9,7 @@ package struct DataFolderLink {
   private static let excludeLine = "\(Project.folderName)\n"
 
   package let path: String
-  private let target: String
+  package let target: String
   private let excludeFile: String
 
   /// Nil if the data folder is elsewhere, or if the project is in a linked worktree, which may be moved on its own.

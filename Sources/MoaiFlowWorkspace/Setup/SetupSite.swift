@@ -61,7 +61,7 @@ package struct SetupSite {
   }
 
   /// The data folder as `init` shows it.
-  package var folderName: String { PathName.relative(folder, to: root) ?? folder }
+  package var folderName: String { PathName.relative(folder, to: root) ?? link?.target ?? folder }
 
   package var scope: SetupScope {
     SetupScope(

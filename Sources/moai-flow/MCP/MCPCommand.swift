@@ -132,6 +132,7 @@ struct MCPCommand: AsyncParsableCommand {
     let token = TargetOptions.value(target.token, or: "MOAI_FLOW_TOKEN")
     let folder = try FolderHub(folder: path, token: token, idleExit: idleExit)
     target.noteOwnFolder()
+    if target.namedBy == nil, let root = target.projectRoot { Project.followRename(of: root, dataFolder: path) }
     if target.namedBy != nil, isNew {
       Terminal.note("\(folder.path) is new: agents meet only where they name the same folder")
     }

@@ -100,6 +100,7 @@ struct InitCommand: ParsableCommand {
       )
     }
     try screen.show()
+    if !dryRun, !isNew, let project = site.project { Project.followRename(of: project, dataFolder: site.folder) }
     guard isNew || needsLink || program != nil || !plan.changes.isEmpty else {
       try SetupScreen.show(plan.problems)
       try Terminal.write("Nothing to change.")
