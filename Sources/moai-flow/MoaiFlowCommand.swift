@@ -8,10 +8,13 @@ import MoaiFlow
 struct MoaiFlowCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "moai-flow",
-    abstract: "Shared state for swarms of agents, on a durable journal.",
+    abstract: "Coordinate agents through durable shared state.",
     discussion: """
-      A data folder holds swarms; a swarm holds keys, each a counter, set, map or register that many agents write at \
-      once. 'moai-flow where' shows which folder is used; --data or MOAI_FLOW_DATA name another one.
+      A data folder stores swarms. Each swarm has keys that many agents can write concurrently. A key holds a counter, \
+      set, map or register.
+
+      Run 'moai-flow where' to see which data folder is in use. To use another folder, pass --data or set \
+      MOAI_FLOW_DATA.
 
       Example:
         export MOAI_FLOW_DATA=./swarm-data MOAI_FLOW_AGENT=alice
@@ -19,8 +22,11 @@ struct MoaiFlowCommand: AsyncParsableCommand {
         moai-flow state add tasks task-7
         moai-flow state list --values
 
-      Exit codes: 0 done; 1 the answer is no (not found, refused, conflict, damaged); 2 wrong usage or input; 3 the \
-      engine failed (folder in use, read-only, damaged, full).
+      Exit codes:
+        0  Success.
+        1  Negative result: not found, rejected, conflict or damage found.
+        2  Invalid usage or input.
+        3  Storage error: the folder is in use, read-only, damaged or full.
       """,
     version: Release.version,
     subcommands: [

@@ -9,10 +9,10 @@ import MoaiFlowWorkspace
 struct OpenCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "open",
-    abstract: "Open the page on which you see the swarm, and answer it; prints its address.",
+    abstract: "Open the dashboard and print its address.",
     discussion: """
-      Uses the hub of the project's folder, and starts one if there is none. That one ends ten minutes after its last \
-      client; the next one has the same address, so that open pages go on.
+      Uses the hub that serves the project's data folder, or starts one. A hub started this way exits ten minutes \
+      after its last client disconnects. The next hub reuses the address, so open dashboards reconnect.
 
       Example:
         moai-flow open
@@ -21,7 +21,7 @@ struct OpenCommand: SwarmCommand {
 
   var folderUse: FolderUse { .writes }
 
-  @Flag(name: .customLong("print"), help: "Only print the address.")
+  @Flag(name: .customLong("print"), help: "Print the address without opening a browser.")
   var isOnlyPrinted = false
 
   @OptionGroup var output: OutputOptions

@@ -12,10 +12,12 @@ struct Serve: AsyncParsableCommand {
     commandName: "serve",
     abstract: "Serve the swarms of a data folder over HTTP.",
     discussion: """
-      Makes the folder if it does not exist. When the hub takes requests, it prints 'listening on \
-      http://127.0.0.1:PORT'; its log goes to standard error. SIGTERM ends it: first the streams, then the requests \
-      under way. Without tokens it listens on this machine only, and does not answer web pages of other sites; once \
-      there is a token (see 'moai-flow token'), every request needs one.
+      Starts a hub, and creates the data folder if it does not exist. When the hub is ready, it prints 'listening on \
+      http://127.0.0.1:PORT'. It logs to standard error. On SIGTERM, it closes its streams, finishes the requests in \
+      progress, and exits.
+
+      Without tokens, the hub accepts only local connections and rejects requests from other websites. Once you create \
+      a token (see 'moai-flow token'), every request needs a token.
 
       Example:
         moai-flow serve --data swarm-data
@@ -30,74 +32,74 @@ struct Serve: AsyncParsableCommand {
   var data: String?
 
   @Option(
-    help: "A folder of the project (default: the working folder).",
+    help: "A folder in the project (default: the current folder).",
     completion: .directory)
   var project: String?
 
   @Option(
     help: """
-      Where swarms are kept: sqlite, in the data folder, or nats://HOST:PORT,HOST:PORT, on servers of NATS JetStream \
-      that several hubs share (or MOAI_FLOW_ENGINE; default: sqlite). There --retention, --failure-detection, \
-      --ask-after-ms and --answer-within-ms of one hub hold at all.
+      The storage backend (or MOAI_FLOW_ENGINE; default: sqlite). Use sqlite for the data folder, or \
+      nats://HOST:PORT,HOST:PORT for NATS JetStream servers that several hubs share. With NATS, one hub's --retention, \
+      --failure-detection, --ask-after-ms and --answer-within-ms affect all hubs.
       """)
   var engine: String?
 
   @Option(help: "The address to listen on (or MOAI_FLOW_HOST; default: 127.0.0.1).")
   var host: String?
 
-  @Option(help: "The port (or MOAI_FLOW_PORT; default: 8420); 0: a free one.")
+  @Option(help: "The port to listen on (or MOAI_FLOW_PORT; default: 8420). Use 0 to pick a free port.")
   var port: Int?
 
   @Option(
-    help: "The file of tokens (or MOAI_FLOW_AUTH; default: tokens.json in the data folder).", completion: .file())
+    help: "The token file (or MOAI_FLOW_AUTH; default: tokens.json in the data folder).", completion: .file())
   var auth: String?
 
   @Option(
     help: """
-      How long history stays in swarms whose settings do not say: 30d, 12h, 90m, or forever (or MOAI_FLOW_RETENTION; \
-      default: forever). Values stay in any case.
+      How long to keep history in swarms without a retention setting: 30d, 12h, 90m, or forever (or \
+      MOAI_FLOW_RETENTION; default: forever). Current values are always kept.
       """)
   var retention: String?
 
   @Option(
     help: """
-      How the hub suspects silent agents: by intervals (those that they register with) or phi (how regular they were; \
-      or MOAI_FLOW_FAILURE_DETECTION; default: intervals).
+      How to detect unresponsive agents (or MOAI_FLOW_FAILURE_DETECTION; default: intervals). 'intervals' uses the \
+      intervals that each agent registered with. 'phi' adapts to how regular its heartbeats have been.
       """)
   var failureDetection: FailureDetection?
 
-  @Option(help: "How much to log: trace to critical (or MOAI_FLOW_LOG_LEVEL; default: notice).")
+  @Option(help: "The log level, from trace to critical (or MOAI_FLOW_LOG_LEVEL; default: notice).")
   var logLevel: Logger.Level?
 
-  @Option(help: "How often an idle stream sends a sign of life (or MOAI_FLOW_HEARTBEAT_MS; default: 15000).")
+  @Option(help: "The interval between heartbeats on an idle stream (or MOAI_FLOW_HEARTBEAT_MS; default: 15000).")
   var heartbeatMs: Int?
 
   @Option(
-    help: "How long a connection may be idle outside of a stream (or MOAI_FLOW_IDLE_TIMEOUT_MS; default: 75000).")
+    help: "The timeout for idle connections, except streams (or MOAI_FLOW_IDLE_TIMEOUT_MS; default: 75000).")
   var idleTimeoutMs: Int?
 
   @Option(
     help: """
-      After how much silence an agent is asked whether it is there, if another one waits for what it holds (or \
-      MOAI_FLOW_ASK_AFTER_MS; default: 90000).
+      How long an agent can be silent before the hub asks it for a heartbeat, if another agent is waiting for \
+      something it holds (or MOAI_FLOW_ASK_AFTER_MS; default: 90000).
       """)
   var askAfterMs: Int?
 
   @Option(
     help: """
-      How long such an agent has to give a sign of life before its tasks go to others (or MOAI_FLOW_ANSWER_WITHIN_MS; \
-      default: 60000).
+      How long an agent has to send the requested heartbeat before its tasks go to other agents (or \
+      MOAI_FLOW_ANSWER_WITHIN_MS; default: 60000).
       """)
   var answerWithinMs: Int?
 
-  @Option(help: "End after this long without a request, such as 10m.")
+  @Option(help: "Exit after this long without a request, such as 10m.")
   var idleExit: String?
 
   @Option(
     help:
       """
-      A JSON file with any of data, engine, host, port, auth, retention, failure_detection, log_level, heartbeat_ms, \
-      idle_timeout_ms, ask_after_ms, answer_within_ms.
+      A JSON configuration file. It can set data, engine, host, port, auth, retention, failure_detection, log_level, \
+      heartbeat_ms, idle_timeout_ms, ask_after_ms and answer_within_ms.
       """,
     completion: .file())
   var config: String?

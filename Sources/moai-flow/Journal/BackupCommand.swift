@@ -8,11 +8,13 @@ import MoaiFlowSQLite
 struct BackupCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "backup",
-    abstract: "Copy all swarms of a data folder into one file.",
+    abstract: "Back up all swarms in a data folder to one file.",
     discussion: """
-      Works while another process holds the folder and agents write: everything that was acknowledged before is in the \
-      copy. The file appears when it is complete, and does not replace another one. A name that ends in / is a folder. \
-      Tokens are not in it: copy tokens.json, too. To go on from it, see restore.
+      You can run this while another process uses the folder and agents are writing. The backup includes every write \
+      that was acknowledged before it started. The file appears only when it is complete, and never overwrites an \
+      existing file. A path that ends in / is treated as a folder.
+
+      Backups do not include tokens, so copy tokens.json separately. To restore a backup, use 'moai-flow restore'.
 
       Example:
         moai-flow backup /backups/monday.sqlite --data ./swarm-data
@@ -20,7 +22,7 @@ struct BackupCommand: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "The new file.", completion: .file())
+  @Argument(help: "The backup file to create.", completion: .file())
   var file: String
 
   @OptionGroup var output: OutputOptions

@@ -5,11 +5,12 @@ import MoaiFlowSQLite
 
 struct Check: SwarmCommand {
   static let configuration = CommandConfiguration(
-    commandName: "check", abstract: "Verify a data folder.",
+    commandName: "check", abstract: "Check a data folder for damage.",
     discussion: """
-      Reads everything and writes nothing: SQLite's own check of the file; every entry's checksum; every entry decoded \
-      and applied from the first on; and the newest checkpoint compared with the replay, chain hash and records. Checks \
-      all swarms unless --swarm names one. Exit code 1 if something is damaged; it then says what can be done.
+      Runs SQLite's integrity check, verifies the checksum of every entry, and replays the journal from the start. It \
+      then compares the chain hash and records of the newest checkpoint with the replay. No data is changed.
+
+      Checks all swarms unless you pass --swarm. If it finds damage, it prints recovery steps and exits with 1.
 
       Example:
         moai-flow check --data ./swarm-data

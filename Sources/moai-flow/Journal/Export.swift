@@ -4,9 +4,10 @@ import MoaiFlow
 
 struct Export: SwarmCommand {
   static let configuration = CommandConfiguration(
-    commandName: "export", abstract: "Write a swarm's whole journal as text, one JSON document on each line.",
+    commandName: "export", abstract: "Export a swarm's journal as JSON Lines.",
     discussion: """
-      Takes everything up to the revision at which it begins. A file appears under its name when it is complete.
+      Writes one JSON document per line, covering the whole journal up to the revision at which the export starts. The \
+      file appears only when it is complete.
 
       Example:
         moai-flow export research.jsonl --swarm research
@@ -15,7 +16,7 @@ struct Export: SwarmCommand {
 
   var folderUse: FolderUse { .opens }
 
-  @Argument(help: "The file; standard output without it, or for -.", completion: .file())
+  @Argument(help: "The file to write. Omit it or use - to write to standard output.", completion: .file())
   var file: String?
 
   // What it writes is JSON with it and without.

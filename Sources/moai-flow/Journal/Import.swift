@@ -5,11 +5,13 @@ import MoaiFlowSQLite
 
 struct Import: SwarmCommand {
   static let configuration = CommandConfiguration(
-    commandName: "import", abstract: "Make a swarm from an export.",
+    commandName: "import", abstract: "Create a swarm from an export.",
     discussion: """
-      Keeps revisions, times, authors and command ids; the swarm gets a new epoch, so cursors into the exported one \
-      are not mistaken for its own. The whole file is read and checked first, in memory; if anything is wrong with it, \
-      or the swarm already exists, nothing is changed. An empty default is replaced.
+      Preserves revisions, timestamps, authors and command ids. The swarm gets a new epoch, so cursors from the \
+      exported swarm are not mistaken for its own.
+
+      The whole file is read into memory and validated first. If the file is invalid or the swarm already exists, \
+      nothing is changed. As an exception, an empty swarm named 'default' is replaced.
 
       Example:
         moai-flow import research.jsonl --swarm research-copy
@@ -18,7 +20,7 @@ struct Import: SwarmCommand {
 
   var folderUse: FolderUse { .makesSwarms }
 
-  @Argument(help: "The export; - reads it from standard input.", completion: .file())
+  @Argument(help: "The file to import. Use - to read from standard input.", completion: .file())
   var file: String
 
   @OptionGroup var output: OutputOptions

@@ -5,11 +5,13 @@ import MoaiFlowClient
 
 struct Log: SwarmCommand {
   static let configuration = CommandConfiguration(
-    commandName: "log", abstract: "Print the journal's entries: what each agent asked for, and the outcome.",
+    commandName: "log", abstract: "Print journal entries and their outcomes.",
     discussion: """
-      The command finds outcomes by replaying the journal from the newest checkpoint before. With --json, one document \
-      on each line; in a pipe without it: revision, time, agent, command id, what was asked and the outcome, separated \
-      by tabs.
+      Shows what each agent requested and the outcome. Outcomes are computed by replaying the journal from the nearest \
+      earlier checkpoint.
+
+      With --json, prints one document per line. Otherwise, piped output has tab-separated columns: revision, time, \
+      agent, command id, request and outcome.
 
       Example:
         moai-flow log --since 17
@@ -21,13 +23,13 @@ struct Log: SwarmCommand {
   /// How often the journal is asked for news.
   private static let interval = Duration.milliseconds(200)
 
-  @Option(help: "Only entries after this revision or cursor.")
+  @Option(help: "Show only entries after this revision or cursor.")
   var since: RevisionReference?
 
-  @Option(help: "End after this many entries.")
+  @Option(help: "Exit after this many entries.")
   var limit: Int?
 
-  @Flag(help: "Wait for more at the end, until interrupted.")
+  @Flag(help: "Keep printing new entries until interrupted.")
   var follow = false
 
   @OptionGroup var output: OutputOptions

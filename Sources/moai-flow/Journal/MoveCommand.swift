@@ -10,23 +10,26 @@ import MoaiFlowWorkspace
 struct MoveCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "move",
-    abstract: "Take swarms from a data folder to servers that several hubs share, or back.",
+    abstract: "Move swarms between data folders and NATS servers.",
     discussion: """
-      Each swarm keeps its values, revisions and history, and gets a new epoch, so that cursors from before are \
-      recognised. The swarms stay where they were, too: end the hubs that serve them there before, and delete them when \
-      you are sure. One that is there already under its name is an error, but for an empty default.
+      Each swarm keeps its values, revisions and history. It gets a new epoch, so older cursors are recognized as \
+      outdated.
+
+      Stop the hubs that serve the source before you move its swarms. The originals stay in the source: delete them \
+      after you have checked the result. It is an error if the destination has a swarm with the same name, unless that \
+      is an empty swarm named 'default'.
 
       Example:
         moai-flow move --from .moai-flow --to nats://a:4222,b:4222,c:4222
       """)
 
-  @Option(help: "A data folder, or nats://HOST:PORT,HOST:PORT.", completion: .directory)
+  @Option(help: "The source: a data folder, or nats://HOST:PORT,HOST:PORT.", completion: .directory)
   var from: String
 
-  @Option(help: "The same.", completion: .directory)
+  @Option(help: "The destination: a data folder, or nats://HOST:PORT,HOST:PORT.", completion: .directory)
   var to: String
 
-  @Option(help: "One swarm only (default: all).")
+  @Option(help: "Move only this swarm (default: all).")
   var swarm: String?
 
   @OptionGroup var output: OutputOptions

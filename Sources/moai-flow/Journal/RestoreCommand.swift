@@ -7,13 +7,15 @@ import MoaiFlowSQLite
 struct RestoreCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "restore",
-    abstract: "Make a data folder out of a backup.",
+    abstract: "Restore a data folder from a backup.",
     discussion: """
-      The folder must hold no swarms yet: nothing is overwritten. Every swarm keeps its values, revisions and history \
-      and gets a new epoch, because the original may have used later revisions for other entries: cursors and bases \
-      from before are recognised, and a reader that holds one gets a snapshot or is told to read again. A swarm that is \
-      damaged in the backup is restored as it is, and named; the exit code is 3 then. Tokens are in no backup: copy \
-      tokens.json, or make new ones, before you serve the folder.
+      The folder must not contain any swarms, so nothing is overwritten. Each swarm keeps its values, revisions and \
+      history. It gets a new epoch, because the original may have used later revisions for other entries. A client \
+      with a cursor or base from before the restore receives a snapshot or is asked to read again.
+
+      If a swarm in the backup is damaged, the command restores it unchanged, prints its name and exits with 3.
+
+      Backups do not include tokens. Copy tokens.json or create new tokens before you serve the folder.
 
       Example:
         moai-flow restore /backups/monday.sqlite --data ./swarm-data-2
@@ -21,7 +23,7 @@ struct RestoreCommand: SwarmCommand {
 
   var folderUse: FolderUse { .makesSwarms }
 
-  @Argument(help: "The backup: a file, or the folder that holds it.", completion: .file())
+  @Argument(help: "The backup file, or the folder that contains it.", completion: .file())
   var backup: String
 
   @OptionGroup var output: OutputOptions

@@ -5,11 +5,13 @@ import MoaiFlowSQLite
 
 struct Skip: SwarmCommand {
   static let configuration = CommandConfiguration(
-    commandName: "skip", abstract: "Go on without an entry that cannot be read.",
+    commandName: "skip", abstract: "Skip a journal entry that cannot be read.",
     discussion: """
-      A damaged entry stops its swarm. This command replaces it by an entry that changes nothing and says why; \
-      everything after it stays. What the entry did is lost, acknowledged or not. Without --yes it only says what \
-      would be lost, with exit code 1. Make a backup first.
+      A damaged entry stops its swarm. This command replaces it with an entry that changes nothing and records the \
+      reason. Later entries are kept. The damaged entry's changes are lost, even if they were acknowledged, so make a \
+      backup first.
+
+      Without --yes, only prints what would be lost and exits with 1.
 
       Example:
         moai-flow check
@@ -19,16 +21,16 @@ struct Skip: SwarmCommand {
 
   var folderUse: FolderUse { .opens }
 
-  @Argument(help: "The revision of the entry, as 'moai-flow check' names it.")
+  @Argument(help: "The revision of the entry, as reported by 'moai-flow check'.")
   var revision: Int64
 
-  @Option(help: "The reason, for later readers of the log; needed with --yes.")
+  @Option(help: "The reason to record in the journal. Required with --yes.")
   var reason: String?
 
-  @Flag(help: "Do it.")
+  @Flag(help: "Skip the entry instead of only showing what would be lost.")
   var yes = false
 
-  @Flag(help: "Also skip an entry that is stored as it was written, but that this version cannot read.")
+  @Flag(help: "Allow skipping an entry that is intact but that this version cannot read.")
   var evenIfIntact = false
 
   @OptionGroup var output: OutputOptions

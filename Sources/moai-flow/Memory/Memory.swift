@@ -6,8 +6,9 @@ struct Memory: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "memory", abstract: "Store and retrieve named values in namespaces.",
     discussion: """
-      An entry is the register under the state key memory/NAMESPACE/KEY, so the state commands work on it too. A \
-      namespace cannot contain /, but a key can. Entries that live only in a process are for the library and the hub.
+      Each entry is stored as a register under the state key memory/NAMESPACE/KEY, so you can also use the state \
+      commands on it. A key can contain /, but a namespace cannot. In-process entries are available only through the \
+      library and the hub.
 
       Example:
         moai-flow memory store research question 'why is it slow?' --agent alice
@@ -22,10 +23,10 @@ struct Memory: ParsableCommand {
 
 /// Where a memory entry stands.
 struct MemoryNameArguments: ParsableArguments {
-  @Argument(help: "The namespace, without /.")
+  @Argument(help: "The namespace. Cannot contain /.")
   var namespace: String
 
-  @Argument(help: "The key within it.")
+  @Argument(help: "The key within the namespace.")
   var key: String
 }
 

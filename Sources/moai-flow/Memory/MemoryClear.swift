@@ -5,9 +5,9 @@ import MoaiFlow
 struct MemoryClear: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "clear",
-    abstract: "Delete every entry of a namespace.",
+    abstract: "Delete all entries in a namespace.",
     discussion: """
-      Asks first on a terminal; elsewhere it needs --yes.
+      Asks for confirmation in a terminal. Otherwise, --yes is required.
 
       Example:
         moai-flow memory clear research --yes

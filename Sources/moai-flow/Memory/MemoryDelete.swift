@@ -5,9 +5,9 @@ import MoaiFlow
 struct MemoryDelete: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "delete",
-    abstract: "Delete the entry under a name.",
+    abstract: "Delete an entry.",
     discussion: """
-      The exit code is 1 if there is no entry.
+      Exits with 1 if the entry does not exist.
 
       Example:
         moai-flow memory delete research question

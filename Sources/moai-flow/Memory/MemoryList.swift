@@ -5,9 +5,10 @@ import MoaiFlow
 struct MemoryList: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "list",
-    abstract: "List a namespace's entries in the order of their keys' bytes.",
+    abstract: "List the entries in a namespace.",
     discussion: """
-      In a pipe: key, revision, agent, time and value, separated by tabs.
+      Entries are sorted by key, in byte order. Piped output has tab-separated columns: key, revision, agent, time and \
+      value.
 
       Example:
         moai-flow memory list research
@@ -19,13 +20,13 @@ struct MemoryList: SwarmCommand {
   @Argument(help: "The namespace.")
   var namespace: String
 
-  @Argument(help: "Only keys that match; * is any run, / included.")
+  @Argument(help: "List only keys that match this pattern. * matches any characters, including /.")
   var pattern = "*"
 
-  @Option(help: "The maximum number of entries to list; more than 1000 counts as 1000.")
+  @Option(help: "The maximum number of entries to list. Capped at 1000.")
   var limit = 100
 
-  @Option(help: "Only keys after this one.")
+  @Option(help: "List only keys that sort after this key.")
   var after: String?
 
   @OptionGroup var output: OutputOptions

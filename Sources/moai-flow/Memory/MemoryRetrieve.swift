@@ -4,9 +4,9 @@ import MoaiFlow
 struct MemoryRetrieve: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "retrieve",
-    abstract: "Print the value under a name.",
+    abstract: "Print the value of an entry.",
     discussion: """
-      The exit code is 1 if there is no entry.
+      Exits with 1 if the entry does not exist.
 
       Example:
         moai-flow memory retrieve research question

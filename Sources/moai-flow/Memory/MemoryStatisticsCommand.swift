@@ -5,9 +5,9 @@ import MoaiFlow
 struct MemoryStatisticsCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "stats",
-    abstract: "Count each namespace's entries and their bytes.",
+    abstract: "Show the entry count and size of each namespace.",
     discussion: """
-      In a pipe: namespace, entries and bytes of their values, separated by tabs.
+      Piped output has tab-separated columns: namespace, number of entries and total size of the values in bytes.
 
       Example:
         moai-flow memory stats

@@ -4,7 +4,7 @@ import MoaiFlow
 struct MemoryStore: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "store",
-    abstract: "Store a value under a name, in place of the value that it has.",
+    abstract: "Store a value, replacing any existing value.",
     discussion: """
       Example:
         moai-flow memory store research question 'why is it slow?'
@@ -16,10 +16,10 @@ struct MemoryStore: SwarmCommand {
 
   @OptionGroup var name: MemoryNameArguments
 
-  @Argument(help: "The value: JSON, or a text as it stands; - reads JSON from standard input.")
+  @Argument(help: "The value: JSON or plain text. Use - to read JSON from standard input.")
   var value: String
 
-  @Flag(help: "The value is a text as it stands, whatever it looks like.")
+  @Flag(help: "Treat the value as plain text, even if it looks like JSON.")
   var string = false
 
   @OptionGroup var output: OutputOptions

@@ -5,10 +5,10 @@ import MoaiFlow
 /// `moai-flow replicas`: what a swarm knows of the offline replicas of its agents.
 struct Replicas: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "replicas", abstract: "List a swarm's offline replicas and their refused writes, and close replicas.",
+    commandName: "replicas", abstract: "Manage offline replicas and their rejected writes.",
     discussion: """
-      An offline replica is an agent's own copy of a swarm; the library makes and exchanges them. Writes that a rule \
-      refused are kept until an agent or the operator resolves them.
+      An offline replica is an agent's local copy of a swarm. You create and sync replicas with the library. Offline \
+      writes that a rule rejects are kept until an agent or the operator resolves them.
 
       Example:
         moai-flow replicas list
@@ -20,7 +20,7 @@ struct Replicas: ParsableCommand {
 
 /// A replica as it is named on the command line.
 struct ReplicaArgument: ParsableArguments {
-  @Argument(help: "The replica's id: sixteen hexadecimal digits.")
+  @Argument(help: "The replica id (16 hexadecimal digits).")
   var replica: String
 
   func id() throws(Failure) -> ReplicaID {

@@ -5,10 +5,11 @@ import MoaiFlow
 struct ReplicasClose: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "close",
-    abstract: "Close an offline replica: its device is lost, or will not come back.",
+    abstract: "Close an offline replica that will not reconnect.",
     discussion: """
-      Its reservations of bounded counters are free again. If it does come back, its unsent writes are not lost: it \
-      continues under a new id. Without --agent, the operator closes it.
+      Use this when a device is lost or no longer used. Closing a replica releases its reservations on bounded \
+      counters. If it reconnects later, it continues under a new id and keeps its unsent writes. Without --agent, the \
+      command runs as the operator.
 
       Example:
         moai-flow replicas close 5f1c9a0042d7be11

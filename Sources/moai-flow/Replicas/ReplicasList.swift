@@ -5,14 +5,16 @@ import MoaiFlow
 struct ReplicasList: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "list",
-    abstract: "List the offline replicas that a swarm knows, also the closed ones.",
+    abstract: "List offline replicas, including closed ones.",
     discussion: """
-      A replica is announced if it has sent nothing itself, but another one has met it: the agent is then the one that \
-      said so. If its device is lost, close it; otherwise it is closed when it has stayed away for \
-      limits.replica_idle_ms.
+      A replica is 'announced' if another replica has reported it but it has sent nothing itself. The agent shown is \
+      then the agent that reported it.
 
-      In a pipe: id, agent, open, announced or closed, number of the last write, when it was last heard of, refused deltas; separated \
-      by tabs.
+      A replica is closed automatically after it has been offline for limits.replica_idle_ms. If its device is lost, \
+      close it with 'moai-flow replicas close'.
+
+      Piped output has tab-separated columns: id, agent, status (open, announced or closed), last write number, time \
+      last seen and rejected deltas.
 
       Example:
         moai-flow replicas list

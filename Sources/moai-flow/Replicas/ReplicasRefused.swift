@@ -5,10 +5,12 @@ import MoaiFlow
 struct ReplicasRefused: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "refused",
-    abstract: "Print the offline writes that a rule refused, and why.",
+    abstract: "List rejected offline writes and the reasons.",
     discussion: """
-      The state has none of these writes. Their agent writes them in another way, or gives them up, and resolves them. \
-      In a pipe: replica, number, agent, what, why; separated by tabs.
+      These writes were rejected by a rule and are not part of the state. The agent can redo them in another way or \
+      abandon them, and then mark them as resolved.
+
+      Piped output has tab-separated columns: replica, number, agent, writes and reason.
 
       Example:
         moai-flow replicas refused

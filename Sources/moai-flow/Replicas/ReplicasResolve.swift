@@ -5,10 +5,10 @@ import MoaiFlow
 struct ReplicasResolve: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "resolve",
-    abstract: "Take a refused delta off the list.",
+    abstract: "Mark a rejected delta as resolved.",
     discussion: """
-      Its writes stay out of the state, and in the journal as long as history is kept. Without --agent, the \
-      operator resolves it.
+      Removes the delta from the list of rejected writes. Its writes are not applied, but remain in the journal for as \
+      long as history is kept. Without --agent, the command runs as the operator.
 
       Example:
         moai-flow replicas resolve 5f1c9a0042d7be11 7
@@ -18,7 +18,7 @@ struct ReplicasResolve: SwarmCommand {
 
   @OptionGroup var argument: ReplicaArgument
 
-  @Argument(help: "The number of the delta, as 'replicas refused' prints it.")
+  @Argument(help: "The delta number, as shown by 'moai-flow replicas refused'.")
   var number: UInt64
 
   @OptionGroup var output: OutputOptions

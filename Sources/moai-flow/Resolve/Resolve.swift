@@ -4,10 +4,10 @@ import MoaiFlow
 /// `moai-flow resolve`: the stateless resolver on a file or on standard input.
 struct Resolve: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "resolve", abstract: "Make one version out of several of the same key.",
+    commandName: "resolve", abstract: "Resolve conflicting versions of a key.",
     discussion: """
-      Reads {"state_key": "…", "versions": […]} or a plain array of versions and prints one version, which is itself \
-      a valid input. Every error is one line on standard error and exit code 2.
+      Reads {"state_key": "…", "versions": […]} or a plain array of versions, and prints the resolved version. The \
+      output is also valid input. On any error, prints one line to standard error and exits with 2.
 
       Example:
         moai-flow resolve --strategy crdt <<< '[
@@ -19,16 +19,20 @@ struct Resolve: ParsableCommand {
            "crdt_type": "counter"}]'
       """)
 
-  @Argument(help: "A file with the versions; standard input without it.", completion: .file())
+  @Argument(help: "The file that contains the versions. Omit it to read from standard input.", completion: .file())
   var file: String?
 
-  @Option(help: "lww: the newest wins. vector: causality decides. crdt: every agent contributes.")
+  @Option(
+    help: """
+      How to resolve the conflict. 'lww' picks the newest version, 'vector' uses causal order, and 'crdt' merges the \
+      contributions of all agents.
+      """)
   var strategy: StrategyName
 
   @Flag(
     help: """
-      Read one document from each line and answer it with one line: a version, or {"error": {"field": …, "detail": \
-      …}}. The exit code is 2 if one line was an error.
+      Read one document per line and print one result per line: a version, or {"error": {"field": …, "detail": …}}. \
+      Exits with 2 if any line fails.
       """)
   var lines = false
 

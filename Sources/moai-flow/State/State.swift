@@ -3,7 +3,7 @@ import ArgumentParser
 /// `moai-flow state`: shared values.
 struct State: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "state", abstract: "Read, write and follow shared values.",
+    commandName: "state", abstract: "Read, write and watch shared state.",
     discussion: """
       Example:
         moai-flow state incr requests 3 --data ./swarm-data --agent alice

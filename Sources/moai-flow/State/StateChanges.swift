@@ -4,10 +4,11 @@ import MoaiFlow
 struct StateChanges: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "changes",
-    abstract: "Print the keys that changed since a revision, each once.",
+    abstract: "List the keys that changed since a revision.",
     discussion: """
-      The next time, give the cursor of the last page as --since; between pages, give the token of "next". A cursor \
-      from before a restore gets a snapshot, which replaces everything that you have.
+      Each key is listed once. To get the next page, pass the "next" token as --since. To get later changes, pass the \
+      cursor from the last page. A cursor from before a restore returns a snapshot, which replaces your entire local \
+      copy.
 
       Example:
         moai-flow state changes --since 17
@@ -16,19 +17,24 @@ struct StateChanges: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Option(help: "A revision, a cursor, a page's token, or head (default: the beginning).")
+  @Option(help: "Where to start: a revision, a cursor, a page token, or head (default: the beginning).")
   var since: ChangesStartArgument?
 
-  @Option(help: "Only keys that begin with this.")
+  @Option(help: "List only keys with this prefix.")
   var prefix = ""
 
-  @Option(help: "The maximum number of keys in the page; more than 1000 counts as 1000.")
+  @Option(help: "The maximum number of keys per page. Capped at 1000.")
   var limit = 100
 
-  @Option(help: "About how many bytes the page may have; it always has at least one key.")
+  @Option(help: "The approximate maximum page size in bytes. A page always includes at least one key.")
   var maxBytes = 1 << 20
 
-  @Option(name: .customLong("as"), help: "delta: what turns your value into the value now. value: the value now.")
+  @Option(
+    name: .customLong("as"),
+    help: """
+      How to print each change. 'delta' gives the difference from your value to the current value. 'value' gives the \
+      current value.
+      """)
   var form = ChangeForm.delta
 
   @OptionGroup var freshness: FreshnessOptions

@@ -5,9 +5,9 @@ import MoaiFlow
 struct StateDelete: KeyWritingCommand {
   static let configuration = CommandConfiguration(
     commandName: "delete",
-    abstract: "Delete a key with everything in it.",
+    abstract: "Delete a key and its value.",
     discussion: """
-      The exit code is 1 if the key does not exist.
+      Exits with 1 if the key does not exist.
 
       Example:
         moai-flow state delete report

@@ -6,7 +6,7 @@ struct StateAdd: KeyWritingCommand {
     commandName: "add",
     abstract: "Add an element to a set.",
     discussion: """
-      The addition wins over a removal that had not seen it.
+      If another agent removes the element without having seen this addition, the addition wins.
 
       Example:
         moai-flow state add tasks task-7
@@ -18,10 +18,10 @@ struct StateAdd: KeyWritingCommand {
   @Argument(help: "The key.")
   var key: String
 
-  @Argument(help: "The element: JSON, or a text as it stands; - reads JSON from standard input.")
+  @Argument(help: "The element: JSON or plain text. Use - to read JSON from standard input.")
   var element: String
 
-  @Flag(help: "The element is a text as it stands, whatever it looks like.")
+  @Flag(help: "Treat the value as plain text, even if it looks like JSON.")
   var string = false
 
   @OptionGroup var write: WriteOptions
@@ -37,7 +37,7 @@ struct StateRemove: KeyWritingCommand {
     commandName: "remove",
     abstract: "Remove an element from a set.",
     discussion: """
-      With --base, elements that were added after that revision stay.
+      With --base, the element is kept if it was added after that revision.
 
       Example:
         moai-flow state remove tasks task-7
@@ -49,13 +49,13 @@ struct StateRemove: KeyWritingCommand {
   @Argument(help: "The key.")
   var key: String
 
-  @Argument(help: "The element: JSON, or a text as it stands; - reads JSON from standard input.")
+  @Argument(help: "The element: JSON or plain text. Use - to read JSON from standard input.")
   var element: String
 
-  @Flag(help: "The element is a text as it stands, whatever it looks like.")
+  @Flag(help: "Treat the value as plain text, even if it looks like JSON.")
   var string = false
 
-  @Option(help: "The revision or cursor that you had seen (default: everything).")
+  @Option(help: "The revision or cursor that you last read (default: the latest).")
   var base: RevisionReference?
 
   @OptionGroup var write: WriteOptions

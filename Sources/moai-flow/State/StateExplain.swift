@@ -5,10 +5,10 @@ import MoaiFlow
 struct StateExplain: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "explain",
-    abstract: "Say why a key's value is what it is.",
+    abstract: "Explain how a key got its current value.",
     discussion: """
-      For each part of the value it says which agent put it there, when, with which entry, what lost against it and by \
-      which rule. A part can also be one that has gone. The exit code is 1 if the key never existed.
+      For each part of the value, shows the agent, time and journal entry that wrote it, the writes that it won \
+      against, and the rule that decided. Removed parts can also be explained. Exits with 1 if the key never existed.
 
       Example:
         moai-flow state explain config
@@ -21,10 +21,10 @@ struct StateExplain: SwarmCommand {
   @Argument(help: "The key.")
   var key: String
 
-  @Option(help: "Only this field of a map.")
+  @Option(help: "Explain only this map field.")
   var field: String?
 
-  @Option(help: "Only this element of a set: JSON, or a text as it stands.")
+  @Option(help: "Explain only this set element, given as JSON or plain text.")
   var element: String?
 
   @Option(help: "The maximum number of fields, elements or agents to show.")

@@ -6,7 +6,7 @@ struct StateGet: SwarmCommand {
     commandName: "get",
     abstract: "Print a key's value.",
     discussion: """
-      The exit code is 1 if the key does not exist. The command replays past values from the journal.
+      Past values are computed by replaying the journal. Exits with 1 if the key does not exist.
 
       Example:
         moai-flow state get requests
@@ -19,7 +19,7 @@ struct StateGet: SwarmCommand {
   @Argument(help: "The key.")
   var key: String
 
-  @Option(help: "The value as it was at this revision or cursor.")
+  @Option(help: "Print the value as of this revision or cursor.")
   var at: RevisionReference?
 
   @OptionGroup var freshness: FreshnessOptions

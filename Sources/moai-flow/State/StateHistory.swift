@@ -4,10 +4,10 @@ import MoaiFlow
 struct StateHistory: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "history",
-    abstract: "Print the changes of a key, newest first: the agent, the time and the change.",
+    abstract: "Show the changes to a key, newest first.",
     discussion: """
-      This includes changes from before the key was deleted and created again. Writes that were refused or changed \
-      nothing are not here; 'moai-flow log' has them. The exit code is 1 if nothing ever changed the key.
+      Shows the agent and time of each change, including changes from before the key was deleted and recreated. To see \
+      writes that were rejected or had no effect, use 'moai-flow log'. Exits with 1 if the key has never been changed.
 
       Example:
         moai-flow state history config
@@ -19,10 +19,10 @@ struct StateHistory: SwarmCommand {
   @Argument(help: "The key.")
   var key: String
 
-  @Option(help: "The maximum number of changes to print; more than 1000 counts as 1000.")
+  @Option(help: "The maximum number of changes to show. Capped at 1000.")
   var limit = 50
 
-  @Option(help: "Only changes before this revision or cursor.")
+  @Option(help: "Show only changes before this revision or cursor.")
   var before: RevisionReference?
 
   @OptionGroup var output: OutputOptions

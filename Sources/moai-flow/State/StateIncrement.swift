@@ -4,9 +4,9 @@ import MoaiFlow
 struct StateIncrement: KeyWritingCommand {
   static let configuration = CommandConfiguration(
     commandName: "incr",
-    abstract: "Add to a counter.",
+    abstract: "Increment a counter.",
     discussion: """
-      Concurrent increments all count. The sum must fit in 64 bits.
+      All concurrent increments are counted. The total must fit in 64 bits.
 
       Example:
         moai-flow state incr requests
@@ -19,10 +19,10 @@ struct StateIncrement: KeyWritingCommand {
   @Argument(help: "The key.")
   var key: String
 
-  @Argument(help: "How much; put a negative number last, after --. (default: 1)")
+  @Argument(help: "The amount to add. Put a negative number last, after --. (default: 1)")
   var amount: Int64?
 
-  @Option(parsing: .unconditional, help: "The same as an option; takes a negative number as it is.")
+  @Option(parsing: .unconditional, help: "The amount to add, given as an option. Accepts a negative number without --.")
   var by: Int64?
 
   @OptionGroup var write: WriteOptions

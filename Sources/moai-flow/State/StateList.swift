@@ -4,9 +4,10 @@ import MoaiFlow
 struct StateList: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "list",
-    abstract: "List keys in the order of their bytes.",
+    abstract: "List keys, sorted in byte order.",
     discussion: """
-      In a pipe: key, type, revision, agent, time and, with --values, the value, separated by tabs.
+      Piped output has tab-separated columns: key, type, revision, agent and time. --values adds a column for the \
+      value.
 
       Example:
         moai-flow state list config/ --values
@@ -15,16 +16,16 @@ struct StateList: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "Only keys that begin with this.")
+  @Argument(help: "List only keys with this prefix.")
   var prefix = ""
 
-  @Flag(help: "Print the values too.")
+  @Flag(help: "Also print the values.")
   var values = false
 
-  @Option(help: "The maximum number of keys to list; more than 1000 counts as 1000.")
+  @Option(help: "The maximum number of keys to list. Capped at 1000.")
   var limit = 100
 
-  @Option(help: "Only keys after this one.")
+  @Option(help: "List only keys that sort after this key.")
   var after: String?
 
   @OptionGroup var freshness: FreshnessOptions

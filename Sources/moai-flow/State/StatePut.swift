@@ -5,9 +5,9 @@ import MoaiFlow
 struct StatePut: KeyWritingCommand {
   static let configuration = CommandConfiguration(
     commandName: "put",
-    abstract: "Put or remove one field of a map.",
+    abstract: "Set or remove one field of a map.",
     discussion: """
-      The other fields are not touched.
+      Other fields are left unchanged.
 
       Example:
         moai-flow state put config timeout 60
@@ -22,16 +22,16 @@ struct StatePut: KeyWritingCommand {
   @Argument(help: "The field.")
   var field: String
 
-  @Argument(help: "The field's value: JSON, or a text as it stands; - reads JSON from standard input.")
+  @Argument(help: "The field's value: JSON or plain text. Use - to read JSON from standard input.")
   var value: String?
 
   @Flag(help: "Remove the field.")
   var remove = false
 
-  @Flag(help: "The value is a text as it stands, whatever it looks like.")
+  @Flag(help: "Treat the value as plain text, even if it looks like JSON.")
   var string = false
 
-  @Option(help: "The revision or cursor that you had seen (default: everything).")
+  @Option(help: "The revision or cursor that you last read (default: the latest).")
   var base: RevisionReference?
 
   @OptionGroup var write: WriteOptions

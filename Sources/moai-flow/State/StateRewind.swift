@@ -5,11 +5,13 @@ import MoaiFlow
 struct StateRewind: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "rewind",
-    abstract: "Take back what an agent wrote, or what one entry wrote.",
+    abstract: "Undo the writes of one agent or one revision.",
     discussion: """
-      What others wrote stays; what was overwritten or removed comes back. A rewind is one more entry: rewinding that \
-      entry's revision undoes it. It changes all keys or none, unless --partial. Begin with --dry-run. The exit code \
-      is 1 if there is nothing to take back, or if a key cannot be rewound.
+      Restores values that those writes overwrote or removed, and keeps all other writes. Use --dry-run first to \
+      preview the result. A rewind is itself a journal entry, so you can undo it by rewinding its revision.
+
+      Without --partial, either all keys are rewound or none are. Exits with 1 if there is nothing to undo or a key \
+      cannot be rewound.
 
       Example:
         moai-flow state rewind --agent agent-3 --since 120 --dry-run
@@ -19,22 +21,23 @@ struct StateRewind: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Option(help: "The agent whose writes to take back.")
+  @Option(help: "The agent whose writes to undo.")
   var agent: String?
 
-  @Option(help: "Only what was written after this revision or cursor.")
+  @Option(help: "Undo only writes after this revision or cursor.")
   var since: RevisionReference?
 
-  @Option(help: "Take back what this entry did; if it is a rewind, undo it.")
+  @Option(help: "Undo the entry at this revision, which can itself be a rewind.")
   var revision: RevisionReference?
 
-  @Option(parsing: .upToNextOption, help: "Only keys that match one of these patterns; * matches anything.")
+  @Option(
+    parsing: .upToNextOption, help: "Rewind only keys that match one of these patterns. * matches any characters.")
   var keys: [String] = []
 
-  @Flag(help: "Leave out keys that cannot be rewound.")
+  @Flag(help: "Skip keys that cannot be rewound.")
   var partial = false
 
-  @Flag(help: "Only say what it would do.")
+  @Flag(help: "Show what would change without changing anything.")
   var dryRun = false
 
   @OptionGroup var output: OutputOptions
@@ -84,20 +87,22 @@ struct RewindPlace: ParsableArguments {
   var data: String?
 
   @Option(
-    help: "A folder of the project; its .moai-flow is there or above (default: the working folder).",
+    help: """
+      A folder in the project. .moai-flow is searched for there and in its parents (default: the current folder).
+      """,
     completion: .directory)
   var project: String?
 
-  @Option(help: "The swarm in it (or MOAI_FLOW_SWARM; default: default).")
+  @Option(help: "The swarm to use (or MOAI_FLOW_SWARM; default: default).")
   var swarm: String?
 
-  @Option(help: "The agent that rewinds (or MOAI_FLOW_AGENT; default: operator).")
+  @Option(help: "The agent that performs the rewind (or MOAI_FLOW_AGENT; default: operator).")
   var author: String?
 
-  @Option(help: "A hub's URL, in place of a data folder (or MOAI_FLOW_HUB).")
+  @Option(help: "The URL of a hub to use instead of a data folder (or MOAI_FLOW_HUB).")
   var hub: String?
 
-  @Option(help: "The token for a hub (or MOAI_FLOW_TOKEN).")
+  @Option(help: "The access token for the hub (or MOAI_FLOW_TOKEN).")
   var token: String?
 
   var options: TargetOptions {

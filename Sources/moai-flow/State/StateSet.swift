@@ -4,11 +4,13 @@ import MoaiFlow
 struct StateSet: KeyWritingCommand {
   static let configuration = CommandConfiguration(
     commandName: "set",
-    abstract: "Write a whole value.",
+    abstract: "Write a key's value.",
     discussion: """
-      Over a set or map, the value adds elements and puts fields. It removes something only with --replace, or with \
-      --base: then what was there at that revision and is not in the value. Over a counter it needs --base, and then \
-      adds the difference, or --share.
+      For a set or map, adds the given elements or sets the given fields. To also remove those that are missing from \
+      your value, pass --replace. With --base instead, they are removed only if they existed at that revision.
+
+      To write an existing counter, pass --base to add the difference from that revision, or --share to set this \
+      agent's share. One of the two is required.
 
       Example:
         moai-flow state set config '{"timeout": 30}' --type map
@@ -22,25 +24,26 @@ struct StateSet: KeyWritingCommand {
   @Argument(help: "The key.")
   var key: String
 
-  @Argument(help: "The value: JSON, or a text as it stands; - reads JSON from standard input.")
+  @Argument(help: "The value: JSON or plain text. Use - to read JSON from standard input.")
   var value: String
 
-  @Flag(help: "The value is a text as it stands, whatever it looks like.")
+  @Flag(help: "Treat the value as plain text, even if it looks like JSON.")
   var string = false
 
   @Option(help: "The type of a new key: counter, set, map, register (default: register).")
   var type: CRDTType?
 
-  @Option(help: "The strategy of a new key: lww shows the last write, vector the others beside it.")
+  @Option(
+    help: "The conflict strategy of a new key. 'lww' shows the last write. 'vector' also shows concurrent writes.")
   var strategy: KeyStrategy?
 
-  @Option(help: "The revision or cursor from which the value was computed.")
+  @Option(help: "The revision or cursor that you read to compute the value.")
   var base: RevisionReference?
 
-  @Option(help: "Write only if the key is at this revision; 0: if it is absent.")
+  @Option(help: "Write only if the key is at this revision. Use 0 to write only if the key does not exist.")
   var ifRevision: RevisionReference?
 
-  @Flag(help: "Remove what the value does not hold.")
+  @Flag(help: "Remove elements or fields that are missing from the value.")
   var replace = false
 
   @Flag(help: "Set this agent's share of a counter.")

@@ -4,9 +4,10 @@ import MoaiFlow
 struct StateSync: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "sync",
-    abstract: "Ask every agent for its copy of a key and merge them.",
+    abstract: "Fetch and merge every agent's copy of a key.",
     discussion: """
-      On a data folder there are no agents to ask: the command succeeds at once with the journal's value.
+      When run directly on a data folder, there are no connected agents to ask, so the command immediately returns the \
+      value from the journal.
 
       Example:
         moai-flow state sync tasks --json

@@ -4,10 +4,10 @@ import MoaiFlow
 struct StateWatch: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "watch",
-    abstract: "Print changes as they come, until interrupted.",
+    abstract: "Print changes as they happen, until interrupted.",
     discussion: """
-      It first prints what there is (or what changed since --since), then a message for each entry. It takes no lock: \
-      other commands can still write. It looks for changes five times a second.
+      First prints the current state, or the changes after --since. Then prints one message for each new journal \
+      entry, checking five times per second. Watching takes no lock, so other commands can still write.
 
       Example:
         moai-flow state watch tasks/
@@ -19,13 +19,13 @@ struct StateWatch: SwarmCommand {
   /// How often the journal is asked for news. Lowering it costs a look-up in the file each time.
   private static let interval = Duration.milliseconds(200)
 
-  @Argument(help: "Only keys that begin with this.")
+  @Argument(help: "Watch only keys with this prefix.")
   var prefix = ""
 
-  @Option(help: "A revision, a cursor, or head (default: the beginning).")
+  @Option(help: "Where to start: a revision, a cursor, or head (default: the beginning).")
   var since: ChangesStartArgument?
 
-  @Option(help: "End after this many messages.")
+  @Option(help: "Exit after this many messages.")
   var count: Int?
 
   @OptionGroup var output: OutputOptions

@@ -12,7 +12,7 @@ extension KeyWritingCommand {
 
 /// What all writing commands have in common.
 struct WriteOptions: ParsableArguments {
-  @Option(help: "Write only while the lease of this token is held.")
+  @Option(help: "Write only if this lease token is still valid.")
   var lease: String?
 
   @OptionGroup var output: OutputOptions

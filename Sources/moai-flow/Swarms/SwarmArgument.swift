@@ -3,7 +3,7 @@ import MoaiFlow
 
 /// The name of a swarm as an argument.
 struct SwarmArgument: ParsableArguments {
-  @Argument(help: "The swarm.")
+  @Argument(help: "The name of the swarm.")
   var name: String
 
   func swarmName() throws(Failure) -> SwarmName {

@@ -8,8 +8,8 @@ struct SwarmsCreate: SwarmCommand {
     commandName: "create",
     abstract: "Create a swarm.",
     discussion: """
-      Makes the data folder if it does not exist; a new folder holds the swarm default. The exit code is 1 if the \
-      swarm already exists.
+      Creates the data folder if it does not exist. A new folder also contains a swarm named 'default'. Exits with 1 \
+      if the swarm already exists.
 
       Example:
         moai-flow swarms create research
@@ -21,7 +21,7 @@ struct SwarmsCreate: SwarmCommand {
 
   @OptionGroup var swarm: SwarmArgument
 
-  @Option(help: "A file with the settings as JSON; - reads them from standard input.", completion: .file())
+  @Option(help: "A JSON file with the settings. Use - to read from standard input.", completion: .file())
   var settings: String?
 
   @OptionGroup var output: OutputOptions

@@ -7,11 +7,13 @@ import MoaiFlowSQLite
 struct SwarmsDelete: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "delete",
-    abstract: "Delete a swarm with all its history.",
+    abstract: "Delete a swarm and all its history.",
     discussion: """
-      Asks first on a terminal; elsewhere it needs --yes. What is deleted cannot be brought back, except by importing \
-      an export. The file does not get shorter: later writes use its space; 'moai-flow swarms trim --help' says how to \
-      have that back.
+      Asks for confirmation in a terminal. Otherwise, --yes is required. You can recover a deleted swarm only by \
+      importing an export.
+
+      The database file does not shrink, but later writes reuse the space. To reclaim disk space, see 'moai-flow \
+      swarms trim --help'.
 
       Example:
         moai-flow export research.jsonl --swarm research

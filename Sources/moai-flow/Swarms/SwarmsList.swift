@@ -7,10 +7,10 @@ import MoaiFlowSQLite
 struct SwarmsList: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "list",
-    abstract: "List the swarms of a folder.",
+    abstract: "List the swarms in a data folder.",
     discussion: """
-      In a pipe: name, head revision and epoch, separated by tabs. Where a swarm is damaged, the others are listed, and \
-      the exit code is 3.
+      Piped output has tab-separated columns: name, head revision and epoch. If a swarm is damaged, lists the other \
+      swarms and exits with 3.
 
       Example:
         moai-flow swarms list

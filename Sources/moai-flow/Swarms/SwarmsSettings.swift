@@ -7,12 +7,15 @@ struct SwarmsSettings: SwarmCommand {
     commandName: "settings",
     abstract: "Replace a swarm's settings.",
     discussion: """
-      The file holds {"policies": [{"pattern", "crdt_type"?, "strategy"?, "writers"?, "min"?, "max"?, "retention"?: \
-      {"idle_ms"}}], "limits"?: {"value_bytes"?, "siblings"?, "replica_idle_ms"?, "task_aging_ms"?, \
-      "retire_after_ms"?}, "retention"?: {"history_ms"?, \
-      "history_entries"?}, "topology"?: {"kind", "center"?, "width"?}}. What it leaves out gets its default; keys that \
-      exist keep their type and strategy. min and max bound counters; idle_ms deletes keys that have not changed for so \
-      long; retention deletes older history.
+      The file has this format, where ? marks an optional field: {"policies": [{"pattern", "crdt_type"?, "strategy"?, \
+      "writers"?, "min"?, "max"?, "retention"?: {"idle_ms"}}], "limits"?: {"value_bytes"?, "siblings"?, \
+      "replica_idle_ms"?, "task_aging_ms"?, "retire_after_ms"?}, "retention"?: {"history_ms"?, "history_entries"?}, \
+      "topology"?: {"kind", "center"?, "width"?}}.
+
+      Omitted settings are reset to their defaults. Existing keys keep their type and strategy.
+
+      "min" and "max" set the bounds of counters. "idle_ms" deletes keys that have not changed for that long. The \
+      top-level "retention" deletes older history.
 
       Example:
         moai-flow swarms settings research settings.json
@@ -22,7 +25,7 @@ struct SwarmsSettings: SwarmCommand {
 
   @OptionGroup var swarm: SwarmArgument
 
-  @Argument(help: "The settings as JSON; - reads them from standard input.", completion: .file())
+  @Argument(help: "A JSON file with the settings. Use - to read from standard input.", completion: .file())
   var file: String
 
   @OptionGroup var output: OutputOptions

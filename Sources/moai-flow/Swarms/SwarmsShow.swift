@@ -4,7 +4,7 @@ import MoaiFlow
 struct SwarmsShow: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "show",
-    abstract: "Print the state of a swarm, and its settings.",
+    abstract: "Show a swarm's status and settings.",
     discussion: """
       Example:
         moai-flow swarms show research

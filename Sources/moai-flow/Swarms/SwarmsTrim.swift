@@ -5,15 +5,17 @@ import MoaiFlow
 struct SwarmsTrim: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "trim",
-    abstract: "Delete a swarm's history up to now, and use its space again.",
+    abstract: "Delete a swarm's history and keep its current values.",
     discussion: """
-      Values stay. After that, history, explain, rewind and --at cannot look further back than now, and a reader whose \
-      cursor is older gets a snapshot. Asks first on a terminal; elsewhere it needs --yes. To keep some history always, \
-      name a "retention" in the settings instead.
+      After a trim, history, explain, rewind and --at cannot reach earlier revisions, and a client with an older \
+      cursor receives a snapshot. To always keep some recent history, set "retention" in the swarm's settings instead. \
+      Asks for confirmation in a terminal. Otherwise, --yes is required.
 
-      The file does not get shorter: later writes use its space. To have that back, end the hub and move the swarms into \
-      a new folder, which takes the place of the old one. They get new epochs, as after a restore; copy tokens.json, too. \
-      On a full disk, where nothing can be trimmed, make a backup on another disk, and restore and trim it there.
+      The database file does not shrink, but later writes reuse the space. To reclaim disk space, stop the hub, move \
+      the swarms to a new folder, copy tokens.json there, and replace the old folder with the new one. The swarms get \
+      new epochs, as they do after a restore.
+
+      You cannot trim on a full disk. In that case, make a backup on another disk, then restore and trim it there.
 
       Example:
         moai-flow backup before.sqlite

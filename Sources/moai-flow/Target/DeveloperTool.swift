@@ -11,7 +11,7 @@ protocol DeveloperTool: ParsableCommand {
 
 extension DeveloperTool {
   static var configuration: CommandConfiguration {
-    CommandConfiguration(commandName: name, abstract: "For MoaiFlow's developers.", shouldDisplay: false)
+    CommandConfiguration(commandName: name, abstract: "Run a tool for MoaiFlow's developers.", shouldDisplay: false)
   }
 
   func run() throws {

@@ -5,10 +5,10 @@ import MoaiFlow
 struct FreshnessOptions: ParsableArguments {
   private static let longestWait = 24 * 60 * 60 * 1000
 
-  @Option(help: "Wait until the swarm has this revision or cursor.")
+  @Option(help: "Wait until the swarm reaches this revision or cursor.")
   var atLeast: RevisionReference?
 
-  @Option(help: "How long to wait for it, in milliseconds (default: 5000).")
+  @Option(help: "The timeout for --at-least, in milliseconds (default: 5000).")
   var waitMs: Int?
 
   func validate() throws {

@@ -8,25 +8,29 @@ import MoaiFlowWorkspace
 struct TargetOptions: ParsableArguments {
   @Option(
     help:
-      "The data folder (or MOAI_FLOW_DATA; default: the project's); a hub that serves it is used. Or nats://HOST:PORT, where no folder is needed.",
+      """
+      The data folder (or MOAI_FLOW_DATA; default: the project's). If a hub serves the folder, the command uses that \
+      hub. Commands that need no folder also accept nats://HOST:PORT.
+      """,
     completion: .directory)
   var data: String?
 
   @Option(
-    help: "A folder of the project (default: the working folder).",
+    help: "A folder in the project (default: the current folder).",
     completion: .directory)
   var project: String?
 
-  @Option(help: "The swarm in it (or MOAI_FLOW_SWARM; default: default).")
+  @Option(help: "The swarm to use (or MOAI_FLOW_SWARM; default: default).")
   var swarm: String?
 
-  @Option(help: "The agent that writes (or MOAI_FLOW_AGENT).")
+  @Option(help: "The agent to act as (or MOAI_FLOW_AGENT).")
   var agent: String?
 
-  @Option(help: "A hub's URL, in place of a data folder (or MOAI_FLOW_HUB); several with commas.")
+  @Option(
+    help: "The URL of a hub to use instead of a data folder (or MOAI_FLOW_HUB). Separate several URLs with commas.")
   var hub: String?
 
-  @Option(help: "The token for a hub (or MOAI_FLOW_TOKEN).")
+  @Option(help: "The access token for the hub (or MOAI_FLOW_TOKEN).")
   var token: String?
 
   func validate() {

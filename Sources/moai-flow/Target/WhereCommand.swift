@@ -9,11 +9,12 @@ import MoaiFlowWorkspace
 struct WhereCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "where",
-    abstract: "Show which folder or hub is used here, how it was found, and what else there is.",
+    abstract: "Show which data folder or hub is in use, and why.",
     discussion: """
-      Without --data, --hub or their variables, the search goes upwards from the working folder. It takes the first \
-      .moai-flow, or the data folder in the git repository, which all worktrees share. If there is none, it uses the \
-      per-user folder ~/.local/share/moai-flow. Exits with 1 if there is no swarm yet.
+      Also lists the alternatives that it finds. Unless you set --data, --hub or their environment variables, MoaiFlow \
+      searches upward from the current folder. It uses the first .moai-flow that it finds, or the data folder in the \
+      git repository, which all worktrees share. If neither exists, it uses the per-user folder \
+      ~/.local/share/moai-flow. Exits with 1 if there is no swarm yet.
 
       Example:
         moai-flow where

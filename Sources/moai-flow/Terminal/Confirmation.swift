@@ -3,7 +3,7 @@ import Foundation
 
 /// `--yes`, or a question on a terminal, before something that cannot be undone.
 struct Confirmation: ParsableArguments {
-  @Flag(help: "Do not ask.")
+  @Flag(help: "Do not ask for confirmation.")
   var yes = false
 
   /// - Parameter doing: what cannot be undone, as the beginning of a sentence ("deleting research").

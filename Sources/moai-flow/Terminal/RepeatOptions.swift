@@ -5,7 +5,10 @@ import MoaiFlow
 struct RepeatOptions: ParsableArguments {
   @Option(
     name: .customLong("key"),
-    help: "Any text of yours: an agent that repeats the command with the same one within a day has it done once.")
+    help: """
+      An idempotency key of your choice. If the same agent repeats the command with the same key within a day, it is \
+      applied only once.
+      """)
   var text: String?
 
   /// The command's id.

@@ -8,9 +8,9 @@ import MoaiFlowWorkspace
 
 struct Token: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "token", abstract: "Say what each caller may do on a hub.",
+    commandName: "token", abstract: "Manage access tokens for a hub.",
     discussion: """
-      Once a data folder has a token, its hub answers only callers with a token. A running hub notices this \
+      Once a data folder has a token, its hub rejects requests without a token. A running hub picks up the change \
       within a second.
 
       Example:
@@ -24,7 +24,7 @@ struct Token: AsyncParsableCommand {
 
 /// Where the tokens stand that a command is about.
 struct TokenFileOptions: ParsableArguments {
-  @Option(help: "The file of tokens (or MOAI_FLOW_AUTH; default: tokens.json in the data folder).", completion: .file())
+  @Option(help: "The token file (or MOAI_FLOW_AUTH; default: tokens.json in the data folder).", completion: .file())
   var auth: String?
 
   @OptionGroup(title: "Target") var target: TargetOptions

@@ -10,10 +10,13 @@ extension Role: ExpressibleByArgument {}
 struct TokenCreate: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "create",
-    abstract: "Make a token; it is printed once, and not stored.",
+    abstract: "Create an access token.",
     discussion: """
-      Roles: observer reads; agent also writes, as the agent that --as names; host writes as agents that it runs, and \
-      entries name it beside them; admin may do everything. With --for, all of that in one swarm.
+      The token is printed once and is not stored.
+
+      The role sets its permissions. An 'observer' can read. An 'agent' can also write, as the agent named by --as. A \
+      'host' can write as the agents that it runs, and the journal records both the host and the agent. An 'admin' can \
+      do everything. Use --for to limit the token to one swarm.
 
       Example:
         export MOAI_FLOW_TOKEN=$(moai-flow token create \\
@@ -22,25 +25,27 @@ struct TokenCreate: AsyncParsableCommand {
         moai-flow token create --role host --as machine-7 --covers 'machine-7-*'
       """)
 
-  @Option(help: "What its bearer may do: observer, agent, host, admin.")
+  @Option(help: "The token's role: observer, agent, host or admin.")
   var role: Role
 
-  @Option(name: .customLong("as"), help: "The agent that it is for; for the role agent also a pattern, worker-*.")
+  @Option(
+    name: .customLong("as"),
+    help: "The agent that the token is for. With the agent role, this can be a pattern such as worker-*.")
   var agent: String?
 
-  @Option(name: .customLong("for"), help: "The swarm that it is for; without it, all.")
+  @Option(name: .customLong("for"), help: "Limit the token to this swarm (default: all swarms).")
   var swarm: String?
 
-  @Option(help: "For the role host: the pattern of the agents that it runs (default: *).")
+  @Option(help: "With the host role, a pattern for the agents that the host runs (default: *).")
   var covers: String?
 
-  @Option(help: "What to remember about it.")
+  @Option(help: "A note to store with the token.")
   var note: String?
 
-  @Option(help: "Days after which it ends; without it, never.")
+  @Option(help: "The number of days until the token expires (default: never).")
   var days: Int64?
 
-  @Option(help: "Requests a second at most (default: 1000).")
+  @Option(help: "The maximum number of requests per second (default: 1000).")
   var rate: Int?
 
   @OptionGroup var output: OutputOptions

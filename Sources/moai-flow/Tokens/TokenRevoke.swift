@@ -7,13 +7,15 @@ import MoaiFlowHub
 struct TokenRevoke: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "revoke",
-    abstract: "End a token; a running hub ends its streams within a second.",
+    abstract: "Revoke an access token.",
     discussion: """
+      A running hub closes the token's streams within a second.
+
       Example:
         moai-flow token revoke 3f2a9c0d11b2e4f7 --data swarm-data
       """)
 
-  @Argument(help: "Its id, as 'token list' names it.")
+  @Argument(help: "The token id, as shown by 'moai-flow token list'.")
   var id: String
 
   @OptionGroup var output: OutputOptions
