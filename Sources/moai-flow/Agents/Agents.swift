@@ -5,10 +5,11 @@ import MoaiFlow
 /// `moai-flow agents`: who takes part in a swarm, and how they are.
 struct Agents: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "agents", abstract: "List a swarm's agents and their health, register them, and let them go.",
+    commandName: "agents", abstract: "List, register and remove agents.",
     discussion: """
-      The hub watches an agent that registers: after one, two and three silent intervals it is degraded, critical and \
-      failed. Every request to a hub is a sign of life. An agent can write without registration.
+      The hub monitors the health of registered agents. An agent is degraded after one missed heartbeat interval, \
+      critical after two, and failed after three. Every request to the hub counts as a heartbeat. Agents can write \
+      without registering.
 
       Example:
         moai-flow agents register worker-1 --capability swift --interval 5s

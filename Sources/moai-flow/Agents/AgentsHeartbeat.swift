@@ -5,11 +5,11 @@ import MoaiFlow
 struct AgentsHeartbeat: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "heartbeat",
-    abstract: "Give a sign of life for an agent, and say what it does.",
+    abstract: "Send a heartbeat and report an agent's status.",
     discussion: """
-      Any request is a sign of life; this one is for scripts that make no other request, and for agents that will be \
-      silent: with --busy they are not suspected for so long, at most an hour. An option that is not given clears its \
-      value.
+      Every request counts as a heartbeat, so use this command in scripts that make no other requests. Before a long \
+      operation, pass --busy to keep the agent healthy without heartbeats for up to an hour. If you omit an option, \
+      its previous value is cleared.
 
       Example:
         moai-flow agents heartbeat worker-1 --busy 10m --status 'running the tests'
@@ -19,13 +19,16 @@ struct AgentsHeartbeat: SwarmCommand {
 
   @OptionGroup var argument: AgentArgument
 
-  @Option(help: "How long it will say nothing, such as 30s or 10m.")
+  @Option(help: "How long the agent expects to send no heartbeats, such as 30s or 10m.")
   var busy: String?
 
-  @Option(help: "How far it is, JSON or a text: others see when that stays the same for too long.")
+  @Option(
+    help: """
+      The agent's progress, as JSON or plain text. If it stays the same for too long, the agent is shown as stuck.
+      """)
   var progress: String?
 
-  @Option(help: "What it does, for people.")
+  @Option(help: "A human-readable description of what the agent is doing.")
   var status: String?
 
   @OptionGroup var output: OutputOptions

@@ -8,11 +8,11 @@ struct AgentsList: SwarmCommand {
     commandName: "list",
     abstract: "List the registered agents and their health.",
     discussion: """
-      The hub tells health from the agents' signs of life. Without a hub a data folder only knows which agents were \
-      declared failed.
+      The hub determines each agent's health from its heartbeats. Without a hub, the data folder records only which \
+      agents were marked as failed.
 
-      In a pipe: agent, health, seconds since the last sign, what it can do, what it does; separated by tabs. With \
-      --watch, a pipe gets the line of an agent whenever it has changed.
+      Piped output has these tab-separated columns: agent, health, seconds since the last heartbeat, capabilities, \
+      status. With --watch, a new line is printed each time an agent changes.
 
       Example:
         moai-flow agents list --hub http://127.0.0.1:8420
@@ -24,7 +24,7 @@ struct AgentsList: SwarmCommand {
   /// How often the hub is asked.
   private static let interval = Duration.seconds(1)
 
-  @Flag(help: "Go on showing it until interrupted.")
+  @Flag(help: "Keep showing changes until interrupted.")
   var watch = false
 
   @OptionGroup var output: OutputOptions

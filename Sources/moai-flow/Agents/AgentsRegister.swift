@@ -6,10 +6,10 @@ import MoaiFlowClient
 struct AgentsRegister: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "register",
-    abstract: "Register an agent: its next incarnation begins.",
+    abstract: "Register an agent, or register it again.",
     discussion: """
-      Values that are not given stay as they were. If an agent that was registered here never gives a sign of life, a \
-      hub declares it failed after three of its intervals.
+      Each registration starts a new incarnation of the agent. Options that you omit keep their previous values. If \
+      the agent never sends a heartbeat, a hub marks it as failed after three heartbeat intervals.
 
       Example:
         moai-flow agents register worker-1 \\
@@ -21,22 +21,25 @@ struct AgentsRegister: SwarmCommand {
 
   @OptionGroup var argument: AgentArgument
 
-  @Option(name: .customLong("capability"), help: "Something it can do; may be given several times.")
+  @Option(name: .customLong("capability"), help: "A capability that the agent has. Can be repeated.")
   var capabilities: [String] = []
 
-  @Option(help: "How much its vote counts where votes are weighted.")
+  @Option(help: "The agent's weight in weighted votes.")
   var weight: Int64?
 
-  @Option(help: "The maximum number of tasks that it can hold at once.")
+  @Option(help: "The maximum number of tasks that the agent can hold at once.")
   var capacity: Int64?
 
-  @Option(help: "The silence after which it is suspected, such as 500ms, 15s or 2m.")
+  @Option(
+    help: """
+      The heartbeat interval, such as 500ms, 15s or 2m. The agent is degraded after this long without a heartbeat.
+      """)
   var interval: String?
 
-  @Option(help: "The file with the key that signs its votes; made if it is not there.", completion: .file())
+  @Option(help: "The key file for signing the agent's votes. It is created if it does not exist.", completion: .file())
   var key: String?
 
-  @Option(help: "Other facts about it, for other agents: a JSON object.")
+  @Option(help: "Additional information for other agents, as a JSON object.")
   var metadata: String?
 
   @OptionGroup var output: OutputOptions
@@ -67,9 +70,9 @@ struct AgentsRegister: SwarmCommand {
 struct AgentsRemove: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "remove",
-    abstract: "Remove an agent: it is no longer a member.",
+    abstract: "Remove an agent from the swarm.",
     discussion: """
-      What it wrote stays, with its name.
+      The agent's writes are kept and remain attributed to it.
 
       Example:
         moai-flow agents remove worker-1

@@ -10,13 +10,16 @@ struct CatchUpCommand: SwarmCommand {
 
   static let configuration = CommandConfiguration(
     commandName: "catch-up",
-    abstract: "Show an agent what concerns it since it last acknowledged, the most urgent first.",
+    abstract: "Show what an agent has missed, most urgent first.",
     discussion: """
-      Shows the leases that it holds or has lost, the results of its tasks and of votes, the votes that it is asked \
-      for, mail, peers that have gone, and keys that changed. The same comes again until it is acknowledged: with \
-      --ack and the cursor of the last line, or at once with --read.
+      Shows the agent's current and lost leases, the results of its tasks and of votes, requests to vote, messages, \
+      agents that are gone, and changed keys.
 
-      In a pipe: kind, subject, details; separated by tabs. --format prompt prints a text for a model.
+      Items are shown again until you acknowledge them. Pass the cursor from the last line to --ack, or use --read to \
+      acknowledge them immediately.
+
+      Piped output has these tab-separated columns: kind, subject, details. Use --format prompt to print text for a \
+      language model.
 
       Example:
         moai-flow catch-up --agent worker-1
@@ -25,16 +28,16 @@ struct CatchUpCommand: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Option(help: "The cursor of what was read.")
+  @Option(help: "Acknowledge the items up to this cursor.")
   var ack: String?
 
-  @Flag(help: "Acknowledge what is shown.")
+  @Flag(help: "Acknowledge the items that are shown.")
   var read = false
 
-  @Option(help: "Bytes of the answer as JSON: 4096 to 1048576.")
+  @Option(help: "The maximum size of the JSON response, in bytes: 4096 to 1048576.")
   var maxBytes = CatchUpPage.defaultBytes
 
-  @Option(help: "lines or prompt.")
+  @Option(help: "The output format: lines or prompt.")
   var format = Format.lines
 
   @OptionGroup var output: OutputOptions

@@ -5,15 +5,17 @@ import MoaiFlow
 struct WaitCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "wait",
-    abstract: "Wait until something concerns an agent, and say what it is.",
+    abstract: "Wait until something needs an agent's attention.",
     discussion: """
-      A task that it can do, a message, a vote, a decision, the end of a task, an answer of a person, or something that it wanted to reserve. Nothing of what \
-      others wrote is printed, so the line may go to a model as it is. The exit code is 1 if nothing came.
+      Waits for a claimable task, a message, a request to vote, a decision, a finished task, a person's answer, or the \
+      release of something that the agent tried to reserve. Prints one line that describes the event, or exits with 1 \
+      on timeout. The line contains no text from other agents or people, so you can pass it directly to a model.
 
-      An agent whose client has background commands runs this in one, and is woken by its end; waiting costs no call of a model.
+      If a coding agent's client supports background commands, run this command in the background. The agent wakes \
+      when the command exits, and waiting uses no model calls.
 
-      What the agent has not dealt with ends the next wait, too. With --since and the cursor of the last one, only news does; without a hub also a task that \
-      it could claim all the time.
+      Events that the agent has not handled also end the next wait. To wait only for new events, pass the previous \
+      cursor to --since. Without a hub, a claimable task still ends every wait.
 
       Example:
         moai-flow wait --agent ann --for 10m && echo "look at your mail"
@@ -26,13 +28,13 @@ struct WaitCommand: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Option(name: .customLong("for"), help: "How long: up to 24h.")
+  @Option(name: .customLong("for"), help: "How long to wait: up to 24h.")
   var limit = "24h"
 
-  @Option(help: "A value whose name begins like this counts, too.")
+  @Option(help: "Also wait for changes to keys with this prefix.")
   var key: String?
 
-  @Option(help: "The cursor that the last wait gave: what it told of does not count. Empty: everything counts.")
+  @Option(help: "Ignore events up to this cursor from the previous wait. An empty string includes all events.")
   var since: String?
 
   @OptionGroup var output: OutputOptions

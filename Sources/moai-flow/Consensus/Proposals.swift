@@ -6,7 +6,7 @@ import MoaiFlow
 /// `moai-flow proposals`: what is put to the vote, and what came of it.
 struct Proposals: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "proposals", abstract: "List proposals and how they stand, or show one of them.",
+    commandName: "proposals", abstract: "List and inspect proposals.",
     discussion: """
       Example:
         moai-flow proposals --watch
@@ -18,10 +18,10 @@ struct Proposals: ParsableCommand {
 struct ProposalsList: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "list",
-    abstract: "List proposals in the order in which they were opened.",
+    abstract: "List proposals, oldest first.",
     discussion: """
-      In a pipe: id, decision or open, votes for, against, abstentions, missing votes, the agent that proposed it, end \
-      of its time, body; separated by tabs. With --watch, a pipe gets the line of a proposal whenever it has changed.
+      Piped output has these tab-separated columns: ID, decision (or "open"), votes for, votes against, abstentions, \
+      missing votes, proposer, deadline, body. With --watch, a new line is printed each time a proposal changes.
 
       Example:
         moai-flow proposals list --open
@@ -33,16 +33,16 @@ struct ProposalsList: SwarmCommand {
   /// How often the hub is asked.
   private static let interval = Duration.seconds(1)
 
-  @Flag(help: "Only proposals that are not decided.")
+  @Flag(help: "List only undecided proposals.")
   var open = false
 
   @Option(help: "The maximum number of proposals to list, without --watch: 1 to 1000.")
   var limit = 100
 
-  @Option(help: "Go on after this proposal.")
+  @Option(help: "Start the list after this proposal ID.")
   var after: ProposalID?
 
-  @Flag(help: "Go on showing it until interrupted.")
+  @Flag(help: "Keep showing changes until interrupted.")
   var watch = false
 
   @OptionGroup var output: OutputOptions
@@ -120,9 +120,11 @@ struct ProposalsList: SwarmCommand {
 struct ProposalsShow: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "show",
-    abstract: "Show all of a proposal, how each agent voted, and what the decision wrote; or wait for it.",
+    abstract: "Show a proposal, or wait for its decision.",
     discussion: """
-      With --wait, the exit code is 0 if the proposal is approved, and 1 if it is rejected, has timed out or is still \
+      Shows the proposal's details, each agent's vote, and the values that the decision wrote.
+
+      With --wait, exits with 0 if the proposal is approved, and with 1 if it is rejected, has timed out or is still \
       open.
 
       Example:
@@ -132,10 +134,10 @@ struct ProposalsShow: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "The proposal's id.")
+  @Argument(help: "The proposal ID.")
   var id: ProposalID
 
-  @Option(help: "Wait at most this long for the decision.")
+  @Option(help: "How long to wait for the decision.")
   var wait: String?
 
   @OptionGroup var output: OutputOptions

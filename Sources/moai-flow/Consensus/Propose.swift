@@ -5,13 +5,15 @@ import MoaiFlow
 /// `moai-flow propose`: puts something to the vote.
 struct Propose: SwarmCommand {
   static let configuration = CommandConfiguration(
-    commandName: "propose", abstract: "Put something to the vote; prints the proposal's id.",
+    commandName: "propose", abstract: "Start a vote and print the proposal ID.",
     discussion: """
-      The voters are fixed now: the agents that are named, or all that are registered and have not failed. The values \
-      of --write are written when the proposal is approved, in the same entry, if the key that it is about has not \
-      changed since.
+      The voters are fixed when you create the proposal. They are the agents named with --elector or, by default, all \
+      registered agents that have not failed.
 
-      With --wait, the exit code is 0 if the proposal is approved, and 1 if it is rejected, has timed out or is still \
+      Values given with --write are written atomically with the approval, provided that the --about key has not \
+      changed in the meantime.
+
+      With --wait, exits with 0 if the proposal is approved, and with 1 if it is rejected, has timed out or is still \
       open.
 
       Example:
@@ -25,43 +27,48 @@ struct Propose: SwarmCommand {
   /// Who votes is registered, and in a new folder nobody is.
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "What is put to the vote: JSON, or a text as it stands; - reads JSON from standard input.")
+  @Argument(help: "The subject of the vote. JSON or plain text. Use - to read JSON from standard input.")
   var body: String
 
-  @Flag(help: "The body is a text as it stands, whatever it looks like.")
+  @Flag(help: "Treat the value as plain text, even if it looks like JSON.")
   var string = false
 
-  @Option(help: "quorum (one vote for each agent), weighted, or byzantine (votes are signed).")
+  @Option(help: "The voting algorithm: quorum (one vote per agent), weighted, or byzantine (signed votes).")
   var algorithm = "quorum"
 
-  @Option(help: "With byzantine: how many agents may lie.")
+  @Option(help: "The number of dishonest agents to tolerate, with --algorithm byzantine.")
   var faults: Int?
 
-  @Option(help: "Share of the votes for and against: simple, supermajority, strong, unanimous, or 3/5.")
+  @Option(
+    help: """
+      The share of votes needed for approval, excluding abstentions: simple, supermajority, strong, unanimous, or a \
+      fraction such as 3/5.
+      """)
   var threshold: String?
 
-  @Option(help: "Share of the electorate that must vote for or against (default: simple).")
+  @Option(help: "The share of eligible voters that must vote for or against (default: simple).")
   var participation: String?
 
-  @Option(name: .customLong("elector"), help: "An agent that votes; may be given several times.")
+  @Option(name: .customLong("elector"), help: "An agent that is eligible to vote. Can be repeated.")
   var electors: [String] = []
 
-  @Option(help: "How long votes are taken.")
+  @Option(help: "How long voting stays open.")
   var timeout = "60s"
 
-  @Option(help: "The key that it is about.")
+  @Option(help: "The key that the proposal is about.")
   var about: String?
 
-  @Option(help: "The revision of that key (default: as it is now).")
+  @Option(help: "The expected revision of the --about key (default: its current revision).")
   var at: RevisionReference?
 
-  @Option(name: .customLong("write"), help: "KEY=VALUE: a value to set on approval; may be given several times.")
+  @Option(name: .customLong("write"), help: "A value to set on approval, as KEY=VALUE. Can be repeated.")
   var writes: [String] = []
 
-  @Option(help: "lww, vector or crdt: how the values proposed for the key become one if time runs out.")
+  @Option(
+    help: "The strategy that resolves the values proposed for the key if the vote times out: lww, vector or crdt.")
   var fallback: ProposalSpecification.Fallback?
 
-  @Option(help: "Wait at most this long for the decision, and print it.")
+  @Option(help: "Wait up to this long for the decision, and print it.")
   var wait: String?
 
   @OptionGroup var output: OutputOptions

@@ -7,8 +7,8 @@ struct VoteCommand: SwarmCommand {
     commandName: "vote",
     abstract: "Vote on a proposal, or change a vote.",
     discussion: """
-      An agent can change its vote until the decision, except where votes are signed: there, a second vote that \
-      differs proves that the agent lies, and neither vote counts.
+      An agent can change its vote until the proposal is decided. Signed votes cannot be changed: a second, different \
+      vote proves that the agent is dishonest, and neither vote counts.
 
       Example:
         moai-flow vote 000000000000000e-12 for --agent worker-1
@@ -17,13 +17,13 @@ struct VoteCommand: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "The proposal's id.")
+  @Argument(help: "The proposal ID.")
   var proposal: ProposalID
 
-  @Argument(help: "for, against or abstain.")
+  @Argument(help: "The vote: for, against or abstain.")
   var choice: Choice
 
-  @Option(help: "The file with the key that signs the vote.", completion: .file())
+  @Option(help: "The key file for signing the vote.", completion: .file())
   var key: String?
 
   @OptionGroup var output: OutputOptions

@@ -7,32 +7,37 @@ import MoaiFlowSQLite
 /// `moai-flow demo`: the main job, live and checked.
 struct Demo: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "demo", abstract: "Watch agents share state at once, and check that every write is there.",
+    commandName: "demo", abstract: "Run a demo of agents sharing state through failures.",
     discussion: """
-      Starts a hub on a free port, and agents as processes, one of them in Python where python3 is there. They write at \
-      once; the hub is killed in the middle and comes back; one agent is cut off, writes on, and catches up; one does not \
-      answer a full sync; workers divide tasks, one is killed and one stalls; voters decide by weight, too late, and about what has changed. At \
-      the end every total is compared with what the agents know they wrote: the exit code is 1 if one is off.
+      Starts a hub on a free port and several agent processes that write concurrently. One agent runs in Python if \
+      python3 is installed.
 
-      With --engine nats three servers of NATS JetStream keep the swarm for three hubs; a server and a hub are killed while agents write. It \
-      needs nats-server on the PATH, and libnats.
+      The hub is killed and restarted during the writes. One agent is disconnected, keeps writing and catches up. \
+      Another does not respond to a full sync. Workers share tasks while one is killed and one stalls. Agents then \
+      hold a weighted vote, a vote that times out, and a vote on a value that has changed.
+
+      Finally, the demo compares every total with the agents' own records of their writes, and exits with 1 if a total \
+      differs.
+
+      With --engine nats, three hubs store the swarm on three NATS JetStream servers. One server and one hub are \
+      killed while agents write. This requires libnats, and nats-server on the PATH.
 
       Example:
         moai-flow demo --agents 8 --seconds 5
       """)
 
-  @Option(help: "Processes that write at once.")
+  @Option(help: "The number of agent processes that write concurrently.")
   var agents = 6
 
-  @Option(help: "Seconds that they write.")
+  @Option(help: "How long the agents write, in seconds.")
   var seconds = 3.0
 
-  @Flag(help: "Leave the hub running and say what to try on it.")
+  @Flag(help: "Leave the hub running, and suggest commands to try.")
   var keep = false
 
   enum Engine: String, ExpressibleByArgument, CaseIterable { case sqlite, nats }
 
-  @Option(help: "The engine: sqlite, or nats for several hubs as one.")
+  @Option(help: "The storage engine: sqlite, or nats for a cluster of hubs.")
   var engine = Engine.sqlite
 
   func validate() throws {

@@ -8,7 +8,7 @@ import MoaiFlowSQLite
 /// One agent of the demo, in a process of its own. It prints what it knows it did, as JSON.
 struct DemoAgent: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "demo-agent", abstract: "One agent of the demo.", shouldDisplay: false)
+    commandName: "demo-agent", abstract: "Run one agent of the demo.", shouldDisplay: false)
 
   enum Part: String, ExpressibleByArgument {
     /// Writes a counter, a set, a map and registers until the time is over.

@@ -10,11 +10,13 @@ import MoaiFlowWorkspace
 struct MCPCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "mcp",
-    abstract: "Give a language model the swarm as tools, over standard input and output.",
+    abstract: "Run an MCP server over standard input and output.",
     discussion: """
-      Runs a Model Context Protocol (MCP) server for one agent. The model's client starts it. Without --hub it uses the \
-      project's hub, and starts one if none runs. It registers the agent, sends heartbeats while the client is connected, \
-      and renews the agent's leases while the agent uses any tool. Without --agent, each session gets its own name.
+      Runs a Model Context Protocol (MCP) server that gives one agent the swarm's tools. The model's client starts the \
+      server. Without --hub, the server uses the project's hub, and starts it if needed.
+
+      The server registers the agent, sends heartbeats while the client is connected, and renews the agent's leases \
+      while the agent uses any tool. Without --agent, each session gets its own name.
 
       Example, as a client's configuration ('moai-flow init' writes it):
         {"mcpServers": {"swarm": {"command": "moai-flow",
@@ -23,13 +25,13 @@ struct MCPCommand: AsyncParsableCommand {
 
   @Option(
     name: .customLong("capability"),
-    help: "Something the agent can do, for tasks that need it; may be given several times.")
+    help: "A capability that the agent has, for tasks that require it. Can be repeated.")
   var capabilities: [String] = []
 
   @Option(help: "How long to renew leases after the agent's last tool call, edit or shell command.")
   var think = "10m"
 
-  @Option(help: "How long a hub that this starts stays after its last client.")
+  @Option(help: "How long a hub started by this command keeps running after its last client disconnects.")
   var idleExit = "10m"
 
   @OptionGroup(title: "Target") var target: TargetOptions

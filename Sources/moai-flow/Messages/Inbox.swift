@@ -6,12 +6,13 @@ import MoaiFlow
 /// `moai-flow inbox`: an agent's mail.
 struct Inbox: SwarmCommand {
   static let configuration = CommandConfiguration(
-    commandName: "inbox", abstract: "Look into an agent's mailbox, take messages out of it, or acknowledge them.",
+    commandName: "inbox", abstract: "Show, receive or acknowledge an agent's messages.",
     discussion: """
-      Without an option it only looks. Messages taken with --receive are hidden for a while, and come again unless \
-      they are acknowledged: deal with a message first, then remove it.
+      By default, shows the messages without changing the mailbox. --receive hides messages temporarily, and they are \
+      delivered again unless you acknowledge them. Process each message first, then acknowledge it with --ack.
 
-      In a pipe: id, from, deliveries, seconds that it is still hidden, body; separated by tabs.
+      Piped output has these tab-separated columns: ID, sender, delivery count, seconds until the message is visible \
+      again, body.
 
       Example:
         moai-flow inbox --agent worker-1
@@ -25,28 +26,28 @@ struct Inbox: SwarmCommand {
   /// How often the hub is asked.
   private static let interval = Duration.seconds(1)
 
-  @Flag(help: "Take messages: they are hidden until their time is over, or removed when they are acknowledged.")
+  @Flag(help: "Receive messages, and hide them until they are acknowledged or the timeout expires.")
   var receive = false
 
-  @Flag(help: "Take messages and acknowledge them at once.")
+  @Flag(help: "Receive messages and acknowledge them immediately.")
   var take = false
 
   @Option(help: "How long to wait for a message, with --receive or --take.")
   var wait: String?
 
-  @Option(help: "How long the messages are hidden, with --receive (default: 30s).")
+  @Option(help: "How long received messages stay hidden, with --receive (default: 30s).")
   var hidden: String?
 
-  @Option(help: "The maximum number of messages to take or show, without --watch: 1 to 100.")
+  @Option(help: "The maximum number of messages to receive or show, without --watch: 1 to 100.")
   var limit = 10
 
-  @Option(help: "Remove this message; may be given several times.")
+  @Option(help: "Acknowledge and remove the message with this ID. Can be repeated.")
   var ack: [String] = []
 
   @Flag(help: "Show messages that were delivered five times and never acknowledged.")
   var dead = false
 
-  @Flag(help: "Go on showing the mailbox until interrupted.")
+  @Flag(help: "Keep showing changes until interrupted.")
   var watch = false
 
   @OptionGroup var output: OutputOptions

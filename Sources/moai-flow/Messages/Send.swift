@@ -5,9 +5,9 @@ import MoaiFlow
 /// `moai-flow send`: mail to an agent.
 struct Send: SwarmCommand {
   static let configuration = CommandConfiguration(
-    commandName: "send", abstract: "Send a message to an agent, or to all that are registered; prints its id.",
+    commandName: "send", abstract: "Send a message and print its ID.",
     discussion: """
-      It waits in the agent's mailbox until it is acknowledged.
+      The message stays in the recipient's mailbox until it is acknowledged.
 
       Example:
         moai-flow send worker-1 '{"please": "stop"}' --agent boss
@@ -18,22 +18,22 @@ struct Send: SwarmCommand {
   /// In a new folder there is nobody to read it.
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "An agent, or * for all that are registered.")
+  @Argument(help: "The recipient, or * for all registered agents.")
   var to: String
 
-  @Argument(help: "What it says: JSON, or a text as it stands; - reads JSON from standard input.")
+  @Argument(help: "The message body. JSON or plain text. Use - to read JSON from standard input.")
   var body: String
 
-  @Flag(help: "The body is a text as it stands, whatever it looks like.")
+  @Flag(help: "Treat the value as plain text, even if it looks like JSON.")
   var string = false
 
-  @Flag(help: "Send it along the links of the topology: with its path, and not to agents that have failed.")
+  @Flag(help: "Route the message through the topology and include its path. Failed agents do not receive it.")
   var routed = false
 
-  @Option(help: "The message that it answers.")
+  @Option(help: "The ID of the message to reply to.")
   var replyTo: String?
 
-  @Option(help: "Wait at most this long for a reply, and print it.")
+  @Option(help: "Wait up to this long for a reply, and print it.")
   var replyWithin: String?
 
   @OptionGroup var output: OutputOptions

@@ -7,9 +7,10 @@ import MoaiFlow
 struct AnswerCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "answer",
-    abstract: "Answer a question of an agent, as a person.",
+    abstract: "Answer an agent's question.",
     discussion: """
-      You answer under your login name, or as --agent says. The first answer counts; the agent is told at once.
+      The answer is recorded under your login name, or the name given with --agent. Only the first answer counts. The \
+      agent is notified immediately.
 
       Example:
         moai-flow questions
@@ -18,10 +19,10 @@ struct AnswerCommand: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "The question's id, as 'moai-flow questions' lists it.")
+  @Argument(help: "The question ID from 'moai-flow questions'.")
   var question: String
 
-  @Argument(help: "One of its choices; or any text, if it has none.")
+  @Argument(help: "One of the question's choices, or any text if it has no choices.")
   var answer: String
 
   @OptionGroup var output: OutputOptions

@@ -6,10 +6,10 @@ import MoaiFlow
 struct AskCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "ask",
-    abstract: "Ask a person something; prints the question's id.",
+    abstract: "Ask a person a question and print its ID.",
     discussion: """
-      People see it with 'moai-flow questions', and answer with 'moai-flow answer'. With --wait, the answer is printed \
-      when it comes, and the exit code is 1 if there is none.
+      People list questions with 'moai-flow questions' and answer them with 'moai-flow answer'. With --wait, prints \
+      the answer when it arrives, or exits with 1 if there is no answer.
 
       Example:
         moai-flow ask 'May I delete the old logs?' \\
@@ -21,22 +21,22 @@ struct AskCommand: SwarmCommand {
   @Argument(help: "The question.")
   var question: String
 
-  @Option(name: .customLong("choice"), help: "What may be answered; may be given several times. Default: anything.")
+  @Option(name: .customLong("choice"), help: "An allowed answer. Can be repeated. By default, any answer is allowed.")
   var choices: [String] = []
 
-  @Option(name: .customLong("default"), help: "The answer that counts if none comes in time.")
+  @Option(name: .customLong("default"), help: "The answer to use if the question times out.")
   var fallback: String?
 
-  @Option(help: "The only person who may answer.")
+  @Option(help: "The only person who can answer.")
   var person: String?
 
-  @Option(help: "For whom it is, as people look for what is theirs.")
+  @Option(help: "The role that the question is for. People can filter questions by role.")
   var role: String?
 
-  @Option(help: "How long it can be answered: 1s to 720h.")
+  @Option(help: "How long the question stays open: 1s to 720h.")
   var timeout = "24h"
 
-  @Option(help: "Wait at most this long for the answer, and print it.")
+  @Option(help: "Wait up to this long for the answer, and print it.")
   var wait: String?
 
   @OptionGroup var output: OutputOptions
@@ -78,9 +78,9 @@ struct AskCommand: SwarmCommand {
 struct QuestionsCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "questions",
-    abstract: "List what agents ask of people.",
+    abstract: "List the questions that agents have asked.",
     discussion: """
-      In a pipe: id, state, who asks, for whom, question, choices, answer; separated by tabs.
+      Piped output has these tab-separated columns: ID, state, asking agent, recipient, question, choices, answer.
 
       Example:
         moai-flow questions
@@ -89,10 +89,10 @@ struct QuestionsCommand: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Flag(help: "Also those that have ended.")
+  @Flag(help: "Include closed questions.")
   var all = false
 
-  @Option(help: "Only those for this role, and for anybody.")
+  @Option(help: "List only questions for this role or for anyone.")
   var role: String?
 
   @OptionGroup var output: OutputOptions

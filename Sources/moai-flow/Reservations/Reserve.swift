@@ -6,11 +6,15 @@ import MoaiFlowWorkspace
 struct ReserveCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "reserve",
-    abstract: "Have files, or anything with a name, for one agent alone; prints the token.",
+    abstract: "Reserve files or names and print the token.",
     discussion: """
-      Files are paths from the top of the project or of files here, whole paths, or patterns as in .gitignore. Who else \
-      wants them waits, or reads who has them. They are free again after --lease, with 'moai-flow release', or when the \
-      agent fails or leaves. The exit code is 1 if another agent has them.
+      Give files as paths relative to the project root, paths of files in the current folder, absolute paths, or \
+      .gitignore patterns.
+
+      Reservations are exclusive by default. Other agents can wait for a reservation or see who holds it. It is \
+      released when --lease expires, when you run 'moai-flow release', or when the agent fails or leaves.
+
+      Exits with 1 if another agent holds a conflicting reservation.
 
       Example:
         token=$(moai-flow reserve src/parser.swift --for "a new rule" --agent ann)
@@ -20,22 +24,24 @@ struct ReserveCommand: SwarmCommand {
 
   var folderUse: FolderUse { .writes }
 
-  @Argument(help: "Files, as in .gitignore.")
+  @Argument(help: "The files or .gitignore patterns to reserve.")
   var files: [String] = []
 
-  @Option(name: .customLong("name"), help: "Something else that has a name; may be given several times.")
+  @Option(name: .customLong("name"), help: "The name of a resource to reserve, other than a file. Can be repeated.")
   var names: [String] = []
 
-  @Option(name: .customLong("for"), help: "What for: others read it that want the same.")
+  @Option(
+    name: .customLong("for"),
+    help: "The purpose of the reservation, shown to agents that request the same files or names.")
   var purpose = ""
 
-  @Flag(help: "Let others have it, too, who share it.")
+  @Flag(help: "Share the reservation with other agents that also pass --shared.")
   var shared = false
 
-  @Option(help: "For how long: 100ms to 24h.")
+  @Option(help: "How long the reservation lasts: 100ms to 24h.")
   var lease = "10m"
 
-  @Option(help: "How long to wait until it is free.")
+  @Option(help: "How long to wait for conflicting reservations to be released.")
   var wait = "0s"
 
   @OptionGroup var output: OutputOptions
@@ -72,7 +78,7 @@ struct ReserveCommand: SwarmCommand {
 struct ReleaseCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "release",
-    abstract: "Give back what an agent has reserved.",
+    abstract: "Release a reservation.",
     discussion: """
       Example:
         moai-flow release TOKEN --agent ann
@@ -80,10 +86,10 @@ struct ReleaseCommand: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "The token that 'moai-flow reserve' has printed.")
+  @Argument(help: "The token from 'moai-flow reserve'.")
   var token: String
 
-  @Flag(help: "Take it away from the agent that has it: for people.")
+  @Flag(help: "Release the reservation even if another agent holds it. Intended for people, not agents.")
   var force = false
 
   @OptionGroup var output: OutputOptions
@@ -104,9 +110,9 @@ struct ReleaseCommand: SwarmCommand {
 struct ReservationsCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "reservations",
-    abstract: "List what agents have reserved, and what for.",
+    abstract: "List reservations with their holders and purposes.",
     discussion: """
-      In a pipe: agent, what, purpose, since, until; separated by tabs.
+      Piped output has these tab-separated columns: agent, reserved files or names, purpose, start time, expiry time.
 
       Example:
         moai-flow reservations
@@ -115,7 +121,7 @@ struct ReservationsCommand: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Option(help: "Only what covers this file, by its path from the top of the project or its whole path.")
+  @Option(help: "List only reservations that cover this file. The path is absolute or relative to the project root.")
   var file: String?
 
   @OptionGroup var output: OutputOptions

@@ -9,12 +9,14 @@ import MoaiFlowWorkspace
 struct InitCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "init",
-    abstract: "Give a project's coding agents a swarm: tools, hooks and instructions.",
+    abstract: "Set up MoaiFlow for a project's coding agents.",
     discussion: """
       Creates the project's data folder, and adds the MCP server, hooks and instructions to the configuration of each \
-      coding agent in use: \(CodingAgent.all.map(\.title).joined(separator: ", ")). In a git repository the data folder \
-      is inside git's folder, and .moai-flow links to it. init shows its plan and asks before it writes. --dry-run shows \
-      every changed line, and --undo removes exactly what init added.
+      coding agent in use: \(CodingAgent.all.map(\.title).joined(separator: ", ")). In a git repository, the data \
+      folder is inside the git folder, and .moai-flow links to it.
+
+      The command shows its plan and asks for confirmation before it writes. --dry-run shows every changed line, and \
+      --undo removes exactly what init added.
 
       Example:
         moai-flow init
@@ -22,20 +24,23 @@ struct InitCommand: ParsableCommand {
         moai-flow init --undo
       """)
 
-  @Flag(help: "Set up all your projects at once, in your home folder.")
+  @Flag(help: "Set up all your projects at once, using the configuration in your home folder.")
   var user = false
 
   @Option(
     name: .customLong("client"),
-    help: "Only this one, found or not; may be given several times: \(CodingAgent.names).")
+    help: "Set up only this client, even if it is not detected: \(CodingAgent.names). Can be repeated.")
   var clients: [String] = []
 
-  @Option(help: "A folder of the project (default: the working folder).", completion: .directory)
+  @Option(help: "A folder in the project (default: the current folder).", completion: .directory)
   var project: String?
 
   @Flag(
     help:
-      "Wake idle sessions of Claude Code and Codex when something concerns their agent. Each wake is a turn that you pay for."
+      """
+      Wake idle Claude Code and Codex sessions when their agent has new events. Each wake-up is a model turn that you \
+      pay for.
+      """
   )
   var wake = false
 
@@ -44,13 +49,13 @@ struct InitCommand: ParsableCommand {
     help: "Let agents call the swarm's tools without a permission prompt. Headless runs need this.")
   var allowTools = true
 
-  @Flag(help: "Take out what was put in.")
+  @Flag(help: "Remove everything that init added.")
   var undo = false
 
-  @Flag(help: "Only show what would change, line by line.")
+  @Flag(help: "Show the changes line by line, without applying them.")
   var dryRun = false
 
-  @Flag(help: "Do not ask.")
+  @Flag(help: "Do not ask for confirmation.")
   var yes = false
 
   func validate() throws {

@@ -5,10 +5,10 @@ import MoaiFlow
 /// `moai-flow tasks`: what is to be done, and who is at it.
 struct Tasks: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "tasks", abstract: "Add tasks, take them under a lease, end them, and see which agents hold them.",
+    commandName: "tasks", abstract: "Add, claim, complete and list tasks.",
     discussion: """
-      An agent that claims a task gets a token, which proves that it holds the task. When the lease has run out, or \
-      another agent has the task, every step with the token is refused.
+      An agent that claims a task receives a lease token, which proves that it holds the task. The token stops working \
+      when the lease expires or another agent takes over the task.
 
       Example:
         moai-flow tasks add '{"review": "pull 7"}' --priority high --agent boss
@@ -25,7 +25,7 @@ struct Tasks: ParsableCommand {
 
 /// The token of a lease on the command line.
 struct TokenArgument: ParsableArguments {
-  @Argument(help: "The token that the claim gave.")
+  @Argument(help: "The lease token from 'moai-flow tasks claim'.")
   var token: String
 
   func lease() throws(Failure) -> LeaseToken { try TokenArgument.lease(token) }
@@ -40,7 +40,7 @@ struct TokenArgument: ParsableArguments {
 
 /// A task on the command line.
 struct TaskArgument: ParsableArguments {
-  @Argument(help: "The task's id.")
+  @Argument(help: "The task ID.")
   var id: String
 
   func task() throws(Failure) -> TaskID { try TaskArgument.task(id) }

@@ -5,9 +5,10 @@ import MoaiFlowWorkspace
 struct TasksAdd: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "add",
-    abstract: "Add a task; prints its id.",
+    abstract: "Add a task and print its ID.",
     discussion: """
-      A time is written as 2026-12-19T10:00:00Z (in UTC if it has no offset), or as a duration from now: 10m.
+      Give times as a timestamp, such as 2026-12-19T10:00:00Z, or as a duration from now, such as 10m. A timestamp \
+      without an offset is in UTC.
 
       Example:
         moai-flow tasks add '{"review": "pull 7"}' \\
@@ -18,44 +19,44 @@ struct TasksAdd: SwarmCommand {
 
   var folderUse: FolderUse { after.isEmpty ? .writes : .finds }
 
-  @Argument(help: "What is to be done: JSON, or a text as it stands; - reads JSON from standard input.")
+  @Argument(help: "The work to do. JSON or plain text. Use - to read JSON from standard input.")
   var payload: String
 
-  @Flag(help: "The payload is a text as it stands, whatever it looks like.")
+  @Flag(help: "Treat the value as plain text, even if it looks like JSON.")
   var string = false
 
-  @Option(help: "critical, high, medium, low or background.")
+  @Option(help: "The priority: critical, high, medium, low or background.")
   var priority = TaskPriority.medium
 
   @Option(
     name: .customLong("capability"),
-    help: "Something the agent that takes it must be able to do; may be given several times.")
+    help: "A capability that an agent needs to claim the task. Can be repeated.")
   var capabilities: [String] = []
 
-  @Option(help: "A task that must be completed first; may be given several times.")
+  @Option(help: "The ID of a task that must be completed first. Can be repeated.")
   var after: [String] = []
 
-  @Option(help: "The time before which no agent gets it.")
+  @Option(help: "The earliest time at which the task can be claimed.")
   var notBefore: String?
 
-  @Option(help: "The time at which it is given up, in any state.")
+  @Option(help: "The time at which the task is marked as dead if it has not finished.")
   var deadline: String?
 
   @Option(help: "The maximum number of attempts.")
   var attempts: Int64 = 3
 
-  @Option(help: "What it is called in lists.")
+  @Option(help: "The title to show in task lists.")
   var title: String?
 
-  @Option(name: .customLong("for"), help: "The only agent that may take it.")
+  @Option(name: .customLong("for"), help: "The only agent that can claim the task.")
   var assignee: String?
 
   @Option(
     name: .customLong("file"),
-    help: "A file, as in .gitignore, that is reserved for whoever holds the task; may be given several times.")
+    help: "A file or .gitignore pattern to reserve for the agent that holds the task. Can be repeated.")
   var files: [String] = []
 
-  @Option(help: "A proposal that must be approved before any agent gets the task.")
+  @Option(help: "A proposal that must be approved before the task can be claimed.")
   var approval: String?
 
   @OptionGroup var repetition: RepeatOptions

@@ -5,10 +5,12 @@ import MoaiFlow
 struct TasksClaim: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "claim",
-    abstract: "Take tasks under a lease; the exit code is 1 if there is nothing to take.",
+    abstract: "Claim tasks under a lease.",
     discussion: """
-      In a pipe: token, attempt, priority, payload; separated by tabs. Renew a lease before it is over, or another \
-      agent gets the task.
+      Renew the lease before it expires, or another agent can claim the task. Exits with 1 if there is no task to \
+      claim.
+
+      Piped output has these tab-separated columns: token, attempt, priority, payload.
 
       Example:
         moai-flow tasks claim --agent worker-1
@@ -17,13 +19,13 @@ struct TasksClaim: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Option(help: "The maximum number of tasks to take.")
+  @Option(help: "The maximum number of tasks to claim.")
   var count = 1
 
-  @Option(help: "One certain task, by its id.")
+  @Option(help: "Claim the task with this ID.")
   var task: String?
 
-  @Option(help: "How long the tasks are held: 100ms to 24h.")
+  @Option(help: "The lease duration: 100ms to 24h.")
   var lease = "60s"
 
   @Option(help: "How long to wait for a task.")
@@ -70,7 +72,7 @@ struct TasksClaim: SwarmCommand {
 struct TasksRenew: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "renew",
-    abstract: "Renew a lease: its time begins again.",
+    abstract: "Renew the lease on a task.",
     discussion: """
       Example:
         moai-flow tasks renew TOKEN --lease 10m --agent worker-1
@@ -80,7 +82,7 @@ struct TasksRenew: SwarmCommand {
 
   @OptionGroup var argument: TokenArgument
 
-  @Option(help: "How long the task is held from now on: 100ms to 24h.")
+  @Option(help: "The new lease duration, counted from now: 100ms to 24h.")
   var lease = "60s"
 
   @OptionGroup var output: OutputOptions

@@ -5,9 +5,10 @@ import MoaiFlow
 struct TasksComplete: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "complete",
-    abstract: "End a task, with writes and a message in the same entry: all of it or nothing.",
+    abstract: "Mark a task as completed.",
     discussion: """
-      Repeating it with the same token changes nothing more.
+      The completion, the writes (--write) and the messages (--tell) are applied atomically. Repeating the command \
+      with the same token has no further effect.
 
       Example:
         moai-flow tasks complete TOKEN --result '{"merged": true}' --agent worker-1
@@ -19,16 +20,16 @@ struct TasksComplete: SwarmCommand {
 
   @OptionGroup var argument: TokenArgument
 
-  @Option(help: "The result of the task: JSON, or a text as it stands; - reads JSON from standard input.")
+  @Option(help: "The result of the task. JSON or plain text. Use - to read JSON from standard input.")
   var result: String?
 
-  @Flag(help: "The result is a text as it stands, whatever it looks like.")
+  @Flag(help: "Treat the value as plain text, even if it looks like JSON.")
   var string = false
 
-  @Option(name: .customLong("write"), help: "KEY=VALUE: a value to set with it; may be given several times.")
+  @Option(name: .customLong("write"), help: "A value to set on completion, as KEY=VALUE. Can be repeated.")
   var writes: [String] = []
 
-  @Option(name: .customLong("tell"), help: "AGENT=VALUE: a message to send with it; may be given several times.")
+  @Option(name: .customLong("tell"), help: "A message to send on completion, as AGENT=VALUE. Can be repeated.")
   var messages: [String] = []
 
   @OptionGroup var output: OutputOptions
@@ -50,8 +51,10 @@ struct TasksComplete: SwarmCommand {
 struct TasksFail: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "fail",
-    abstract: "Say that an attempt failed; another agent gets the task, or it is dead.",
+    abstract: "Report a failed attempt at a task.",
     discussion: """
+      The task returns to the queue. If it has no attempts left, or you pass --no-retry, it is marked as dead.
+
       Example:
         moai-flow tasks fail TOKEN --reason 'the service is down' --in 5m --agent w-1
         moai-flow tasks fail TOKEN --reason 'cannot be done' --no-retry
@@ -61,13 +64,13 @@ struct TasksFail: SwarmCommand {
 
   @OptionGroup var argument: TokenArgument
 
-  @Option(help: "The reason, for people.")
+  @Option(help: "A human-readable reason for the failure.")
   var reason: String
 
-  @Flag(help: "Do not let any agent try again.")
+  @Flag(help: "Do not retry the task.")
   var noRetry = false
 
-  @Option(name: .customLong("in"), help: "How long no agent gets the task again: 30s.")
+  @Option(name: .customLong("in"), help: "The delay before the task can be claimed again, such as 30s.")
   var pause = "0s"
 
   @OptionGroup var output: OutputOptions
@@ -85,8 +88,10 @@ struct TasksFail: SwarmCommand {
 struct TasksRelease: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "release",
-    abstract: "Give back a task that was not begun; this does not count as an attempt.",
+    abstract: "Return an unstarted task to the queue.",
     discussion: """
+      Releasing a task does not count as an attempt.
+
       Example:
         moai-flow tasks release TOKEN --agent worker-1
         moai-flow tasks release --all --agent worker-1
@@ -94,10 +99,10 @@ struct TasksRelease: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "The token of the lease.")
+  @Argument(help: "The lease token.")
   var token: String?
 
-  @Flag(help: "Every task that the agent holds.")
+  @Flag(help: "Release all tasks that the agent holds.")
   var all = false
 
   @OptionGroup var output: OutputOptions
@@ -149,8 +154,10 @@ extension SwarmTarget {
 struct TasksRequeue: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "requeue",
-    abstract: "Make a dead or cancelled task ready again, with all its attempts.",
+    abstract: "Requeue a dead or cancelled task.",
     discussion: """
+      The task becomes ready again, and its attempt count is reset.
+
       Example:
         moai-flow tasks list --state dead
         moai-flow tasks requeue 000000000000000e-12 --agent boss
@@ -170,8 +177,10 @@ struct TasksRequeue: SwarmCommand {
 struct TasksCancel: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "cancel",
-    abstract: "End a task that no agent should do any more; its holder loses it.",
+    abstract: "Cancel a task.",
     discussion: """
+      If an agent holds the task, the agent loses its lease.
+
       Example:
         moai-flow tasks cancel 000000000000000e-12 --agent boss
       """)

@@ -6,11 +6,14 @@ import MoaiFlow
 struct TasksList: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "list",
-    abstract: "List tasks in the order in which they were added, with the agents that hold them and the attempts made.",
+    abstract: "List tasks with their holders and attempts.",
     discussion: """
-      In a pipe: id, state, priority, attempts made and allowed, holder, end of its lease, payload; \
-      separated by tabs. With --watch, a pipe gets the line of a task whenever it has \
-      changed, and a screen shows only tasks that have not ended.
+      Tasks are listed in the order in which they were added.
+
+      Piped output has these tab-separated columns: ID, state, priority, attempts made and allowed, holder, lease \
+      expiry, payload.
+
+      With --watch, a terminal shows only unfinished tasks. Piped output has a new line each time a task changes.
 
       Example:
         moai-flow tasks list --state dead
@@ -22,16 +25,16 @@ struct TasksList: SwarmCommand {
   /// How often the hub is asked.
   private static let interval = Duration.seconds(1)
 
-  @Option(help: "Only tasks in this state: waiting, ready, leased, completed, dead, cancelled or blocked.")
+  @Option(help: "List only tasks in this state: waiting, ready, leased, completed, dead, cancelled or blocked.")
   var state: TaskState?
 
   @Option(help: "The maximum number of tasks to list, without --watch: 1 to 1000.")
   var limit = 100
 
-  @Option(help: "Go on after this task.")
+  @Option(help: "Start the list after this task ID.")
   var after: String?
 
-  @Flag(help: "Go on showing it until interrupted.")
+  @Flag(help: "Keep showing changes until interrupted.")
   var watch = false
 
   @OptionGroup var output: OutputOptions

@@ -7,10 +7,11 @@ import MoaiFlowWorkspace
 struct TasksPlan: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "plan",
-    abstract: "Add several tasks at once, all or none; prints their ids.",
+    abstract: "Add several tasks atomically and print their IDs.",
     discussion: """
-      The plan is a list in JSON. Each task has a payload, and may have a name, by which others name it in depends_on, \
-      and whatever else a task may have: title, priority, files, assigned_to, required_capabilities, deadline.
+      A plan is a JSON array of tasks. Each task needs a payload. Give a task a name so that other tasks can refer to \
+      it in depends_on. You can also set any other task field, such as title, priority, files, assigned_to, \
+      required_capabilities or deadline.
 
       Example:
         echo '[{"name": "parser", "payload": "write it", "files": ["src/parser.c"]},
@@ -20,7 +21,7 @@ struct TasksPlan: SwarmCommand {
 
   var folderUse: FolderUse { .writes }
 
-  @Argument(help: "The list in JSON; - reads it from standard input.")
+  @Argument(help: "The plan, as a JSON array. Use - to read it from standard input.")
   var plan: String
 
   @OptionGroup var repetition: RepeatOptions
@@ -66,9 +67,10 @@ struct TasksPlan: SwarmCommand {
 struct TasksChange: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "change",
-    abstract: "Let a task say something else that no agent holds.",
+    abstract: "Edit a task that no agent holds.",
     discussion: """
-      Only what is given changes; an empty text takes a title, a deadline, an agent or an approval away.
+      Only the fields that you pass are changed. Pass an empty string to clear the title, deadline, assigned agent or \
+      approval.
 
       Example:
         moai-flow tasks change 87ed4784f2c9795d-3 \\
@@ -79,22 +81,22 @@ struct TasksChange: SwarmCommand {
 
   @OptionGroup var argument: TaskArgument
 
-  @Option(help: "What is to be done: JSON, or a text as it stands.")
+  @Option(help: "The work to do. JSON or plain text.")
   var payload: String?
 
-  @Option(help: "critical, high, medium, low or background.")
+  @Option(help: "The priority: critical, high, medium, low or background.")
   var priority: TaskPriority?
 
-  @Option(help: "What it is called in lists.")
+  @Option(help: "The title to show in task lists.")
   var title: String?
 
-  @Option(name: .customLong("for"), help: "The only agent that may take it.")
+  @Option(name: .customLong("for"), help: "The only agent that can claim the task.")
   var assignee: String?
 
-  @Option(help: "The time at which it is given up, in any state.")
+  @Option(help: "The time at which the task is marked as dead if it has not finished.")
   var deadline: String?
 
-  @Option(help: "A proposal that must be approved before any agent gets the task.")
+  @Option(help: "A proposal that must be approved before the task can be claimed.")
   var approval: String?
 
   @OptionGroup var output: OutputOptions

@@ -5,9 +5,9 @@ import MoaiFlow
 struct TasksShow: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "show",
-    abstract: "Show all of a task, or wait for its end.",
+    abstract: "Show a task's details, or wait for it to finish.",
     discussion: """
-      With --wait, the exit code is 0 if the task is completed, and 1 if it is dead or cancelled, or has not ended.
+      With --wait, exits with 0 if the task is completed, and with 1 if it is dead, cancelled or still unfinished.
 
       Example:
         moai-flow tasks show 000000000000000e-12
@@ -18,7 +18,7 @@ struct TasksShow: SwarmCommand {
 
   @OptionGroup var argument: TaskArgument
 
-  @Option(help: "Wait at most this long for its end.")
+  @Option(help: "How long to wait for the task to finish.")
   var wait: String?
 
   @OptionGroup var output: OutputOptions

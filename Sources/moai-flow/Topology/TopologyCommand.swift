@@ -6,10 +6,10 @@ import MoaiFlow
 struct TopologyCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "topology",
-    abstract: "Show how the agents are linked, or link them in another way.",
+    abstract: "Show or change the links between agents.",
     discussion: """
-      Messages that are sent with --routed go along these links. An agent that has failed has none: the others \
-      close the gap.
+      Messages sent with --routed follow these links. When an agent fails, its links are removed and the remaining \
+      agents are relinked.
 
       Example:
         moai-flow topology
@@ -22,10 +22,11 @@ struct TopologyCommand: ParsableCommand {
 struct TopologyShow: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "show",
-    abstract: "Draw which agents are linked.",
+    abstract: "Draw the links between agents.",
     discussion: """
-      ● is healthy, ◐ degraded, ○ critical, ✕ has failed. In a pipe: agent, health, the agents it is linked with; \
-      separated by tabs.
+      Symbols: ● healthy, ◐ degraded, ○ critical, ✕ failed.
+
+      Piped output has these tab-separated columns: agent, health, linked agents.
 
       Example:
         moai-flow topology show
@@ -65,10 +66,13 @@ struct TopologyShow: SwarmCommand {
 struct TopologySet: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "set",
-    abstract: "Link the agents in another way; every agent and message stays.",
+    abstract: "Change the topology.",
     discussion: """
-      mesh: all with all. star: all with one in the centre. ring: each with the next by name. hierarchical: a tree. \
-      adaptive: a mesh as long as it gives no agent more than --width links, then a tree.
+      Changing the topology keeps all agents and messages.
+
+      A mesh links every agent to every other agent. A star links every agent to a central agent. A ring links each \
+      agent to the next, in name order. A hierarchical topology is a tree. An adaptive topology is a mesh until an \
+      agent would have more than --width links, and then becomes a tree.
 
       Example:
         moai-flow topology set hierarchical --center boss --width 4
@@ -76,13 +80,13 @@ struct TopologySet: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "mesh, star, ring, hierarchical or adaptive.")
+  @Argument(help: "The topology: mesh, star, ring, hierarchical or adaptive.")
   var kind: TopologyPlan.Kind
 
-  @Option(help: "The agent in the centre of a star or at the head of a tree (default: the first by name).")
+  @Option(help: "The agent at the center of a star or the root of a tree (default: the first by name).")
   var center: String?
 
-  @Option(help: "How many agents each one has below it in a tree: 2 to 1000.")
+  @Option(help: "The number of children per agent in a tree: 2 to 1000.")
   var width = TopologyPlan().width
 
   @OptionGroup var output: OutputOptions
@@ -116,9 +120,9 @@ struct TopologySet: SwarmCommand {
 struct TopologyPath: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "path",
-    abstract: "Print the path from one agent to another, one agent on each line.",
+    abstract: "Print the path from one agent to another.",
     discussion: """
-      The exit code is 1 if there is no path.
+      Prints one agent per line. Exits with 1 if there is no path.
 
       Example:
         moai-flow topology path worker-1 worker-2
@@ -126,10 +130,10 @@ struct TopologyPath: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "The agent that sends.")
+  @Argument(help: "The sending agent.")
   var from: String
 
-  @Argument(help: "The agent that receives.")
+  @Argument(help: "The receiving agent.")
   var to: String
 
   @OptionGroup var output: OutputOptions

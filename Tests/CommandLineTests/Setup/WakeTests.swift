@@ -43,7 +43,7 @@ import Testing
       .write(to: URL(fileURLWithPath: program))
     try FileManager.default.setAttributes([.posixPermissions: 0o755], ofItemAtPath: program)
     let help = try folder.moai("init", "--help").output.split(whereSeparator: \.isWhitespace).joined(separator: " ")
-    #expect(help.contains("Wake idle sessions of Claude Code and Codex"))
+    #expect(help.contains("Wake idle Claude Code and Codex sessions"))
     try folder.moai("init", "--wake", "--yes").expectSuccess()
     #expect(try folder.text(".codex/hooks.json").contains("moai-flow hook idle --client codex"))
     let moai = folder.moai

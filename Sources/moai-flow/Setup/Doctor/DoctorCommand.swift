@@ -8,21 +8,21 @@ import MoaiFlowWorkspace
 struct DoctorCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "doctor",
-    abstract: "Say what is wrong with a project's swarm and its coding agents, and what to do.",
+    abstract: "Diagnose setup problems and suggest fixes.",
     discussion: """
-      Checks the data folder and the hub, and tries a write by reserving and releasing a name. For each coding agent, \
-      checks the configuration and what the client has trusted or approved, and runs the guard hook on a test file. Exits \
-      with 1 if a check reports "wrong".
+      Checks the data folder and the hub, and tests writing by reserving and releasing a name. For each coding agent, \
+      checks the configuration and the client's trust and approval settings, and runs the guard hook on a test file. \
+      Exits with 1 if a check reports "wrong".
 
       Example:
         moai-flow doctor
         moai-flow doctor --json --project ~/work/app
       """)
 
-  @Flag(help: "Look at what 'moai-flow init --user' has set up.")
+  @Flag(help: "Check the setup created by 'moai-flow init --user'.")
   var user = false
 
-  @Option(help: "A folder of the project (default: the working folder).", completion: .directory)
+  @Option(help: "A folder in the project (default: the current folder).", completion: .directory)
   var project: String?
 
   @OptionGroup var output: OutputOptions
