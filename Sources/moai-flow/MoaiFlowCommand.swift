@@ -47,7 +47,7 @@ struct MoaiFlowCommand: AsyncParsableCommand {
     do {
       try requireReadableArguments()
       try requireKnownTopic()
-      var command = try parseAsRoot()
+      var command = try parseArguments()
       if let command = command as? any SwarmCommand { try await command.requireFolder() }
       if var command = command as? any AsyncParsableCommand {
         try await command.run()
@@ -57,6 +57,11 @@ struct MoaiFlowCommand: AsyncParsableCommand {
     } catch {
       end(with: error)
     }
+  }
+
+  private nonisolated static func parseArguments() throws -> sending any ParsableCommand {
+    if let command = HookShortcut.command(for: Array(CommandLine.arguments.dropFirst())) { return command }
+    return try parseAsRoot()
   }
 
   /// Swift mends what is no UTF-8 in the arguments; a key that was mended is another key.

@@ -77,11 +77,13 @@ struct HelpTests {
   }
 
   static let root = """
-    OVERVIEW: Shared state for swarms of agents, on a durable journal.
+    OVERVIEW: Coordinate agents through durable shared state.
 
-    A data folder holds swarms; a swarm holds keys, each a counter, set, map or
-    register that many agents write at once. 'moai-flow where' shows which folder
-    is used; --data or MOAI_FLOW_DATA name another one.
+    A data folder stores swarms. Each swarm has keys that many agents can write
+    concurrently. A key holds a counter, set, map or register.
+
+    Run 'moai-flow where' to see which data folder is in use. To use another
+    folder, pass --data or set MOAI_FLOW_DATA.
 
     Example:
       export MOAI_FLOW_DATA=./swarm-data MOAI_FLOW_AGENT=alice
@@ -89,9 +91,11 @@ struct HelpTests {
       moai-flow state add tasks task-7
       moai-flow state list --values
 
-    Exit codes: 0 done; 1 the answer is no (not found, refused, conflict, damaged);
-    2 wrong usage or input; 3 the engine failed (folder in use, read-only, damaged,
-    full).
+    Exit codes:
+      0  Success.
+      1  Negative result: not found, rejected, conflict or damage found.
+      2  Invalid usage or input.
+      3  Storage error: the folder is in use, read-only, damaged or full.
 
     USAGE: moai-flow <subcommand>
 
@@ -100,63 +104,44 @@ struct HelpTests {
       -h, --help              Show help information.
 
     SUBCOMMANDS:
-      init                    Give a project's coding agents a swarm: tools, hooks
-                              and instructions.
-      doctor                  Say what is wrong with a project's swarm and its
-                              coding agents, and what to do.
-      demo                    Watch agents share state at once, and check that
-                              every write is there.
+      init                    Set up MoaiFlow for a project's coding agents.
+      doctor                  Diagnose setup problems and suggest fixes.
+      demo                    Run a demo of agents sharing state through failures.
       serve                   Serve the swarms of a data folder over HTTP.
-      open                    Open the page on which you see the swarm, and answer
-                              it; prints its address.
-      token                   Say what each caller may do on a hub.
-      resolve                 Make one version out of several of the same key.
-      state                   Read, write and follow shared values.
+      open                    Open the dashboard and print its address.
+      token                   Manage access tokens for a hub.
+      resolve                 Resolve conflicting versions of a key.
+      state                   Read, write and watch shared state.
       memory                  Store and retrieve named values in namespaces.
       swarms                  Create, list, configure, trim and delete swarms.
-      agents                  List a swarm's agents and their health, register
-                              them, and let them go.
-      catch-up                Show an agent what concerns it since it last
-                              acknowledged, the most urgent first.
-      wait                    Wait until something concerns an agent, and say what
-                              it is.
-      topology                Show how the agents are linked, or link them in
-                              another way.
-      tasks                   Add tasks, take them under a lease, end them, and see
-                              which agents hold them.
-      send                    Send a message to an agent, or to all that are
-                              registered; prints its id.
-      inbox                   Look into an agent's mailbox, take messages out of
-                              it, or acknowledge them.
-      reserve                 Have files, or anything with a name, for one agent
-                              alone; prints the token.
-      release                 Give back what an agent has reserved.
-      reservations            List what agents have reserved, and what for.
+      agents                  List, register and remove agents.
+      catch-up                Show what an agent has missed, most urgent first.
+      wait                    Wait until something needs an agent's attention.
+      topology                Show or change the links between agents.
+      tasks                   Add, claim, complete and list tasks.
+      send                    Send a message and print its ID.
+      inbox                   Show, receive or acknowledge an agent's messages.
+      reserve                 Reserve files or names and print the token.
+      release                 Release a reservation.
+      reservations            List reservations with their holders and purposes.
       guard                   Refuse edits of files that another agent has reserved.
-      ask                     Ask a person something; prints the question's id.
-      questions               List what agents ask of people.
-      answer                  Answer a question of an agent, as a person.
-      propose                 Put something to the vote; prints the proposal's id.
+      ask                     Ask a person a question and print its ID.
+      questions               List the questions that agents have asked.
+      answer                  Answer an agent's question.
+      propose                 Start a vote and print the proposal ID.
       vote                    Vote on a proposal, or change a vote.
-      proposals               List proposals and how they stand, or show one of
-                              them.
-      replicas                List a swarm's offline replicas and their refused
-                              writes, and close replicas.
-      mcp                     Give a language model the swarm as tools, over
-                              standard input and output.
-      where                   Show which folder or hub is used here, how it was
-                              found, and what else there is.
-      log                     Print the journal's entries: what each agent asked
-                              for, and the outcome.
-      check                   Verify a data folder.
-      skip                    Go on without an entry that cannot be read.
-      backup                  Copy all swarms of a data folder into one file.
-      restore                 Make a data folder out of a backup.
-      move                    Take swarms from a data folder to servers that
-                              several hubs share, or back.
-      export                  Write a swarm's whole journal as text, one JSON
-                              document on each line.
-      import                  Make a swarm from an export.
+      proposals               List and inspect proposals.
+      replicas                Manage offline replicas and their rejected writes.
+      mcp                     Run an MCP server over standard input and output.
+      where                   Show which data folder or hub is in use, and why.
+      log                     Print journal entries and their outcomes.
+      check                   Check a data folder for damage.
+      skip                    Skip a journal entry that cannot be read.
+      backup                  Back up all swarms in a data folder to one file.
+      restore                 Restore a data folder from a backup.
+      move                    Move swarms between data folders and NATS servers.
+      export                  Export a swarm's journal as JSON Lines.
+      import                  Create a swarm from an export.
 
       See 'moai-flow help <subcommand>' for detailed help.
 

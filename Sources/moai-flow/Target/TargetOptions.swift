@@ -52,7 +52,7 @@ struct TargetOptions: ParsableArguments {
   /// The option, else the variable of the environment; an empty variable counts as absent.
   static func value(_ option: String?, or variable: String) -> String? {
     if let option { return option }
-    let value = ProcessInfo.processInfo.environment[variable] ?? ""
+    let value = getenv(variable).map { String(cString: $0) } ?? ""
     return value.isEmpty ? nil : value
   }
 
