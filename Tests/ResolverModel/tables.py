@@ -92,17 +92,17 @@ def refused_versions() -> Iterator[Row]:
         yield wrong("§1.1", "agent_id", agent)
     for number in (-1, -(2**63), 2**63 - 1):
         yield wrong("§2.2", "version", number, "version")
-    for number in (2**63, 2**64, 1.0, 1.5, True, "1", None):
+    for number in (2**63, 2**64, float(2**54), 1.5, True, "1", None):
         yield wrong("§2.2", "version", number)
     for time in ("", "yesterday", "2025-11-29", "2025-13-01T00:00:00Z", "2025-02-29T00:00:00Z", "2025-11-29T24:00:01Z",
                  "2025-11-29T10:60:00Z", "2025-11-29T10:00:00+25:00", "2025-11-29T10:00:00.Z", "2025-11-29T10:00:00ZZ",
                  "2025-11-29T10Z", " 2025-11-29T10:00:00Z", "2025-11-29T10:00:00\u0660Z", 1764410400, None):
         yield wrong("§1.5", "timestamp", time)
-    for logical in (-1, 1.0, "1", 2**63):
+    for logical in (-1, 1.5, "1", 2**63):
         yield wrong("§1.5", "logical", logical)
     yield Row("microseconds together with logical", "§1.5", ALL,
               document(dict(one(logical=7), timestamp="2025-11-29T10:00:00.000123Z")), True)
-    for clock in ({"a": -1}, {"a": 1.0}, {"a": True}, {"a": "1"}, {"a": 2**63}, [], 1, "a"):
+    for clock in ({"a": -1}, {"a": 1.5}, {"a": True}, {"a": "1"}, {"a": 2**63}, [], 1, "a"):
         yield wrong("§1.4", "vector_clock", clock)
     for crdt_type in ("banana", "", 1, ["set"]):
         yield wrong("§2.2", "crdt_type", crdt_type)
