@@ -131,6 +131,9 @@ class MCPTests(ServerTests):
         self.assertIn(second["id"], str(await ok("task_list", brief=True, state="waiting")))
         for task in (second, first):
             await ok("task_cancel", id=task["id"])
+        dead = (await ok("task_list", state="dead"))["tasks"][0]
+        self.assertEqual((await ok("task_requeue", id=dead["id"]))["state"], "ready")
+        await ok("task_cancel", id=dead["id"])
         held = await ok("reserve", files=[f"{name}.swift"])
         self.assertEqual((await ok("reservations_list", file=f"{name}.swift"))["reservations"][0]["agent_id"], name)
         await ok("release", token=held["token"])
