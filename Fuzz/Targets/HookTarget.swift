@@ -1,7 +1,7 @@
 import MoaiFlow
 import MoaiFlowWorkspace
 
-/// What a coding agent passes to a hook: a JSON object, and inside it the text of a shell command.
+/// A hook's input: a JSON object, and inside it the text of a shell command.
 package enum HookTarget: FuzzTarget {
   package static let name = "hook"
   package static let words = [

@@ -11,7 +11,7 @@ extension FilePattern {
   ///
   /// Expanding the result again adds nothing.
   ///
-  /// - Throws: if the text is no valid pattern, or has more than 64 alternatives.
+  /// - Throws: if the text is not a valid pattern, or has more than 64 alternatives.
   public static func expanding(_ text: String) throws(NameError) -> [FilePattern] {
     var patterns: [FilePattern] = []
     for alternative in try alternatives(in: text) {
@@ -162,7 +162,7 @@ extension FilePattern {
       let length = scalars[index] == "\\" ? 2 : 1
       if scalars[index] == "[" {
         let contents = scalars[(index + 1)...].prefix { $0 != "]" && $0 != "/" }
-        // `[!a]`, `[0-9]` and `*.[ch]` are no file names.
+        // `[!a]`, `[0-9]` and `*.[ch]` are not file names.
         let isRange = contents.count == 3 && contents.dropFirst().first == "-"
         let isExtension = scalars[..<index].reversed().starts(with: ".*".unicodeScalars)
         if contents.first != "!", contents.first != "^", !isRange, !isExtension { mayBeName = true }

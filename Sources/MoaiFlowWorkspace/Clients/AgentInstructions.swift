@@ -19,7 +19,7 @@ enum AgentInstructions {
   /// For an `AGENTS.md` that `init` creates next to a `CLAUDE.md`. Some clients read only the first of the two.
   static let textWithPointer = text + "\n\nThis project's own rules are in `CLAUDE.md`. Read that file too."
 
-  /// What release 80292beb wrote. `init` replaces it and `init --undo` removes it.
+  /// The text of release 80292beb. `init` replaces it and `init --undo` removes it.
   static let releasedText = """
     ## Other agents
 

@@ -18,7 +18,7 @@ package struct CodingAgent: Sendable {
   let userInstructions: (@Sendable (SetupScope) -> String)?
   /// What `init` adds to its configuration files.
   package let files: @Sendable (SetupScope) -> [SetupWish]
-  /// What the user must still do, as the rest of a sentence that begins with the title.
+  /// The user's next step, as the rest of a sentence that begins with the title.
   package let nextStep: String
   /// Reads the client's own state for reasons why it would not run the server or the hooks. Nil if that is not possible.
   var obstacles: (@Sendable (SetupScope) -> [Finding])?

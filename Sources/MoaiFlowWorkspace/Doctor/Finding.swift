@@ -14,7 +14,7 @@ package struct Finding: Sendable {
   /// Such as `swarm`, `hub` or a client's title.
   package let subject: String
   package let text: String
-  /// What to do next.
+  /// The next step for the user.
   package let step: String?
 
   package static func good(_ subject: String, _ text: String) -> Finding {

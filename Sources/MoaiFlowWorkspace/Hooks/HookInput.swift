@@ -89,7 +89,7 @@ package struct HookInput: Sendable {
 
   // MARK: Output
 
-  /// What a pre-tool hook prints. Nil if it prints nothing.
+  /// The output of a pre-tool hook. Nil if it prints nothing.
   ///
   /// - Parameter refusal: the reason to refuse the tool call, or nil to allow it.
   package func decision(refusal: String?) -> StateValue? {
@@ -110,7 +110,7 @@ package struct HookInput: Sendable {
     }
   }
 
-  /// What a hook prints to add text to the model's context. Nil if it prints nothing.
+  /// The output that adds text to the model's context. Nil if it prints nothing.
   ///
   /// - Parameter event: the event's name, if the input has none.
   package func context(_ text: String?, event: String) -> StateValue? {

@@ -20,7 +20,7 @@ package struct ShellScanner {
     package var depth = 0
   }
 
-  /// What the next word is for.
+  /// The role of the next word.
   private enum Role: Equatable {
     case argument, output, ignored
     case delimiter(stripsTabs: Bool)

@@ -86,7 +86,7 @@ extension HookInput {
     SmallFile.name(for: (sessionID ?? "") + "\n" + (text("tool_use_id") ?? JSONWriter.text(toolArguments)))
   }
 
-  /// What a response of the swarm's `reserve` or `task_claim` shows about the agent that made the call.
+  /// The calling agent, as a response of the swarm's `reserve` or `task_claim` identifies it.
   package enum Holder: Equatable, Sendable {
     case agent(AgentID)
     /// A claim's response names no agent, but the swarm knows who holds this lease.
