@@ -86,7 +86,7 @@ public struct Hub: Sendable {
     context.streams.endAll()
     context.waits.endAll()
     await context.swarms.close()
-    context.shortWorkers.end()
+    context.shortWorkers.shutdown()
     try outcome.get()
   }
 

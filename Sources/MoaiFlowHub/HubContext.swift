@@ -25,7 +25,7 @@ final class HubContext: Sendable {
   let requests = OpenRequests()
   let meters = RequestMeters()
   let date = HTTPDateCache()
-  let shortWorkers: ShortWorkers
+  let shortWorkers = ShortWorkers()
   let mcpSessions: MCPSessions
   let logger: Logger
   private let ready = Atomic(false)
@@ -46,7 +46,6 @@ final class HubContext: Sendable {
     }
     sharedSettings = (store as? any SharedNotes).map { SharedSettings($0, configuration, logger: logger) }
     streams = StreamRegistry(limit: configuration.streams)
-    shortWorkers = ShortWorkers(relay: store is any SharedNotes ? .shared : nil)
     noteRequest()
   }
 

@@ -41,8 +41,6 @@ package final class NATSConnection: Sendable {
       /// The message, and the subject on which the servers publish it again once it is stored.
       let echo: (subject: String, bytes: [UInt8])?
       let caller: CheckedContinuation<[Message]?, Never>
-      /// On which the caller runs: the thread that hears the echo is lent to it.
-      let relay = Relay.current
       var answers: [Message] = []
       var heardAt = ContinuousClock.now
     }
@@ -78,7 +76,6 @@ package final class NATSConnection: Sendable {
   private let options: NATSOptions
   private let warn: @Sendable (String) -> Void
   private let route: Mutex<Route>
-  private let waste: NATSWaste
   private let outbox = NATSOutbox()
   /// What the server took at most when it was last asked, in bytes.
   private let payloadLimit: Atomic<Int>
@@ -91,7 +88,6 @@ package final class NATSConnection: Sendable {
     let line = try NATSLine.open(options)
     (self.options, self.warn) = (options, warn)
     route = Mutex(Route(line: line))
-    waste = NATSWaste(line.library)
     payloadLimit = Atomic(line.largestPayload)
     inbox = "_INBOX.moai\(UInt64.random(in: 1 ... .max))"
     _ = hear("\(inbox).*", { [weak self] message in self?.take(message) })
@@ -162,7 +158,7 @@ package final class NATSConnection: Sendable {
       guard !isClosed else { return old }
       (route.line, route.trouble) = (line, nil)
       for (id, hearer) in route.hearers {
-        route.hearers[id]?.subscription = NATSSubscription(line, hearer.subject, waste, hearer.take)
+        route.hearers[id]?.subscription = NATSSubscription(line, hearer.subject, hearer.take)
       }
       return old
     }
@@ -209,13 +205,8 @@ package final class NATSConnection: Sendable {
       }
       return requests.remove(number)
     }
-    guard let done else { return false }
-    if let relay = done.relay {
-      relay.lend { done.caller.resume(returning: [message]) }
-    } else {
-      done.caller.resume(returning: [message])
-    }
-    return true
+    done?.caller.resume(returning: [message])
+    return done != nil
   }
 
   private func giveUp(_ number: UInt64) {
@@ -252,7 +243,7 @@ package final class NATSConnection: Sendable {
         &message, subject, reply, buffer.baseAddress?.assumingMemoryBound(to: CChar.self), Int32(buffer.count))
     }
     guard status == 0, let message else { return false }
-    defer { waste.take(message) }
+    defer { library.message_destroy(message) }
     for (name, value) in headers { _ = library.header_set(message, name, value) }
     let isSent = line.publish(message)
     if !isSent { renew(line) }
@@ -321,7 +312,7 @@ package final class NATSConnection: Sendable {
     let id = UInt64.random(in: 0 ... .max)
     return route.withLock { route in
       guard !isClosed else { return nil }
-      let subscription = NATSSubscription(route.line, subject, waste, take)
+      let subscription = NATSSubscription(route.line, subject, take)
       route.hearers[id] = Hearer(subject: subject, take: take, end: end, subscription: subscription)
       return id
     }
@@ -335,14 +326,10 @@ final class NATSSubscription: @unchecked Sendable {
   /// Sendable but for the table of functions, which never changes once it is loaded.
   private final class Taker: @unchecked Sendable {
     let library: UnsafePointer<moai_nats>
-    let waste: NATSWaste
     let take: @Sendable (NATSConnection.Message) -> Void
 
-    init(
-      _ library: UnsafePointer<moai_nats>, _ waste: NATSWaste,
-      _ take: @escaping @Sendable (NATSConnection.Message) -> Void
-    ) {
-      (self.library, self.waste, self.take) = (library, waste, take)
+    init(_ library: UnsafePointer<moai_nats>, _ take: @escaping @Sendable (NATSConnection.Message) -> Void) {
+      (self.library, self.take) = (library, take)
     }
   }
 
@@ -350,19 +337,16 @@ final class NATSSubscription: @unchecked Sendable {
   private let subscription: OpaquePointer
 
   /// Nil: the library has given the line up.
-  fileprivate init?(
-    _ line: NATSLine, _ subject: String, _ waste: NATSWaste,
-    _ take: @escaping @Sendable (NATSConnection.Message) -> Void
-  ) {
+  fileprivate init?(_ line: NATSLine, _ subject: String, _ take: @escaping @Sendable (NATSConnection.Message) -> Void) {
     let library = line.library
-    let taker = Unmanaged.passRetained(Taker(library, waste, take)).toOpaque()
+    let taker = Unmanaged.passRetained(Taker(library, take)).toOpaque()
     let subscription = line.subscribe(
       to: subject,
       { _, _, message, closure in
         guard let message, let closure else { return }
         let taker = Unmanaged<Taker>.fromOpaque(closure).takeUnretainedValue()
         taker.take(NATSConnection.Message(message, taker.library.pointee))
-        taker.waste.take(message)
+        taker.library.pointee.message_destroy(message)
       }, taker)
     guard let subscription else {
       Unmanaged<Taker>.fromOpaque(taker).release()

@@ -62,24 +62,6 @@ struct NATSContractTests {
     #expect(await contract.violations() == [])
   }
 
-  @Test("who goes on on the thread that hears the servers can wait for others' entries there, and close the connection")
-  func onTheRelay() async throws {
-    let server = try NATSServer()
-    let (here, there) = (try await Opened(server), try await Opened(server))
-    let (own, other) = (try await here.open(.default), try await there.open(.default))
-    let revisions = try await Task(executorPreference: Relay.shared) {
-      var revisions: [Revision] = []
-      for _ in 0..<50 {
-        _ = try await other.append([[1]])
-        revisions.append(try await own.append([[2]]).firstRevision)
-      }
-      try await here.close()
-      return revisions
-    }.value
-    #expect(revisions == Array(stride(from: 2, through: 100, by: 2)))
-    try await there.close()
-  }
-
   @Test("a deletion that a crash cut short is finished, and nothing else goes")
   func unfinishedDeletion() async throws {
     let server = try NATSServer()

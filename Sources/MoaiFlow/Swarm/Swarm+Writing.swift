@@ -49,11 +49,6 @@ extension Swarm {
         if case .uncertain(let what) = error { await settleByReading(what) } else { step { $0.settle(after: error) } }
       }
       saveCheckpointIfDue()
-      // The relay is for one who writes alone, and not for those who have come meanwhile.
-      if !machine.queue.pending.isEmpty, Relay.current != nil {
-        Task { await writePending() }
-        return
-      }
       if batch.count >= Swarm.crowd, options.writersPatience > .zero { await expectWriters(batch.count) }
     }
     writing.end()

@@ -130,7 +130,7 @@ public actor Swarm {
     defer {
       if !writing.isTaken, !machine.queue.pending.isEmpty {
         writing.begin()
-        Task(executorPreference: Relay.current) { await self.writePending() }
+        Task { await self.writePending() }
       }
       if let expected, machine.queue.pending.count >= expected.count { expected.waiter.end(.woken) }
       if machine.room.count > 0 || alarm.isSet { armAlarm() }

@@ -24,8 +24,6 @@ final class ConnectionUse: ChannelDuplexHandler, RemovableChannelHandler {
   var isAnswering = false {
     didSet { lastUsed = .now() }
   }
-  /// By which that answer may leave without a word to the event loop.
-  let sideDoor = SideDoor()
   /// Called whenever the router has answered all it had.
   var whenAnswered: (() -> Void)?
 
@@ -52,7 +50,6 @@ final class ConnectionUse: ChannelDuplexHandler, RemovableChannelHandler {
     timer?.cancel()
     timer = nil
     whenAnswered = nil
-    shutSideDoor()
   }
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
@@ -82,13 +79,6 @@ final class ConnectionUse: ChannelDuplexHandler, RemovableChannelHandler {
     return sent
   }
 
-  /// Finds out whether the answer has left by the side door. If not, it comes to the event loop.
-  func shutSideDoor() {
-    guard let time = sideDoor.shut() else { return }
-    isAnswering = false
-    lastUsed = time
-  }
-
   private func look(again time: TimeAmount, _ context: ChannelHandlerContext) {
     guard timer == nil else { return }
     timer = context.eventLoop.assumeIsolatedUnsafeUnchecked().scheduleTask(in: time) {
@@ -98,7 +88,6 @@ final class ConnectionUse: ChannelDuplexHandler, RemovableChannelHandler {
   }
 
   private func closeIfIdle(_ context: ChannelHandlerContext) {
-    shutSideDoor()
     let isSlow = onTheirWay > 0 && lastUsed + WholeAnswers.patience > .now()
     let isWaitedFor = isAnswering || isSlow || atRouter > 0
     let left = isWaitedFor ? idleTimeout : lastUsed + idleTimeout - .now()

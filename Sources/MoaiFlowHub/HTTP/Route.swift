@@ -24,8 +24,6 @@ final class Route: Sendable {
   let names: Set<UTF8String>
   /// The names of the segments that the path takes, in order.
   let segments: [String]
-  /// Whether it writes, changes or deletes the key of its path.
-  let writesOneKey: Bool
 
   init(
     _ method: HTTPRequest.Method, _ path: String, _ summary: String, needs permission: Permission,
@@ -45,7 +43,6 @@ final class Route: Sendable {
     segments = path.split(separator: "/").compactMap {
       $0.hasPrefix("{") ? String($0.dropFirst().dropLast()) : nil
     }
-    writesOneKey = permission == .write && isConditional && segments.contains("state_key")
   }
 
   /// Everything that the hub answers.

@@ -46,8 +46,6 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
   /// Requests that were given to somebody.
   private var taken = 0
   private var timer: Scheduled<Void>?
-  /// The socket, once it is known that nothing waits to be sent there; nil again whenever something is sent the ordinary way.
-  private var drainedSocket: CInt?
 
   init(_ hub: HubContext, _ use: ConnectionUse) {
     self.hub = hub
@@ -70,7 +68,6 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
     guard !isOver else { return }
-    use.shutSideDoor()
     guard !isRouters else {
       hasPassed = true
       return context.fireChannelRead(data)
@@ -87,7 +84,6 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
 
   /// A client that has said all it wants to say still waits for its answer.
   func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-    use.shutSideDoor()
     events.append(event)
     tellEvents(context)
   }
@@ -170,7 +166,7 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
     owed = max(0, owed - count)
     guard let bytes = unread.readSlice(length: count) else { return }
     if unread.readableBytes == 0 { unread = ByteBuffer() }
-    (hasPassed, drainedSocket) = (true, nil)
+    hasPassed = true
     context.fireChannelRead(wrapInboundOut(bytes))
   }
 
@@ -244,34 +240,21 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
     use.isAnswering = true
     let measurement = RequestMeasurement(under: hub.meters.active(head.method.rawValue))
     let (loop, handler, hub) = (context.eventLoop, NIOLoopBound(self, eventLoop: context.eventLoop), hub)
-    let door = use.sideDoor
-    let arrival = ShortWorkers.Arrival(
-      time: .now(), request: ArrivedRequest(head, context.channel), route: route, segments: segments, body: body
-    ) { answer in
-      measurement.answered(hub.meters.of(route.path, head.method.rawValue, answer.status))
-      var bytes = answer.bytes(isLast: head.isLast)
-      // Whoever sends it counts it first, so that who has the answer finds it counted.
-      door.send(&bytes, after: measurement.end)
-      guard bytes.readableBytes > 0 else { return }
-      loop.execute { [bytes] in
+    let request = ArrivedRequest(head, context.channel)
+    hub.shortWorkers.submit {
+      let response = await hub.answerWhole(request, by: route, segments, body)
+      measurement.answered(hub.meters.of(route.path, head.method.rawValue, response.status))
+      let bytes = response.bytes(isLast: head.isLast)
+      loop.execute {
+        // The request is counted before the client can see its response.
         measurement.end()
         handler.value.send(bytes, isLast: head.isLast)
       }
     }
-    let isOfStreak = hub.shortWorkers.give(arrival, hub)
-    if isOfStreak, !head.isLast { openSideDoor(context) }
-  }
-
-  /// Lets the answer leave without the event loop, if that has nothing to do behind it, and nothing to send before it.
-  private func openSideDoor(_ context: ChannelHandlerContext) {
-    guard unread.readableBytes == 0, events.isEmpty, !wantsMore, context.channel.isActive else { return }
-    drainedSocket = drainedSocket ?? context.drainedSocket
-    if let drainedSocket { use.sideDoor.open(to: drainedSocket) }
   }
 
   private func send(_ answer: ByteBuffer, isLast: Bool) {
-    use.shutSideDoor()
-    (use.isAnswering, drainedSocket) = (false, nil)
+    use.isAnswering = false
     // The client may have gone.
     guard let context else { return }
     // A short one fits into the socket's buffer.
@@ -286,12 +269,6 @@ final class ShortWay: ChannelDuplexHandler, RemovableChannelHandler {
 extension ChannelHandlerContext {
   /// What waits for the system to take it.
   fileprivate var unsentBytes: Int { (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
-
-  /// The connection's socket; nil: it has none, or something waits to be sent there.
-  fileprivate var drainedSocket: CInt? {
-    guard unsentBytes == 0 else { return nil }
-    return try? pipeline.syncOperations.withUnsafeTransportIfAvailable(of: CInt.self) { $0 }
-  }
 }
 
 extension ArrivedRequest {
