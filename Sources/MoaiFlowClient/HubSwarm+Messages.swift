@@ -38,7 +38,7 @@ extension HubSwarm {
       // A receive that found nothing is over; the next one is another.
       let answer = try await transport.write(
         call(
-          .post, "agents", agent.description, "inbox", "receive", body: body.json, wait: rest, endsWithItsCaller: true),
+          .post, "agents", agent.description, "inbox", "receive", body: body.json, wait: rest, isCancellable: true),
         id: id ?? transport.newID())
       let messages = try answer.reading {
         try $0.list("messages") { fields throws(WireError) in try Message(answer: fields) }

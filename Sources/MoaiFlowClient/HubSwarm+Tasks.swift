@@ -62,7 +62,7 @@ extension HubSwarm {
       ]
       // A claim that found nothing is over; the next one is another.
       let answer = try await transport.write(
-        call(.post, "tasks", "claim", body: body, wait: rest, endsWithItsCaller: true), id: id ?? transport.newID())
+        call(.post, "tasks", "claim", body: body, wait: rest, isCancellable: true), id: id ?? transport.newID())
       let leases = try answer.reading { try $0.list("tasks") { fields throws(WireError) in try Lease(answer: fields) } }
       if !leases.isEmpty || deadline <= .now { return leases }
       await transport.rest(after: begun, until: deadline)

@@ -15,7 +15,7 @@ public struct HubSwarm: Sendable {
   }
 
   /// Shared state for reading.
-  public var state: StateReader { StateReader(connection: self, coordinator: NobodyHere()) }
+  public var state: StateReader { StateReader(connection: self, coordinator: NoOpCoordinator()) }
 
   /// Namespaced memory for reading.
   public var memory: MemoryReader { MemoryReader(connection: self, volatile: volatileMemory) }
@@ -44,11 +44,11 @@ public struct HubSwarm: Sendable {
 
   func call(
     _ method: HubMethod, _ path: String..., query: [(String, String?)] = [], body: StateValue? = nil,
-    wait: Duration = .zero, endsWithItsCaller: Bool = false, marks: [String] = []
+    wait: Duration = .zero, isCancellable: Bool = false, marks: [String] = []
   ) -> HubCall {
     HubCall(
       method, ["v1", "swarms", name.description] + path, query: query, body: body, wait: wait,
-      endsWithItsCaller: endsWithItsCaller, marks: marks)
+      isCancellable: isCancellable, marks: marks)
   }
 }
 
@@ -151,7 +151,7 @@ extension Request {
 }
 
 /// Agents have their sessions with the hub, which asks them itself.
-private struct NobodyHere: Coordinator {
+private struct NoOpCoordinator: Coordinator {
   func agents() async -> [AgentID] { [] }
 
   func send(_ message: AgentMessage, to agent: AgentID) async throws(CoordinatorError) { throw .unknownAgent(agent) }

@@ -86,7 +86,7 @@ public struct Hub: Sendable {
     context.streams.endAll()
     context.waits.endAll()
     await context.swarms.close()
-    context.shortWorkers.shutdown()
+    context.fastPathWorkers.shutdown()
     try outcome.get()
   }
 
@@ -137,11 +137,11 @@ extension Hub {
   /// What stands between the connection's bytes and the router.
   private func channelHandlers() -> [any RemovableChannelHandler] {
     let idleTimeout = TimeAmount.milliseconds(configuration.idleTimeout.milliseconds)
-    let shortWay = configuration.hasShortWay && !configuration.traces ? context : nil
+    let fastPath = configuration.hasShortWay && !configuration.traces ? context : nil
     return [
-      ConnectionUse(idleTimeout: idleTimeout, shortWay: shortWay), DepartureHandler(), ContinueHandler(),
-      WholeAnswers(),
-      ParserProblems(), SlowRequests(limit: idleTimeout, discardedBytes: configuration.discardedBytes),
+      IdleTimeoutHandler(idleTimeout: idleTimeout, fastPath: fastPath), ClientDisconnectHandler(), ContinueHandler(),
+      ResponseCoalescer(),
+      ParserErrorHandler(), BodyTimeoutHandler(limit: idleTimeout, discardedBytes: configuration.discardedBytes),
     ]
   }
 

@@ -25,7 +25,7 @@ final class HubContext: Sendable {
   let requests = OpenRequests()
   let meters = RequestMeters()
   let date = HTTPDateCache()
-  let shortWorkers = ShortWorkers()
+  let fastPathWorkers = FastPathWorkers()
   let mcpSessions: MCPSessions
   let logger: Logger
   private let ready = Atomic(false)

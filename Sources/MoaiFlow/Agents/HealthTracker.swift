@@ -186,7 +186,7 @@ package struct HealthTracker: Sendable {
   }
 
   /// The same for what another hub was told. What this one was told itself may last longer.
-  mutating func take(_ vouching: AgentVouching, at now: Int64) {
+  mutating func take(_ vouching: ForwardedGracePeriod, at now: Int64) {
     let end = now + min(vouching.milliseconds, Heartbeat.longestBusy)
     if let known = agents[vouching.agent], known.vouchedUntil ?? .min < end {
       agents[vouching.agent]?.vouchedUntil = end
@@ -205,7 +205,7 @@ package struct HealthTracker: Sendable {
   }
 
   /// Whether the last connection has ended that the agent kept for as long as its client lived.
-  func hasLeft(_ agent: AgentID) -> Bool { connections[agent]?.endedAt != nil }
+  func isDisconnected(_ agent: AgentID) -> Bool { connections[agent]?.endedAt != nil }
 
   /// Whether the agent was heard just now, whatever the journal says.
   ///
@@ -226,7 +226,7 @@ package struct HealthTracker: Sendable {
   }
 
   /// Takes what another hub heard; what was heard here since is newer.
-  mutating func hear(_ sign: AgentSign, at now: Int64) -> HealthReport? {
+  mutating func hear(_ sign: ForwardedHeartbeat, at now: Int64) -> HealthReport? {
     let instant = now - sign.silence
     guard let index = agents.index(forKey: sign.agent), agents.values[index].lastSign ?? .min < instant else {
       return nil
@@ -236,7 +236,7 @@ package struct HealthTracker: Sendable {
 
   /// Who was heard lately, and how long ago, and for whom somebody vouches. Each is told twice, since a message may be lost, and
   /// who will be silent for longer again and again.
-  mutating func takeSigns(at now: Int64) -> (signs: [AgentSign], vouchings: [AgentVouching]) {
+  mutating func takeSigns(at now: Int64) -> (signs: [ForwardedHeartbeat], vouchings: [ForwardedGracePeriod]) {
     var recent = heard[0].union(heard[1])
     var vouched = recent.intersection(announcers)
     heard = [[], heard[0]]
@@ -249,15 +249,15 @@ package struct HealthTracker: Sendable {
       // The silence of the others counts: a sign that comes again must not make them seem healthy.
       recent.formUnion(announcers.filter { agents[$0]?.detector.isBusy(at: now) ?? false })
     }
-    let vouchings = vouched.sorted().compactMap { agent -> AgentVouching? in
+    let vouchings = vouched.sorted().compactMap { agent -> ForwardedGracePeriod? in
       guard let end = agents[agent]?.vouchedUntil, end > now else { return nil }
-      return AgentVouching(agent: agent, milliseconds: end - now)
+      return ForwardedGracePeriod(agent: agent, milliseconds: end - now)
     }
-    let signs = recent.sorted().compactMap { agent -> AgentSign? in
+    let signs = recent.sorted().compactMap { agent -> ForwardedHeartbeat? in
       guard let watched = agents[agent], let sign = watched.lastSign else { return nil }
       var heartbeat = watched.heartbeat
       heartbeat.busyMilliseconds = watched.detector.busyUntil.flatMap { $0 > sign ? $0 - sign : nil }
-      return AgentSign(agent: agent, silence: max(0, now - sign), heartbeat: heartbeat)
+      return ForwardedHeartbeat(agent: agent, silence: max(0, now - sign), heartbeat: heartbeat)
     }
     return (signs, vouchings)
   }

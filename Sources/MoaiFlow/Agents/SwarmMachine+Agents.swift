@@ -108,7 +108,7 @@ extension SwarmMachine {
       accept(entry(.journal(.tick)))
     }
     // Whoever waits for an answer is there. A command that waits in the background may outlive the client that tells of its life.
-    for agent in room.agents where !health.hasLeft(agent) { hearStream(of: agent) }
+    for agent in waitQueues.agents where !health.isDisconnected(agent) { hearStream(of: agent) }
     let (reports, silent) = health.advance(to: instant.monotonic)
     if !reports.isEmpty { tell(.health(reports)) }
     let suspects = silent + askSilentHolders().filter { !silent.contains($0) }

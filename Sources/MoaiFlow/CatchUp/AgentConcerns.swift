@@ -42,11 +42,11 @@ extension AgentPresence {
   public func concerns(
     since: Cursor? = nil, key: String? = nil, waiting limit: Duration = .zero
   ) async throws(SwarmError) -> AgentConcerns {
-    try await connection.run(ConcernsErrand(agent: agent, since: since, key: key, patience: limit))
+    try await connection.run(ConcernsOperation(agent: agent, since: since, key: key, patience: limit))
   }
 }
 
-private struct ConcernsErrand: FacetErrand {
+private struct ConcernsOperation: FacetErrand {
   let agent: AgentID
   let since: Cursor?
   let key: String?
@@ -54,7 +54,7 @@ private struct ConcernsErrand: FacetErrand {
 
   func work(id: CommandID) -> Work { Work(agent: agent, since: since, keys: key.map { [UTF8String($0)] } ?? []) }
 
-  var call: FacetCall {
+  var call: RemoteRequest {
     let wait = patience > .zero ? "\(patience.milliseconds)" : nil
     return .get(
       "agents", "\(agent)", "concerns",
@@ -63,7 +63,7 @@ private struct ConcernsErrand: FacetErrand {
 
   func answer(_ fields: WireObject) throws(WireError) -> AgentConcerns { try AgentConcerns.form.read(fields) }
 
-  struct Work: Errand {
+  struct Work: LocalOperation {
     let agent: AgentID?
     let since: Cursor?
     let keys: [UTF8String]
@@ -73,14 +73,14 @@ private struct ConcernsErrand: FacetErrand {
     }
 
     mutating func step(
-      _ news: ErrandNews, in swarm: inout SwarmMachine
-    ) throws(SwarmError) -> ErrandStep<AgentConcerns> {
+      _ news: OperationEvent, in swarm: inout SwarmMachine
+    ) throws(SwarmError) -> OperationStep<AgentConcerns> {
       if let stopped = swarm.stopped { throw stopped }
       guard let agent else { return .read }
       guard swarm.core.roster[agent] != nil else { throw .refused(.agent(.unknown(agent))) }
       let kinds = swarm.concerns(of: agent, since: since, keys: keys)
       var isOver = !kinds.isEmpty
-      if case .gaveUp = news { isOver = true }
+      if case .timedOut = news { isOver = true }
       guard !isOver else {
         let known = since.flatMap { $0.epoch == swarm.epoch ? $0.revision : nil }
         let lost = swarm.core.tasks.lost.losses(
@@ -136,7 +136,7 @@ extension SwarmMachine {
       })
     // It may all be taken, and not acknowledged yet: there is nothing to read then.
     if found.contains(.message), core.mail.boxes[agent]?.hasNews(at: now) != true { found.remove(.message) }
-    if fedAt > known ?? -1, notice(for: agent).tasks > 0 { found.insert(.task) }
+    if lastClaimableAt > known ?? -1, notice(for: agent).tasks > 0 { found.insert(.task) }
     if reservationQueue.hasWish(of: agent) {
       let held = core.reservations.holdings(core.tasks)
       // It may have it by a task, or through another hub.

@@ -18,11 +18,12 @@ public struct AgentNotice: Sendable, Hashable {
 
 /// Looks at one agent's part of a swarm.
 struct AgentLook<Answer: Sendable>: FacetErrand {
-  struct Work: Errand {
+  struct Work: LocalOperation {
     let agent: AgentID
     let look: @Sendable (inout SwarmMachine, AgentID) -> Answer
 
-    mutating func step(_ news: ErrandNews, in swarm: inout SwarmMachine) throws(SwarmError) -> ErrandStep<Answer> {
+    mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
+    {
       if let stopped = swarm.stopped { throw stopped }
       return .done(look(&swarm, agent))
     }
@@ -35,7 +36,7 @@ struct AgentLook<Answer: Sendable>: FacetErrand {
   let look: @Sendable (inout SwarmMachine, AgentID) -> Answer
 
   func work(id: CommandID) -> Work { Work(agent: agent, look: look) }
-  var call: FacetCall { .get("agents", "\(agent)", name) }
+  var call: RemoteRequest { .get("agents", "\(agent)", name) }
   func answer(_ fields: WireObject) throws(WireError) -> Answer { try record.read(fields) }
 }
 

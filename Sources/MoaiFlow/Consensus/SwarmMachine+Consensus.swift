@@ -136,7 +136,7 @@ extension SwarmMachine {
   /// Wakes and tells whoever waits for what an entry did to proposals.
   mutating func publishProposals(_ applied: SwarmState.Applied) {
     for (index, news) in applied.consensusNews.enumerated() {
-      if news.isDecided { room.wake(at: .decision(news.proposal)) }
+      if news.isDecided { waitQueues.wake(at: .decision(news.proposal)) }
       // While many wait for others, one that was just decided may be the oldest that can be forgotten.
       guard let record = core.proposals[news.proposal] else { continue }
       guard !consensusListeners.isEmpty else { continue }
@@ -178,7 +178,7 @@ extension SwarmMachine {
 
 extension ProposalTable {
   /// What can never come true again needs no entry.
-  func hopelessness(of command: ConsensusCommand, by agent: AgentID) -> ConsensusRefusal? {
+  func permanentRefusal(of command: ConsensusCommand, by agent: AgentID) -> ConsensusRefusal? {
     guard case .vote(let id, _, _) = command else { return nil }
     do throws(ConsensusRefusal) {
       let record = try open(id)

@@ -132,7 +132,7 @@ extension KeyExplanation.Part {
 
 extension SwarmMachine {
   /// Costs a replay of the journal, and the memory of another swarm beside the last few writes of each part of the key.
-  func explanation(_ query: ExplanationQuery) throws(SwarmError) -> ErrandStep<Answer> {
+  func explanation(_ query: ExplanationQuery) throws(SwarmError) -> OperationStep<Answer> {
     guard query.limit > 0 else { throw .invalid(field: "/limit", "must be at least 1, not \(query.limit)") }
     let (end, horizon) = (core.revision, horizon)
     return .find { journal async throws(SwarmError) in

@@ -50,7 +50,7 @@ extension SwarmMachine {
   private static let historyLimit = 1_000
 
   /// Costs a replay of the journal up to the newest change in the page, and the memory of another swarm beside the page.
-  func history(_ query: HistoryQuery) throws(SwarmError) -> ErrandStep<Answer> {
+  func history(_ query: HistoryQuery) throws(SwarmError) -> OperationStep<Answer> {
     guard query.limit > 0 else { throw .invalid(field: "/limit", "must be at least 1, not \(query.limit)") }
     let (head, horizon) = (core.revision, horizon)
     let end = if let before = query.before { try resolve(before, field: "/before") - 1 } else { head }

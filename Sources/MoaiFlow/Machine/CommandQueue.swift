@@ -4,7 +4,7 @@ struct CommandQueue: Sendable {
     let entry: Entry
     let payload: [UInt8]
     /// Whether the caller is to see what the entry left.
-    let isLooking: Bool
+    let readsBack: Bool
     /// Told once, when the entry is applied or it is certain that it will not be.
     let reply: @Sendable (Result<Aftermath, SwarmError>) -> Void
 
@@ -119,7 +119,7 @@ struct CommandQueue: Sendable {
 /// Commands whose append failed in a way that leaves its outcome open, while the journal cannot tell either.
 ///
 /// Each may be found in the journal later, so none of them may be called refused, however often it is sent again.
-struct AppendDoubt: Sendable {
+struct UncertainAppend: Sendable {
   private struct Name: Hashable {
     let author: AgentID
     let id: CommandID

@@ -1,11 +1,11 @@
 import MoaiCRDT
 
-/// What a facet does for its callers, in its own words: a swarm in this process does it as an ``Errand``, a hub is asked over HTTP.
+/// What a facet does for its callers, in its own words: a swarm in this process does it as an ``LocalOperation``, a hub is asked over HTTP.
 ///
 /// A new facet says both here, and no connection has to know of it. The faces for users are made of these.
 package protocol FacetErrand: Sendable {
   associatedtype Answer: Sendable
-  associatedtype Work: Errand where Work.Answer == Answer
+  associatedtype Work: LocalOperation where Work.Answer == Answer
 
   /// How a swarm does it itself.
   ///
@@ -14,7 +14,7 @@ package protocol FacetErrand: Sendable {
   /// How long it may wait for something to happen.
   var patience: Duration { get }
   /// How a hub is asked for it.
-  var call: FacetCall { get }
+  var call: RemoteRequest { get }
   /// Reads the hub's answer.
   func answer(_ fields: WireObject) throws(WireError) -> Answer
 }
@@ -24,7 +24,7 @@ extension FacetErrand {
 }
 
 /// A request to a hub, below its swarm.
-package struct FacetCall: Sendable {
+package struct RemoteRequest: Sendable {
   package enum Kind: Sendable {
     case question
     /// It is done once under its id, by this method.
@@ -37,12 +37,12 @@ package struct FacetCall: Sendable {
   package let query: [(String, String?)]
   package let body: StateValue?
 
-  package static func get(_ path: String..., query: [(String, String?)] = []) -> FacetCall {
-    FacetCall(kind: .question, path: path, query: query, body: nil)
+  package static func get(_ path: String..., query: [(String, String?)] = []) -> RemoteRequest {
+    RemoteRequest(kind: .question, path: path, query: query, body: nil)
   }
 
-  package static func post(_ path: String..., id: CommandID?, body: StateValue) -> FacetCall {
-    FacetCall(kind: .command("POST", id), path: path, query: [], body: body)
+  package static func post(_ path: String..., id: CommandID?, body: StateValue) -> RemoteRequest {
+    RemoteRequest(kind: .command("POST", id), path: path, query: [], body: body)
   }
 }
 
@@ -70,21 +70,21 @@ extension Swarm: FacetConnection {
 // MARK: - The usual work
 
 /// Looks at the state.
-package struct Look<Answer: Sendable>: Errand {
+package struct ReadOperation<Answer: Sendable>: LocalOperation {
   private let look: @Sendable (SwarmState) throws(SwarmError) -> Answer
 
   package init(_ look: @escaping @Sendable (SwarmState) throws(SwarmError) -> Answer) { self.look = look }
 
   package mutating func step(
-    _ news: ErrandNews, in swarm: inout SwarmMachine
-  ) throws(SwarmError) -> ErrandStep<Answer> {
+    _ news: OperationEvent, in swarm: inout SwarmMachine
+  ) throws(SwarmError) -> OperationStep<Answer> {
     if case .some(let error) = swarm.stopped, error != .closed { throw error }
     return .done(try look(swarm.core))
   }
 }
 
 /// Performs a command, once under its id.
-package struct Performance<Answer: Sendable>: Errand {
+package struct CommandOperation<Answer: Sendable>: LocalOperation {
   private let author: AgentID
   private let via: AgentID?
   private let id: CommandID
@@ -104,12 +104,12 @@ package struct Performance<Answer: Sendable>: Errand {
   }
 
   package mutating func step(
-    _ news: ErrandNews, in swarm: inout SwarmMachine
-  ) throws(SwarmError) -> ErrandStep<Answer> {
+    _ news: OperationEvent, in swarm: inout SwarmMachine
+  ) throws(SwarmError) -> OperationStep<Answer> {
     switch news {
     case .applied(let aftermath): return .done(try answer(aftermath.outcome))
     case .failed(let error): throw error
-    case .begun, .read, .woken, .gaveUp, .abandoned: break
+    case .begun, .read, .woken, .timedOut, .abandoned: break
     }
     if let stopped = swarm.stopped { throw stopped }
     // The hash tells the epoch, too: of what was done before a restore, the one of then.

@@ -91,23 +91,23 @@ extension SwarmMachine {
   /// Wakes who waits for the entry, and hands what it changed to every reader that wants it; forgets readers that have
   /// left or fallen behind.
   mutating func publish(_ applied: SwarmState.Applied) {
-    room.wake(at: .revision(core.revision))
+    waitQueues.wake(at: .revision(core.revision))
     let isOnlyLoss = applied.agentEvent == nil && applied.arrivals.isEmpty && applied.consensusNews.isEmpty
     tell(applied.losses, areLast: isOnlyLoss)
     if let event = applied.agentEvent {
       publish(event)
       if event.kind == .recovered { lookAgain(for: event.agent) }
     }
-    if applied.hasNewEnd { for task in core.tasks.ended(at: core.revision) { room.wake(at: .end(task)) } }
+    if applied.hasNewEnd { for task in core.tasks.ended(at: core.revision) { waitQueues.wake(at: .end(task)) } }
     if applied.feedsClaims || applied.freesReservations && core.tasks.nameFiles {
-      fedAt = core.revision
+      lastClaimableAt = core.revision
       wakeClaimers()
     } else if case .task(.claimed) = applied.outcome.result {
       // Others who could do the same task may have been woken in place of who can do another one.
       wakeClaimers()
     }
-    if applied.freesReservations { room.wake(at: .reservations) }
-    if case .question(.ended(let question)) = applied.outcome.result { room.wake(at: .question(question)) }
+    if applied.freesReservations { waitQueues.wake(at: .reservations) }
+    if case .question(.ended(let question)) = applied.outcome.result { waitQueues.wake(at: .question(question)) }
     fulfilWishes(by: applied)
     wakeConcerned(by: applied)
     publishProposals(applied)
@@ -149,15 +149,15 @@ extension SwarmMachine {
 
   /// Wakes those who wait for anything, if an entry did something of which they are told: else each of them would look for nothing.
   private mutating func wakeConcerned(by applied: SwarmState.Applied) {
-    guard room.awaitsAnything else { return }
+    guard waitQueues.hasConcernWaiters else { return }
     if applied.concernsAgents {
-      for keys in [false, true] { room.wake(at: .concerns(keys: keys)) }
+      for keys in [false, true] { waitQueues.wake(at: .concerns(keys: keys)) }
       return
     }
-    if !applied.changes.isEmpty { room.wake(at: .concerns(keys: true), supply: .max, in: &core, at: now) }
+    if !applied.changes.isEmpty { waitQueues.wake(at: .concerns(keys: true), supply: .max, in: &core, at: now) }
     if case .message(.received) = applied.outcome.result {
       // What was taken comes back at another time.
-      for keys in [false, true] { room.wake(at: .concerns(keys: keys), for: applied.author) }
+      for keys in [false, true] { waitQueues.wake(at: .concerns(keys: keys), for: applied.author) }
     }
   }
 

@@ -5,14 +5,14 @@ extension SwarmMachine {
   /// Puts a command into the queue, or answers at once why not.
   ///
   /// - Parameters:
-  ///   - isLooking: whether the answer shows what the entry left.
+  ///   - readsBack: whether the answer shows what the entry left.
   ///   - reply: told once, and must not wait.
   @inline(never)  // Tools/async-frames
   mutating func accept(
-    _ entry: Entry, isLooking: Bool = false,
+    _ entry: Entry, readsBack: Bool = false,
     _ reply: @escaping @Sendable (Result<Aftermath, SwarmError>) -> Void = { _ in }
   ) {
-    let item = CommandQueue.Item(entry: entry, payload: entry.encoded(), isLooking: isLooking, reply: reply)
+    let item = CommandQueue.Item(entry: entry, payload: entry.encoded(), readsBack: readsBack, reply: reply)
     let bytes = item.payload.count
     // In a batch it would hold up what others send, or be held up by it for ever.
     if let error = options.refusal(ofBytes: bytes) { return reply(.failure(error)) }
@@ -41,9 +41,9 @@ extension SwarmMachine {
     publish(applied)
     let item = queue.takeWritten(entry)
     // What other hubs write is looked at, too: one of them may go, and its clients come here with what they were not answered.
-    let isKept = item?.isLooking != false && applied.outcome.keyLeftSmall(in: core.state) != nil
-    let isLooking = (item?.isLooking ?? isKept) && !applied.outcome.isRepeat
-    let answers = isLooking ? answers(about: entry.command.agent, applied.outcome) : nil
+    let isKept = item?.readsBack != false && applied.outcome.keyLeftSmall(in: core.state) != nil
+    let readsBack = (item?.readsBack ?? isKept) && !applied.outcome.isRepeat
+    let answers = readsBack ? answers(about: entry.command.agent, applied.outcome) : nil
     if isKept, let answers { latestWrites.note(answers, to: entry.author, at: revision) }
     return item.map { CommandQueue.Answer(item: $0, aftermath: Aftermath(applied.outcome, answers)) }
   }
@@ -94,7 +94,7 @@ extension SwarmMachine {
     let known = core.revision
     guard loaded.revision > known else { return }
     core = loaded
-    fedAt = core.revision
+    lastClaimableAt = core.revision
     (checkpointRevision, savedRevision) = (checkpoint, checkpoint)
     self.floor = max(self.floor, floor)
     (bytesSinceCheckpoint, isSaving) = (0, false)
@@ -104,7 +104,7 @@ extension SwarmMachine {
     tellUnseen(after: known)
     for subscriber in subscribers { subscriber.sink.overflow() }
     subscribers = []
-    room.wakeAll()
+    waitQueues.wakeAll()
     while let item = queue.written.first,
       let outcome = core.outcome(of: item.entry.id, by: item.entry.author, requestHash: item.entry.requestHash)
     {
@@ -139,7 +139,7 @@ extension SwarmMachine {
   mutating func leaveInDoubt(_ what: String, after error: JournalError) {
     if case .corrupt = error { stop(SwarmError(error)) }
     let rest = queue.takeRest()
-    doubt = AppendDoubt(rest.map(\.entry), cause: what)
+    doubt = UncertainAppend(rest.map(\.entry), cause: what)
     for item in rest { item.reply(.failure(.outcomeUnknown(what))) }
   }
 

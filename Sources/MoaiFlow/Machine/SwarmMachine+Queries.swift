@@ -1,16 +1,16 @@
 import MoaiCRDT
 
 /// Answers a query, once what it waits for has happened.
-struct QueryErrand: Errand {
+struct QueryOperation: LocalOperation {
   private let query: Query
   /// Whether entries were asked for that end the voting.
   private var hasSettled = false
 
   init(_ query: Query) { self.query = query }
 
-  mutating func step(_ news: ErrandNews, in swarm: inout SwarmMachine) throws(SwarmError) -> ErrandStep<Answer> {
+  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer> {
     if case .some(let error) = swarm.stopped, error != .closed { throw error }
-    let mayWait = if case .gaveUp = news { false } else { swarm.stopped == nil }
+    let mayWait = if case .timedOut = news { false } else { swarm.stopped == nil }
     switch query {
     case .task(let task, let limit) where mayWait && limit > .zero:
       if let record = swarm.core.tasks[task], !record.state.isFinal { return .wait(.init(place: .end(task))) }
@@ -39,7 +39,7 @@ extension Query {
 }
 
 extension SwarmMachine {
-  mutating func answer(_ query: Query) throws(SwarmError) -> ErrandStep<Answer> {
+  mutating func answer(_ query: Query) throws(SwarmError) -> OperationStep<Answer> {
     switch query {
     case .value(let key, nil):
       return .done(.value(core.state.reading(of: key, agents: core.agents, cursor: cursor)))
@@ -79,7 +79,7 @@ extension SwarmMachine {
   }
 
   /// A value as it was. The journal is asked only if the key has changed since.
-  private func value(of key: StateKey, at reference: RevisionReference) throws(SwarmError) -> ErrandStep<Answer> {
+  private func value(of key: StateKey, at reference: RevisionReference) throws(SwarmError) -> OperationStep<Answer> {
     let revision = try resolve(reference)
     try requireKept(revision)
     let cursor = Cursor(epoch: epoch, revision: revision)
@@ -115,10 +115,10 @@ extension SwarmMachine {
 }
 
 /// Waits until everything up to a revision is applied, whoever wrote it (rule §5.7).
-struct FreshnessErrand: Errand {
+struct FreshnessOperation: LocalOperation {
   let reference: RevisionReference
 
-  mutating func step(_ news: ErrandNews, in swarm: inout SwarmMachine) throws(SwarmError) -> ErrandStep<Void> {
+  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Void> {
     let revision: Revision
     switch reference {
     case .cursor(let cursor) where cursor.epoch != swarm.epoch:
@@ -129,7 +129,7 @@ struct FreshnessErrand: Errand {
     guard revision >= 0 else { throw .invalid(field: "/at_least", "must be 0 or more, not \(revision)") }
     if swarm.core.revision >= revision { return .done(()) }
     if let stopped = swarm.stopped { throw stopped }
-    if case .gaveUp = news { throw .notReached(revision, head: swarm.core.revision) }
+    if case .timedOut = news { throw .notReached(revision, head: swarm.core.revision) }
     return .wait(.init(place: .revision(revision)))
   }
 }

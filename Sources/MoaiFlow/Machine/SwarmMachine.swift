@@ -3,7 +3,7 @@ import MoaiCRDT
 /// One process's side of a swarm, as a value: what the journal says, what waits to be written, who waits for what, and how the
 /// agents are.
 ///
-/// It takes requests, entries and instants, and says what has to happen next: an ``Errand`` asks for an entry, for the journal, or
+/// It takes requests, entries and instants, and says what has to happen next: an ``LocalOperation`` asks for an entry, for the journal, or
 /// for time. Whoever is to know something at once is told through a closure that never waits. Tasks, clocks and the journal belong
 /// to ``Swarm``, the actor around it. So the same things in the same order always come to the same.
 package struct SwarmMachine: Sendable {
@@ -31,7 +31,7 @@ package struct SwarmMachine: Sendable {
   /// What they left, for those that are repeated.
   var latestWrites = LatestWrites()
   /// An append of which nobody knows yet whether it is in the journal.
-  var doubt: AppendDoubt?
+  var doubt: UncertainAppend?
   /// Since when every append fails, by the clock that never goes back.
   var writesFailSince: Int64?
   /// How far the clock of this process is ahead of the journal's, at least, in milliseconds.
@@ -51,20 +51,20 @@ package struct SwarmMachine: Sendable {
   var retirementCheckedAt: Int64?
 
   /// The last entry after which there was more to claim than before, as far as this process knows.
-  var fedAt: Revision = 0
+  var lastClaimableAt: Revision = 0
   /// Who has found nothing to do lately.
   var idle = IdleAgents()
 
   /// When another hub last said that it serves the swarm, too.
-  var companyAt: Int64?
+  var peerSeenAt: Int64?
   /// What the others said of their places.
-  var otherHubs = HubPlaces()
+  var otherHubs = PeerProgress()
 
   /// In which order agents get what others have reserved.
   var reservationQueue = ReservationQueue()
 
   /// Who waits for something to happen, and who is told whatever happens.
-  var room = WaitingRoom()
+  var waitQueues = WaitQueues()
   var subscribers: [FeedSubscriber] = []
   /// From how many on a new one has those looked at that may have left.
   var subscriberLimit = 64
@@ -92,7 +92,7 @@ package struct SwarmMachine: Sendable {
     self.floor = floor
     self.options = options
     epoch = core.epoch
-    fedAt = core.revision
+    lastClaimableAt = core.revision
     health = HealthTracker(options.failureDetection, pauseLimit: options.pauseLimit)
   }
 
@@ -113,7 +113,7 @@ package struct SwarmMachine: Sendable {
   /// When next something falls due for which somebody may wait; nil: nobody waits, or nothing will.
   var nextWanted: Int64? {
     mutating get {
-      guard room.dependsOnTime else { return nil }
+      guard waitQueues.dependsOnTime else { return nil }
       let next = min(
         core.deadlines.nextAwaited ?? .max, core.proposals.nextDue ?? .max, core.questions.nextDue ?? .max)
       return next == .max ? nil : next
@@ -143,6 +143,6 @@ package struct SwarmMachine: Sendable {
     for subscriber in subscribers { subscriber.sink.end(error) }
     for watcher in agentWatchers { watcher.end(error) }
     (subscribers, agentWatchers, mailListeners, consensusListeners) = ([], [], [:], [:])
-    room.end(error ?? .closed)
+    waitQueues.end(error ?? .closed)
   }
 }

@@ -16,25 +16,25 @@ extension SwarmMachine {
   /// Wakes who may receive something now, who came first first.
   mutating func wakeReceivers(of agent: AgentID) {
     guard core.roster[agent]?.failure == nil else { return }
-    room.wake(at: .mail(agent), supply: core.mail.boxes[agent]?.visibleCount ?? 0, in: &core, at: now)
-    room.wake(at: .replies(agent), supply: .max, in: &core, at: now)
+    waitQueues.wake(at: .mail(agent), supply: core.mail.boxes[agent]?.visibleCount ?? 0, in: &core, at: now)
+    waitQueues.wake(at: .replies(agent), supply: .max, in: &core, at: now)
   }
 
   /// Something is hidden that was not before: whoever waits has to know until when.
   func lookAgain(for agent: AgentID) {
-    room.wake(at: .mail(agent))
-    room.wake(at: .replies(agent))
+    waitQueues.wake(at: .mail(agent))
+    waitQueues.wake(at: .replies(agent))
   }
 
   // MARK: Telling
 
   /// Wakes and tells whoever waits for what an entry brought.
   mutating func deliver(_ arrivals: [MailTable.Arrival]) {
-    guard room.count > 0 || !mailListeners.isEmpty else { return }
+    guard waitQueues.count > 0 || !mailListeners.isEmpty else { return }
     var told: [AgentID: [Message]] = [:]
     for arrival in arrivals {
       for agent in arrival.recipients {
-        let isAwaited = !room[.mail(agent)].isEmpty || !room[.replies(agent)].isEmpty
+        let isAwaited = !waitQueues[.mail(agent)].isEmpty || !waitQueues[.replies(agent)].isEmpty
         guard isAwaited || mailListeners[agent] != nil, let message = core.mail.message(arrival.message, for: agent)
         else { continue }
         if message.hiddenUntil == nil { wakeReceivers(of: agent) } else { lookAgain(for: agent) }

@@ -104,12 +104,12 @@ private struct Ask: FacetErrand {
   let patience: Duration
   let id: CommandID?
 
-  func work(id: CommandID) -> AskErrand {
-    AskErrand(
+  func work(id: CommandID) -> AskOperation {
+    AskOperation(
       question, onAnswer: question.choices.map { writes[UTF8String($0)] ?? [] }, by: agent, via: via, id: self.id ?? id)
   }
 
-  var call: FacetCall {
+  var call: RemoteRequest {
     var body = Question.form.fields(of: question)
     body.add("agent_id", .string(agent.name))
     if patience > .zero { body.add("wait_ms", .int(patience.milliseconds)) }
@@ -135,13 +135,13 @@ private struct EndQuestion: FacetErrand {
 
   func work(id: CommandID) -> Work {
     Work(
-      performance: Performance(by: agent, via: via, id: self.id ?? id, { [command] in .question(command, $0) }) {
+      performance: CommandOperation(by: agent, via: via, id: self.id ?? id, { [command] in .question(command, $0) }) {
         outcome in
         if case .question(.ended(let id)) = outcome.result { id } else { nil }
       })
   }
 
-  var call: FacetCall {
+  var call: RemoteRequest {
     var body = WireFields()
     body.add("agent_id", .string(agent.name))
     guard case .answer(_, let answer) = command else {
@@ -153,19 +153,19 @@ private struct EndQuestion: FacetErrand {
 
   func answer(_ fields: WireObject) throws(WireError) -> QuestionStatus { try QuestionStatus.form.read(fields) }
 
-  struct Work: Errand {
-    var performance: Performance<QuestionID>
+  struct Work: LocalOperation {
+    var performance: CommandOperation<QuestionID>
 
     var agent: AgentID? { performance.agent }
 
     mutating func step(
-      _ news: ErrandNews, in swarm: inout SwarmMachine
-    ) throws(SwarmError) -> ErrandStep<QuestionStatus> {
+      _ news: OperationEvent, in swarm: inout SwarmMachine
+    ) throws(SwarmError) -> OperationStep<QuestionStatus> {
       switch try performance.step(news, in: &swarm) {
       case .done(let id):
         guard let status = swarm.core.questions.status(of: id) else { throw .refused(.question(.unknown(id))) }
         return .done(status)
-      case .append(let entry, let isLooking): return .append(entry, isLooking: isLooking)
+      case .append(let entry, let readsBack): return .append(entry, readsBack: readsBack)
       case .find, .read, .wait: preconditionFailure("a command is done by one entry")
       }
     }
@@ -178,18 +178,18 @@ private struct LookAtQuestion: FacetErrand {
 
   func work(id: CommandID) -> Work { Work(waiting: QuestionWait(id: self.id)) }
 
-  var call: FacetCall {
+  var call: RemoteRequest {
     .get("questions", "\(id)", query: [("wait_ms", patience > .zero ? "\(patience.milliseconds)" : nil)])
   }
 
   func answer(_ fields: WireObject) throws(WireError) -> QuestionStatus { try QuestionStatus.form.read(fields) }
 
-  struct Work: Errand {
+  struct Work: LocalOperation {
     var waiting: QuestionWait
 
     mutating func step(
-      _ news: ErrandNews, in swarm: inout SwarmMachine
-    ) throws(SwarmError) -> ErrandStep<QuestionStatus> { try waiting.step(news, in: &swarm) }
+      _ news: OperationEvent, in swarm: inout SwarmMachine
+    ) throws(SwarmError) -> OperationStep<QuestionStatus> { try waiting.step(news, in: &swarm) }
   }
 }
 
@@ -198,13 +198,13 @@ private struct ListQuestions: FacetErrand {
   let after: QuestionID?
   let limit: Int
 
-  func work(id: CommandID) -> Look<QuestionPage> {
-    Look { [self] core throws(SwarmError) in
+  func work(id: CommandID) -> ReadOperation<QuestionPage> {
+    ReadOperation { [self] core throws(SwarmError) in
       core.questions.page(open: open, after: after, limit: limit, at: core.revision)
     }
   }
 
-  var call: FacetCall {
+  var call: RemoteRequest {
     .get(
       "questions", query: [("open", open.map { "\($0)" }), ("after", after?.description), ("limit", "\(limit)")])
   }

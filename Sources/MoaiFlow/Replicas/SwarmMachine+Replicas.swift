@@ -71,7 +71,7 @@ extension ReplicaTable {
   }
 
   /// Why a command can never be taken any more; nil: that depends on what comes before it.
-  func hopelessness(of command: ReplicaCommand) -> ReplicaRefusal? {
+  func permanentRefusal(of command: ReplicaCommand) -> ReplicaRefusal? {
     guard case .delta(let delta) = command, let slot = replicas.slot(of: delta.replica) else { return nil }
     let record = replicas[slot].record
     return record.isClosed ? .closed(delta.replica, accepted: record.accepted) : nil

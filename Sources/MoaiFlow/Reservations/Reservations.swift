@@ -84,9 +84,9 @@ private struct Reserve: FacetErrand {
   let patience: Duration
   let id: CommandID?
 
-  func work(id: CommandID) -> ReserveErrand { ReserveErrand(request, by: agent, via: via, id: self.id ?? id) }
+  func work(id: CommandID) -> ReserveOperation { ReserveOperation(request, by: agent, via: via, id: self.id ?? id) }
 
-  var call: FacetCall {
+  var call: RemoteRequest {
     var body = ReservationRequest.form.fields(of: request)
     body.add("agent_id", .string(agent.name))
     if patience > .zero { body.add("wait_ms", .int(patience.milliseconds)) }
@@ -102,13 +102,13 @@ private struct ChangeReservation: FacetErrand {
   let via: AgentID?
   let id: CommandID?
 
-  func work(id: CommandID) -> Performance<ReservationOutcome> {
-    Performance(by: agent, via: via, id: self.id ?? id, { [command] in .reservation(command, $0) }) { outcome in
+  func work(id: CommandID) -> CommandOperation<ReservationOutcome> {
+    CommandOperation(by: agent, via: via, id: self.id ?? id, { [command] in .reservation(command, $0) }) { outcome in
       if case .reservation(let result) = outcome.result { result } else { nil }
     }
   }
 
-  var call: FacetCall {
+  var call: RemoteRequest {
     var body = WireFields()
     body.add("agent_id", .string(agent.name))
     switch command {
@@ -139,11 +139,11 @@ private struct ListReservations: FacetErrand {
   let after: TaskID?
   let limit: Int
 
-  func work(id: CommandID) -> Look<ReservationPage> {
-    Look { [self] core throws(SwarmError) in core.reservations(covering: file, after: after, limit: limit) }
+  func work(id: CommandID) -> ReadOperation<ReservationPage> {
+    ReadOperation { [self] core throws(SwarmError) in core.reservations(covering: file, after: after, limit: limit) }
   }
 
-  var call: FacetCall {
+  var call: RemoteRequest {
     .get("reservations", query: [("file", file), ("after", after?.description), ("limit", "\(limit)")])
   }
 

@@ -55,7 +55,7 @@ extension StateTable {
 
 extension Table<StateKey, KeyRecord> {
   /// Whether the place is that of a deletion after which nothing touched the key.
-  fileprivate func isCurrent(_ place: Burials.Place) -> Bool {
+  fileprivate func isCurrent(_ place: TombstoneQueue.Place) -> Bool {
     let slot = Int(place.slot)
     return !isGap(slot) && self[slot].record.isDeleted && self[slot].record.touchedAt == place.revision
   }

@@ -7,7 +7,7 @@ import MoaiCRDT
 struct StateTable: Sendable {
   var keys = Table<StateKey, KeyRecord>()
   var order = KeyOrder()
-  var burials = Burials()
+  var burials = TombstoneQueue()
   /// Keys that are not deleted.
   var liveKeys = 0
   /// The last deletion that is forgotten. Checkpoints do not tell: in a state that was loaded it is the last that may be.

@@ -2,7 +2,7 @@
 struct Alarm {
   /// By which it waits.
   var clock: any Clock<Duration>
-  private var next: (instant: Int64, patience: Patience)?
+  private var next: (instant: Int64, patience: Timeout)?
   /// Whether the swarm is at what it was woken for. It is not set meanwhile: what is due stays so until that is done.
   private(set) var isHeard = false
 
@@ -18,7 +18,7 @@ struct Alarm {
     guard let instant else { return stop() }
     if let next, next.instant <= instant { return }
     stop()
-    next = (instant, Patience(.milliseconds(min(delay(instant), 3_600_000)), clock, ring))
+    next = (instant, Timeout(.milliseconds(min(delay(instant), 3_600_000)), clock, ring))
   }
 
   /// It has rung, and the swarm begins with what is due.

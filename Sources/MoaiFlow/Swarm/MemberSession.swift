@@ -6,7 +6,7 @@ actor MemberSession {
   private weak var swarm: Swarm?
   private let handler: SwarmCoordinator.Handler
   /// Taken while the handler has a message.
-  private let turn = Turn()
+  private let turn = InFlightGate()
   private nonisolated let hasEnded = Atomic(false)
 
   init(of agent: AgentID, in swarm: Swarm, _ handler: @escaping SwarmCoordinator.Handler) {

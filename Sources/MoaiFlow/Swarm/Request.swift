@@ -25,7 +25,7 @@ public struct Request: Sendable, Hashable {
   public let form: String?
   public let body: Body
   /// What is demanded of the key that it writes, beside the write's own condition.
-  package var demands: [KeyDemand] = []
+  package var demands: [RevisionPrecondition] = []
   /// Whether its body was worked out from what was there: under its id and form it is the same request, whatever that came to.
   var isWorkedOut = false
 

@@ -13,7 +13,7 @@ extension Swarm: ChangeSource {
       return FeedAttachment(batches: [], next: nil, cursor: machine.cursor, mailbox: ended)
     }
     let mailbox = FeedMailbox(capacity: options.feedCapacity)
-    let (batches, next, cursor) = try await readingOn { (machine) throws(SwarmError) in
+    let (batches, next, cursor) = try await retryingAfterCatchUp { (machine) throws(SwarmError) in
       try machine.attach(at: start, matching: filter, FollowerSink(mailbox: mailbox))
     }
     return FeedAttachment(batches: batches, next: next, cursor: cursor, mailbox: next == nil ? mailbox : nil)
@@ -95,7 +95,7 @@ extension Swarm {
 
   /// - Throws: `.futureRevision` if a session cannot have been there yet.
   package func requirePast(_ cursor: Cursor) async throws(SwarmError) {
-    try await readingOn { (machine) throws(SwarmError) in try machine.requirePast(cursor) }
+    try await retryingAfterCatchUp { (machine) throws(SwarmError) in try machine.requirePast(cursor) }
   }
 
   /// Whether an agent has signed two different votes.

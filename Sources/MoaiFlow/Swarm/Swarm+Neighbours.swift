@@ -4,7 +4,7 @@ import Synchronization
 /// state at each revision.
 extension Swarm {
   /// How long a hub waits for others to say that they are there. Raising it delays the first write after an outage.
-  private static let companyPatience = Duration.milliseconds(300)
+  private static let peerTimeout = Duration.milliseconds(300)
 
   /// Follows what others write and say, until it is cancelled or the swarm has gone.
   func follow(_ neighbours: any Neighbours) -> [Task<Void, Never>] {
@@ -19,7 +19,7 @@ extension Swarm {
       Task { [weak self] in
         for await bytes in messages {
           // What a newer version says, an older one need not understand.
-          guard let message = try? NeighbourMessage(decoding: bytes) else { continue }
+          guard let message = try? GossipMessage(decoding: bytes) else { continue }
           if case .sync(.result(let key, let revision, let excluded)) = message {
             // To read the key may take a while, and other messages do not wait for it.
             Task { await self?.tellResult(of: key, at: revision ?? 0, excluding: excluded) }
@@ -33,7 +33,7 @@ extension Swarm {
     ]
   }
 
-  private func take(_ message: NeighbourMessage) -> NeighbourMessage? { step { $0.take(message) } }
+  private func take(_ message: GossipMessage) -> GossipMessage? { step { $0.take(message) } }
 
   /// Behind what others write is waited for; nil: the swarm has stopped.
   private var followed: Revision? { machine.stopped == nil ? machine.core.revision : nil }
@@ -64,7 +64,7 @@ extension Swarm {
   /// - Parameter known: the last revision when that was missed. Who follows the journal may have come further since.
   /// - Returns: whether anything has come after it.
   @inline(never)  // Tools/async-frames
-  func hasReadOn(after known: Revision) async -> Bool {
+  func catchesUp(after known: Revision) async -> Bool {
     guard journal.neighbours != nil, machine.stopped == nil else { return false }
     do throws(JournalError) { while try await readOn() {} } catch { return false }
     return machine.core.revision > known
@@ -80,11 +80,11 @@ extension Swarm {
   }
 
   /// Does a step, and once more if it failed for the lack of what another hub may have written meanwhile (rule §5.3).
-  func readingOn<Result>(
+  func retryingAfterCatchUp<Result>(
     _ body: (inout SwarmMachine) throws(SwarmError) -> Result
   ) async throws(SwarmError) -> Result {
     do throws(SwarmError) { return try step(body) } catch {
-      guard error.mayComeOfLag, await hasReadOn(after: machine.core.revision) else { throw error }
+      guard error.mayBeCausedByLag, await catchesUp(after: machine.core.revision) else { throw error }
       if let stopped = machine.stopped { throw stopped }
     }
     return try step(body)
@@ -92,26 +92,26 @@ extension Swarm {
 
   /// Tells the other hubs how far this one has come.
   package func tellPlace(as id: String, _ name: String) {
-    let place = HubPlace(id: id, name: name, revision: machine.core.revision)
+    let place = HubProgress(id: id, name: name, revision: machine.core.revision)
     elsewhere?.isHub.store(true, ordering: .relaxed)
-    journal.neighbours?.send(NeighbourMessage.place(place).encoded())
+    journal.neighbours?.send(GossipMessage.place(place).encoded())
   }
 
   /// How far the other hubs had come, and how many milliseconds ago they said so.
-  package var otherHubs: [(place: HubPlace, silence: Int64)] { step { $0.otherHubs.all(at: $0.instant.monotonic) } }
+  package var otherHubs: [(place: HubProgress, silence: Int64)] { step { $0.otherHubs.all(at: $0.instant.monotonic) } }
 
   /// Whether another hub serves the swarm.
-  func hasCompany() async -> Bool {
+  func hasPeer() async -> Bool {
     guard let neighbours = journal.neighbours else { return false }
-    let errand = CompanyErrand(since: options.monotonicMilliseconds())
-    neighbours.send(NeighbourMessage.isAnybodyThere.encoded())
-    return (try? await run(errand, waiting: Swarm.companyPatience, clock: options.clock)) ?? false
+    let errand = PeerDiscovery(since: options.monotonicMilliseconds())
+    neighbours.send(GossipMessage.isAnybodyThere.encoded())
+    return (try? await run(errand, waiting: Swarm.peerTimeout, clock: options.clock)) ?? false
   }
 }
 
 extension SwarmError {
   /// Whether it may only say that this process has not applied yet what it is about.
-  var mayComeOfLag: Bool {
+  var mayBeCausedByLag: Bool {
     switch self {
     case .futureRevision: true
     case .refused(let refusal): refusal.status == .notFound

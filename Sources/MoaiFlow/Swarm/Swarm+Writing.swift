@@ -8,10 +8,10 @@ extension Swarm {
 
   /// Puts an entry into the queue, also while the swarm is being closed.
   ///
-  /// - Parameter isLooking: whether the answer shows what the entry left.
-  func enqueue(_ entry: Entry, isLooking: Bool = false) -> Promise<Result<Aftermath, SwarmError>> {
+  /// - Parameter readsBack: whether the answer shows what the entry left.
+  func enqueue(_ entry: Entry, readsBack: Bool = false) -> Promise<Result<Aftermath, SwarmError>> {
     let result = Promise<Result<Aftermath, SwarmError>>()
-    step { $0.accept(entry, isLooking: isLooking, result.keep) }
+    step { $0.accept(entry, readsBack: readsBack, result.keep) }
     return result
   }
 
@@ -19,7 +19,7 @@ extension Swarm {
   func submit(_ entries: [Entry]) async -> [Result<Aftermath, SwarmError>] {
     guard !entries.isEmpty else { return [] }
     return await withCheckedContinuation { continuation in
-      let replies = Replies(count: entries.count, continuation)
+      let replies = ReplyCollector(count: entries.count, continuation)
       step { machine in
         for (index, entry) in entries.enumerated() { machine.accept(entry) { replies.take($0, at: index) } }
       }
@@ -34,7 +34,7 @@ extension Swarm {
       var obstacle: JournalError?
       do throws(JournalError) { try await endDoubt() } catch { obstacle = error }
       // Within a step: to ask the machine from here would copy it.
-      if step({ $0.hasPaused }), await hasCompany() { step { $0.noteService() } }
+      if step({ $0.hasPaused }), await hasPeer() { step { $0.noteService() } }
       let (batch, began) = step { ($0.takeBatch(), $0.instant.wall) }
       do throws(JournalError) {
         if let obstacle { throw obstacle }
@@ -62,7 +62,7 @@ extension Swarm {
   private func expectWriters(_ answered: Int) async {
     let count = (machine.queue.pending.count + answered) * 3 / 4
     guard machine.queue.pending.count < count else { return }
-    let (waiter, patience) = (Waiter(), Patience(options.writersPatience, options.clock))
+    let (waiter, patience) = (Waiter(), Timeout(options.writersPatience, options.clock))
     expected = (count, waiter)
     _ = await patience.ending(of: waiter)
     patience.end()
@@ -201,7 +201,7 @@ extension Swarm {
 
   /// Lets leases go on that nobody could renew while this process was away, unless another one served them.
   func resumeLeases() async throws(SwarmError) {
-    guard options.resumesLeases, machine.core.hasLeases, await !hasCompany() else { return }
+    guard options.resumesLeases, machine.core.hasLeases, await !hasPeer() else { return }
     do throws(SwarmError) {
       _ = try await submit(machine.resumption).get()
     } catch .engine, .outcomeUnknown {

@@ -24,13 +24,13 @@ public actor Swarm {
   private(set) var machine: SwarmMachine
 
   /// Taken while a loop is at the queue.
-  let writing = Turn()
+  let writing = InFlightGate()
   /// While that loop waits for more commands: for how many in all.
   var expected: (count: Int, waiter: Waiter)?
   /// Taken while a checkpoint is saved, or history let go of.
-  let saving = Turn()
+  let saving = InFlightGate()
   /// Where callers read the past for an answer, and where for what they write: no question holds up a writer.
-  let (questionRoom, commandRoom): (ReadingRoom, ReadingRoom)
+  let (queryReplays, commandReplays): (ReplaySemaphore, ReplaySemaphore)
   /// Removes what lies behind the horizon.
   var trimming: Task<Void, Never>?
   /// Set for as long as somebody waits for what time alone may bring.
@@ -42,7 +42,7 @@ public actor Swarm {
     self.machine = machine
     self.journal = journal
     (name, epoch, options, alarm) = (machine.name, machine.epoch, machine.options, Alarm(clock: machine.options.clock))
-    (questionRoom, commandRoom) = (ReadingRoom(machine.options), ReadingRoom(machine.options))
+    (queryReplays, commandReplays) = (ReplaySemaphore(machine.options), ReplaySemaphore(machine.options))
     let coordinator = SwarmCoordinator()
     self.coordinator = coordinator
     elsewhere = journal.neighbours.map { [options] in AgentsElsewhere($0, here: coordinator, options: options) }
@@ -133,7 +133,7 @@ public actor Swarm {
         Task { await self.writePending() }
       }
       if let expected, machine.queue.pending.count >= expected.count { expected.waiter.end(.woken) }
-      if machine.room.count > 0 || alarm.isSet { armAlarm() }
+      if machine.waitQueues.count > 0 || alarm.isSet { armAlarm() }
     }
     return try body(&machine)
   }

@@ -5,7 +5,7 @@ final class Waiter: Sendable {
   enum Ending: Sendable {
     case woken
     /// The time was over.
-    case gaveUp
+    case timedOut
     /// The waiting task was cancelled.
     case cancelled
     case ended(SwarmError)
@@ -48,7 +48,7 @@ final class Waiter: Sendable {
 }
 
 /// Waits for the answers to several commands.
-final class Replies: Sendable {
+final class ReplyCollector: Sendable {
   typealias Answers = [Result<Aftermath, SwarmError>]
 
   private struct State {

@@ -44,7 +44,7 @@ actor AgentsElsewhere {
     (clock, makeID) = (options.clock, options.makeCommandID)
   }
 
-  private func send(_ message: SyncMessage) { neighbours.send(NeighbourMessage.sync(message).encoded()) }
+  private func send(_ message: SyncMessage) { neighbours.send(GossipMessage.sync(message).encoded()) }
 
   /// Lets nobody wait any longer, for good.
   func close() async {
@@ -188,7 +188,7 @@ actor AgentsElsewhere {
     guard case .state(let response) = reply else {
       return send(.answer(request, agent, .missing("it answered something else")))
     }
-    let message = NeighbourMessage.sync(.answer(request, agent, .state(response))).encoded()
+    let message = GossipMessage.sync(.answer(request, agent, .state(response))).encoded()
     guard message.count > neighbours.messageLimit else { return neighbours.send(message) }
     let reason = "its answer has \(message.count) bytes, and hubs pass on \(neighbours.messageLimit) at most"
     send(.answer(request, agent, .missing(reason)))

@@ -3,11 +3,11 @@ import MoaiCRDT
 extension SwarmMachine {
   /// Wakes as many as there are tasks that they can do, who came first first.
   mutating func wakeClaimers() {
-    room.wake(at: .tasks, supply: core.tasks.counts[.ready] ?? 0, in: &core, at: now)
+    waitQueues.wake(at: .tasks, supply: core.tasks.counts[.ready] ?? 0, in: &core, at: now)
   }
 
   /// What can never come true again: a lease that is over, a task that is gone. It needs no entry.
-  func hopelessness(of command: TaskCommand, by agent: AgentID) -> TaskRefusal? {
+  func permanentRefusal(of command: TaskCommand, by agent: AgentID) -> TaskRefusal? {
     guard let token = command.token else { return nil }
     // Another hub may know of entries that this one has not applied yet.
     guard token.epoch != epoch || token.revision <= core.revision else { return nil }
@@ -32,7 +32,7 @@ extension SwarmMachine {
   mutating func resumeLeasesAfterPause() {
     guard hasPaused else { return }
     let entry = resumption
-    queue.prepend([CommandQueue.Item(entry: entry, payload: entry.encoded(), isLooking: false, reply: { _ in })])
+    queue.prepend([CommandQueue.Item(entry: entry, payload: entry.encoded(), readsBack: false, reply: { _ in })])
   }
 
   /// Whether leases are held that nobody could renew for a while.

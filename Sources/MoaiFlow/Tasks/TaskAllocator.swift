@@ -130,7 +130,7 @@ public struct TaskAllocator: Sendable {
 
   private func take(_ command: TaskCommand, _ id: CommandID?) async throws(SwarmError) -> Lease {
     try command.check()
-    return try await connection.run(TakeErrand(command: command, agent: agent, via: via, id: id))
+    return try await connection.run(TakeOperation(command: command, agent: agent, via: via, id: id))
   }
 
   /// Lets the lease begin anew; returns when it ends now, in milliseconds since 1970 of journal time.
@@ -224,13 +224,13 @@ private struct AddPlan: FacetErrand {
   let via: AgentID?
   let id: CommandID?
 
-  func work(id: CommandID) -> Performance<[TaskID]> {
-    Performance(by: agent, via: via, id: self.id ?? id, { [plan] in .task(.plan(plan), $0) }) { outcome in
+  func work(id: CommandID) -> CommandOperation<[TaskID]> {
+    CommandOperation(by: agent, via: via, id: self.id ?? id, { [plan] in .task(.plan(plan), $0) }) { outcome in
       if case .task(.planned(let tasks)) = outcome.result { tasks } else { nil }
     }
   }
 
-  var call: FacetCall {
+  var call: RemoteRequest {
     let tasks = plan.steps.enumerated().map { place, step -> StateValue in
       var specification = step.specification
       specification.dependencies = []

@@ -155,7 +155,7 @@ extension SwarmMachine {
   mutating func askSilentHolders() -> [HealthTracker.Suspect] {
     let now = instant.monotonic
     idle.forget(before: now - idleness)
-    let doClaimersWait = !room[.tasks].isEmpty
+    let doClaimersWait = !waitQueues[.tasks].isEmpty
     func isQuiet(_ agent: AgentID) -> Bool { health.isQuiet(agent, for: options.askAfter, at: now) }
     func isBusy(_ agent: AgentID) -> Bool { core.tasks.held[agent]?.isEmpty == false }
     var quiet = Set(

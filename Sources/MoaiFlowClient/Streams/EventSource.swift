@@ -20,7 +20,7 @@ struct EventSource {
   ///
   /// - Throws: what will not pass by trying again. A task that is cancelled ends as ``Ending/left``.
   mutating func run(_ body: (EventParser.Event) async -> Bool) async throws(SwarmError) -> Ending {
-    var pauses = Pauses(transport.options)
+    var pauses = ExponentialBackoff(transport.options)
     while !Task.isCancelled {
       do {
         let ending = try await connect(&pauses, body)
@@ -37,7 +37,7 @@ struct EventSource {
 
   /// Nil: the connection is lost, or the hub ends.
   private mutating func connect(
-    _ pauses: inout Pauses, _ body: (EventParser.Event) async -> Bool
+    _ pauses: inout ExponentialBackoff, _ body: (EventParser.Event) async -> Bool
   ) async throws(SwarmError) -> Ending? {
     let bytes = try await transport.open(call, lastEventID: lastID)
     var parser = EventParser()

@@ -19,20 +19,20 @@ struct HubCall: Sendable {
   /// How much longer than others it may take.
   let wait: Duration
   /// Whether a hub begins nothing for a caller who has gone.
-  let endsWithItsCaller: Bool
+  let isCancellable: Bool
   /// Fields that every answer of a hub to this has. What lacks one of them, somebody else has said.
   let marks: [String]
 
   init(
     _ method: HubMethod, _ path: [String], query: [(String, String?)] = [], body: StateValue? = nil,
-    wait: Duration = .zero, endsWithItsCaller: Bool = false, marks: [String] = []
+    wait: Duration = .zero, isCancellable: Bool = false, marks: [String] = []
   ) {
     self.method = method
     self.path = path
     self.query = query.map { (name: $0.0, value: $0.1) }
     self.body = body
     self.wait = wait
-    self.endsWithItsCaller = endsWithItsCaller
+    self.isCancellable = isCancellable
     self.marks = marks
   }
 
@@ -43,7 +43,7 @@ struct HubCall: Sendable {
   ///
   /// - Parameter doubt: why an attempt may have done what was asked for; nil: none may.
   func cancelled(after doubt: String?) -> SwarmError {
-    if let doubt, !endsWithItsCaller { .outcomeUnknown(doubt) } else { .cancelled }
+    if let doubt, !isCancellable { .outcomeUnknown(doubt) } else { .cancelled }
   }
 
   /// The path and query as they stand in a request line.
@@ -71,7 +71,7 @@ struct HubCall: Sendable {
 }
 
 /// What the hub answered.
-struct HubAnswer: Sendable {
+struct HubSuccess: Sendable {
   let status: Int
   let fields: WireObject
   /// The address that answered.

@@ -9,7 +9,7 @@ import NIOHTTP1
 /// Only what the hub says counts as its answer. A proxy whose hub restarts says 502 with a page of its own; a gateway that wants
 /// a log-in says 200 with one; and one that has mistaken the way brings another service's JSON.
 enum HubReply {
-  case answer(HubAnswer)
+  case answer(HubSuccess)
   case problem(HubProblem)
   /// Something before the hub says that it is away, or that there is too much to do: it passes.
   case away(String, retryAfter: Duration?)
@@ -31,7 +31,7 @@ enum HubReply {
     let parsed = head.isJSON ? try? body.withUnsafeReadableBytes { try HubReply.json.parse($0) } : nil
     if let parsed, let fields = try? WireObject(answer: parsed) {
       if 200..<300 ~= head.status, call.marks.allSatisfy({ fields.object[$0] != nil }) {
-        self = .answer(HubAnswer(status: head.status, fields: fields, place: place))
+        self = .answer(HubSuccess(status: head.status, fields: fields, place: place))
         return
       }
       if head.status >= 400, fields.optional("code")?.stringValue != nil {

@@ -65,7 +65,7 @@ final class HubTransport: Sendable {
   ///
   /// - Parameter next: nil: the one behind it in the list.
   private func relocate(from failed: String, to next: String? = nil) async {
-    let next = next ?? Turns.others(than: failed, of: bases).first ?? failed
+    let next = next ?? FailoverPolicy.others(than: failed, of: bases).first ?? failed
     place.withLock { if $0.url == failed { $0.url = next } }
     guard let folder, let found = await HubClient.place(in: folder) else { return }
     place.withLock { $0 = Place(url: found.url, hub: found.hub) }
@@ -79,13 +79,13 @@ final class HubTransport: Sendable {
 
   /// Asks something that changes nothing.
   @inline(never)  // Tools/async-frames
-  func read(_ call: HubCall) async throws(SwarmError) -> HubAnswer {
+  func read(_ call: HubCall) async throws(SwarmError) -> HubSuccess {
     try await perform(call, headers: []).get()
   }
 
   /// Asks for one key or replica; nil: there is none.
   @inline(never)  // Tools/async-frames
-  func find(_ call: HubCall) async throws(SwarmError) -> HubAnswer? {
+  func find(_ call: HubCall) async throws(SwarmError) -> HubSuccess? {
     switch try await perform(call, headers: []) {
     case .success(let answer): return answer
     case .failure(let problem) where problem.isAbsence: return nil
@@ -95,13 +95,13 @@ final class HubTransport: Sendable {
 
   /// Asks for something that is done once, however often it is sent: under the id.
   @inline(never)  // Tools/async-frames
-  func write(_ call: HubCall, id: CommandID) async throws(SwarmError) -> HubAnswer {
+  func write(_ call: HubCall, id: CommandID) async throws(SwarmError) -> HubSuccess {
     try await perform(call, headers: [("Idempotency-Key", id.description)]).get()
   }
 
   /// Asks for something once: the caller looks himself whether it was done, if the answer is lost. Where a hub surely did nothing, the next
   /// one is asked.
-  func once(_ call: HubCall) async throws(SwarmError) -> HubAnswer {
+  func once(_ call: HubCall) async throws(SwarmError) -> HubSuccess {
     var asked: Set<String> = []
     while true {
       let place = base
@@ -144,8 +144,8 @@ final class HubTransport: Sendable {
   ///   have done what was asked for.
   func perform(
     _ call: HubCall, headers: [(String, String)]
-  ) async throws(SwarmError) -> Result<HubAnswer, HubProblem> {
-    var turns = Turns(bases, options)
+  ) async throws(SwarmError) -> Result<HubSuccess, HubProblem> {
+    var turns = FailoverPolicy(bases, options)
     var wasCut = false
     /// Why an attempt may have done what was asked for; nil: none may.
     var doubt: String?
@@ -251,7 +251,7 @@ final class HubTransport: Sendable {
   /// All of an answer's body. A large one may take longer than an attempt, as long as it goes on coming: a line on which nothing comes for
   /// that time is dead.
   private func collect(_ body: HTTPClientResponse.Body) async throws -> ByteBuffer {
-    let watch = LineWatch()
+    let watch = ReadTimeout()
     let reading = Task {
       try await body.map { part in
         watch.notePart()
@@ -341,8 +341,8 @@ extension HTTPClientResponse {
   fileprivate var hubHead: HubReplyHead { HubReplyHead(status: Int(status.code), headers: headers) }
 }
 
-extension Result<HubAnswer, HubProblem> {
-  fileprivate func get() throws(SwarmError) -> HubAnswer {
+extension Result<HubSuccess, HubProblem> {
+  fileprivate func get() throws(SwarmError) -> HubSuccess {
     switch self {
     case .success(let answer): return answer
     case .failure(let problem): throw problem.error

@@ -82,7 +82,7 @@ package struct LocalHub: ForwardingConnection {
       let json = try? JSONParser().parse(Array(response[start...])), let fields = try? WireObject(answer: json)
     else { return nil }
     if 200..<300 ~= status {
-      return .answer(HubAnswer(status: status, fields: fields, place: "http://127.0.0.1:\(port)"))
+      return .answer(HubSuccess(status: status, fields: fields, place: "http://127.0.0.1:\(port)"))
     }
     return fields.optional("code") == nil ? nil : .problem(HubProblem(status: status, fields, retryAfter: nil))
   }

@@ -105,8 +105,8 @@ struct Preconditions: Sendable {
   ///
   /// - Throws: 400 for what is no list of tags: a condition that is not understood would be taken for one that held.
   @inline(never)  // Tools/async-frames
-  func demands(in epoch: Epoch) throws(Problem) -> [KeyDemand] {
-    var demands: [KeyDemand] = []
+  func demands(in epoch: Epoch) throws(Problem) -> [RevisionPrecondition] {
+    var demands: [RevisionPrecondition] = []
     for (list, name) in [(match, "If-Match"), (noneMatch, "If-None-Match")] where list?.isMalformed == true {
       throw Problem(
         .badRequest, "malformed", "\(name) must be *, or entity tags in quotes, as the ETag of a read has them",
@@ -120,7 +120,7 @@ struct Preconditions: Sendable {
   }
 }
 
-extension [KeyDemand] {
+extension [RevisionPrecondition] {
   /// The one revision that is demanded; nil: there is not exactly one.
   var onlyRevision: Revision? {
     if count == 1, case .among(let revisions) = self[0], revisions.count == 1 { revisions[0] } else { nil }

@@ -28,8 +28,8 @@ struct HubResponse: Sendable {
 
   /// With its body, if that is short; nil: it is written as it comes.
   @inline(never)  // Tools/async-frames
-  func whole() -> WholeResponse? {
-    var whole = WholeResponse(status: status, headers: headers)
+  func whole() -> BufferedResponse? {
+    var whole = BufferedResponse(status: status, headers: headers)
     switch body {
     case .json(let value):
       whole.headers.append(HTTPField(name: .contentType, value: "application/json"))
@@ -67,7 +67,7 @@ struct HubResponse: Sendable {
 }
 
 /// An answer that is there from its head to its end.
-struct WholeResponse: Sendable {
+struct BufferedResponse: Sendable {
   var status: HTTPResponse.Status
   var headers: HTTPFields
   /// Nil: it has none.
@@ -79,14 +79,14 @@ struct WholeResponse: Sendable {
 }
 
 extension Problem {
-  var whole: WholeResponse {
+  var whole: BufferedResponse {
     var headers = headers
     headers[.contentType] = "application/problem+json"
     if let retryAfter { headers[.retryAfter] = "\(retryAfter)" }
     if !allow.isEmpty { headers[.allow] = allow.map(\.rawValue).joined(separator: ", ") }
     if let challenge { headers[.wwwAuthenticate] = challenge }
     if closesConnection { headers[.connection] = "close" }
-    return WholeResponse(status: status, headers: headers, body: ByteBuffer(bytes: body))
+    return BufferedResponse(status: status, headers: headers, body: ByteBuffer(bytes: body))
   }
 
   var response: Response { whole.response }

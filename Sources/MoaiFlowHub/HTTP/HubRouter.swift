@@ -57,7 +57,7 @@ struct HubRouter {
   private func answer(
     _ request: Request, _ context: HubRequestContext, _ route: Route
   ) async throws -> Response {
-    let arrived = ArrivedRequest(request, context)
+    let arrived = RequestHead(request, context)
     let caller = try hub.caller(of: arrived, for: route)
     let (body, tooLong) =
       route.path == "/mcp"
@@ -98,7 +98,7 @@ struct ProblemMiddleware: RouterMiddleware {
     _ request: Request, context: HubRequestContext, next: (Request, HubRequestContext) async throws -> Response
   ) async throws -> Response {
     do {
-      try hub.admit(ArrivedRequest(request, context))
+      try hub.admit(RequestHead(request, context))
       return try await next(request, context)
     } catch let error as HTTPError where error.status == .notFound {
       return unrouted(request)
@@ -133,7 +133,7 @@ struct ProblemMiddleware: RouterMiddleware {
   }
 }
 
-extension ArrivedRequest {
+extension RequestHead {
   convenience init(_ request: Request, _ context: HubRequestContext) {
     self.init(
       method: request.method, path: request.uri.path, query: request.uri.query, headers: request.headers,

@@ -19,7 +19,7 @@ final class Route: Sendable {
   let handler: Handler
   /// The fields that its body may have; nil: it has no body.
   let takes: [JSONSchema.Field]?
-  let answers: RouteAnswer
+  let answers: ResponseSchema
   /// The names of those fields.
   let names: Set<UTF8String>
   /// The names of the segments that the path takes, in order.
@@ -27,7 +27,7 @@ final class Route: Sendable {
 
   init(
     _ method: HTTPRequest.Method, _ path: String, _ summary: String, needs permission: Permission,
-    query: Set<String> = [], isConditional: Bool = false, takes: [JSONSchema.Field]? = nil, answers: RouteAnswer,
+    query: Set<String> = [], isConditional: Bool = false, takes: [JSONSchema.Field]? = nil, answers: ResponseSchema,
     _ handler: @escaping Handler
   ) {
     self.method = method

@@ -18,14 +18,14 @@ extension HubRequest {
     upTo limit: Duration, in swarm: SwarmName, of hub: HubContext, _ body: @escaping @Sendable () async throws -> Result
   ) async throws -> Result {
     guard limit > .zero else { return try await body() }
-    let task = Task { try await Swarm.$answersCancelled.withValue(true) { try await body() } }
+    let task = Task { try await Swarm.$treatsCancellationAsTimeout.withValue(true) { try await body() } }
     let cancel: @Sendable () -> Void = { task.cancel() }
     guard let number = hub.waits.add(Wait(cancel: cancel), of: caller) else {
       cancel()
       throw Problem(SwarmError.closed)
     }
-    let departure = try? await channel.departure()
-    departure?.whenLeft(cancel)
+    let disconnect = try? await channel.disconnect()
+    disconnect?.onDisconnect(cancel)
     let outcome = await withTaskCancellationHandler {
       await withGracefulShutdownHandler {
         await task.result
@@ -35,7 +35,7 @@ extension HubRequest {
     } onCancel: {
       cancel()
     }
-    departure?.forget()
+    disconnect?.forget()
     let end = hub.waits.end(of: number, orElse: hub.swarms.end(of: swarm))
     hub.waits.remove(number)
     if end == .revoked { throw Problem.unauthorized("the token was revoked or has expired while the request waited") }

@@ -8,7 +8,7 @@ extension MCPServer {
   /// since whoever passes it on looks at them alone. Source: revision 2026-07-28, "Streamable HTTP".
   static func refusal(of headers: HTTPFields, with message: StateValue) -> StateValue? {
     let stated = headers[.mcpProtocolVersion].map { StateValue($0) }
-    let id = message["id"].flatMap { MCPWrittenID.isID($0) ? $0 : nil }
+    let id = message["id"].flatMap { MCPRawID.isID($0) ? $0 : nil }
     guard let version = MCPRequest.version(in: message) else {
       guard let stated, !MCPRequest.handshakes.contains(stated.stringValue ?? "") else { return nil }
       // Notifications have no such field.

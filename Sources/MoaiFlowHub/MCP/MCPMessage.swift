@@ -44,7 +44,7 @@ package enum MCPMessage: Sendable {
     // What is the protocol's, and not the model's, the client has made: it is taken however it is written.
     let tokens = [.id, .requestID, .progressToken].compactMap { outline.tokens[$0] }
     for token in tokens.sorted(by: { $0.range.lowerBound > $1.range.lowerBound }) {
-      guard (try? parser.parse(token.json)) == nil, let id = MCPWrittenID.value(of: token.json) else { continue }
+      guard (try? parser.parse(token.json)) == nil, let id = MCPRawID.value(of: token.json) else { continue }
       text.replaceSubrange(token.range.lowerBound - start..<token.range.upperBound - start, with: JSONWriter.bytes(id))
     }
     do { self = .message(try parser.parse(text)) } catch { self = .refused(outline.envelope, MCPRefusal(error)) }
@@ -110,7 +110,7 @@ extension [MessageOutline] {
 extension MessageOutline {
   /// The message that would say the same of itself.
   fileprivate var envelope: StateValue {
-    func value(_ field: Field) -> StateValue? { tokens[field].flatMap { MCPWrittenID.value(of: $0.json) } }
+    func value(_ field: Field) -> StateValue? { tokens[field].flatMap { MCPRawID.value(of: $0.json) } }
     var meta = WireFields()
     meta.add("progressToken", value(.progressToken))
     meta.add("io.modelcontextprotocol/protocolVersion", value(.protocolVersion))

@@ -76,7 +76,7 @@ package struct MCPServer: Sendable {
   /// A request that cannot be taken has its answer all the same. That to a tool's is one of the tool: then the model reads what is wrong.
   private func answer(refused message: StateValue, _ code: Code, _ problem: String) -> StateValue? {
     let method = message["method"]?.stringValue
-    guard let id = message["id"].flatMap({ MCPWrittenID.isID($0) ? $0 : nil }) else {
+    guard let id = message["id"].flatMap({ MCPRawID.isID($0) ? $0 : nil }) else {
       // Notifications, and answers to something that was never asked.
       let isSilent = method?.hasPrefix("notifications/") ?? (message["result"] != nil || message["error"] != nil)
       return isSilent ? nil : MCPServer.error(nil, code, problem)
@@ -92,7 +92,7 @@ package struct MCPServer: Sendable {
   }
 
   private func answer(one message: StateValue, _ tell: @escaping Tell) async -> StateValue? {
-    let id = message["id"].flatMap { MCPWrittenID.isID($0) ? $0 : nil }
+    let id = message["id"].flatMap { MCPRawID.isID($0) ? $0 : nil }
     guard case .object(let fields) = message, fields["jsonrpc"] == "2.0" else {
       return MCPServer.error(id, .invalidRequest, "a message must be an object with jsonrpc \"2.0\"")
     }

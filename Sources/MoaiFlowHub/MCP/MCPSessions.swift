@@ -12,7 +12,7 @@ final class MCPSessions: Sendable {
 
   final class Session: Sendable {
     let subscriptions = MCPSubscriptions()
-    let requests = MCPRequests()
+    let requests = MCPPendingRequests()
     /// An earlier process of the hub began it: what it had subscribed to is forgotten.
     let isAdopted: Bool
 

@@ -8,7 +8,7 @@ extension Route {
   static let agentRoutes: [Route] = [
     Route(
       .get, "\(swarm)/agents", "List the registered agents and their health", needs: .read,
-      query: HubRequest.freshness.union(["limit", "after"]), answers: RouteAnswer(fields: AgentPage.form.answered)
+      query: HubRequest.freshness.union(["limit", "after"]), answers: ResponseSchema(fields: AgentPage.form.answered)
     ) { request, hub in
       let after = try request.query.name("after") { text throws(NameError) in try AgentID(text) }
       let query = Query.agents(after: after, limit: try request.query.limit())
@@ -20,7 +20,7 @@ extension Route {
     Route(
       .get, "\(swarm)/topology", "How the agents are linked, and their health; with from and to, the path between two",
       needs: .read, query: HubRequest.freshness.union(["limit", "after", "from", "to"]),
-      answers: RouteAnswer(fields: TopologyPage.form.answered)
+      answers: ResponseSchema(fields: TopologyPage.form.answered)
     ) { request, hub in
       func name(_ field: String) throws(Problem) -> AgentID? {
         try request.query.name(field) { text throws(NameError) in try AgentID(text) }
@@ -38,7 +38,7 @@ extension Route {
     },
     Route(
       .get, agent, "Read the profile and the health of an agent", needs: .read, query: HubRequest.freshness,
-      answers: RouteAnswer(fields: AgentStatus.form.answered)
+      answers: ResponseSchema(fields: AgentStatus.form.answered)
     ) {
       request, hub in
       let agent = try request.agent()
@@ -50,7 +50,7 @@ extension Route {
     Route(
       .put, agent, "Register an agent: its next incarnation begins", needs: .write,
       takes: AgentProfile.Change.form.asked + [.author],
-      answers: RouteAnswer(statuses: [200, 201], fields: AgentStatus.form.answered)
+      answers: ResponseSchema(statuses: [200, 201], fields: AgentStatus.form.answered)
     ) { request, hub in
       let author = try request.author(as: try request.agent())
       let body = try request.optionalObject()
@@ -88,7 +88,7 @@ extension Route {
     Route(
       .post, "\(agent)/catch-up", "What an agent has missed, the most urgent first; acknowledges what it has read",
       needs: .write, takes: [.text("ack"), .number("max_bytes"), .author],
-      answers: RouteAnswer(fields: CatchUpPage.answered)
+      answers: ResponseSchema(fields: CatchUpPage.answered)
     ) {
       request, hub in
       let author = try request.author(as: try request.agent())
@@ -102,13 +102,13 @@ extension Route {
     },
     Route(
       .get, "\(agent)/notice", "How many messages, votes and tasks wait for an agent", needs: .read,
-      answers: RouteAnswer(fields: AgentNotice.form.answered)
+      answers: ResponseSchema(fields: AgentNotice.form.answered)
     ) { request, hub in
       .json(try await AgentPresence(connection: hub.swarm(of: request), agent: request.agent()).notice().json)
     },
     Route(
       .get, "\(agent)/concerns", "Wait for whatever concerns an agent; says of which kinds it is", needs: .read,
-      query: ["since", "wait_ms", "key"], answers: RouteAnswer(fields: AgentConcerns.form.answered)
+      query: ["since", "wait_ms", "key"], answers: ResponseSchema(fields: AgentConcerns.form.answered)
     ) { request, hub in
       let since = try request.query["since"].map { text throws(Problem) in
         guard let cursor = Cursor(text) else {
@@ -127,20 +127,20 @@ extension Route {
     },
     Route(
       .get, "\(agent)/outlook", "Why an agent finds no task to claim, and who holds what others wait for", needs: .read,
-      answers: RouteAnswer(fields: TaskOutlook.form.answered)
+      answers: ResponseSchema(fields: TaskOutlook.form.answered)
     ) { request, hub in
       .json(try await TaskAllocator(connection: hub.swarm(of: request), agent: request.agent()).outlook().json)
     },
     Route(
       .get, "\(agent)/presence",
       "Be there for as long as the stream is open: soon after it ends others get what the agent holds",
-      needs: .write, answers: RouteAnswer(types: ["text/event-stream"])
+      needs: .write, answers: ResponseSchema(types: ["text/event-stream"])
     ) { request, hub in
       try await PresenceStream.open(for: request, hub)
     },
     Route(
       .post, "\(agent)/heartbeat", "Give a sign of life", needs: .write, takes: Heartbeat.form.asked + [.author],
-      answers: RouteAnswer(fields: AgentStatus.form.answered)
+      answers: ResponseSchema(fields: AgentStatus.form.answered)
     ) { request, hub in
       _ = try request.author(as: try request.agent())
       let body = try request.optionalObject()

@@ -8,7 +8,7 @@ extension Route {
       .get, "\(swarm)/changes", "What changed since a revision; as a stream with Accept: text/event-stream",
       needs: .read,
       query: HubRequest.freshness.union(["since", "prefix", "limit", "max_bytes", "as", "origins"]),
-      answers: RouteAnswer(fields: ChangesPage.answered, types: ["text/event-stream"], isResumed: true)
+      answers: ResponseSchema(fields: ChangesPage.answered, types: ["text/event-stream"], isResumed: true)
     ) { request, hub in
       if request.wantsEventStream { return try await ChangeStream.open(for: request, hub) }
       let form = try request.query.choice("as", of: ChangeForm.self) ?? .delta

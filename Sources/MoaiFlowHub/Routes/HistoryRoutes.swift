@@ -7,7 +7,7 @@ extension Route {
     Route(
       .get, "\(swarm)/state/{state_key}/history", "List the changes of a key, newest first", needs: .read,
       query: HubRequest.freshness.union(["limit", "before"]),
-      answers: RouteAnswer(fields: HistoryPage.form.answered)
+      answers: ResponseSchema(fields: HistoryPage.form.answered)
     ) { request, hub in
       let query = HistoryQuery(
         try request.stateKey(), limit: try request.query.limit(), before: try request.query.reference("before"))
@@ -18,7 +18,7 @@ extension Route {
     Route(
       .get, "\(swarm)/state/{state_key}/explain", "Explain why a value is what it is", needs: .read,
       query: HubRequest.freshness.union(["limit", "field", "element"]),
-      answers: RouteAnswer(fields: KeyExplanation.answered)
+      answers: ResponseSchema(fields: KeyExplanation.answered)
     ) { request, hub in
       let key = try request.stateKey()
       let query = ExplanationQuery(key, part: try request.part(), limit: try request.query.limit())
@@ -36,7 +36,7 @@ extension Route {
         .text("agent_id"), .reference("since"), .reference("revision"), .list("keys", of: ["type": "string"]),
         .flag("partial"), .flag("dry_run"), .text("author"),
       ],
-      answers: RouteAnswer(fields: RewindReport.form.answered)
+      answers: ResponseSchema(fields: RewindReport.form.answered)
     ) { request, hub in
       let body = try request.object()
       let rewind = try RewindRequest(fields: body)

@@ -19,7 +19,7 @@ extension Route {
         .text("jsonrpc", of: ["2.0"]).required, .anything("id"), .text("method"), .object("params"),
         .anything("result"), .object("error"),
       ],
-      answers: RouteAnswer(
+      answers: ResponseSchema(
         statuses: [200, 202, 400, 404],
         fields: [.text("jsonrpc"), .anything("id"), .object("result"), .object("error")],
         bareStatuses: [202], types: ["text/event-stream"])
@@ -54,7 +54,7 @@ extension Route {
       let server = MCPServer(
         agent: owner.agent, in: owner.swarm, of: swarm, subscriptions: subscriptions
       ) { call in await request.answer(to: call, in: owner.swarm, under: calls.next(), hub) }
-      let requests = session?.requests ?? MCPRequests()
+      let requests = session?.requests ?? MCPPendingRequests()
       let answering: @Sendable (@escaping MCPServer.Tell) async -> StateValue? = { tell in
         let answer = requests.begin(message["id"], message.requestKind) { await server.answer(read, tell: tell) }
         return await withTaskCancellationHandler {
@@ -77,7 +77,7 @@ extension Route {
     },
     Route(
       .get, "/mcp", "Changes of the resources that the session has subscribed to, as a stream", needs: .read,
-      query: mcpQuery, answers: RouteAnswer(types: ["text/event-stream"], isResumed: true)
+      query: mcpQuery, answers: ResponseSchema(types: ["text/event-stream"], isResumed: true)
     ) { request, hub in
       let (owner, swarm) = try await mcpClient(of: request, hub)
       // So a client learns that there is nothing to hear without a session, and asks no more.
@@ -182,7 +182,7 @@ extension HubRequest {
 
 extension HubResponse {
   fileprivate static func message(_ message: StateValue, status: HTTPResponse.Status) -> HubResponse {
-    HubResponse(status: status, body: .text(MCPWrittenID.line(message) + "\n", type: "application/json"))
+    HubResponse(status: status, body: .text(MCPRawID.line(message) + "\n", type: "application/json"))
   }
 }
 
@@ -192,7 +192,7 @@ extension Caller {
 
 extension StateValue {
   /// Whether it is such a request, or a batch with one.
-  fileprivate func contains(kind: MCPRequests.Kind) -> Bool {
+  fileprivate func contains(kind: MCPPendingRequests.Kind) -> Bool {
     arrayValue?.contains { $0.requestKind == kind } ?? (requestKind == kind)
   }
 

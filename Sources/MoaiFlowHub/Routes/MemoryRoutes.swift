@@ -39,7 +39,7 @@ extension Route {
     },
     Route(
       .get, "\(memory)/{namespace}/{key}", "Retrieve an entry", needs: .read, query: [],
-      answers: RouteAnswer(fields: MemoryEntry.answered)
+      answers: ResponseSchema(fields: MemoryEntry.answered)
     ) { request, hub in
       let (namespace, key) = (try request.segment("namespace"), try request.segment("key"))
       guard let entry = try await hub.swarm(of: request).memory.retrieve(key, from: namespace) else {
@@ -50,7 +50,7 @@ extension Route {
     Route(
       .put, "\(memory)/{namespace}/{key}", "Store an entry", needs: .write, query: ["persistent"],
       takes: [.anything("value").required, .author],
-      answers: RouteAnswer(statuses: [200, 201], fields: MemoryEntry.answered)
+      answers: ResponseSchema(statuses: [200, 201], fields: MemoryEntry.answered)
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)

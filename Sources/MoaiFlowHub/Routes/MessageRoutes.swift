@@ -12,7 +12,7 @@ extension Route {
     Route(
       .post, "\(swarm)/messages", "Send a message to an agent, or to all that are registered", needs: .write,
       takes: OutgoingMessage.form.asked + [.author],
-      answers: RouteAnswer(
+      answers: ResponseSchema(
         statuses: [201], fields: [.text("id").required, .number("recipients").required, .revision])
     ) {
       request, hub in
@@ -30,7 +30,7 @@ extension Route {
     },
     Route(
       .get, inbox, "Look into a mailbox", needs: .read, query: HubRequest.freshness.union(["limit", "after", "dead"]),
-      answers: RouteAnswer(fields: MessagePage.form.answered)
+      answers: ResponseSchema(fields: MessagePage.form.answered)
     ) { request, hub in
       let agent = try request.agent()
       _ = try request.author(as: agent)

@@ -7,7 +7,7 @@ extension Route {
     Route(
       .get, "\(swarm)/log", "Raw entries, with what each did; as a stream with Accept: text/event-stream",
       needs: .administer, query: ["since", "limit"],
-      answers: RouteAnswer(
+      answers: ResponseSchema(
         fields: [.list("entries", JournalReplay.Step.answered).required, .next, .revision, .cursor],
         types: ["text/event-stream"], isResumed: true)
     ) { request, hub in
@@ -30,7 +30,7 @@ extension Route {
     },
     Route(
       .post, "/v1/backup", "A copy of all swarms as one file", needs: .administer,
-      answers: RouteAnswer(types: ["application/vnd.sqlite3"])
+      answers: ResponseSchema(types: ["application/vnd.sqlite3"])
     ) { request, hub in
       try request.caller.require(nil as SwarmName?)
       return try await BackupFile.make(hub)
@@ -38,7 +38,7 @@ extension Route {
     Route(
       .post, "\(swarm)/skip", "Go on without an entry that cannot be read; what it did is lost", needs: .administer,
       takes: [.number("revision").required, .text("reason"), .flag("dry_run"), .flag("even_if_intact")],
-      answers: RouteAnswer(fields: SkippedLoss.answered)
+      answers: ResponseSchema(fields: SkippedLoss.answered)
     ) { request, hub in
       let body = try request.object()
       let revision = try body.integer("revision")

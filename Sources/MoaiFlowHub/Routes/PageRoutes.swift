@@ -52,11 +52,11 @@ extension Route {
   static let pageRoutes: [Route] = [
     Route(
       .get, "/", "The page on which people see a swarm and answer it", needs: .none, query: ["swarm"],
-      answers: RouteAnswer(types: ["text/html"], isTagged: true)
+      answers: ResponseSchema(types: ["text/html"], isTagged: true)
     ) { _, _ in PageFile.response(PageFile.index) },
     Route(
       .get, "/page/{file}", "A file of that page", needs: .none,
-      answers: RouteAnswer(types: ["text/javascript", "text/css"], isTagged: true)
+      answers: ResponseSchema(types: ["text/javascript", "text/css"], isTagged: true)
     ) { request, _ in
       let name = try request.segment("file")
       guard let file = PageFile.all[name] else {

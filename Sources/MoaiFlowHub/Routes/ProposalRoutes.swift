@@ -13,7 +13,7 @@ extension Route {
     Route(
       .get, proposals, "List proposals, oldest first, and what became of all", needs: .read,
       query: HubRequest.freshness.union(["open", "limit", "after"]),
-      answers: RouteAnswer(fields: ProposalPage.form.answered)
+      answers: ResponseSchema(fields: ProposalPage.form.answered)
     ) { request, hub in
       let query = Query.proposals(
         open: try request.query.flag("open"), after: try request.query.proposal("after"),
@@ -26,7 +26,7 @@ extension Route {
     Route(
       .post, proposals, "Put something to the vote", needs: .write,
       takes: ProposalSpecification.form.asked + [.list("on_approval", of: JSONSchema.write), .author],
-      answers: RouteAnswer(statuses: [201], fields: ProposalStatus.form.answered, locates: true)
+      answers: ResponseSchema(statuses: [201], fields: ProposalStatus.form.answered, locates: true)
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
@@ -53,7 +53,7 @@ extension Route {
     },
     Route(
       .get, proposal, "A proposal; waits for its decision, or, with at_least, for a revision", needs: .read,
-      query: HubRequest.freshness, answers: RouteAnswer(fields: ProposalStatus.form.answered)
+      query: HubRequest.freshness, answers: ResponseSchema(fields: ProposalStatus.form.answered)
     ) { request, hub in
       let id = try request.proposal()
       let swarm = try await hub.swarm(of: request)
@@ -76,7 +76,7 @@ extension Route {
       takes: [
         .text("vote", of: Choice.allCases.map(\.rawValue)).required, .text("signature"), .author,
       ],
-      answers: RouteAnswer(fields: ProposalStanding.answered)
+      answers: ResponseSchema(fields: ProposalStanding.answered)
     ) {
       request, hub in
       let body = try request.object()

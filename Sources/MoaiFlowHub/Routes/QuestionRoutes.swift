@@ -12,7 +12,7 @@ extension Route {
   static let questionRoutes: [Route] = [
     Route(
       .get, questions, "List what agents ask of people, oldest first", needs: .read, query: ["open", "limit", "after"],
-      answers: RouteAnswer(fields: QuestionPage.form.answered)
+      answers: ResponseSchema(fields: QuestionPage.form.answered)
     ) { request, hub in
       let after = try request.query["after"].map { text throws(Problem) in
         guard let id = QuestionID(text) else { throw .invalid("/after", "must be next of an earlier page") }
@@ -27,7 +27,7 @@ extension Route {
       takes: Question.form.asked + [
         .map("on_answer", of: ["type": "array", "items": JSONSchema.write]), .number("wait_ms"), .author,
       ],
-      answers: RouteAnswer(statuses: [201], fields: QuestionStatus.form.answered, locates: true)
+      answers: ResponseSchema(statuses: [201], fields: QuestionStatus.form.answered, locates: true)
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
@@ -46,7 +46,7 @@ extension Route {
     },
     Route(
       .get, question, "A question, and what came of it; waits for its answer", needs: .read, query: ["wait_ms"],
-      answers: RouteAnswer(fields: QuestionStatus.form.answered)
+      answers: ResponseSchema(fields: QuestionStatus.form.answered)
     ) { request, hub in
       let (id, swarm) = (try request.question(), try await hub.swarm(of: request))
       let wait = try request.query.integer("wait_ms", in: 0...Int(longestWait)) ?? 0
@@ -57,7 +57,7 @@ extension Route {
     },
     Route(
       .post, "\(question)/answer", "Answer a question, as a person", needs: .write,
-      takes: [.text("answer").required, .author], answers: RouteAnswer(fields: QuestionStatus.form.answered)
+      takes: [.text("answer").required, .author], answers: ResponseSchema(fields: QuestionStatus.form.answered)
     ) { request, hub in
       let body = try request.object()
       let (desk, id) = try await desk(for: body, of: request, hub)
@@ -65,7 +65,7 @@ extension Route {
     },
     Route(
       .post, "\(question)/withdraw", "Take back a question of one's own", needs: .write, takes: [.author],
-      answers: RouteAnswer(fields: QuestionStatus.form.answered)
+      answers: ResponseSchema(fields: QuestionStatus.form.answered)
     ) { request, hub in
       let (desk, id) = try await desk(for: try request.optionalObject(), of: request, hub)
       return .json(try await desk.withdraw(try request.question(), id: id).json)

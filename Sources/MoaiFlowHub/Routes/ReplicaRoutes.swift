@@ -34,7 +34,7 @@ extension Route {
     },
     Route(
       .get, replica, "What the journal knows of an offline replica", needs: .read, query: HubRequest.freshness,
-      answers: RouteAnswer(fields: ReplicaStatus.form.answered)
+      answers: ResponseSchema(fields: ReplicaStatus.form.answered)
     ) {
       request, hub in
       let replica = try request.replica()

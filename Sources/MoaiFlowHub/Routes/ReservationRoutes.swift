@@ -12,7 +12,7 @@ extension Route {
   static let reservationRoutes: [Route] = [
     Route(
       .get, reservations, "List what agents have reserved; with file, only what covers that file", needs: .read,
-      query: ["file", "limit", "after"], answers: RouteAnswer(fields: ReservationPage.form.answered)
+      query: ["file", "limit", "after"], answers: ResponseSchema(fields: ReservationPage.form.answered)
     ) { request, hub in
       let after = try request.query["after"].map { text throws(Problem) in
         guard let id = TaskID(text) else { throw .invalid("/after", "must be next of an earlier page") }
@@ -25,7 +25,7 @@ extension Route {
     Route(
       .post, reservations, "Reserve names and files; waits for its turn if others have them", needs: .write,
       takes: ReservationRequest.form.asked + [.number("wait_ms"), .author],
-      answers: RouteAnswer(statuses: [201], fields: Reservation.form.answered)
+      answers: ResponseSchema(statuses: [201], fields: Reservation.form.answered)
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)

@@ -9,7 +9,7 @@ extension Route {
       takes: [
         .text("strategy", of: ["lww", "vector", "crdt"]).required, .text("state_key"),
         .list("versions", of: JSONSchema.version).required,
-      ], answers: RouteAnswer(fields: StateVersion.answered)
+      ], answers: ResponseSchema(fields: StateVersion.answered)
     ) { request, _ in
       let json = try request.json()
       let resolver = ResolveRequest(strategy: try strategy(in: json, orElse: nil))

@@ -24,7 +24,7 @@ extension Route {
     Route(
       .get, "\(swarm)/state/{state_key}", "Read a key, now or at a revision", needs: .read,
       query: HubRequest.freshness.union(["at"]),
-      answers: RouteAnswer(statuses: [200, 304], fields: StateReading.answered, isTagged: true)
+      answers: ResponseSchema(statuses: [200, 304], fields: StateReading.answered, isTagged: true)
     ) { request, hub in
       let key = try request.stateKey()
       let at = try request.query.reference("at")
@@ -42,7 +42,7 @@ extension Route {
       takes: [
         .anything("value"), .crdtType, .strategy, .reference("base"), .flag("replace"), .number("share"),
         .reference("if_revision"), .author, .text("lease"),
-      ], answers: RouteAnswer(statuses: [200, 201], fields: KeyResult.written, isTagged: true)
+      ], answers: ResponseSchema(statuses: [200, 201], fields: KeyResult.written, isTagged: true)
     ) {
       request, hub in
       let key = try request.stateKey()
@@ -57,7 +57,7 @@ extension Route {
         .strategy, .author,
         .text("lease"),
       ],
-      answers: RouteAnswer(
+      answers: ResponseSchema(
         statuses: [200, 201], fields: KeyResult.written, isTagged: true, locates: true)
     ) { request, hub in
       let key = try request.stateKey()
@@ -78,7 +78,7 @@ extension Route {
     Route(
       .post, "\(swarm)/batch", "Write several keys in one entry", needs: .write, isConditional: true,
       takes: [.list("writes", of: JSONSchema.write).required, .author, .text("lease")],
-      answers: RouteAnswer(
+      answers: ResponseSchema(
         statuses: [200, 201],
         fields: [
           .revision, .cursor,
@@ -198,7 +198,7 @@ struct StateWrite {
 
   /// Writes the key if it is at a revision that the demands admit. A write that comes in between is looked at, too.
   private static func perform(
-    _ request: Request, demanding demands: [KeyDemand], in swarm: Swarm
+    _ request: Request, demanding demands: [RevisionPrecondition], in swarm: Swarm
   ) async throws -> Aftermath {
     for attempt in 0..<attempts {
       // An attempt that was overtaken is an outcome of its own, so the next one takes an id of its own.

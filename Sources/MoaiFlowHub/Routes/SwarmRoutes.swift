@@ -28,7 +28,7 @@ extension Route {
     Route(
       .put, swarm, "Create a swarm, or replace its settings", needs: .administer, query: ["agent_id"],
       takes: SwarmSettings.asked,
-      answers: RouteAnswer(statuses: [200, 201], fields: status)
+      answers: ResponseSchema(statuses: [200, 201], fields: status)
     ) {
       request, hub in
       let name = try request.name("swarm", SwarmName.init)
@@ -60,7 +60,7 @@ extension Route {
     },
     Route(
       .get, swarm, "Read the state of a swarm, and its settings", needs: .read, query: HubRequest.freshness,
-      answers: RouteAnswer(fields: status)
+      answers: ResponseSchema(fields: status)
     ) {
       request, hub in
       let swarm = try await hub.swarm(of: request)
@@ -87,13 +87,13 @@ extension Swarm {
     let description = try await status.json(settings: settings().settings)
     let others = otherHubs
     guard !others.isEmpty, case .object(let fields) = description else { return description }
-    let own = HubPlace(id: hub.id, name: hub.name, revision: status.revision)
+    let own = HubProgress(id: hub.id, name: hub.name, revision: status.revision)
     let hubs = [(own, 0)] + others.filter { $0.place.id != hub.id }
     return .object(fields.setting("hubs", to: .array(hubs.map { $0.0.json(silence: $0.1) })))
   }
 }
 
-extension HubPlace {
+extension HubProgress {
   fileprivate func json(silence: Int64) -> StateValue {
     [
       "id": StateValue(id), "name": StateValue(name), "revision": .int(revision), "silence_ms": .int(silence),

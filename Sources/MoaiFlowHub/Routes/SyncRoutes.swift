@@ -6,14 +6,14 @@ extension Route {
   static let syncRoutes: [Route] = [
     Route(
       .get, "\(swarm)/agents/{agent}/events", "An agent's session, as a stream", needs: .write,
-      answers: RouteAnswer(types: ["text/event-stream"], isResumed: true)
+      answers: ResponseSchema(types: ["text/event-stream"], isResumed: true)
     ) { request, hub in
       try await AgentStream.open(for: request, hub)
     },
     Route(
       .post, "\(swarm)/state/{state_key}/sync", "Ask every agent with a session for what it has of a key",
       needs: .write, takes: [.number("timeout_ms"), .number("quorum")],
-      answers: RouteAnswer(fields: SyncReport.answered)
+      answers: ResponseSchema(fields: SyncReport.answered)
     ) {
       request, hub in
       let body = try request.optionalObject()
@@ -31,7 +31,7 @@ extension Route {
       takes: [
         .reference("base"), .list("ops", of: JSONSchema.operation), .anything("value"), .author,
       ],
-      answers: RouteAnswer(
+      answers: ResponseSchema(
         statuses: [200, 202], fields: [.flag("accepted"), .flag("joined")])
     ) {
       request, hub in

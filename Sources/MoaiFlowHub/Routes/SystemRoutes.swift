@@ -59,7 +59,7 @@ extension Route {
     },
     Route(
       .get, "/metrics", "What was counted and measured, for Prometheus", needs: .read,
-      answers: RouteAnswer(types: ["text/plain"])
+      answers: ResponseSchema(types: ["text/plain"])
     ) { request, hub in
       HubResponse(body: .text(try await hub.metrics(for: request.caller), type: PrometheusText.contentType))
     },

@@ -13,7 +13,7 @@ extension Route {
     Route(
       .get, tasks, "List tasks, oldest first", needs: .read,
       query: HubRequest.freshness.union(["state", "limit", "after"]),
-      answers: RouteAnswer(fields: TaskPage.form.answered)
+      answers: ResponseSchema(fields: TaskPage.form.answered)
     ) {
       request, hub in
       let query = Query.tasks(
@@ -27,7 +27,7 @@ extension Route {
     Route(
       .post, tasks, "Add a task; with lease_ms, take it in the same entry", needs: .write,
       takes: TaskSpecification.form.asked + [.number("lease_ms"), .author],
-      answers: RouteAnswer(statuses: [201], fields: TaskStatus.form.answered, locates: true)
+      answers: ResponseSchema(statuses: [201], fields: TaskStatus.form.answered, locates: true)
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
@@ -64,7 +64,8 @@ extension Route {
     Route(
       .post, "\(tasks)/plan", "Add several tasks, all or none; depends_on may name others of them by their name",
       needs: .write, takes: [.list("tasks", of: JSONSchema.closed(TaskPlan.asked)).required, .author],
-      answers: RouteAnswer(statuses: [201], fields: [.list("tasks", [.text("id").required, .text("name")]).required])
+      answers: ResponseSchema(
+        statuses: [201], fields: [.list("tasks", [.text("id").required, .text("name")]).required])
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
@@ -103,7 +104,7 @@ extension Route {
     },
     Route(
       .post, "\(task)/claim", "Take one certain task, which must be ready", needs: .write,
-      takes: [.number("lease_ms"), .author], answers: RouteAnswer(fields: Lease.form.answered)
+      takes: [.number("lease_ms"), .author], answers: ResponseSchema(fields: Lease.form.answered)
     ) { request, hub in
       let body = try request.optionalObject()
       return .json(
@@ -112,7 +113,7 @@ extension Route {
     Route(
       .patch, task, "Change fields of a task that nobody holds; null takes one away", needs: .write,
       takes: TaskSpecification.form.asked.map { .init(name: $0.name, schema: JSONSchema.orNull($0.schema)) }
-        + [.number("if_revision"), .author], answers: RouteAnswer(fields: TaskStatus.form.answered)
+        + [.number("if_revision"), .author], answers: ResponseSchema(fields: TaskStatus.form.answered)
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
@@ -125,7 +126,7 @@ extension Route {
     },
     Route(
       .get, task, "A task; waits for its end, or, with at_least, for a revision", needs: .read,
-      query: HubRequest.freshness, answers: RouteAnswer(fields: TaskStatus.form.answered)
+      query: HubRequest.freshness, answers: ResponseSchema(fields: TaskStatus.form.answered)
     ) { request, hub in
       let id = try request.task()
       let swarm = try await hub.swarm(of: request)
@@ -198,7 +199,7 @@ extension Route {
     ]
     return Route(
       .post, "\(task)/\(name)", summary, needs: .write, takes: fields + [.author],
-      answers: RouteAnswer(fields: moved + answers)
+      answers: ResponseSchema(fields: moved + answers)
     ) { request, hub in
       let body = try request.optionalObject()
       let author = try request.author(in: body)

@@ -25,7 +25,8 @@ extension Route {
       takes: [
         .text("role", of: Role.allCases.map(\.rawValue)).required, .text("swarm"), .text("agent"), .text("covers"),
         .text("note"), .number("expires_in_ms"), .number("requests_per_s"),
-      ], answers: RouteAnswer(statuses: [201], fields: AccessToken.answered + [.text("token").required], locates: true)
+      ],
+      answers: ResponseSchema(statuses: [201], fields: AccessToken.answered + [.text("token").required], locates: true)
     ) { request, hub in
       let grant = try TokenGrant(fields: try request.object())
       // Whoever reaches an open hub may do everything, but not lock all others out.

@@ -26,7 +26,7 @@ extension HubRequest {
         try caller.require(route.permission)
         guard case .json(.object(let fields)) = try await route.handler(request, hub).body else { break }
         // Its client's end cuts a wait short. A tool that took that for an answer would go on for nobody.
-        if call.wait > 0, (try? await channel.departure())?.hasLeft ?? true { throw Problem(SwarmError.closed) }
+        if call.wait > 0, (try? await channel.disconnect())?.isDisconnected ?? true { throw Problem(SwarmError.closed) }
         return .success(fields)
       }
       return .failure(MCPFailure(Problem(.notFound, "not_found", "there is no \(path.joined(separator: "/"))")))

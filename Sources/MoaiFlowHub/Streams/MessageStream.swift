@@ -53,7 +53,7 @@ struct MessageStream: Sendable {
       guard case .poked = await permission.take() else { return }
       await speak { message, id in
         let event =
-          message.map { ServerSentEvent.buffer("message", id: id, line: MCPWrittenID.line($0)) }
+          message.map { ServerSentEvent.buffer("message", id: id, line: MCPRawID.line($0)) }
           ?? id.map(ServerSentEvent.place)
         if let event { _ = mailbox.put(event) }
       }
@@ -64,8 +64,8 @@ struct MessageStream: Sendable {
     }
     permission.poke()
     defer { hub.streams.remove(number) }
-    let departure = try? await request.channel.departure()
-    departure?.whenLeft { task.cancel() }
+    let departure = try? await request.channel.disconnect()
+    departure?.onDisconnect { task.cancel() }
     defer { departure?.forget() }
     try await writer.write(ServerSentEvent.preamble)
     try await withGracefulShutdownHandler {

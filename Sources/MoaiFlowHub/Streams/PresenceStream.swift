@@ -34,8 +34,8 @@ struct PresenceStream: Sendable {
       ])
       return try await writer.finish(nil)
     }
-    let departure = try? await channel.departure()
-    departure?.whenLeft { mailbox.end(nil) }
+    let departure = try? await channel.disconnect()
+    departure?.onDisconnect { mailbox.end(nil) }
     await swarm.connect(agent)
     let end: Result<StreamEnd, any Error>
     do {

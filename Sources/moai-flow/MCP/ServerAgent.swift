@@ -21,7 +21,7 @@ final class ServerAgent: Sendable {
   let server: MCPServer
   private let claim: AgentNaming.Claim
   private let registry: SessionRegistry
-  private let life: AgentLife
+  private let life: AgentKeepAlive
   private let heartbeats: Task<Void, Never>
   private let lastSession = Mutex<ClientSession?>(nil)
 
@@ -29,7 +29,7 @@ final class ServerAgent: Sendable {
     let claim = try await settings.naming.claim(for: session)
     let (agent, swarm, registry) = (claim.record.agent, settings.naming.swarm, settings.naming.registry)
     if let session { registry.bind(claim.record, to: session) }
-    let life = AgentLife(
+    let life = AgentKeepAlive(
       of: agent, in: swarm, capabilities: settings.capabilities, isEphemeral: !claim.record.isNamed,
       thinkLimit: settings.thinkLimit, activity: ActivityLog(of: agent, in: registry))
     do {

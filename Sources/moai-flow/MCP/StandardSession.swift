@@ -47,7 +47,7 @@ struct StandardSession {
   private let input: Input
   private let answer: @Sendable (MCPMessage) async -> StateValue?
   private let writer: MessageWriter
-  private let requests = MCPRequests()
+  private let requests = MCPPendingRequests()
   private let lines: AsyncStream<MessageReader.Line>
   private let arriving: AsyncStream<MessageReader.Line>.Continuation
 
@@ -108,7 +108,7 @@ struct StandardSession {
   }
 
   /// Begins to answer a message; nil: it is done.
-  private func take(_ line: MessageReader.Line) -> (answer: Task<StateValue?, Never>, kind: MCPRequests.Kind)? {
+  private func take(_ line: MessageReader.Line) -> (answer: Task<StateValue?, Never>, kind: MCPPendingRequests.Kind)? {
     let message: MCPMessage
     switch line {
     case .whole(let bytes):
@@ -145,7 +145,7 @@ final class MessageWriter: Sendable {
   ///   - body: called when the client can have it.
   func write(_ message: StateValue?, then body: @escaping @Sendable () -> Void = {}) {
     guard let message else { return body() }
-    let line = MCPWrittenID.line(message)
+    let line = MCPRawID.line(message)
     waiting.wrappingAdd(1, ordering: .relaxed)
     queue.async { [self] in
       // A client that has gone reads nothing; the end of its input ends us.

@@ -100,8 +100,8 @@ import Testing
     tracker.vouch(for: bob, milliseconds: 30_000, at: 0)
     for _ in 0..<3 { _ = tracker.takeSigns(at: 1_000) }
     let again = tracker.takeSigns(at: 20_000)
-    #expect(again.signs == [AgentSign(agent: alice, silence: 20_000, heartbeat: busy)])
-    #expect(again.vouchings == [AgentVouching(agent: bob, milliseconds: 10_000)])
+    #expect(again.signs == [ForwardedHeartbeat(agent: alice, silence: 20_000, heartbeat: busy)])
+    #expect(again.vouchings == [ForwardedGracePeriod(agent: bob, milliseconds: 10_000)])
     let last = tracker.takeSigns(at: 70_000)
     #expect(last.signs.isEmpty && last.vouchings.isEmpty)
   }

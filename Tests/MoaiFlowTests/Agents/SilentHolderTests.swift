@@ -40,7 +40,7 @@ import Testing
     #expect(try await !hasFailed(cat), "nobody wants it")
     let (ann, before) = (ann.tasks, bench.monotonic.now)
     let waiting = Task { try await ann.claim(waiting: .seconds(600)) }
-    while await swarm.machine.room[.tasks].isEmpty { await Task.yield() }
+    while await swarm.machine.waitQueues[.tasks].isEmpty { await Task.yield() }
     await pass(59)
     #expect(try await !hasFailed(cat), "it has a minute to answer")
     await pass(3)
@@ -62,7 +62,7 @@ import Testing
     } else {
       let (presence, cursor) = (ann.presence, try await swarm.status().cursor)
       let waiting = Task { try await presence.concerns(since: cursor, waiting: .seconds(600)) }
-      while await swarm.machine.room[.concerns(keys: false)].isEmpty { await Task.yield() }
+      while await swarm.machine.waitQueues[.concerns(keys: false)].isEmpty { await Task.yield() }
       await pass(62)
       #expect(try await waiting.value.kinds.contains(.task))
     }
@@ -78,7 +78,7 @@ import Testing
     await pass(100)
     let (presence, cursor) = (ann.presence, try await swarm.status().cursor)
     let waiting = Task { try await presence.concerns(since: cursor, waiting: .seconds(600)) }
-    while await swarm.machine.room[.concerns(keys: false)].isEmpty { await Task.yield() }
+    while await swarm.machine.waitQueues[.concerns(keys: false)].isEmpty { await Task.yield() }
     await pass(100)
     #expect(try await !hasFailed(cat))
     waiting.cancel()
@@ -202,7 +202,7 @@ import Testing
     let lease = try #require(try await cat.tasks.claim(lease: .seconds(3_600)).first)
     let ann = ann.tasks
     let waiting = Task { try await ann.claim(waiting: .seconds(3_600)) }
-    while await swarm.machine.room[.tasks].isEmpty { await Task.yield() }
+    while await swarm.machine.waitQueues[.tasks].isEmpty { await Task.yield() }
     for _ in 0..<100 {
       await pass(5)
       _ = try await cat.presence.heartbeat(Heartbeat(progress: "compiling"))

@@ -221,7 +221,7 @@ import Testing
     let id = try await alice.consensus.propose(.init("x"))
     let proposals = swarm.proposals
     let wait = Task { try await proposals.status(of: id, waiting: .seconds(60)) }
-    while await swarm.machine.room.count == 0 { await Task.yield() }
+    while await swarm.machine.waitQueues.count == 0 { await Task.yield() }
     try await alice.consensus.vote(.for, on: id)
     try await bob.consensus.vote(.for, on: id)
     #expect(try await wait.value?.decision == .approved)
@@ -246,7 +246,7 @@ import Testing
     let id = try await alice.consensus.propose(.init("x"))
     let proposals = small.proposals
     let wait = Task { try await proposals.status(of: id, waiting: .seconds(3_600)) }
-    while await small.machine.room.count == 0 { await Task.yield() }
+    while await small.machine.waitQueues.count == 0 { await Task.yield() }
     for member in [alice, bob] { try await member.consensus.vote(.for, on: id) }
     #expect(try await wait.value == nil)
   }

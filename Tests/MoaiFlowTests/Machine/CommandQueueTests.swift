@@ -14,7 +14,7 @@ struct CommandQueueTests {
       entry: Entry(
         author: try AgentID(author), id: CommandID(high: 0, low: UInt64(number)), requestHash: 0,
         command: .journal(.tick)),
-      payload: [UInt8](repeating: 0, count: bytes), isLooking: false, reply: { _ in })
+      payload: [UInt8](repeating: 0, count: bytes), readsBack: false, reply: { _ in })
   }
 
   private func numbers(_ items: [CommandQueue.Item]) -> [UInt64] { items.map(\.entry.id.low) }

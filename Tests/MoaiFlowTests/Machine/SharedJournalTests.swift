@@ -32,7 +32,7 @@ struct SharedJournalTests {
     async let leases = other.join(as: "bob").tasks.claim(waiting: .seconds(60))
     async let mail = other.join(as: "bob").messages.receive(waiting: .seconds(60))
     try await one.join(as: "bob").presence.register()
-    while await other.machine.room.count < 1 { await Task.yield() }
+    while await other.machine.waitQueues.count < 1 { await Task.yield() }
     let task = try await one.join(as: "alice").tasks.add(TaskSpecification(payload: 1))
     #expect(try await leases.map(\.task) == [task])
     try await one.join(as: "alice").messages.send(to: "bob", "hello")
@@ -47,9 +47,9 @@ struct SharedJournalTests {
 
   @Test("a hub that was started again takes the place of the one before; one that has ended stays listed for a while")
   func restartedHub() {
-    var places = HubPlaces()
-    for (id, name) in [("1", "a"), ("2", "b")] { places.hear(HubPlace(id: id, name: name, revision: 1), at: 0) }
-    places.hear(HubPlace(id: "3", name: "a", revision: 2), at: 6_000)
+    var places = PeerProgress()
+    for (id, name) in [("1", "a"), ("2", "b")] { places.hear(HubProgress(id: id, name: name, revision: 1), at: 0) }
+    places.hear(HubProgress(id: "3", name: "a", revision: 2), at: 6_000)
     #expect(places.all(at: 6_000).map(\.place.id) == ["3", "2"])
   }
 
@@ -77,8 +77,8 @@ struct SharedJournalTests {
     let (one, other) = (try await open(1), try await open(2))
     try await one.join(as: "alice").state.increment("c")
     while await other.machine.core.revision < 1 { await Task.yield() }
-    #expect(await other.hasReadOn(after: 0))
-    #expect(await !other.hasReadOn(after: 1))
+    #expect(await other.catchesUp(after: 0))
+    #expect(await !other.catchesUp(after: 1))
     try await one.close()
     try await other.close()
   }
@@ -319,7 +319,8 @@ struct SharedJournalTests {
     var busy = Heartbeat(busyMilliseconds: 5_000)
     busy.progress = ["done": 3]
     let signs = [
-      AgentSign(agent: agent, silence: 0, heartbeat: Heartbeat()), .init(agent: agent, silence: 70, heartbeat: busy),
+      ForwardedHeartbeat(agent: agent, silence: 0, heartbeat: Heartbeat()),
+      .init(agent: agent, silence: 70, heartbeat: busy),
     ]
     let (id, key) = (CommandID(high: 1, low: 2), try StateKey("k"))
     let answers = [
@@ -333,24 +334,24 @@ struct SharedJournalTests {
         .fate(id, agent, isWritten: true),
         .ask(SyncRequest(id: id, key: key, timeout: .seconds(5)), [agent]),
       ] + (answers + [.missing("why")]).map { .answer(id, agent, $0) }
-    let vouchings = NeighbourMessage.vouchings([AgentVouching(agent: agent, milliseconds: 600_000)])
-    for message in [NeighbourMessage.signs(signs), .signs([]), vouchings, .isAnybodyThere, .here]
+    let vouchings = GossipMessage.vouchings([ForwardedGracePeriod(agent: agent, milliseconds: 600_000)])
+    for message in [GossipMessage.signs(signs), .signs([]), vouchings, .isAnybodyThere, .here]
       + syncs.map({ .sync($0) })
     {
       let bytes = message.encoded()
-      #expect(try NeighbourMessage(decoding: bytes) == message)
+      #expect(try GossipMessage(decoding: bytes) == message)
       // Without what hubs of earlier versions do not name it is a message, too.
-      let older = [NeighbourMessage.sync(.result(key, nil)), .sync(.result(key, 9))].map { $0.encoded() }
+      let older = [GossipMessage.sync(.result(key, nil)), .sync(.result(key, 9))].map { $0.encoded() }
       for count in 0..<bytes.count where !older.contains(Array(bytes.prefix(count))) {
-        #expect(throws: DecodingFailure.self) { try NeighbourMessage(decoding: Array(bytes.prefix(count))) }
+        #expect(throws: DecodingFailure.self) { try GossipMessage(decoding: Array(bytes.prefix(count))) }
       }
-      #expect(throws: DecodingFailure.self) { try NeighbourMessage(decoding: [2] + bytes.dropFirst()) }
+      #expect(throws: DecodingFailure.self) { try GossipMessage(decoding: [2] + bytes.dropFirst()) }
     }
     var random = SplitMix64(seed: 7)
     for round in 0..<10_000 {
-      var bytes = (round % 2 == 0 ? .signs(signs) : NeighbourMessage.sync(syncs[round / 2 % syncs.count])).encoded()
+      var bytes = (round % 2 == 0 ? .signs(signs) : GossipMessage.sync(syncs[round / 2 % syncs.count])).encoded()
       bytes[random.below(bytes.count)] = UInt8(random.below(256))
-      if let message = try? NeighbourMessage(decoding: bytes) { #expect(message.encoded() == bytes) }
+      if let message = try? GossipMessage(decoding: bytes) { #expect(message.encoded() == bytes) }
     }
   }
 }

@@ -176,13 +176,13 @@ import Testing
     clock.advance(by: .seconds(5))
     #expect(try await second.value.map(\.delivery) == [2])
     let third = Task { try await bobs.receive(waiting: .seconds(5), clock: clock) }
-    while await swarm.machine.room.count == 0 { await Task.yield() }
+    while await swarm.machine.waitQueues.count == 0 { await Task.yield() }
     await clock.untilSleeping(1)
     clock.advance(by: .seconds(5))
     #expect(try await third.value.isEmpty, "the time is over")
-    #expect(await swarm.machine.room.count == 0)
+    #expect(await swarm.machine.waitQueues.count == 0)
     let fourth = Task { try await bobs.receive(waiting: .seconds(60), clock: clock) }
-    while await swarm.machine.room.count == 0 { await Task.yield() }
+    while await swarm.machine.waitQueues.count == 0 { await Task.yield() }
     try await swarm.close()
     #expect(await swarmError { _ = try await fourth.value } == .closed)
   }
@@ -202,7 +202,7 @@ import Testing
     let clock = ManualClock()
     let late = Task { try await alices.request("bob", "and now?", within: .seconds(20), clock: clock) }
     let again = try #require(try await bobs.receive(waiting: .seconds(20)).first)
-    while await swarm.machine.room[.replies(alice.agent)].isEmpty { await Task.yield() }
+    while await swarm.machine.waitQueues[.replies(alice.agent)].isEmpty { await Task.yield() }
     await clock.untilSleeping(1)
     bench.time.now += 20_000
     clock.advance(by: .seconds(20))
@@ -293,7 +293,7 @@ import Testing
     let (alices, bobs) = (alice.messages, bob.messages)
     let request = Task { try await alices.request("bob", "how many?", within: .seconds(600)) }
     let asked = try #require(try await bobs.receive(waiting: .seconds(20)).first)
-    while await swarm.machine.room[.replies(alice.agent)].isEmpty { await Task.yield() }
+    while await swarm.machine.waitQueues[.replies(alice.agent)].isEmpty { await Task.yield() }
     bench.monotonic.now += 1_500
     await swarm.accuse(alice.agent)
     await swarm.until(writing: false)

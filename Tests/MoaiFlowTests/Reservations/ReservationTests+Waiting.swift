@@ -16,9 +16,9 @@ extension ReservationTests {
     let before = try await bench.entries().count
     let (bobs, carols) = (bob.reservations, carol.reservations)
     let second = Task { try await bobs.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.room[.reservations].count < 1 { await Task.yield() }
+    while await swarm.machine.waitQueues[.reservations].count < 1 { await Task.yield() }
     let third = Task { try await carols.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.room[.reservations].count < 2 { await Task.yield() }
+    while await swarm.machine.waitQueues[.reservations].count < 2 { await Task.yield() }
     #expect(try await bench.entries().count == before)
     try await alice.reservations.release(first.token)
     let bobsToken = try await second.value.token
@@ -97,7 +97,7 @@ extension ReservationTests {
     let carol = try await swarm.join(as: "carol")
     try await carol.presence.register(.init(heartbeatInterval: 600_000))
     let waiting = Task { try await carol.reservations.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.room[.reservations].isEmpty { await Task.yield() }
+    while await swarm.machine.waitQueues[.reservations].isEmpty { await Task.yield() }
     return waiting
   }
 
@@ -196,7 +196,7 @@ extension ReservationTests {
     let wanted = try files("a")
     var holder = try await alice.reservations.reserve(wanted).token
     var waiting: [(name: String, call: Task<Reservation, any Error>)] = []
-    func count() async -> Int { await swarm.machine.room[.reservations].count }
+    func count() async -> Int { await swarm.machine.waitQueues[.reservations].count }
     var holding = alice
     for number in 0..<12 {
       if !waiting.isEmpty, dice.below(3) == 0 {
@@ -228,7 +228,7 @@ extension ReservationTests {
     var waiting: [Task<Reservation, any Error>] = []
     for (keeper, wanted) in calls {
       waiting.append(Task { try await keeper.reserve(wanted, waiting: .seconds(600)) })
-      while await swarm.machine.room[.reservations].count < waiting.count { await Task.yield() }
+      while await swarm.machine.waitQueues[.reservations].count < waiting.count { await Task.yield() }
     }
     // Bob waits for alice, and carol for bob.
     let more = try await alice.reservations.reserve(try files("b", "c"))
@@ -255,7 +255,7 @@ extension ReservationTests {
     let first = try await alice.reservations.reserve(wanted)
     let bobs = bob.reservations
     let waiting = Task { try await bobs.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.room[.reservations].isEmpty { await Task.yield() }
+    while await swarm.machine.waitQueues[.reservations].isEmpty { await Task.yield() }
     waiting.cancel()
     #expect(await swarmError { _ = try await waiting.value } != nil)
     try await alice.reservations.release(first.token)

@@ -226,7 +226,7 @@ import Testing
     let held = try await alice.reservations.reserve(try files("a"))
     let (bobs, wanted) = (bob.reservations, try files("a"))
     let waiting = Task { try await bobs.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.room[.reservations].isEmpty { await Task.yield() }
+    while await swarm.machine.waitQueues[.reservations].isEmpty { await Task.yield() }
     bench.monotonic.now += 1_500
     await swarm.accuse(bob.agent)
     await swarm.until(writing: false)
@@ -243,7 +243,7 @@ import Testing
     let held = try await alice.reservations.reserve(try files("a"))
     let (alices, bobs, wanted) = (alice.reservations, bob.reservations, try files("a"))
     let waiting = Task { try await bobs.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.room[.reservations].isEmpty { await Task.yield() }
+    while await swarm.machine.waitQueues[.reservations].isEmpty { await Task.yield() }
     let gate = bench.journal.appendGate
     gate.close()
     let releasing = Task { try await alices.release(held.token) }

@@ -37,7 +37,7 @@ import Testing
     try await alice.state.increment("c")
     #expect(try await reading?.value == 3)
     #expect(clock.sleepers == 0)
-    #expect(await swarm.machine.room.count == 0)
+    #expect(await swarm.machine.waitQueues.count == 0)
   }
 
   @Test(
@@ -67,7 +67,7 @@ import Testing
     #expect(clock.sleepers == 1)
     clock.advance(by: .milliseconds(1))
     #expect(await refused == .notReached(7, head: 1))
-    #expect(await swarm.machine.room.count == 0)
+    #expect(await swarm.machine.waitQueues.count == 0)
     let impatient = await swarmError {
       _ = try await swarm.state.atLeast(.revision(2), within: .zero, clock: clock).read("c")
     }
@@ -106,7 +106,7 @@ import Testing
     late.cancel()
     gate.open()
     #expect(await late.value == .cancelled)
-    #expect(await swarm.machine.room.count == 0)
+    #expect(await swarm.machine.waitQueues.count == 0)
   }
 
   @Test("§5.7 closing answers who was reached by what was under way, and sends the others away")
@@ -187,7 +187,7 @@ import Testing
       }
       #expect(count >= wanted[index])
     }
-    #expect(await swarm.machine.room.count == 0)
+    #expect(await swarm.machine.waitQueues.count == 0)
     #expect(clock.sleepers == 0)
   }
 

@@ -279,7 +279,7 @@ import Testing
     teller.finish()
     #expect(await told.reduce(into: []) { $0.append($1) } == ["mail from bob", "bob unregistered"])
     #expect(await reader.machine.health.watched == [carol.agent])
-    #expect(await reader.machine.fedAt == reader.machine.core.revision)
+    #expect(await reader.machine.lastClaimableAt == reader.machine.core.revision)
   }
 
   @Test("§6.4 history can be let go of at once; again, with nothing new, it does nothing")

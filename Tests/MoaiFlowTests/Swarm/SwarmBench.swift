@@ -79,7 +79,7 @@ extension Swarm {
 
   /// Waits until a caller waits, and nothing is being done any more that was due.
   func untilSomebodyWaits() async {
-    while machine.room.count == 0 || alarm.isHeard { await Task.yield() }
+    while machine.waitQueues.count == 0 || alarm.isHeard { await Task.yield() }
   }
 
   /// Waits until as many commands wait for the writer.
@@ -88,7 +88,7 @@ extension Swarm {
   }
 
   /// How many questions wait for a place to read the past.
-  var waitingQuestions: Int { questionRoom.waitingCount }
+  var waitingQuestions: Int { queryReplays.waitingCount }
 
   /// Has an agent declared failed that has just been heard here, as another hub does that does not hear it.
   func accuse(_ agent: AgentID) {

@@ -1,0 +1,40 @@
+import MoaiCRDT
+
+/// Takes an agent's heartbeat, and tells how the agent is.
+struct HeartbeatOperation: LocalOperation {
+  /// Bytes of canonical JSON of what a heartbeat says. Raising it costs memory for each agent.
+  private static let byteLimit = 1_024
+
+  private let heartbeat: Heartbeat
+  private let sender: AgentID
+
+  /// - Throws: `.invalid` for a negative duration or a value that is too large.
+  init(_ heartbeat: Heartbeat, of agent: AgentID) throws(SwarmError) {
+    if let busy = heartbeat.busyMilliseconds, busy < 0 {
+      throw .invalid(field: "/busy_for_ms", "must be 0 or more, not \(busy)")
+    }
+    for (field, value) in [("/progress", heartbeat.progress), ("/status", heartbeat.status)] {
+      guard let value else { continue }
+      do { try ValueLimits(encodedBytes: HeartbeatOperation.byteLimit).check(value) } catch {
+        throw .invalid(field: field, "\(error)")
+      }
+    }
+    var heartbeat = heartbeat
+    heartbeat.busyMilliseconds = heartbeat.busyMilliseconds.map { min($0, Heartbeat.longestBusy) }
+    (self.heartbeat, sender) = (heartbeat, agent)
+  }
+
+  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+    AgentStatus
+  > {
+    if let stopped = swarm.stopped { throw stopped }
+    if case .failed(let error) = news { throw error }
+    guard swarm.core.roster[sender] != nil else { throw .refused(.agent(.unknown(sender))) }
+    if case .begun = news {
+      swarm.note(sender, heartbeat)
+      if let recovery = swarm.greet(sender) { return .append(recovery) }
+    }
+    guard let status = swarm.agentStatus(of: sender, in: swarm.core) else { throw .refused(.agent(.unknown(sender))) }
+    return .done(status)
+  }
+}

@@ -1,0 +1,256 @@
+import MoaiCRDT
+
+/// Performs a command: plans its entry, unless it needs none, and tells what came of it.
+struct RequestOperation: LocalOperation {
+  private let request: Request
+  private let id: CommandID
+  private let hash: UInt64
+  /// Whether the caller wants to see what the entry left.
+  private let readsBack: Bool
+  private var past = PastValues()
+  private var first: First?
+
+  /// The first outcome of a command that is repeated. A class: few errands have one, and a state would make all of them large.
+  private final class First: Sendable {
+    let outcome: Outcome
+    /// The swarm as it was then; nil: it was not read yet, or history does not reach back to that.
+    let state: SwarmState?
+
+    init(_ outcome: Outcome, _ state: SwarmState? = nil) { (self.outcome, self.state) = (outcome, state) }
+  }
+
+  init(_ request: Request, id: CommandID, readsBack: Bool = false) {
+    self.request = request
+    self.id = id
+    self.readsBack = readsBack
+    hash = request.hash()
+  }
+
+  var agent: AgentID? { request.author }
+
+  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+    Aftermath
+  > {
+    switch news {
+    // Everything else was answered by `answer(after:)`.
+    case .applied(let aftermath): return look(at: aftermath.outcome, in: swarm)
+    case .failed(let error): throw error
+    case .read:
+      if let first {
+        return .done(
+          Aftermath(first.outcome, first.state.map { swarm.answers(about: request.body.agent, first.outcome, in: $0) }))
+      }
+    case .begun, .woken, .timedOut, .abandoned: break
+    }
+    switch try swarm.admit(request, id, hash, &past) {
+    case .known(let outcome): return readsBack ? look(at: outcome, in: swarm) : .done(Aftermath(outcome, nil))
+    case .new(let entry): return .append(entry, readsBack: readsBack)
+    case .incomplete: return .read
+    }
+  }
+
+  /// Only a command that was done before has to be looked up.
+  func answer(after aftermath: Aftermath) -> Aftermath? {
+    aftermath.outcome.isRepeat && readsBack ? nil : aftermath
+  }
+
+  mutating func read(_ journal: ReplayableJournal) async throws(SwarmError) {
+    if let first {
+      self.first = First(first.outcome, try await SwarmState.kept(by: journal, at: first.outcome.revision))
+    } else {
+      try await past.read(journal)
+    }
+  }
+
+  /// What a command that was done before was about, as its first entry left it.
+  private mutating func look(at outcome: Outcome, in swarm: SwarmMachine) -> OperationStep<Aftermath> {
+    let now = swarm.answers(about: request.body.agent, outcome)
+    guard !now.allSatisfy({ $0.isUnchanged(since: outcome.revision) }) else { return .done(Aftermath(outcome, now)) }
+    guard outcome.revision >= swarm.horizon else { return .done(Aftermath(outcome, nil)) }
+    if let then = swarm.latestWrites.answers(to: request.author, at: outcome.revision) {
+      return .done(Aftermath(outcome, then))
+    }
+    first = First(outcome)
+    return .read
+  }
+}
+
+/// What keys showed at revisions that they no longer remember themselves: only the journal knows.
+struct PastValues: Sendable {
+  private struct Place: Hashable {
+    let key: StateKey
+    let revision: Revision
+  }
+
+  private var values: [Place: PastValue] = [:]
+  /// By revision, so that each is looked up once.
+  private var missing: [Revision: Set<StateKey>] = [:]
+
+  var isComplete: Bool { missing.isEmpty }
+
+  /// Nil: it has to be read.
+  mutating func value(of key: StateKey, at revision: Revision) -> PastValue? {
+    if let value = values[Place(key: key, revision: revision)] { return value }
+    missing[revision, default: []].insert(key)
+    return nil
+  }
+
+  mutating func read(_ journal: ReplayableJournal) async throws(SwarmError) {
+    for revision in missing.keys.sorted() {
+      let past = try await SwarmState.past(of: journal, at: revision)
+      for key in missing[revision] ?? [] {
+        values[Place(key: key, revision: revision)] =
+          past.state.keys.slot(of: key).map { PastValue(past.state.keys[$0].record, changedSince: [:], past.agents) }
+          ?? .absent
+      }
+    }
+    missing = [:]
+  }
+}
+
+extension SwarmMachine {
+  enum Admission {
+    /// It needs no entry.
+    case known(Outcome)
+    case new(Entry)
+    /// The journal must be asked first.
+    case incomplete
+  }
+
+  /// Looks at a request, and makes the entry that it asks for.
+  mutating func admit(
+    _ request: Request, _ id: CommandID, _ hash: UInt64, _ past: inout PastValues
+  ) throws(SwarmError) -> Admission {
+    if let stopped { throw stopped }
+    if let known = try knownOutcome(of: request, id, hash) { return .known(known) }
+    let fixed: Request
+    do throws(StateRefusal) { fixed = try core.state.fixingDemands(of: request) } catch {
+      return .known(Outcome(revision: 0, result: .refused(.state(error))))
+    }
+    let command: Command
+    do throws(SwarmError) {
+      command = try plan(fixed, &past)
+    } catch {
+      throw answer(to: id, by: request.author, after: error)
+    }
+    guard past.isComplete else { return .incomplete }
+    if let hopeless = core.permanentRefusal(of: command) {
+      return .known(Outcome(revision: 0, result: .refused(hopeless)))
+    }
+    return .new(Entry(author: request.author, via: request.via, id: id, requestHash: hash, command: command))
+  }
+
+  /// What needs no entry: it was done before, or can never be.
+  private func knownOutcome(of request: Request, _ id: CommandID, _ hash: UInt64) throws(SwarmError) -> Outcome? {
+    if request.id != nil, let first = core.outcome(of: id, by: request.author, requestHash: hash) { return first }
+    switch request.body {
+    case .task(let command, _):
+      try command.check()
+      return core.tasks.firstOutcome(of: command, by: request.author, requestHash: hash)
+        ?? permanentRefusal(of: command, by: request.author).map { Outcome(revision: 0, result: .refused(.task($0))) }
+    case .consensus(let command, _):
+      return core.proposals.permanentRefusal(of: command, by: request.author).map {
+        Outcome(revision: 0, result: .refused(.consensus($0)))
+      }
+    default: return nil
+    }
+  }
+
+  /// Turns the request into the form that applies without history. If `past` is incomplete afterwards, the command is, too.
+  private mutating func plan(_ request: Request, _ past: inout PastValues) throws(SwarmError) -> Command {
+    switch request.body {
+    case .settings(let settings):
+      try settings.topology.center?.checkIsMember("/topology/center")
+      return .settings(.replace(settings))
+    case .replica(let command):
+      switch command {
+      case .delta(let delta): try check(delta)
+      case .announce(_, let last): try check(announced: last)
+      case .reserve, .close, .resolve: break
+      }
+      return .replica(command)
+    case .agent(let command):
+      switch command {
+      case .register(_, let change): try change.check()
+      case .unregister, .acknowledge: break
+      // Only who watches the agents says these, and not by a request.
+      case .fail, .recover: throw .denied("health is declared by the hub, from silence and signs of life")
+      }
+      return .agent(command)
+    case .task(let command, let writes):
+      switch command {
+      case .complete(let token, let result, _, let messages):
+        return .task(
+          .complete(token, result: result, writes: try plan(writes, &past, in: "/writes"), messages: messages), epoch)
+      case .write(let token, _):
+        guard !writes.isEmpty else { throw .invalid(field: "/writes", "no writes") }
+        return .task(.write(token, try plan(writes, &past)), epoch)
+      default: return .task(command, epoch)
+      }
+    case .message(let command):
+      try command.check()
+      return .message(command, epoch)
+    case .consensus(let command, let writes): return try plan(command, writes, by: request.author, &past)
+    case .write(let writes):
+      guard !writes.isEmpty else { throw .invalid(field: "/writes", "no writes") }
+      return .state(.write(try plan(writes, &past)))
+    }
+  }
+
+  /// - Parameter place: the field that holds them; nil: one write is the request itself.
+  func plan(
+    _ writes: [WriteRequest], _ past: inout PastValues, in place: String? = nil
+  ) throws(SwarmError) -> [KeyWrite] {
+    guard writes.count <= StatePlanner.keyLimit else {
+      throw .invalid(field: place ?? "/writes", "\(writes.count) writes, at most \(StatePlanner.keyLimit) in one entry")
+    }
+    let planner = StatePlanner(
+      state: core.state, agents: core.agents, settings: core.settings.settings, epoch: epoch, head: core.revision,
+      horizon: horizon)
+    var planned: [KeyWrite] = []
+    planned.reserveCapacity(writes.count)
+    var operations = 0
+    // Only where a key is there more than once.
+    let isRepeating = writes.count > 1 && Set(writes.map(\.key)).count < writes.count
+    var earlier: [StateKey: EarlierWrites] = [:]
+    for (index, write) in writes.enumerated() {
+      let field = writes.count == 1 && place == nil ? "" : "\(place ?? "/writes")/\(index)"
+      let keyWrite: KeyWrite
+      switch try planner.plan(write, field: field, after: earlier[write.key]) {
+      case .ready(let ready): keyWrite = ready
+      case .needsPast(let base):
+        guard let then = past.value(of: write.key, at: base) else { continue }
+        guard case .ready(let ready) = try planner.plan(write, field: field, after: earlier[write.key], past: then)
+        else {
+          preconditionFailure("a plan with its past at hand is ready")
+        }
+        keyWrite = ready
+      }
+      operations += keyWrite.operations.count
+      guard operations <= StatePlanner.operationLimit else {
+        throw .invalid(field: field, "more than \(StatePlanner.operationLimit) operations in one entry")
+      }
+      planned.append(keyWrite)
+      if isRepeating {
+        earlier[write.key, default: EarlierWrites(type: planner.type(of: write.key))].note(keyWrite)
+      }
+    }
+    return planned
+  }
+}
+
+extension SwarmState {
+  /// A refusal that can never become acceptance again: a condition on a revision that has passed, a replica that was
+  /// closed. It needs no entry.
+  func permanentRefusal(of command: Command) -> Refusal? {
+    if case .replica(let command) = command { return replicas.permanentRefusal(of: command).map { .replica($0) } }
+    guard case .state(.write(let writes)) = command else { return nil }
+    for write in writes {
+      guard let condition = write.condition, condition > 0, let slot = state.keys.slot(of: write.key) else { continue }
+      guard state.keys[slot].revision > condition else { continue }
+      return .state(
+        .conditionFailed(write.key, current: state.keys[slot].record.isDeleted ? 0 : state.keys[slot].revision))
+    }
+    return nil
+  }
+}

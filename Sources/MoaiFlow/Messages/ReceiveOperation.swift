@@ -1,0 +1,102 @@
+import MoaiCRDT
+
+/// Takes messages out of an agent's mailbox (rule §9.7), and waits for some if there are none: it is woken, it does not ask again.
+/// They are hidden for a while, and come again unless they are acknowledged.
+///
+/// Finding nothing costs no entry. Repeated under its id it is answered the messages that it took then, those that were acknowledged
+/// since, too, for as long as history reaches back to that.
+struct ReceiveOperation: LocalOperation {
+  private let request: Request
+  private let command: MessageCommand
+  private let replyTo: MessageID?
+  private let hash: UInt64
+  private let id: CommandID
+  /// An attempt that found nothing is an outcome of its own, so the next one takes an id of its own.
+  private var attempt = 0
+  private var hasWaited = false
+
+  static let isCancellable = true
+  var agent: AgentID? { request.author }
+
+  /// - Throws: `.invalid` for a number that is out of its bounds.
+  init(
+    _ limit: Int, visibilityMilliseconds: Int64, replyTo: MessageID?, as agent: AgentID, via: AgentID?, id: CommandID?,
+    else newID: @autoclosure () -> CommandID
+  ) throws(SwarmError) {
+    command = .receive(limit: limit, visibilityMilliseconds: visibilityMilliseconds, replyTo: replyTo)
+    try command.check()
+    request = Request(author: agent, via: via, id: id, body: .message(command))
+    hash = request.hash()
+    self.replyTo = replyTo
+    self.id = id ?? newID()
+  }
+
+  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+    [Message]
+  > {
+    let agent = request.author
+    switch news {
+    case .begun, .read: break
+    case .woken: hasWaited = true
+    case .applied(let aftermath):
+      if let taken = try messages(of: aftermath.outcome, in: swarm) { return taken }
+      attempt += 1
+    case .failed(let error):
+      // It may have been woken in place of others.
+      swarm.wakeReceivers(of: agent)
+      throw error
+    case .timedOut: return .done([])
+    case .abandoned:
+      swarm.wakeReceivers(of: agent)
+      return .done([])
+    }
+    guard swarm.core.roster[agent] != nil || swarm.core.mail.boxes[agent] != nil else {
+      throw .refused(.agent(.unknown(agent)))
+    }
+    while let earlier = swarm.core.outcome(of: id.attempt(attempt), by: agent, requestHash: hash) {
+      if let taken = try messages(of: earlier, in: swarm) { return taken }
+      attempt += 1
+    }
+    let next = swarm.core.mail.nextVisible(for: agent, replyTo: replyTo)
+    if let next, next <= swarm.now, !hasWaited || swarm.core.roster[agent]?.failure == nil {
+      let (id, command) = (id.attempt(attempt), Command.message(command, swarm.epoch))
+      return .append(Entry(author: agent, via: request.via, id: id, requestHash: hash, command: command))
+    }
+    let replyTo = replyTo
+    // What is hidden becomes visible without an entry. What is there already waits until an agent that was declared failed speaks.
+    let hiddenUntil = next.flatMap { $0 > swarm.now ? $0 : nil }
+    return .wait(
+      .init(place: replyTo == nil ? .mail(agent) : .replies(agent), until: hiddenUntil) { core, now in
+        core.mail.nextVisible(for: agent, replyTo: replyTo).map { $0 <= now } ?? false
+      })
+  }
+
+  /// Nil: that attempt found nothing.
+  private func messages(of outcome: Outcome, in swarm: SwarmMachine) throws(SwarmError) -> OperationStep<[Message]>? {
+    switch outcome.result {
+    case .refused(let refusal): throw .refused(refusal)
+    case .message(.received(let deliveries)):
+      guard !deliveries.isEmpty else { return nil }
+      let agent = request.author
+      let now = swarm.core.mail.messages(deliveries, for: agent)
+      if now.count == deliveries.count || outcome.revision < swarm.horizon { return .done(now) }
+      return .find { journal async throws(SwarmError) in
+        try await SwarmState.kept(by: journal, at: outcome.revision)?.mail.messages(deliveries, for: agent) ?? now
+      }
+    default: preconditionFailure("a receive is answered with messages")
+    }
+  }
+}
+
+extension MailTable {
+  /// Messages as they were handed out.
+  fileprivate func messages(_ deliveries: [Delivery], for agent: AgentID) -> [Message] {
+    deliveries.compactMap { delivery in
+      message(delivery.message, for: agent).map { message in
+        Message(
+          id: message.id, sender: message.sender, body: message.body, sentAt: message.sentAt,
+          replyTo: message.replyTo, delivery: delivery.number, hiddenUntil: delivery.hiddenUntil, path: message.path)
+      }
+    }
+  }
+}

@@ -1,0 +1,107 @@
+import MoaiCRDT
+
+/// Asks a person something, and waits for the answer if its caller does. Repeated under its id it waits for the same one.
+struct AskOperation: LocalOperation {
+  private let question: Question
+  private let writes: [[WriteRequest]]
+  private let author: AgentID
+  private let via: AgentID?
+  private let id: CommandID
+  private let hash: UInt64
+  private var past = PastValues()
+  /// Once it is asked.
+  private var waiting: QuestionWait?
+
+  static let hasWritten = true
+  var agent: AgentID? { author }
+
+  /// - Parameter writes: in the order of the choices.
+  init(
+    _ question: Question, onAnswer writes: [[WriteRequest]], by author: AgentID, via: AgentID?, id: CommandID
+  ) {
+    (self.question, self.author, self.via, self.id) = (question, author, via, id)
+    self.writes = writes.allSatisfy(\.isEmpty) ? [] : writes
+    var writer = ByteWriter()
+    question.encode(into: &writer)
+    for one in self.writes { writer.fixed64(Request(author: author, body: .write(one)).hash()) }
+    hash = writer.bytes.stableHash
+  }
+
+  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+    QuestionStatus
+  > {
+    if let step = try waiting?.step(news, in: &swarm) { return step }
+    switch news {
+    case .applied(let aftermath): return try wait(for: aftermath.outcome, in: &swarm)
+    case .failed(let error): throw error
+    case .begun, .read, .woken, .timedOut, .abandoned: break
+    }
+    if let stopped = swarm.stopped { throw stopped }
+    if let first = swarm.core.outcome(of: id, by: author, requestHash: hash) { return try wait(for: first, in: &swarm) }
+    try checkPerson(in: swarm)
+    var planned: [[KeyWrite]] = []
+    for (choice, writes) in zip(question.choices, writes) {
+      let place = JSONPointer.root.appending("on_answer").appending(choice)
+      planned.append(try swarm.plan(writes, &past, in: "\(place)"))
+    }
+    guard past.isComplete else { return .read }
+    let command = Command.question(.ask(question, writes: planned), swarm.epoch)
+    return .append(Entry(author: author, via: via, id: id, requestHash: hash, command: command))
+  }
+
+  /// Nobody should wait for who can never answer (rule §9.11).
+  private func checkPerson(in swarm: SwarmMachine) throws(SwarmError) {
+    guard let person = question.person else { return }
+    guard person != author else {
+      throw .invalid(field: "/person", "cannot be who asks; name somebody else, or nobody")
+    }
+    guard swarm.core.roster.isPerson(person) else {
+      throw .invalid(
+        field: "/person",
+        "\(person) is a registered agent, which cannot answer; name a person, or register it with the capability 'person'"
+      )
+    }
+  }
+
+  mutating func read(_ journal: ReplayableJournal) async throws(SwarmError) { try await past.read(journal) }
+
+  private mutating func wait(
+    for outcome: Outcome, in swarm: inout SwarmMachine
+  ) throws(SwarmError) -> OperationStep<QuestionStatus> {
+    switch outcome.result {
+    case .question(.asked(let question)):
+      waiting = QuestionWait(id: question)
+      return try waiting?.step(.begun, in: &swarm) ?? .read
+    case .refused(let refusal): throw .refused(refusal)
+    default: preconditionFailure("a question is answered with its id")
+    }
+  }
+}
+
+/// Waits until a question has ended.
+struct QuestionWait: Sendable {
+  let id: QuestionID
+  /// Whether entries were asked for that end what nobody has answered in time.
+  private var hasSettled = false
+
+  init(id: QuestionID) { self.id = id }
+
+  mutating func step(
+    _ news: OperationEvent, in swarm: inout SwarmMachine
+  ) throws(SwarmError) -> OperationStep<QuestionStatus> {
+    guard let status = swarm.core.questions.status(of: id) else { throw .refused(.question(.unknown(id))) }
+    if let stopped = swarm.stopped, status.end == nil, stopped != .closed { throw stopped }
+    var isOver = status.end != nil || swarm.stopped != nil
+    switch news {
+    case .timedOut, .abandoned: isOver = true
+    default: break
+    }
+    guard !isOver else { return .done(status) }
+    if status.deadline <= swarm.now, !hasSettled {
+      // What fails is tried again by the next tick.
+      hasSettled = true
+      for settlement in swarm.settlements(at: swarm.now) { swarm.accept(settlement) }
+    }
+    return .wait(.init(place: .question(id), until: hasSettled ? nil : status.deadline))
+  }
+}

@@ -1,0 +1,50 @@
+import Synchronization
+
+/// How long somebody is ready to wait, over as many waits as it takes.
+final class Timeout: Sendable {
+  private struct State {
+    var isOver = false
+    var waiter: Waiter?
+    var timer: Task<Void, Never>?
+  }
+
+  private let state = Mutex(State())
+
+  /// - Parameter ended: called when the time is over, unless ``end()`` came first.
+  init(_ limit: Duration, _ clock: any Clock<Duration>, _ ended: @escaping @Sendable () -> Void = {}) {
+    guard limit > .zero else {
+      state.withLock { $0.isOver = true }
+      ended()
+      return
+    }
+    let timer = Task {
+      do { try await clock.sleep(for: limit) } catch { return }
+      self.run(out: ended)
+    }
+    state.withLock { $0.timer = timer }
+  }
+
+  private func run(out ended: () -> Void) {
+    let waiter = state.withLock { state in
+      state.isOver = true
+      return state.waiter
+    }
+    waiter?.end(.timedOut)
+    ended()
+  }
+
+  var isOver: Bool { state.withLock { $0.isOver } }
+
+  /// How a wait ends, at the latest when the time is over.
+  func ending(of waiter: Waiter) async -> Waiter.Ending {
+    let isOver = state.withLock { state in
+      state.waiter = waiter
+      return state.isOver
+    }
+    if isOver { waiter.end(.timedOut) }
+    return await waiter.ending()
+  }
+
+  /// Nobody waits any more.
+  func end() { state.withLock { $0.timer }?.cancel() }
+}

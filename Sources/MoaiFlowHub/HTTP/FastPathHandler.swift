@@ -1,0 +1,344 @@
+import HTTPTypes
+import MoaiFlow
+import NIOCore
+
+/// Answers short requests where their bytes come in, past the parser and the router, whose way costs more than what most of them
+/// ask for: those that are plain, have a short body or none, and whose route answers at once. Both ways have the same routes, tokens,
+/// limits, problems, metrics and log.
+///
+/// Answers keep the order of their requests: while one of them is answered, here or by the router, what follows waits.
+final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
+  typealias InboundIn = ByteBuffer
+  typealias InboundOut = ByteBuffer
+  typealias OutboundIn = IOData
+  typealias OutboundOut = IOData
+
+  /// Bytes of a body that are collected here at most.
+  private static let longestBody = 65_536
+  /// How often a head is read from its beginning because it had not come to its end.
+  private static let mostLooks = 8
+  /// How long the rest of a request may take until the router is asked to wait for it, which knows how long to.
+  private static let patience = TimeAmount.seconds(1)
+
+  private let hub: HubContext
+  private let use: IdleTimeoutHandler
+  /// Bytes of a head that is read here.
+  private let longestHead: Int
+  private var context: ChannelHandlerContext?
+  /// What came and was given to nobody yet. Made anew when it is empty: it keeps the memory that the bytes came in.
+  private var unread = ByteBuffer()
+  /// The head at its beginning, if that is known.
+  private var head: FastRequestHead?
+  /// How often the next head was read in vain.
+  private var looks = 0
+  /// Bytes that the router still gets of its last request.
+  private var owed = 0
+  /// Whether the router gets everything from now on, because only its parser can tell where a request ends.
+  private var isPassThrough = false
+  /// Whether the router got something that it was not told the end of: the handlers before it work at each such end.
+  private var hasPassed = false
+  /// Whether nothing more is answered.
+  private var isOver = false
+  /// What happened to the connection behind what is unread.
+  private var events: [Any] = []
+  /// Whether more is to be read once there is room.
+  private var wantsMore = false
+  /// Requests that were given to somebody.
+  private var taken = 0
+  private var timer: Scheduled<Void>?
+
+  init(_ hub: HubContext, _ use: IdleTimeoutHandler) {
+    self.hub = hub
+    self.use = use
+    longestHead = min(hub.configuration.headerBytes, 8_192)
+  }
+
+  func handlerAdded(context: ChannelHandlerContext) {
+    self.context = context
+    use.onRouterIdle = { [weak self] in self?.resume() }
+  }
+
+  func handlerRemoved(context: ChannelHandlerContext) {
+    self.context = nil
+    timer?.cancel()
+    timer = nil
+  }
+
+  // MARK: What comes
+
+  func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+    guard !isOver else { return }
+    guard !isPassThrough else {
+      hasPassed = true
+      return context.fireChannelRead(data)
+    }
+    var bytes = unwrapInboundIn(data)
+    if unread.readableBytes == 0 { unread = bytes } else { unread.writeBuffer(&bytes) }
+    advance(context)
+  }
+
+  func channelReadComplete(context: ChannelHandlerContext) {
+    if isWaitingForMore { limitWait(context) }
+    completePassing(context)
+  }
+
+  /// A client that has said all it wants to say still waits for its answer.
+  func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+    events.append(event)
+    tellEvents(context)
+  }
+
+  /// A client that sends on and on before it has its answers is read no further.
+  func read(context: ChannelHandlerContext) {
+    if isBusy, unread.readableBytes > 0 { wantsMore = true } else { context.read() }
+  }
+
+  func channelWritabilityChanged(context: ChannelHandlerContext) {
+    context.fireChannelWritabilityChanged()
+    if context.channel.isWritable { resume() }
+  }
+
+  /// Whether a request is being answered, here or by the router, or more than 64 KiB of answers wait for the client to read.
+  private var isBusy: Bool { use.isFastPathBusy || use.routerRequestCount > 0 || context?.channel.isWritable == false }
+
+  private var isWaitingForMore: Bool { !isBusy && unread.readableBytes > 0 }
+
+  /// Gives what is unread to whom it belongs, as far as that can be told.
+  private func advance(_ context: ChannelHandlerContext) {
+    while unread.readableBytes > 0 {
+      if isPassThrough {
+        pass(unread.readableBytes, context)
+      } else if owed > 0 {
+        pass(min(owed, unread.readableBytes), context)
+      } else if isBusy || !takeRequest(context) {
+        return
+      }
+    }
+  }
+
+  /// - Returns: false: more has to come first.
+  private func takeRequest(_ context: ChannelHandlerContext) -> Bool {
+    if head == nil {
+      let reading = unread.withUnsafeReadableBytes {
+        FastRequestHead.read($0, longest: longestHead, headers: hub.configuration.headers)
+      }
+      switch reading {
+      case .head(let read): (head, looks) = (read, 0)
+      // The parser goes on where it was.
+      case .begun where looks < FastPathHandler.mostLooks:
+        looks += 1
+        return false
+      case .begun, .notPlain:
+        isPassThrough = true
+        return true
+      }
+    }
+    guard let head else { return false }
+    let length = head.headBytes + head.bodyBytes
+    guard head.bodyBytes <= min(FastPathHandler.longestBody, hub.configuration.bodyBytes),
+      let place = ShortRoutes.all.find(head)
+    else {
+      giveToRouter(length, context)
+      return true
+    }
+    guard unread.readableBytes >= length else { return false }
+    unread.moveReaderIndex(forwardBy: head.headBytes)
+    let body = unread.readSlice(length: head.bodyBytes) ?? ByteBuffer()
+    if unread.readableBytes == 0 { unread = ByteBuffer() }
+    self.head = nil
+    taken += 1
+    answer(head, by: place.route, place.segments, body, context)
+    return true
+  }
+
+  private func giveToRouter(_ length: Int, _ context: ChannelHandlerContext) {
+    // No request after `Connection: close` may be processed (RFC 9112, section 9.6). The router's parser ensures that.
+    if head?.isLast == true { isPassThrough = true }
+    head = nil
+    taken += 1
+    owed = length
+    pass(min(length, unread.readableBytes), context)
+    // The parser and this one do not agree.
+    if use.routerRequestCount == 0 { isPassThrough = true }
+  }
+
+  private func pass(_ count: Int, _ context: ChannelHandlerContext) {
+    owed = max(0, owed - count)
+    guard let bytes = unread.readSlice(length: count) else { return }
+    if unread.readableBytes == 0 { unread = ByteBuffer() }
+    hasPassed = true
+    context.fireChannelRead(wrapInboundOut(bytes))
+  }
+
+  private func completePassing(_ context: ChannelHandlerContext) {
+    guard hasPassed else { return }
+    hasPassed = false
+    context.fireChannelReadComplete()
+  }
+
+  /// Goes on with what has waited for an answer.
+  private func resume() {
+    guard let context else { return }
+    if unread.readableBytes > 0 {
+      advance(context)
+      completePassing(context)
+      if isWaitingForMore { limitWait(context) }
+    }
+    tellEvents(context)
+    if wantsMore, !isBusy || unread.readableBytes == 0 {
+      wantsMore = false
+      context.read()
+    }
+  }
+
+  private func tellEvents(_ context: ChannelHandlerContext) {
+    guard !events.isEmpty, !use.isFastPathBusy else { return }
+    // The rest of this request does not come.
+    if isWaitingForMore { leaveToRouter(context) }
+    guard unread.readableBytes == 0 else { return }
+    let happened = events
+    events = []
+    for event in happened { tell(event, context) }
+  }
+
+  /// The router closes a connection whose input has ended, and does not know of the answers that are still on their way from here.
+  private func tell(_ event: Any, _ context: ChannelHandlerContext) {
+    guard event as? ChannelEvent == .inputClosed, context.unsentBytes > 0 else {
+      return context.fireUserInboundEventTriggered(event)
+    }
+    context.writeAndFlush(wrapOutboundOut(.byteBuffer(ByteBuffer()))).assumeIsolatedUnsafeUnchecked().whenComplete {
+      _ in
+      context.fireUserInboundEventTriggered(event)
+    }
+  }
+
+  private func limitWait(_ context: ChannelHandlerContext) {
+    guard timer == nil else { return }
+    let number = taken
+    timer = context.eventLoop.assumeIsolatedUnsafeUnchecked().scheduleTask(in: FastPathHandler.patience) {
+      self.timer = nil
+      guard self.isWaitingForMore else { return }
+      guard number == self.taken else { return self.limitWait(context) }
+      self.leaveToRouter(context)
+      self.completePassing(context)
+    }
+  }
+
+  /// Leaves a request whose rest does not come to the router, which knows what to say.
+  private func leaveToRouter(_ context: ChannelHandlerContext) {
+    if let head { return giveToRouter(head.headBytes + head.bodyBytes, context) }
+    isPassThrough = true
+    advance(context)
+  }
+
+  // MARK: What goes
+
+  private func answer(
+    _ head: FastRequestHead, by route: Route, _ segments: PathSegments, _ body: ByteBuffer,
+    _ context: ChannelHandlerContext
+  ) {
+    use.isFastPathBusy = true
+    let measurement = RequestMeasurement(under: hub.meters.active(head.method.rawValue))
+    let (loop, handler, hub) = (context.eventLoop, NIOLoopBound(self, eventLoop: context.eventLoop), hub)
+    let request = RequestHead(head, context.channel)
+    hub.fastPathWorkers.submit {
+      let response = await hub.respondBuffered(request, by: route, segments, body)
+      measurement.answered(hub.meters.of(route.path, head.method.rawValue, response.status))
+      let bytes = response.bytes(isLast: head.isLast)
+      loop.execute {
+        // The request is counted before the client can see its response.
+        measurement.end()
+        handler.value.send(bytes, isLast: head.isLast)
+      }
+    }
+  }
+
+  private func send(_ answer: ByteBuffer, isLast: Bool) {
+    use.isFastPathBusy = false
+    // The client may have gone.
+    guard let context else { return }
+    // A short one fits into the socket's buffer.
+    let sent = answer.readableBytes > ResponseCoalescer.longest ? use.sending(nil, context) : nil
+    if isLast { (isOver, unread) = (true, ByteBuffer()) }
+    context.writeAndFlush(wrapOutboundOut(.byteBuffer(answer)), promise: sent)
+    if isLast { ResponseCoalescer.end(context) }
+    resume()
+  }
+}
+
+extension ChannelHandlerContext {
+  /// What waits for the system to take it.
+  fileprivate var unsentBytes: Int { (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
+}
+
+extension RequestHead {
+  fileprivate convenience init(_ head: FastRequestHead, _ channel: any Channel) {
+    self.init(
+      method: head.method, path: head.path, query: head.query, headers: head.headers, authority: head.authority,
+      channel: channel)
+  }
+}
+
+extension ShortRoutes {
+  /// Nil: the request is none for the short way.
+  fileprivate func find(_ head: FastRequestHead) -> (route: Route, segments: PathSegments)? {
+    // Who waits to be told to send is told by the router, and who wants events gets them there.
+    guard !head.headers.contains(.expect), head.headers[.accept]?.contains("event-stream") != true,
+      let place = find(head.method, head.path[...])
+    else { return nil }
+    // Whoever waits is told when the hub ends; the router sees to that.
+    if let query = head.query, place.route.query.contains("wait_ms"),
+      query.contains("wait_ms") || query.utf8.contains(UInt8(ascii: "%"))
+    {
+      return nil
+    }
+    return place
+  }
+}
+
+extension HubContext {
+  /// Answers a short request, with all that the router's way adds.
+  func respondBuffered(
+    _ request: RequestHead, by route: Route, _ segments: PathSegments, _ body: ByteBuffer
+  ) async -> BufferedResponse {
+    let entry = RequestLog.Entry(of: request.headers, orElse: newRequestID(), logger)
+    var answer: BufferedResponse
+    do {
+      try admit(request)
+      let caller = try caller(of: request, for: route)
+      guard let whole = try await self.answer(request, of: caller, by: route, segments, body).whole() else {
+        throw Problem(.internalServerError, "internal", "\(route.path) answers more than a short text")
+      }
+      answer = whole
+    } catch {
+      answer = problem(for: error, at: request.path).whole
+    }
+    answer.headers.append(HTTPField(name: .requestID, value: entry.id))
+    answer.headers.append(HTTPField(name: .date, value: date.text(at: now())))
+    answer.headers.append(HTTPField(name: .server, value: Hub.serverName))
+    entry.end(request.method, route.path, answer.status)
+    return answer
+  }
+}
+
+extension BufferedResponse {
+  /// As HTTP/1.1 sends it, in one piece.
+  fileprivate func bytes(isLast: Bool) -> ByteBuffer {
+    var bytes = ByteBufferAllocator().buffer(capacity: 512 + (body?.readableBytes ?? 0))
+    bytes.writeStaticString("HTTP/1.1 ")
+    bytes.writeString("\(status.code) \(status.reasonPhrase)\r\n")
+    for field in headers {
+      bytes.writeString(field.name.rawName)
+      bytes.writeStaticString(": ")
+      bytes.writeString(field.value)
+      bytes.writeStaticString("\r\n")
+    }
+    // After 204 and 304 there is no length (RFC 9110, section 8.6).
+    if status != .noContent, status != .notModified {
+      bytes.writeString("Content-Length: \(body?.readableBytes ?? 0)\r\n")
+    }
+    bytes.writeStaticString(isLast ? "Connection: close\r\n\r\n" : "\r\n")
+    if let body { bytes.writeImmutableBuffer(body) }
+    return bytes
+  }
+}

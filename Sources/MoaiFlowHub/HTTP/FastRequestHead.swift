@@ -1,0 +1,193 @@
+import HTTPTypes
+
+/// The head of a request as most clients write it, read without the parser that takes whatever HTTP allows.
+///
+/// Here nothing is refused. What is not plain goes to that parser, whether it is allowed or wrong, and so does everything behind it.
+struct FastRequestHead {
+  enum Reading {
+    case head(FastRequestHead)
+    /// Its end has not come yet.
+    case begun
+    /// Only the parser can tell what it is, and where it ends.
+    case notPlain
+  }
+
+  let method: HTTPRequest.Method
+  /// Without the query, percent-encoded.
+  let path: String
+  let query: String?
+  /// From `Host`.
+  let authority: String
+  /// All but `Host`.
+  let headers: HTTPFields
+  /// Whether the connection ends with the answer.
+  let isLast: Bool
+  let headBytes: Int
+  let bodyBytes: Int
+
+  /// - Parameters:
+  ///   - longest: bytes of a head that is read here.
+  ///   - headers: that it may have.
+  static func read(_ bytes: UnsafeRawBufferPointer, longest: Int, headers limit: Int) -> Reading {
+    var reader = Reader(bytes: UnsafeRawBufferPointer(rebasing: bytes.prefix(longest)))
+    do throws(Reader.Obstacle) {
+      return .head(try reader.request(headers: limit))
+    } catch {
+      return error == .end && bytes.count < longest ? .begun : .notPlain
+    }
+  }
+}
+
+/// Reads a head from its beginning to its end.
+private struct Reader {
+  enum Obstacle: Error {
+    case end
+    case notPlain
+  }
+
+  private static let space = UInt8(ascii: " ")
+  private static let colon = UInt8(ascii: ":")
+  private static let (carriageReturn, tab): (UInt8, UInt8) = (0x0D, 0x09)
+
+  let bytes: UnsafeRawBufferPointer
+  private var place = 0
+
+  init(bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
+
+  mutating func request(headers limit: Int) throws(Obstacle) -> FastRequestHead {
+    let method = try method()
+    let (path, query) = try target()
+    try expect("HTTP/1.1\r\n")
+    var headers = HTTPFields()
+    headers.reserveCapacity(8)
+    var (authority, length, isLast): (String?, Int?, Bool) = (nil, nil, false)
+    while try byte() != Reader.carriageReturn {
+      let name = try name()
+      let value = try value()
+      switch name {
+      case .host:
+        guard authority == nil, !value.isEmpty, value.allSatisfy(Reader.isInHost) else { throw .notPlain }
+        authority = Reader.text(value)
+        continue
+      case .contentLength:
+        guard length == nil, 1...9 ~= value.count, value.allSatisfy({ 0x30...0x39 ~= $0 }) else { throw .notPlain }
+        length = value.reduce(0) { $0 * 10 + Int($1 - 0x30) }
+      case .transferEncoding, .upgrade: throw .notPlain
+      case .connection:
+        switch Reader.text(value).lowercased() {
+        case "close": isLast = true
+        case "keep-alive" where !isLast: break
+        default: throw .notPlain
+        }
+      default: break
+      }
+      headers.append(HTTPField(name: name, value: value))
+      guard headers.count < limit else { throw .notPlain }
+    }
+    try expect("\r\n")
+    guard let authority else { throw .notPlain }
+    return FastRequestHead(
+      method: method, path: path, query: query, authority: authority, headers: headers, isLast: isLast,
+      headBytes: place, bodyBytes: length ?? 0)
+  }
+
+  private func byte() throws(Obstacle) -> UInt8 {
+    guard place < bytes.count else { throw .end }
+    return bytes[place]
+  }
+
+  /// Takes bytes as long as they fit, at least one, and the one behind them, which must be `end`.
+  private mutating func take(
+    until end: UInt8, _ fits: (UInt8) -> Bool
+  ) throws(Obstacle) -> UnsafeRawBufferPointer {
+    let start = place
+    while try fits(byte()) { place += 1 }
+    guard place > start, try byte() == end else { throw .notPlain }
+    defer { place += 1 }
+    return UnsafeRawBufferPointer(rebasing: bytes[start..<place])
+  }
+
+  private mutating func expect(_ text: StaticString) throws(Obstacle) {
+    for index in 0..<text.utf8CodeUnitCount {
+      guard try byte() == text.utf8Start[index] else { throw .notPlain }
+      place += 1
+    }
+  }
+
+  private mutating func method() throws(Obstacle) -> HTTPRequest.Method {
+    switch Reader.text(try take(until: Reader.space) { 0x41...0x5A ~= $0 }) {
+    case "GET": return .get
+    case "PUT": return .put
+    case "POST": return .post
+    case "DELETE": return .delete
+    case "HEAD": return .head
+    case "OPTIONS": return .options
+    default: throw .notPlain
+    }
+  }
+
+  /// A path, and perhaps a query. Whole URLs are left to the parser.
+  private mutating func target() throws(Obstacle) -> (path: String, query: String?) {
+    guard try byte() == UInt8(ascii: "/") else { throw .notPlain }
+    let target = try take(until: Reader.space, Reader.isInTarget)
+    guard let mark = target.firstIndex(of: UInt8(ascii: "?")) else { return (Reader.text(target), nil) }
+    return (
+      Reader.text(UnsafeRawBufferPointer(rebasing: target[..<mark])),
+      Reader.text(UnsafeRawBufferPointer(rebasing: target[(mark + 1)...]))
+    )
+  }
+
+  private mutating func name() throws(Obstacle) -> HTTPField.Name {
+    guard let name = HTTPField.Name(Reader.text(try take(until: Reader.colon, Reader.isInToken))) else {
+      throw .notPlain
+    }
+    return name
+  }
+
+  /// What stands behind the colon, without the blanks around it.
+  private mutating func value() throws(Obstacle) -> UnsafeRawBufferPointer {
+    while Reader.isBlank(try byte()) { place += 1 }
+    let start = place
+    while Reader.isInValue(try byte()) { place += 1 }
+    var end = place
+    try expect("\r\n")
+    while end > start, Reader.isBlank(bytes[end - 1]) { end -= 1 }
+    return UnsafeRawBufferPointer(rebasing: bytes[start..<end])
+  }
+
+  private static func text(_ bytes: UnsafeRawBufferPointer) -> String { String(decoding: bytes, as: UTF8.self) }
+
+  private static func isBlank(_ byte: UInt8) -> Bool { byte == space || byte == tab }
+
+  private static func isInValue(_ byte: UInt8) -> Bool { 0x20...0x7E ~= byte || byte == tab }
+
+  private static func isAlphanumeric(_ byte: UInt8) -> Bool {
+    switch byte {
+    case 0x30...0x39, 0x41...0x5A, 0x61...0x7A: true
+    default: false
+    }
+  }
+
+  /// What RFC 3986 lets stand in a path and a query.
+  private static func isInTarget(_ byte: UInt8) -> Bool {
+    switch byte {
+    case 0x21, 0x24...0x3B, 0x3D, 0x3F...0x5A, 0x5F, 0x61...0x7A, 0x7E: true
+    default: false
+    }
+  }
+
+  private static func isInToken(_ byte: UInt8) -> Bool {
+    isAlphanumeric(byte) || byte == UInt8(ascii: "-") || byte == UInt8(ascii: "_")
+  }
+
+  private static func isInHost(_ byte: UInt8) -> Bool {
+    switch byte {
+    case UInt8(ascii: "-"), UInt8(ascii: "."), UInt8(ascii: ":"), UInt8(ascii: "["), UInt8(ascii: "]"): true
+    default: isAlphanumeric(byte)
+    }
+  }
+}
+
+extension HTTPField.Name {
+  fileprivate static let host = HTTPField.Name("Host")!
+}

@@ -1,0 +1,93 @@
+import HTTPTypes
+import NIOCore
+import NIOHTTP1
+
+/// What HTTP/1 asks of a server as long as a request still has its version and its lines (RFC 9112): behind this handler
+/// requests of all versions look alike.
+///
+/// * An HTTP/1.1 request has one `Host` (section 3.2); where its target is a whole URL, that names the host (section 3.2.2).
+/// * To HTTP/1.0 nothing is sent in chunks (section 6.1), and its `Expect` is ignored (RFC 9110, section 10.1.1). It gets one
+///   answer, which ends with the connection.
+/// * An answer to HEAD ends with its head, also where nobody knows how long the body would be (section 6.3).
+final class HTTP1RulesHandler: ChannelDuplexHandler, RemovableChannelHandler {
+  typealias InboundIn = HTTPServerRequestPart
+  typealias InboundOut = HTTPServerRequestPart
+  typealias OutboundIn = HTTPServerResponsePart
+  typealias OutboundOut = HTTPServerResponsePart
+
+  private struct Asked {
+    let isOld: Bool
+    let isHead: Bool
+    let isLast: Bool
+  }
+
+  /// Requests that were not answered yet, in their order.
+  private var asked: CircularBuffer<Asked> = []
+  private var isRefused = false
+  private let refuse: (Problem) -> Void
+
+  /// - Parameter refuse: is told why, before the parser's error comes that ends the connection.
+  init(refuse: @escaping (Problem) -> Void) {
+    self.refuse = refuse
+  }
+
+  func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+    guard !isRefused else { return }
+    guard case .head(var head) = unwrapInboundIn(data) else { return context.fireChannelRead(data) }
+    let isOld = head.version.major < 1 || head.version == .http1_0
+    if let authority = HTTP1RulesHandler.authority(of: head.uri) {
+      head.headers.replaceOrAdd(name: "Host", value: authority)
+    } else if let problem = HTTP1RulesHandler.problem(with: head.headers["Host"], isOld: isOld) {
+      isRefused = true
+      refuse(problem)
+      return context.fireErrorCaught(HTTPParserError.invalidHeaderToken)
+    }
+    if isOld { head.headers.remove(name: "Expect") }
+    // The hub ignores `Upgrade` (RFC 9110, section 7.8), but SwiftNIO's decoder stops parsing after such a request.
+    let isLast = isOld || !head.isKeepAlive || head.headers.contains(name: "Upgrade")
+    if isLast { head.headers.replaceOrAdd(name: "Connection", value: "close") }
+    asked.append(Asked(isOld: isOld, isHead: head.method == .HEAD, isLast: isLast))
+    context.fireChannelRead(wrapInboundOut(.head(head)))
+  }
+
+  func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
+    guard let request = asked.first else { return context.write(data, promise: promise) }
+    switch unwrapOutboundIn(data) {
+    case .head(var head):
+      if request.isOld { head.version = .http1_0 }
+      if request.isLast, head.status.code >= 200 { head.headers.replaceOrAdd(name: "Connection", value: "close") }
+      context.write(wrapOutboundOut(.head(head)), promise: promise)
+    case .body where request.isHead: writeNothing(context, promise)
+    case .body: context.write(data, promise: promise)
+    case .end:
+      asked.removeFirst()
+      if request.isHead { return writeNothing(context, promise) }
+      context.write(data, promise: promise)
+    }
+  }
+
+  /// Keeps the order in which promises are fulfilled.
+  private func writeNothing(_ context: ChannelHandlerContext, _ promise: EventLoopPromise<Void>?) {
+    guard let promise else { return }
+    context.write(wrapOutboundOut(.body(.byteBuffer(ByteBuffer()))), promise: promise)
+  }
+
+  /// The host in the absolute form of a target; nil: it is a path, or `*`.
+  private static func authority(of target: String) -> String? {
+    guard target.utf8.first != UInt8(ascii: "/"), let scheme = target.firstRange(of: "://") else { return nil }
+    return String(target[scheme.upperBound...].prefix { $0 != "/" && $0 != "?" })
+  }
+
+  private static let notInHost = Array(" \t/?#@,\\".utf8)
+
+  private static func problem(with hosts: [String], isOld: Bool) -> Problem? {
+    switch hosts.count {
+    case 0 where isOld: nil
+    case 0: Problem(.badRequest, "malformed", "the request has no Host")
+    case 1 where hosts[0].utf8.contains(where: notInHost.contains):
+      Problem(.badRequest, "malformed", "\(hosts[0]) is not a valid Host")
+    case 1: nil
+    default: Problem(.badRequest, "malformed", "the request must have one line with Host, not \(hosts.count)")
+    }
+  }
+}

@@ -1,0 +1,129 @@
+import HTTPTypes
+import Hummingbird
+import Logging
+import MoaiFlow
+import NIOCore
+import NIOHTTP1
+
+/// A request as it came, whichever way it takes to its route.
+final class RequestHead: Sendable {
+  let method: HTTPRequest.Method
+  /// Without the query, percent-encoded.
+  let path: String
+  let query: String?
+  let headers: HTTPFields
+  /// From `Host`.
+  let authority: String?
+  let channel: any Channel
+
+  init(
+    method: HTTPRequest.Method, path: String, query: String?, headers: HTTPFields, authority: String?,
+    channel: any Channel
+  ) {
+    self.method = method
+    self.path = path
+    self.query = query
+    self.headers = headers
+    self.authority = authority
+    self.channel = channel
+  }
+}
+
+extension HubContext {
+  /// Refuses what no route should see.
+  func admit(_ request: RequestHead) throws(Problem) {
+    if access.isOpen {
+      try OriginGuard(configuration).check(request.headers, authority: request.authority)
+    } else if request.path == "/mcp" {
+      try OriginGuard.checkOrigin(of: request.headers, authority: request.authority)
+    }
+    if let wanted = request.headers[.hubID], wanted != id {
+      throw Problem(.misdirectedRequest, "misdirected", "the request is for another hub than this one")
+    }
+    try HubContext.checkSegments(of: request.path)
+  }
+
+  /// Who asks, if he may ask this; before anybody waits for a body.
+  func caller(of request: RequestHead, for route: Route) throws(Problem) -> Caller {
+    noteRequest()
+    let caller: Caller
+    do throws(Problem) { caller = try access.caller(of: request.headers, now: now()) } catch {
+      // The page's cookie outlives its token, and whoever has one must be able to sign in again.
+      guard route.permission == .none, error.status == .unauthorized, request.headers[.authorization] == nil else {
+        throw error
+      }
+      caller = .stranger
+    }
+    try caller.require(route.permission)
+    if route.method != .get, !route.isConditional {
+      // A condition that is not looked at would be taken for one that held.
+      for name in [HTTPField.Name.ifMatch, .ifNoneMatch] where request.headers[name] != nil {
+        throw Problem(.badRequest, "malformed", "this request cannot have the header \(name); leave it out")
+      }
+    }
+    return caller
+  }
+
+  /// Has a route answer a request whose body has come.
+  func answer(
+    _ request: RequestHead, of caller: Caller, by route: Route, _ segments: PathSegments, _ body: ByteBuffer,
+    tooLong: MCPMessage? = nil
+  ) async throws -> HubResponse {
+    if body.readableBytes > 0, route.takes == nil {
+      throw Problem(
+        .unprocessableContent, "invalid",
+        "\(route.method.rawValue) \(route.path) cannot have a body; send the fields in the query")
+    }
+    let parsed = HubRequest(
+      method: request.method, path: request.path, segments: segments,
+      query: try QueryItems(request.query, allowing: route.query), headers: request.headers, caller: caller,
+      body: body, fields: route.names, channel: request.channel, tooLong: tooLong)
+    if route.segments.contains("swarm") {
+      let swarm = try parsed.name("swarm", SwarmName.init)
+      try caller.require(swarm)
+      // What writes is a sign of life by itself.
+      if route.method == .get, let agent = caller.token?.agent { await swarms.open(swarm)?.hearReader(agent) }
+    }
+    var answer = try await route.handler(parsed, self)
+    if route.method == .get {
+      answer = try Preconditions(request.headers).judge(answer)
+      // A copy may be kept, and is asked about before it is shown: the swarm goes on.
+      if !answer.headers.contains(.cacheControl) { answer.headers[.cacheControl] = "no-cache" }
+    }
+    return answer
+  }
+
+  /// What the sender is told of an error.
+  func problem(for error: any Error, at path: String) -> Problem {
+    switch error {
+    case is HTTPParserError: return Problem(.badRequest, "malformed", "the body does not match its headers")
+    case is BodyTimeoutHandler.TimedOut:
+      var problem = Problem(
+        .requestTimeout, "request_timeout", "the body took longer than \(configuration.idleTimeout)")
+      problem.closesConnection = true
+      return problem
+    default:
+      let problem = Problem(any: error)
+      if problem.code == "internal" {
+        logger.error("a request failed", metadata: ["path": "\(path)", "error": "\(error)"])
+      }
+      return problem
+    }
+  }
+
+  /// The router takes `//` for `/`; here an empty segment is the name of nothing.
+  private static func checkSegments(of path: String) throws(Problem) {
+    guard path.utf8.count > 1 else { return }
+    let slash = UInt8(ascii: "/")
+    var last: UInt8 = 0
+    for byte in path.utf8 {
+      if byte == slash, last == slash { throw emptySegment(path) }
+      last = byte
+    }
+    if last == slash { throw emptySegment(path) }
+  }
+
+  private static func emptySegment(_ path: String) -> Problem {
+    Problem(.notFound, "not_found", "\(path) has an empty segment")
+  }
+}
