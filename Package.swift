@@ -154,12 +154,29 @@ let package = Package(
       name: "DocumentationTests",
       dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowSQLite", "MoaiFlowTesting"],
       swiftSettings: features),
+    // Fixtures for tests that launch `moai-flow`. It has no tests, and is a test target because it imports Testing.
+    .testTarget(
+      name: "ProcessTestSupport", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite", "moai-flow"],
+      swiftSettings: features),
+    .testTarget(
+      name: "MoaiFlowHubTests",
+      dependencies: [
+        "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowTesting", "ProcessTestSupport", "moai-flow",
+        .product(name: "HTTPTypes", package: "swift-http-types"), .product(name: "Logging", package: "swift-log"),
+      ],
+      swiftSettings: features),
+    .testTarget(
+      name: "MoaiFlowClientTests",
+      dependencies: [
+        "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowSQLite", "ProcessTestSupport", "example-worker", "moai-flow",
+      ],
+      swiftSettings: features),
     .testTarget(
       name: "CommandLineTests",
       dependencies: [
-        "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowNATS", "MoaiFlowSetup", "MoaiFlowSQLite",
-        "MoaiFlowTesting", "MoaiFlowWorkspace", "example-worker", "moai-flow", "moai-flow-dev",
-        .product(name: "Logging", package: "swift-log"), .product(name: "NIOEmbedded", package: "swift-nio"),
+        "MoaiCRDT", "MoaiFlow", "MoaiFlowNATS", "MoaiFlowSetup", "MoaiFlowSQLite", "MoaiFlowTesting",
+        "MoaiFlowWorkspace", "ProcessTestSupport", "moai-flow", "moai-flow-dev",
+        .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: features),
     .testTarget(

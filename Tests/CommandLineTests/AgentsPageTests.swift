@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 /// Starts what README.md and docs/MCP.md tell clients to start.
 @Suite("docs/MCP.md says what works", .processes) struct AgentsPageTests {
   private let folder: TemporaryFolder

@@ -4,6 +4,8 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("backup and restore", .processes)
 struct BackupCommandTests {
   let folder: TemporaryFolder

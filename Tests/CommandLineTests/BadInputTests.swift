@@ -3,6 +3,8 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("bad input: one line that names what is wrong, exit code 2 or 1, nothing changed", .processes)
 struct BadInputTests {
   let folder: TemporaryFolder

@@ -4,6 +4,8 @@ import MoaiFlow
 import MoaiFlowNATS
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("benchmarks", .processes)
 struct BenchTests {
   private static let suites = ["lattices", "core", "changes", "journal", "json", "hub", "work", "votes"]

@@ -1,5 +1,7 @@
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("killed while writing", .processes)
 struct CrashTests {
   @Test(

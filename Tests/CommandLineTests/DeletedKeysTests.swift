@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("deleted keys, from the command line", .processes)
 struct DeletedKeysTests {
   let folder: TemporaryFolder

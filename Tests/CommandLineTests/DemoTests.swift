@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("demo", .processes)
 struct DemoTests {
   let folder: TemporaryFolder

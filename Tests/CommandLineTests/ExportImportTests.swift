@@ -4,6 +4,7 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
+@testable import ProcessTestSupport
 @testable import moai_flow
 
 @Suite("export and import", .processes)

@@ -3,6 +3,8 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("faults of the folder: one line that names it, exit code 3 (check: 1), nothing changed", .processes)
 struct FaultTests {
   let folder: TemporaryFolder

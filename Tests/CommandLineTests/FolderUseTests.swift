@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 /// Goes over all commands that the program has, so that a new one has to be put into one of the lists.
 @Suite("what can only find something makes no folder", .processes) struct FolderUseTests {
   private static let (task, message) = ("000000000000000e-1", "000000000000000e-1.0")

@@ -2,6 +2,8 @@ import Foundation
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("state get, list and changes: --at-least", .processes)
 struct FreshnessCommandTests {
   let folder: TemporaryFolder

@@ -1,6 +1,8 @@
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("help", .processes)
 struct HelpTests {
   static let commands: [[String]] = [

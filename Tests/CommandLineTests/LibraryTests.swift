@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 /// What programs that use the library have to build: of a package, Swift builds what its products need and nothing else.
 @Suite("the library in other people's packages", .processes)
 struct LibraryTests {

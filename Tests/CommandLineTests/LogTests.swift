@@ -4,6 +4,8 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("log", .processes)
 struct LogTests {
   let folder: TemporaryFolder

@@ -1,6 +1,8 @@
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("memory on the command line", .processes)
 struct MemoryCommandTests {
   let folder: TemporaryFolder

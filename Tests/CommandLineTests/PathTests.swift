@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import ProcessTestSupport
+
 /// Whatever a file may be called, and wherever somebody stands who names it.
 @Suite("Paths as users type them", .processes)
 struct PathTests {

@@ -3,6 +3,7 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
 @testable import moai_flow
 
 /// What commands and agents' servers do when nobody names a folder.

@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 /// Votes and topologies on the command line, each command in a process of its own (rules §7.5, §8.1 to §8.5).
 @Suite("votes on the command line", .processes)
 struct ProposalsCommandTests {

@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 /// Questions to people, plans and changed tasks as users have them (rules §9.11 to §9.14).
 @Suite("questions to people, and plans", .processes) struct QuestionCommandTests {
   @Test("§9.11 an agent waits over HTTP for what a person answers in a terminal")

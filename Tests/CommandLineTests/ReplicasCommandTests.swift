@@ -3,6 +3,8 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("offline replicas on the command line", .processes)
 struct ReplicasCommandTests {
   let folder: TemporaryFolder

@@ -4,6 +4,8 @@ import MoaiFlow
 import MoaiFlowWorkspace
 import Testing
 
+@testable import ProcessTestSupport
+
 /// Reservations as users have them: over HTTP, on the command line, and asked for before an edit (rules §9.8 to §9.10).
 @Suite("reservations of files", .processes) struct ReservationCommandTests {
   @Test("§9.8 over HTTP: who is refused reads who has it; who waits gets it once it is free")

@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("resolve", .processes)
 struct ResolveTests {
   let folder: TemporaryFolder

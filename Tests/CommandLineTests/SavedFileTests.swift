@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 /// A file as it comes out of an editor, a shell or a spreadsheet.
 private struct SavedForm: CustomTestStringConvertible, Sendable {
   let name: String

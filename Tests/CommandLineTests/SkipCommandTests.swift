@@ -3,6 +3,8 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("skip: going on without an entry that cannot be read", .processes)
 struct SkipCommandTests {
   let folder: TemporaryFolder

@@ -2,6 +2,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("state: history, explain, rewind", .processes)
 struct StateHistoryTests {
   let folder: TemporaryFolder

@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("state: listing, changes, watching", .processes)
 struct StateReadTests {
   let folder: TemporaryFolder

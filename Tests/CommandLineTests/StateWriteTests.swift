@@ -2,6 +2,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("state: writing and reading, with the exact JSON shapes", .processes)
 struct StateWriteTests {
   let folder: TemporaryFolder

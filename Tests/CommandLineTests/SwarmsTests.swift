@@ -2,6 +2,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("swarms and their settings", .processes)
 struct SwarmsTests {
   let folder: TemporaryFolder

@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 /// Tasks and mail on the command line, each command in a process of its own (rules §9.1 to §9.7).
 @Suite("tasks and mail on the command line", .processes)
 struct TasksCommandTests {

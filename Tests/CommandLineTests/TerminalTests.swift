@@ -3,6 +3,7 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
 @testable import moai_flow
 
 extension MoaiFlowProcess {

@@ -2,6 +2,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("on the command line a word is a text", .processes) struct TypedValueTests {
   private let moai: MoaiFlowProcess
 

@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 /// One place says the version (`Release`), and everything that has one says the same.
 @Suite("the version", .processes)
 struct VersionTests {

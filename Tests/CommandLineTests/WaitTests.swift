@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 /// Waiting for whatever concerns an agent (rule §5.8).
 @Suite("waiting for anything", .processes) struct WaitTests {
   private static let events: [(request: (path: String, body: String), kind: String)] = [

@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 @Suite("doctor", .processes) struct DoctorCommandTests {
   private let folder: SetupFolder
 

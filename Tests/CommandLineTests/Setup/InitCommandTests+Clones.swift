@@ -3,6 +3,7 @@ import MoaiFlow
 import Testing
 
 @testable import MoaiFlowWorkspace
+@testable import ProcessTestSupport
 
 /// Entries that `init` has written in another place, and that came here with a clone or out of one.
 extension InitCommandTests {

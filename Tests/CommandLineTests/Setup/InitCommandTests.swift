@@ -5,6 +5,7 @@ import MoaiFlowSQLite
 import Testing
 
 @testable import MoaiFlowWorkspace
+@testable import ProcessTestSupport
 
 /// `init` on files as clients and people write them.
 @Suite("init", .processes) struct InitCommandTests {

@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 /// Agents that nobody has named, and the hooks of their sessions.
 @Suite("sessions of coding agents", .processes) struct SessionTests {
   private let folder: SetupFolder

@@ -3,6 +3,8 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
+@testable import ProcessTestSupport
+
 /// A project with a home folder of its own, in which no coding agent is installed but those that a test names.
 final class SetupFolder {
   private let folder: TemporaryFolder

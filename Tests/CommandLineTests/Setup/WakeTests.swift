@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import ProcessTestSupport
+
 /// An idle session that is woken (rule §5.8).
 @Suite("waking an idle agent", .processes) struct WakeTests {
   @Test("§5.8 one wake for mail until it is read, in fixed words; the hook is there only for who asks for it")

@@ -1,0 +1,93 @@
+import Foundation
+import MoaiCRDT
+import MoaiFlow
+import Testing
+
+@testable import ProcessTestSupport
+
+/// What becomes of an agent whose client has gone (rules §7.6, §7.7).
+@Suite("agents whose clients leave", .processes) struct MCPDepartureTests {
+  /// A server that goes on for as long as its input is open.
+  private final class Server {
+    let process = Process()
+    private let input = Pipe()
+    private let output = Pipe()
+
+    /// - Parameter agent: nil: it gets a name of its own when its client first speaks.
+    init(_ moai: MoaiFlowProcess, as agent: String?) throws {
+      process.executableURL = try MoaiFlowProcess.program()
+      process.arguments = ["mcp", "--idle-exit", "2s"] + (agent.map { ["--agent", $0] } ?? [])
+      process.environment = ProcessInfo.processInfo.environment.merging(moai.environment) { $1 }
+        .filter { $0.key != "MOAI_FLOW_AGENT" && !$0.key.hasPrefix("CLAUDE") }
+      process.standardInput = input
+      process.standardOutput = output
+      process.standardError = FileHandle.nullDevice
+      try process.run()
+    }
+
+    deinit {
+      if process.isRunning { kill(process.processIdentifier, SIGKILL) }
+      process.waitUntilExit()
+    }
+
+    func call(_ tool: String, _ arguments: String) throws -> StateValue {
+      let line =
+        #"{"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "\#(tool)", "arguments": \#(arguments)}}"#
+      try input.fileHandleForWriting.write(contentsOf: Data((line + "\n").utf8))
+      var answer: [UInt8] = []
+      while let byte = try output.fileHandleForReading.read(upToCount: 1)?.first, byte != 10 { answer.append(byte) }
+      return try #require(
+        try JSONParser().parse(answer)["result"]?["structuredContent"], "\(String(decoding: answer, as: UTF8.self))")
+    }
+
+    func closeInput() throws { try input.fileHandleForWriting.close() }
+  }
+
+  @Test("a client that speaks only after the hub has ended finds another one")
+  func slowClient() async throws {
+    let moai = MoaiFlowProcess(try TemporaryFolder())
+    let server = try Server(moai, as: nil)
+    for isThere in [true, false] {
+      while FileManager.default.fileExists(atPath: moai.folder + "/hub.json") != isThere {
+        try await Task.sleep(for: .milliseconds(20))
+      }
+    }
+    _ = try server.call("task_add", #"{"payload": "late"}"#)
+    #expect(try server.call("task_claim", "{}")["tasks"]?.arrayValue?.first?["payload"] == "late")
+  }
+
+  @Test("a client that ends its server by a signal leaves neither the agent nor its lock behind")
+  func ended() throws {
+    let moai = MoaiFlowProcess(try TemporaryFolder())
+    let ann = try Server(moai, as: "ann")
+    _ = try ann.call("catch_up", "{}")
+    let server = try Server(moai, as: nil)
+    #expect(try server.call("agents_list", "{}")["agents"]?.arrayValue?.count == 2)
+    kill(server.process.processIdentifier, SIGTERM)
+    server.process.waitUntilExit()
+    #expect(server.process.terminationReason == .exit && server.process.terminationStatus == 0)
+    #expect(try ann.call("agents_list", "{}")["agents"]?.arrayValue?.map { $0["agent_id"] } == ["ann"])
+    #expect(
+      try FileManager.default.contentsOfDirectory(atPath: moai.folder + "/sessions/default") == ["ann.lock"])
+  }
+
+  @Test(
+    "§7.7 what an agent holds whose server is killed, or told to end, is another's within 30 s",
+    arguments: [true, false])
+  func gone(isKilled: Bool) throws {
+    let moai = MoaiFlowProcess(try TemporaryFolder())
+    let ann = try Server(moai, as: "ann")
+    let cat = try Server(moai, as: "cat")
+    _ = try ann.call("task_add", #"{"payload": "report hours"}"#)
+    #expect(try cat.call("task_claim", "{}")["tasks"]?.arrayValue?.count == 1)
+    _ = try cat.call("reserve", #"{"files": ["report.py"]}"#)
+    let empty = try ann.call("task_claim", "{}")
+    #expect(empty["outlook"]?["detail"]?.stringValue?.contains("cat holds") == true, "\(empty)")
+    let start = ContinuousClock.now
+    if isKilled { kill(cat.process.processIdentifier, SIGKILL) } else { try cat.closeInput() }
+    let taken = try ann.call("task_claim", #"{"wait_ms": 50000}"#)
+    #expect(taken["tasks"]?.arrayValue?.first?["payload"] == "report hours", "\(taken)")
+    #expect(ContinuousClock.now - start < .seconds(30))
+    _ = try ann.call("reserve", #"{"files": ["report.py"]}"#)
+  }
+}
