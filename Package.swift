@@ -156,7 +156,8 @@ let package = Package(
       swiftSettings: features),
     // Fixtures for tests that launch `moai-flow`. It has no tests, and is a test target because it imports Testing.
     .testTarget(
-      name: "ProcessTestSupport", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite", "moai-flow"],
+      name: "ProcessTestSupport",
+      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite", "MoaiFlowTesting", "moai-flow"],
       swiftSettings: features),
     .testTarget(
       name: "MoaiFlowHubTests",
@@ -168,7 +169,8 @@ let package = Package(
     .testTarget(
       name: "MoaiFlowClientTests",
       dependencies: [
-        "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowSQLite", "ProcessTestSupport", "example-worker", "moai-flow",
+        "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowSQLite", "MoaiFlowTesting", "ProcessTestSupport",
+        "example-worker", "moai-flow",
       ],
       swiftSettings: features),
     .testTarget(

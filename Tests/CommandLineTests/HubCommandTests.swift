@@ -2,6 +2,7 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowSQLite
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -63,7 +64,7 @@ struct HubCommandTests {
   }
 
   @Test("swarms, log, backup and tokens through a hub")
-  func operations() throws {
+  func operations() async throws {
     try remote("swarms", "create", "lab").expectSuccess()
     try remote("swarms", "create", "lab").expectFailure(1, "already exists")
     try remote("swarms", "settings", "lab", try folder.file("s.json", Array(#"{"policies": []}"#.utf8))).expectSuccess()
@@ -84,7 +85,7 @@ struct HubCommandTests {
     try restored("state", "get", "c").expectSuccess("2\n")
     try remote("token", "create", "--role", "admin").expectFailure(3, "its operator makes the first one")
     let admin = try #require(try moai("token", "create", "--role", "admin").lines.first)
-    while try hub("GET", "state").status == 200 {}
+    try await eventually { try hub("GET", "state").status != 200 }
     try remote("state", "get", "c").expectFailure(1, "needs a token")
     var known = remote
     // As it comes out of a file that Windows has saved.

@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -8,7 +9,7 @@ import Testing
 /// Questions to people, plans and changed tasks as users have them (rules §9.11 to §9.14).
 @Suite("questions to people, and plans", .processes) struct QuestionCommandTests {
   @Test("§9.11 an agent waits over HTTP for what a person answers in a terminal")
-  func answered() throws {
+  func answered() async throws {
     let moai = MoaiFlowProcess(try TemporaryFolder())
     let hub = try HubProcess(moai)
     let page = try moai("open", "--print").output
@@ -19,7 +20,10 @@ import Testing
       """#
     let waiting = try hub.address.ask("POST", "questions", ask)
     var line = ""
-    while line.isEmpty { line = try moai("questions").lines.first ?? "" }
+    try await eventually {
+      line = try moai("questions").lines.first ?? ""
+      return !line.isEmpty
+    }
     #expect(!line.contains("\u{1B}"), "what an agent asks steers no terminal")
     let id = try #require(line.split(separator: "\t").first.map(String.init))
     try moai("answer", id, "perhaps", "--agent", "kim").expectFailure(1, "must be one of its choices")
@@ -57,23 +61,24 @@ import Testing
   }
 
   @Test("§9.11 an agent waits at a hub for minutes; one that cannot wait any more reads which question it has asked")
-  func patient() throws {
+  func patient() async throws {
     let moai = MoaiFlowProcess(try TemporaryFolder())
     let hub = try HubProcess(moai)
-    func ask(errors: FileHandle = .nullDevice) throws -> (asking: MoaiFlowProcess.Running, question: String) {
+    func ask(errors: FileHandle = .nullDevice) async throws -> (asking: MoaiFlowProcess.Running, question: String) {
       let asking = try moai.start(["ask", "Now?", "--wait", "10m"], errors: errors)
-      while try !hub("GET", "/metrics").body.contains("moai_flow_waits 1\n") {
+      try await eventually {
         try #require(asking.process.isRunning, "it does not wait")
+        return try hub("GET", "/metrics").body.contains("moai_flow_waits 1\n")
       }
       let open = try #require(try moai("questions").lines.first)
       return (asking, String(try #require(open.split(separator: "\t").first)))
     }
-    let answered = try ask()
+    let answered = try await ask()
     try moai("answer", answered.question, "yes", "--agent", "kim").expectSuccess()
     #expect(try answered.asking.nextLine() == "yes")
     #expect(answered.asking.waitForEnd() == 0)
     let errors = Pipe()
-    let lost = try ask(errors: errors.fileHandleForWriting)
+    let lost = try await ask(errors: errors.fileHandleForWriting)
     hub.stopAtOnce()
     #expect(lost.asking.waitForEnd() == 3)
     #expect(String(decoding: errors.fileHandleForReading.availableData, as: UTF8.self).contains(lost.question))

@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import MoaiFlowWorkspace
 import Testing
 
@@ -223,14 +224,14 @@ import Testing
   }
 
   @Test("without a hub the folder says what is reserved, and what is over by now is free")
-  func noHub() throws {
+  func noHub() async throws {
     let project = try Project()
     let moai = project.moai
     try moai("reserve", "src/late.swift", "--lease", "100ms", "--agent", "ann").expectSuccess()
     project.hub.stopAtOnce()
     try moai("guard", "src/a.swift").expectFailure(1, "reserved by ann")
     try moai("guard", "src/a.swift", "--agent", "ann").expectSuccess("")
-    while try moai("guard", "src/late.swift").status != 0 {}
+    try await eventually { try moai("guard", "src/late.swift").status == 0 }
     try moai("guard", "src/b.swift", "--hold", "1m").expectSuccess("")
     try moai("guard", "src/b.swift", "--strict", "--agent", "ann").expectFailure(1, "reserved by ben")
     // Where there is no swarm either, nobody can say.

@@ -125,12 +125,12 @@ struct TasksCommandTests {
   }
 
   @Test("§9.3 §9.4 a lost lease, and what cannot be done, is a no; what is wrong is named")
-  func refusals() throws {
+  func refusals() async throws {
     let id = try add("1", "--attempts", "1")
     let claimed = try moai("tasks", "claim", "--agent", "slow", "--lease", "100ms", "--json").json()
     let lease = claimed["tasks"]?.arrayValue?.first?["lease"]
     let token = try #require(lease?["token"]?.stringValue)
-    try waitForRealTime(toPass: try #require(lease?["expires_at"]?.stringValue))
+    try await waitForRealTime(toPass: try #require(lease?["expires_at"]?.stringValue))
     for command in [["complete"], ["renew"], ["release"], ["fail", "--reason", "x"]] {
       let answer = try moai.run(["tasks", command[0], token, "--agent", "slow"] + command.dropFirst())
       answer.expectFailure(1, "the lease of task \(id) is over")

@@ -2,6 +2,7 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -135,7 +136,11 @@ struct ClientFrontTests {
     func error(_ work: @escaping @Sendable () async throws -> Void) async -> SwarmError? {
       let known = silent.received.count
       let waiting = Task { await failure(work) }
-      while silent.received.count == known { await Task.yield() }
+      do {
+        try await eventually("the request arrives") { silent.received.count > known }
+      } catch let timeout {
+        Issue.record(timeout)
+      }
       waiting.cancel()
       return await waiting.value
     }
@@ -409,7 +414,7 @@ struct ClientFrontTests {
     let folder = try TemporaryFolder()
     let hub = try HubProcess(MoaiFlowProcess(folder), ["--idle-timeout-ms", "150"])
     let token = try #require(try hub.moai("token", "create", "--role", "admin").lines.first)
-    while try hub("GET", "state").status == 200 {}
+    try await eventually { try hub("GET", "state").status != 200 }
     // No patience at all: whatever fails is seen.
     let client = try client(hub.url, patience: .zero, token: token)
     let ann = try client.swarm().join(as: "ann")

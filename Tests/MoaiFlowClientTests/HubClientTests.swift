@@ -3,6 +3,7 @@ import MoaiCRDT
 import MoaiFlow
 import MoaiFlowClient
 import MoaiFlowSQLite
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -211,7 +212,10 @@ struct HubClientTests {
       }
       group.addTask {
         var asked: [QuestionStatus] = []
-        while asked.isEmpty { asked = try await swarm.questions.list(open: true).questions }
+        try await eventually {
+          asked = try await swarm.questions.list(open: true).questions
+          return !asked.isEmpty
+        }
         // Several requests of each are over by then.
         _ = try? await swarm.state.atLeast(.revision(900), within: .milliseconds(400)).read("plan")
         try await ann.reservations.release(held.token)
@@ -314,9 +318,10 @@ struct HubClientTests {
     }
     // Sessions are there once both are asked.
     var report: SyncReport?
-    while report?.responders.count != 2 {
+    try await eventually {
       report = try await swarm.state.synchronize(
         "tags", timeout: .seconds(5), quorum: 0, id: CommandID(high: 1, low: UInt64.random(in: .min ... .max)))
+      return report?.responders.count == 2
     }
     #expect(report?.result?.value == ["alice", "bob"])
     var updates = told.makeAsyncIterator()
@@ -345,7 +350,7 @@ struct HubClientTests {
     let error = await failure { _ = try await iterator.next() }
     #expect(error == .engine(.noSuchSwarm(try SwarmName("other"))))
     let token = try #require(try hub.moai("token", "create", "--role", "observer").lines.first)
-    while try hub("GET", "state").status == 200 {}
+    try await eventually { try hub("GET", "state").status != 200 }
     guard case .denied = await failure({ _ = try await client().swarm().status() }) else {
       Issue.record("without a token")
       return

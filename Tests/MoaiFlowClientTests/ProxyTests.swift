@@ -2,6 +2,7 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -14,9 +15,9 @@ struct ProxyTests {
   }
 
   @Test("events pass at once, and so do keys with a slash and large bodies", arguments: Kind.allCases)
-  func events(kind: Kind) throws {
+  func events(kind: Kind) async throws {
     let hub = try HubProcess()
-    guard let proxy = try Proxy(kind, before: hub.port) else { return }
+    guard let proxy = try await Proxy(kind, before: hub.port) else { return }
     defer { withExtendedLifetime(proxy) {} }
     let front = HubAddress(port: proxy.port)
     let stream = try front.stream("changes")
@@ -33,18 +34,18 @@ struct ProxyTests {
   }
 
   @Test("a client that leaves while it waits takes no task", arguments: Kind.allCases)
-  func leaving(kind: Kind) throws {
+  func leaving(kind: Kind) async throws {
     let hub = try HubProcess()
-    guard let proxy = try Proxy(kind, before: hub.port) else { return }
+    guard let proxy = try await Proxy(kind, before: hub.port) else { return }
     defer { withExtendedLifetime(proxy) {} }
     func waits() throws -> Bool { try hub("GET", "/metrics").body.contains("\nmoai_flow_waits 1\n") }
     do {
       let waiting = try HubAddress(port: proxy.port).ask(
         "POST", "tasks/claim", #"{"agent_id": "gone", "wait_ms": 60000}"#, headers: ["Connection": "keep-alive"])
-      try eventually("the claim waits") { try waits() }
+      try await eventually("the claim waits") { try waits() }
       withExtendedLifetime(waiting) {}
     }
-    try eventually("the hub notices that its client has left") { try !waits() }
+    try await eventually("the hub notices that its client has left") { try !waits() }
     let task = try hub("POST", "tasks", #"{"agent_id": "boss", "payload": 1}"#).json()
     #expect(try hub("GET", "tasks/\(task["id"]?.stringValue ?? "")").json()["state"] == "ready")
   }
@@ -55,7 +56,7 @@ struct ProxyTests {
   func restarts(kind: Kind) async throws {
     let hub = try HubProcess()
     let port = hub.port
-    guard let proxy = try Proxy(kind, before: port) else { return }
+    guard let proxy = try await Proxy(kind, before: port) else { return }
     defer { withExtendedLifetime(proxy) {} }
     let url = "http://127.0.0.1:\(proxy.port)"
     let swarm = try HubClient(url).swarm()
@@ -75,7 +76,7 @@ struct ProxyTests {
     var environment = hub.moai
     environment.environment["MOAI_FLOW_DATA"] = nil
     for round in 1...3 {
-      while try await swarm.status().revision < Revision(round * 40) {}
+      try await eventually { try await swarm.status().revision >= Revision(round * 40) }
       hub.stopAtOnce()
       // A command that begins while nobody is there.
       let command = Task.detached { [environment] in
@@ -90,14 +91,6 @@ struct ProxyTests {
     #expect(try await follower.value == 200)
     #expect(try await swarm.state.read("n")?.value == 200)
   }
-
-  private func eventually(_ what: String, _ isSo: () throws -> Bool) throws {
-    let end = ContinuousClock.now + .seconds(30)
-    while try !isSo() {
-      try #require(ContinuousClock.now < end, "\(what)")
-      Thread.sleep(forTimeInterval: 0.02)
-    }
-  }
 }
 
 /// A proxy as a process of its own, on a free port.
@@ -107,7 +100,7 @@ private final class Proxy {
   private let folder: TemporaryFolder
 
   /// Nil: the program is not on this machine, which is said aloud.
-  init?(_ kind: ProxyTests.Kind, before hub: Int) throws {
+  init?(_ kind: ProxyTests.Kind, before hub: Int) async throws {
     guard let program = Proxy.program(kind.rawValue) else {
       FileHandle.standardError.write(
         Data("*** SKIPPED: no hub was tried behind \(kind.rawValue), which was not found ***\n".utf8))
@@ -148,10 +141,11 @@ private final class Proxy {
     process.standardOutput = FileHandle.nullDevice
     process.standardError = FileHandle.nullDevice
     try process.run()
-    let end = ContinuousClock.now + .seconds(30)
-    while (try? HubConnection(port: port)) == nil {
-      try #require(process.isRunning && ContinuousClock.now < end, "\(kind) did not start")
-      Thread.sleep(forTimeInterval: 0.02)
+    let (started, listeningPort) = (process, port)
+    try await eventually("\(kind) listens") {
+      let isRunning = started.isRunning
+      try #require(isRunning, "\(kind) did not start")
+      return (try? HubConnection(port: listeningPort)) != nil
     }
   }
 

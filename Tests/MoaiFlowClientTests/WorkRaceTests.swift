@@ -2,6 +2,7 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -58,12 +59,10 @@ struct WorkRaceTests {
   }
 
   private static func wait(for done: Int, in swarm: HubSwarm) async throws {
-    let end = ContinuousClock.now + .seconds(600)
-    while ContinuousClock.now < end {
-      if case .int(let count)? = try await swarm.state.read("demo/done")?.value, count >= done { return }
-      try await Task.sleep(for: .milliseconds(5))
+    try await eventually("\(done) tasks are done", timeout: .seconds(600)) {
+      guard case .int(let count)? = try await swarm.state.read("demo/done")?.value else { return false }
+      return count >= done
     }
-    Issue.record("no more than \(done) tasks were done in time")
   }
 
   private func check(in swarm: HubSwarm, _ boss: HubMember) async throws {

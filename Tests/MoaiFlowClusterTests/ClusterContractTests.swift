@@ -74,7 +74,7 @@ import Testing
     try await store.delete(.default)
     // Returns when nothing more will come.
     try await journal.wait(after: 0)
-    while other.journals.withLock({ !$0.isEmpty }) { await Task.yield() }
+    try await eventually { other.journals.withLock { $0.isEmpty } }
     await #expect(throws: JournalError.noSuchSwarm(.default)) { try await journal.append([[1]]) }
   }
 
@@ -93,7 +93,7 @@ import Testing
       try await journal.save(CheckpointUpdate(revision: 1, header: [], upserted: records, removed: []))
     }
     let problem = #"no checkpoint of swarm "default" can be saved, so its log grows: it is too large"#
-    while store.durability != .relaxed(problem) { await Task.yield() }
+    try await eventually { store.durability == .relaxed(problem) }
     #expect(blobs.shared.content.withLock { $0.parts.isEmpty })
     let tried = puts.withLock { $0 }
     for _ in 0..<100 { await Task.yield() }
@@ -212,9 +212,9 @@ import Testing
     let payload: [UInt8] = [99, 1, 2, 3]
     let revision = try await newer.open(SwarmName("upgraded")).append([payload]).firstRevision
     var problem: SwarmError?
-    while problem == nil {
-      do { _ = try await swarm.state.read("k") } catch { problem = error }
-      await Task.yield()
+    try await eventually {
+      do throws(SwarmError) { _ = try await swarm.state.read("k") } catch { problem = error }
+      return problem != nil
     }
     #expect(problem == .corrupt(revision: revision, "a newer MoaiFlow wrote it; upgrade this one"))
     #expect(await #expect(throws: SwarmError.self) { try await Swarm.open("upgraded", in: older) } == problem)

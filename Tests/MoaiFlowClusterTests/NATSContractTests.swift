@@ -24,7 +24,7 @@ struct NATSContractTests {
 
     static func new() async throws(JournalError) -> Opened {
       let server: NATSServer
-      do { server = try NATSServer() } catch { throw .failed("\(error)") }
+      do { server = try await NATSServer() } catch { throw .failed("\(error)") }
       return try await Opened(server)
     }
 
@@ -64,7 +64,7 @@ struct NATSContractTests {
 
   @Test("a deletion that a crash cut short is finished, and nothing else goes")
   func unfinishedDeletion() async throws {
-    let server = try NATSServer()
+    let server = try await NATSServer()
     let blobs = try await NATSBlobs(NATSOptions(servers: [server.url])) { _ in }
     let store = ClusterStore(blobs)
     let (kept, deleted) = (try await store.create(.default), try await store.create(try SwarmName("deleted")))
@@ -86,7 +86,7 @@ struct NATSContractTests {
 
   @Test("what is larger than max_payload allows is refused at once, with what to set")
   func tooLarge() async throws {
-    let server = try NATSServer()
+    let server = try await NATSServer()
     let warnings = Mutex<[String]>([])
     let blobs = try await NATSBlobs(NATSOptions(servers: [server.url])) { text in warnings.withLock { $0.append(text) }
     }
@@ -104,7 +104,7 @@ struct NATSContractTests {
 
   @Test("streams that somebody has changed are used as they are")
   func changedStreams() async throws {
-    let server = try NATSServer()
+    let server = try await NATSServer()
     let options = NATSOptions(servers: [server.url])
     let first = try await NATSBlobs(options) { _ in }
     #expect(try await first.replace("note/x", at: 0, by: [1]) == 1)
@@ -132,7 +132,7 @@ struct NATSContractTests {
   /// As three servers do that have just begun: the stream is known, and nobody leads it yet.
   @Test("a record waits for whoever takes it")
   func recordWithoutLeader() async throws {
-    let server = try NATSServer()
+    let server = try await NATSServer()
     let options = NATSOptions(servers: [server.url])
     let blobs = try await NATSBlobs(options) { _ in }
     _ = try await NATSBlobs.api(try NATSConnection(options), "STREAM.DELETE.MOAI", [:])
@@ -147,7 +147,7 @@ struct NATSContractTests {
 
   @Test("a question that nobody answers to its end is given up in time, or with its caller")
   func unanswered() async throws {
-    let server = try NATSServer()
+    let server = try await NATSServer()
     let options = NATSOptions(servers: [server.url])
     let (asking, silent) = (try NATSConnection(options), try NATSConnection(options))
     // Somebody is there, so the server does not answer for them.
@@ -167,7 +167,7 @@ struct NATSContractTests {
 
   @Test("what is published again answers who sent it, and nothing else that comes there does")
   func echo() async throws {
-    let server = try NATSServer()
+    let server = try await NATSServer()
     let options = NATSOptions(servers: [server.url])
     let (asking, other) = (try NATSConnection(options), try NATSConnection(options))
     let echoes = asking.stream("echo", .unbounded) { $0.sequence }

@@ -1,6 +1,7 @@
 import Foundation
 import MoaiFlow
 import MoaiFlowNATS
+import MoaiFlowTesting
 
 /// A server of NATS with JetStream on a free port of this machine, which keeps its data in a folder of its own.
 final class NATSServer: Sendable {
@@ -24,7 +25,7 @@ final class NATSServer: Sendable {
   private let process: Process
   let url: String
 
-  init() throws {
+  init() async throws {
     folder = FileManager.default.temporaryDirectory.appendingPathComponent("moai-nats-\(UUID().uuidString)")
     try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
     let settings = folder.appendingPathComponent("server.conf")
@@ -41,11 +42,11 @@ final class NATSServer: Sendable {
     try process.run()
     let ports = folder.appendingPathComponent("nats-server_\(process.processIdentifier).ports")
     var address: String?
-    let begun = ContinuousClock.now
-    while address == nil, process.isRunning, ContinuousClock.now - begun < .seconds(30) {
-      Thread.sleep(forTimeInterval: 0.02)
+    let started = process
+    try await eventually("nats-server reports its port") {
       let json = (try? Data(contentsOf: ports)).flatMap { try? JSONParser().parse(Array($0)) }
       address = json?["nats"]?.arrayValue?.first?.stringValue
+      return address != nil || !started.isRunning
     }
     guard let address else { throw JournalError.failed("nats-server does not begin") }
     url = address

@@ -1,5 +1,6 @@
 import Logging
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import MoaiFlowHub
@@ -43,7 +44,7 @@ struct EmbeddedHubTests {
     let (task, ports) = start()
     let address = ProcessTestSupport.HubAddress(port: try #require(await ports.first { _ in true }))
     let claim = try address.ask("POST", "tasks/claim", #"{"agent_id": "w", "wait_ms": 60000}"#)
-    while hub.context.waits.count == 0 { _ = try address.send("GET", "/healthz") }
+    try await eventually { hub.context.waits.count > 0 }
     task.cancel()
     #expect(try ProcessTestSupport.HubAddress.parse(try claim.readToEnd()).json()["tasks"] == [])
     try await task.value

@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -109,7 +110,7 @@ struct HubAccessTests {
   }
 
   @Test("what tools do by themselves for an agent that a host runs names the host, too: its registration, its renewals")
-  func authorsOfTools() throws {
+  func authorsOfTools() async throws {
     let machine = try token("host", "--as", "machine", "--covers", "m-*")
     let ping = #"{"jsonrpc": "2.0", "id": 1, "method": "ping"}"#
     try ask(machine, "POST", "/mcp?agent_id=m-1", ping)
@@ -117,10 +118,10 @@ struct HubAccessTests {
     try ask(machine, "POST", "tasks/claim", #"{"lease_ms": 10000, "agent_id": "m-1"}"#)
     var entries: [StateValue] = []
     // The lease is renewed as soon as a tenth of it is over.
-    let end = ContinuousClock.now + .seconds(60)
-    while entries.count < 4, .now < end {
+    try await eventually {
       try ask(machine, "POST", "/mcp?agent_id=m-1", ping)
       entries = try ask(admin, "GET", "log").json()["entries"]?.arrayValue ?? []
+      return entries.count >= 4
     }
     #expect(entries.map { $0["via"] } == ["machine", "machine", "machine", "machine"], "\(entries)")
   }
@@ -211,10 +212,10 @@ struct HubAccessTests {
   }
 
   @Test("a file of tokens that cannot be read lets nobody in, and starts no hub")
-  func brokenFile() throws {
+  func brokenFile() async throws {
     #expect(try ask(admin, "GET", "state").status == 200)
     try Data("{".utf8).write(to: URL(fileURLWithPath: moai.folder + "/tokens.json"))
-    while try ask(admin, "GET", "state").status == 200 {}
+    try await eventually { try ask(admin, "GET", "state").status != 200 }
     #expect(try ask(nil, "GET", "state").status == 401)
     #expect(try ask(admin, "GET", "state").json()["detail"]?.stringValue?.contains("cannot read its list") == true)
     #expect(hub.terminate() == 0)
@@ -225,7 +226,7 @@ struct HubAccessTests {
   }
 
   @Test("a hub whose tokens are moved away lets nobody in until they are back")
-  func tokensMovedAway() throws {
+  func tokensMovedAway() async throws {
     let hub = try HubProcess()
     let token = try Self.token(hub.moai, "--role", "observer")
     let bearer = ["Authorization": "Bearer \(token)"]
@@ -233,14 +234,14 @@ struct HubAccessTests {
     #expect(try hub("GET", "state").status == 401)
     let path = hub.moai.folder + "/tokens.json"
     try FileManager.default.moveItem(atPath: path, toPath: path + ".old")
-    while try hub("GET", "state", headers: bearer).status == 200 {}
+    try await eventually { try hub("GET", "state", headers: bearer).status != 200 }
     #expect(try hub("GET", "state").status == 401)
     try FileManager.default.moveItem(atPath: path + ".old", toPath: path)
-    while try hub("GET", "state", headers: bearer).status != 200 {}
+    try await eventually { try hub("GET", "state", headers: bearer).status == 200 }
   }
 
   @Test("a token that is made for the folder of a hub counts there, though the hub has its list elsewhere")
-  func tokensElsewhere() throws {
+  func tokensElsewhere() async throws {
     let folder = try TemporaryFolder()
     let other = MoaiFlowProcess(folder)
     let file = folder.path + "/list.json"
@@ -248,7 +249,7 @@ struct HubAccessTests {
     #expect(try hub("GET", "state").status == 200)
     let made = try other("token", "create", "--role", "observer")
     try #require(made.errors.contains(file), "\(made)")
-    while try hub("GET", "state").status == 200 {}
+    try await eventually { try hub("GET", "state").status != 200 }
     #expect(try hub("GET", "state", headers: ["Authorization": "Bearer \(made.lines[0])"]).status == 200)
     // The next hub need not be told the same.
     hub.stopAtOnce()
@@ -271,7 +272,7 @@ struct HubAccessTests {
   }
 
   @Test("another address than loopback is served with tokens")
-  func exposed() throws {
+  func exposed() async throws {
     let folder = try TemporaryFolder()
     let other = MoaiFlowProcess(folder)
     try other("swarms", "create", "lab").expectSuccess()
@@ -284,20 +285,20 @@ struct HubAccessTests {
     #expect(try address("GET", "state", headers: ["Authorization": "Bearer \(token)"]).status == 200)
     // The hub stays closed if its file goes.
     try FileManager.default.removeItem(atPath: other.folder + "/tokens.json")
-    while try address("GET", "state", headers: ["Authorization": "Bearer \(token)"]).status == 200 {}
+    try await eventually { try address("GET", "state", headers: ["Authorization": "Bearer \(token)"]).status != 200 }
     #expect(try address("GET", "state").status == 401)
     running.process.terminate()
     #expect(running.waitForEnd() == 0)
   }
 
   @Test("the first token and the last one say what they do to everybody, and how to go back")
-  func firstAndLast() throws {
+  func firstAndLast() async throws {
     let hub = try HubProcess()
     let moai = hub.moai
     let made = try moai("token", "create", "--role", "observer")
     let file = moai.folder + "/tokens.json"
     #expect(made.errors.contains("every caller of this hub needs a token") && made.errors.contains(file), "\(made)")
-    while try hub("GET", "state").status == 200 {}
+    try await eventually { try hub("GET", "state").status != 200 }
     try moai("state", "list").expectFailure(1, "give --token or set MOAI_FLOW_TOKEN")
     let second = try moai("token", "create", "--role", "observer")
     #expect(!second.errors.contains("every caller"), "\(second)")

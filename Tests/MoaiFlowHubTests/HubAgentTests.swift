@@ -2,6 +2,7 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -145,11 +146,11 @@ struct HubAgentTests {
   }
 
   @Test("§7.1 with tokens an agent registers and speaks for itself only; its reads are signs of life")
-  func tokens() throws {
+  func tokens() async throws {
     let moai = hub.moai
     let admin = try #require(try moai("token", "create", "--role", "admin").lines.first)
     let alice = try #require(try moai("token", "create", "--role", "agent", "--as", "alice").lines.first)
-    while try hub("GET", "state").status != 401 { Thread.sleep(forTimeInterval: 0.1) }
+    try await eventually { try hub("GET", "state").status == 401 }
     func ask(_ token: String, _ method: String, _ path: String, _ body: String? = nil) throws -> HubAddress.Answer {
       try hub(method, path, body, headers: ["Authorization": "Bearer \(token)"])
     }
@@ -203,7 +204,7 @@ struct HubAgentTests {
   }
 
   @Test("§7.1 the command line registers, lists, watches and removes")
-  func commandLine() throws {
+  func commandLine() async throws {
     let moai = hub.moai
     try moai("agents", "list").expectSuccess("")
     try moai("agents", "register", "w-1", "--capability", "swift", "--interval", "60s", "--metadata", #"{"a": 1}"#)
@@ -215,7 +216,7 @@ struct HubAgentTests {
     let watching = try moai.start(["agents", "list", "--watch"])
     #expect(try watching.nextLine().hasPrefix("w-1\thealthy"))
     try hub("POST", "agents/w-1/heartbeat", #"{"status": "reading"}"#)
-    while !(try watching.nextLine()).hasSuffix("reading") {}
+    try await eventually { try watching.nextLine().hasSuffix("reading") }
     kill(watching.process.processIdentifier, SIGINT)
     #expect(watching.waitForEnd() == 0)
     try moai("agents", "remove", "w-1").expectSuccess("w-1 is no longer a member\n")

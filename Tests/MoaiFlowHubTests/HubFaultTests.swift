@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Synchronization
 import Testing
 
@@ -212,13 +213,11 @@ struct HubFaultTests {
   }
 
   @Test("§10.1 SIGTERM under load ends in order, and what was answered is there")
-  func terminatedUnderLoad() throws {
+  func terminatedUnderLoad() async throws {
     let hub = try HubProcess()
     let answered = Mutex([Int: Int]())
-    let group = DispatchGroup()
     let address = hub.address
     for client in 0..<8 {
-      group.enter()
       Thread {
         var count = 0
         while count < 10_000,
@@ -227,12 +226,11 @@ struct HubFaultTests {
           answer.status < 300
         { count += 1 }
         answered.withLock { $0[client] = count }
-        group.leave()
       }.start()
     }
-    while try (0..<8).contains(where: { try hub("GET", "state/n\($0)").status == 404 }) {}
+    try await eventually { try (0..<8).allSatisfy { try hub("GET", "state/n\($0)").status != 404 } }
     #expect(hub.terminate() == 0)
-    group.wait()
+    try await eventually("all clients have stopped") { answered.withLock { $0.count == 8 } }
     for (client, count) in answered.withLock({ $0 }) {
       let found = try #require(Int(try hub.moai("state", "get", "n\(client)").output.dropLast()))
       // One more may have been under way when its answer was lost.

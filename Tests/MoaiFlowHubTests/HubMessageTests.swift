@@ -2,6 +2,7 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -130,10 +131,10 @@ struct HubMessageTests {
   }
 
   @Test("with tokens an agent reads and empties its own mailbox only")
-  func tokens() throws {
+  func tokens() async throws {
     let moai = hub.moai
     let alice = try #require(try moai("token", "create", "--role", "agent", "--as", "alice").lines.first)
-    while try hub("GET", "state").status != 401 { Thread.sleep(forTimeInterval: 0.1) }
+    try await eventually { try hub("GET", "state").status == 401 }
     func ask(_ method: String, _ path: String, _ body: String? = nil) throws -> HubAddress.Answer {
       try hub(method, path, body, headers: ["Authorization": "Bearer \(alice)"])
     }

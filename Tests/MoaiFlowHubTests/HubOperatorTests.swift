@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -103,11 +104,11 @@ struct HubOperatorTests {
   }
 
   @Test("whoever has the folder needs no token to save it, though its hub does")
-  func backupWithoutToken() throws {
+  func backupWithoutToken() async throws {
     let hub = try HubProcess(moai)
     try hub("PUT", "state/k", #"{"value": 1, "agent_id": "a"}"#)
     try moai("token", "create", "--role", "admin").expectSuccess()
-    while try hub("GET", "state").status == 200 {}
+    try await eventually { try hub("GET", "state").status != 200 }
     try moai("backup", folder.path + "/copy.sqlite").expectSuccess("default\t1\n")
     try moai("backup", folder.path + "/other.sqlite", "--hub", hub.url).expectFailure(1, "MOAI_FLOW_TOKEN")
   }

@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -11,7 +12,7 @@ struct HubStorageTests {
     "§10.1 writes are refused, reads go on, /readyz and one line of the log say so, and afterwards all is as before",
     .enabled(if: FaultyDisk.compiler != nil, "no C compiler, or a system that loads no library first"),
     .timeLimit(.minutes(30)), arguments: FaultyDisk.Fault.allCases)
-  func failingDisk(fault: FaultyDisk.Fault) throws {
+  func failingDisk(fault: FaultyDisk.Fault) async throws {
     let folder = try TemporaryFolder()
     let disk = try FaultyDisk(in: folder)
     var moai = MoaiFlowProcess(folder)
@@ -25,7 +26,7 @@ struct HubStorageTests {
         headers: ["Idempotency-Key": key])
     }
     func readiness() throws -> StateValue { try hub("GET", "/readyz").json() }
-    while try hub("GET", "/readyz").status != 200 {}
+    try await eventually { try hub("GET", "/readyz").status == 200 }
     #expect(try increment("before").status < 300)
     #expect(try readiness()["status"] == "ready")
 
@@ -52,7 +53,7 @@ struct HubStorageTests {
 
     disk.mend()
     // Nobody writes, and the hub finds out.
-    while try readiness()["status"] != "ready" {}
+    try await eventually { try readiness()["status"] == "ready" }
     #expect(try readiness()["writes_fail"] == nil)
     for number in 1...5 { #expect(try increment("during-\(number)").status < 300) }
     #expect(try hub("GET", "state/n").json()["value"] == 6)

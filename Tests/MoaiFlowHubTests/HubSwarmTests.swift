@@ -1,5 +1,6 @@
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -118,11 +119,11 @@ struct HubSwarmTests {
   }
 
   @Test("the process says that it lives, when it is ready, and what it can do")
-  func system() throws {
+  func system() async throws {
     #expect(try hub("GET", "/healthz").json()["status"] == "ok")
     // Journals are replayed after the hub listens; it says so until then.
-    var ready = try hub("GET", "/readyz")
-    while ready.status == 503 { ready = try hub("GET", "/readyz") }
+    try await eventually { try hub("GET", "/readyz").status != 503 }
+    let ready = try hub("GET", "/readyz")
     #expect(try ready.json()["swarms"]?.arrayValue?.first?["swarm"] == "default")
     let document = try hub("GET", "/openapi.json").json()
     #expect(document["openapi"] == "3.1.0")

@@ -140,14 +140,14 @@ struct HubTaskTests {
   }
 
   @Test("§9.5 a killed hub's leases go on after its restart; a claim repeated under its key gets what it got then")
-  func killed() throws {
+  func killed() async throws {
     let id = try add(#"{"payload": 1, "agent_id": "boss"}"#)
     let key = ["Idempotency-Key": "c1"]
     let body = #"{"agent_id": "w", "lease_ms": 5000}"#
     let first = try hub("POST", "tasks/claim", body, headers: key).json()
     hub.stopAtOnce()
     let lease = first["tasks"]?.arrayValue?.first?["lease"]
-    try waitForRealTime(toPass: try #require(lease?["expires_at"]?.stringValue))
+    try await waitForRealTime(toPass: try #require(lease?["expires_at"]?.stringValue))
     try hub.start()
     #expect(try hub("GET", "tasks/\(id)").json()["state"] == "leased")
     let again = try hub("POST", "tasks/claim", body, headers: key).json()

@@ -1,5 +1,6 @@
 import Foundation
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -30,11 +31,9 @@ struct HubWaitTests {
   }
 
   /// Waits until so many requests wait.
-  private func waitForWaits(_ count: Int) throws {
-    let end = Date.now.addingTimeInterval(20)
-    while try !hub("GET", "/metrics", headers: admin).body.contains("moai_flow_waits \(count)\n") {
-      try #require(Date.now < end, "there are not \(count) waits")
-      Thread.sleep(forTimeInterval: 0.01)
+  private func waitForWaits(_ count: Int) async throws {
+    try await eventually("\(count) requests wait") {
+      try hub("GET", "/metrics", headers: admin).body.contains("moai_flow_waits \(count)\n")
     }
   }
 
@@ -50,13 +49,13 @@ struct HubWaitTests {
 
   @Test(
     "§9.2 §9.7 whoever has left takes nothing: the task and the message go to who is there", arguments: [waits, tools])
-  func departure(requests: [(String, String)]) throws {
+  func departure(requests: [(String, String)]) async throws {
     let worker = try token("w")
     try hub("PUT", "agents/w", "{}", headers: worker.bearer)
     var gone = try requests.map { try hub.address.ask("POST", $0.0, $0.1, headers: worker.bearer) }
-    try waitForWaits(2)
+    try await waitForWaits(2)
     gone.removeAll()
-    try waitForWaits(0)
+    try await waitForWaits(0)
     #expect(try hub("POST", "tasks", #"{"payload": 1}"#, headers: worker.bearer).json()["state"] == "ready")
     try hub("POST", "messages", #"{"to": "w", "body": 1}"#, headers: worker.bearer)
     #expect(try hub("POST", "tasks/claim", "{}", headers: worker.bearer).json()["tasks"]?.arrayValue?.count == 1)
@@ -65,34 +64,34 @@ struct HubWaitTests {
   }
 
   @Test("a revoked token's waits end at once, and take nothing")
-  func revocation() throws {
+  func revocation() async throws {
     let worker = try token("w")
     try hub("PUT", "agents/w", "{}", headers: worker.bearer)
     let open = try HubWaitTests.waits.map { try hub.address.ask("POST", $0.0, $0.1, headers: worker.bearer) }
     let read = try hub.address.ask("GET", "state?at_least=99&wait_ms=60000", headers: worker.bearer)
-    try waitForWaits(3)
+    try await waitForWaits(3)
     #expect(try hub("DELETE", "/v1/tokens?id=\(worker.id)", headers: admin).status == 200)
     for connection in open + [read] {
       let answer = try HubAddress.parse(try connection.readToEnd())
       #expect(answer.status == 401 && answer.code == "unauthorized", "\(answer.body)")
       #expect(answer.body.contains("revoked or has expired"))
     }
-    try waitForWaits(0)
+    try await waitForWaits(0)
     let other = try token("other")
     #expect(try hub("POST", "tasks", #"{"payload": 1}"#, headers: other.bearer).json()["state"] == "ready")
   }
 
   @Test("waits on a swarm that is deleted end with 404; those on a hub that ends, without anything")
-  func deletion() throws {
+  func deletion() async throws {
     let claim = #"{"agent_id": "w", "wait_ms": 60000}"#
     let lab = try hub.address.ask("POST", "/v1/swarms/lab/tasks/claim", claim, headers: admin)
     let other = try hub.address.ask("POST", "tasks/claim", claim, headers: admin)
     let (path, call) = HubWaitTests.tools[0]
     let tool = try hub.address.ask("POST", "\(path)?agent_id=w", call, headers: admin)
-    try waitForWaits(3)
+    try await waitForWaits(3)
     #expect(try hub("DELETE", "/v1/swarms/lab", headers: admin).status == 200)
     #expect(try HubAddress.parse(try lab.readToEnd()).code == "unknown_swarm")
-    try waitForWaits(2)
+    try await waitForWaits(2)
     #expect(hub.terminate() == 0)
     #expect(try HubAddress.parse(try other.readToEnd()).json()["tasks"] == [])
     let answer = try HubAddress.parse(try tool.readToEnd()).json()

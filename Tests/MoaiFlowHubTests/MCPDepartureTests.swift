@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -48,9 +49,7 @@ import Testing
     let moai = MoaiFlowProcess(try TemporaryFolder())
     let server = try Server(moai, as: nil)
     for isThere in [true, false] {
-      while FileManager.default.fileExists(atPath: moai.folder + "/hub.json") != isThere {
-        try await Task.sleep(for: .milliseconds(20))
-      }
+      try await eventually { FileManager.default.fileExists(atPath: moai.folder + "/hub.json") == isThere }
     }
     _ = try server.call("task_add", #"{"payload": "late"}"#)
     #expect(try server.call("task_claim", "{}")["tasks"]?.arrayValue?.first?["payload"] == "late")

@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -127,14 +128,11 @@ import Testing
     }
     try moai("state", "get", "n").expectSuccess("5\n")
     let address = moai.folder + "/hub.json"
-    for _ in 0..<600 where FileManager.default.fileExists(atPath: address) {
-      try await Task.sleep(for: .milliseconds(100))
-    }
-    #expect(!FileManager.default.fileExists(atPath: address), "the hub has ended")
+    try await eventually("the hub has exited") { !FileManager.default.fileExists(atPath: address) }
   }
 
   @Test("over HTTP the token says who calls; notifications are taken without an answer")
-  func http() throws {
+  func http() async throws {
     let hub = try HubProcess(moai)
     let ping = #"{"jsonrpc": "2.0", "id": 1, "method": "ping"}"#
     #expect(try hub("POST", "/mcp", ping).field == "/agent_id")
@@ -148,7 +146,7 @@ import Testing
 
     try moai("token", "create", "--role", "admin").expectSuccess()
     let token = try #require(try moai("token", "create", "--role", "agent", "--as", "bob").lines.first)
-    while try hub("GET", "state").status != 401 { Thread.sleep(forTimeInterval: 0.1) }
+    try await eventually { try hub("GET", "state").status == 401 }
     let headers = ["Authorization": "Bearer \(token)"]
     #expect(try hub("POST", "/mcp?agent_id=ann", ping, headers: headers).code == "not_yours")
     let page = headers.merging(["Origin": "http://evil.example"]) { $1 }

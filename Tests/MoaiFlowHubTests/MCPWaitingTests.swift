@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -32,12 +33,10 @@ import Testing
   }
 
   @Test("§5.8 who waits for the answer to one question hears that another one has its answer")
-  func otherAnswer() throws {
+  func otherAnswer() async throws {
     let first = try #require(try call("ask", #"{"question": "Red?"}"#, as: "ann")["id"]?.stringValue)
     let waiting = try begin("ask", #"{"question": "Blue?", "wait_ms": 50000}"#, as: "ann")
-    while try hub("GET", "questions?open=true").json()["questions"]?.arrayValue?.count != 2 {
-      Thread.sleep(forTimeInterval: 0.01)
-    }
+    try await eventually { try hub("GET", "questions?open=true").json()["questions"]?.arrayValue?.count == 2 }
     #expect(try hub("POST", "questions/\(first)/answer", #"{"agent_id": "kim", "answer": "yes"}"#).status < 300)
     let answer = try end(waiting)
     #expect(answer["state"] == "open" && answer["heard"] == ["answer"], "\(answer)")

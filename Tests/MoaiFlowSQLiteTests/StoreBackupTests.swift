@@ -1,6 +1,7 @@
 import Foundation
 import MoaiFlow
 import MoaiFlowSQLite
+import MoaiFlowTesting
 import Synchronization
 import Testing
 
@@ -47,7 +48,7 @@ struct StoreBackupTests {
           }
         }
         for number in 1...5 {
-          while load.head.load(ordering: .acquiring) < 1_000 * number { await Task.yield() }
+          try await eventually { load.head.load(ordering: .acquiring) >= 1_000 * number }
           load.trims.store(3, ordering: .relaxed)
           let before = load.head.load(ordering: .acquiring)
           load.limit.store(before + 50_000, ordering: .relaxed)

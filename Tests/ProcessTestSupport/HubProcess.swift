@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 #if canImport(Glibc)
@@ -301,7 +302,7 @@ final class HubStream {
 }
 
 /// Waits until this machine's clock, which other processes go by, has passed an instant (RFC 3339).
-func waitForRealTime(toPass instant: String) throws {
+func waitForRealTime(toPass instant: String) async throws {
   let end = try Timestamp(rfc3339: instant).milliseconds
-  while Int64(Date.now.timeIntervalSince1970 * 1_000) <= end { Thread.sleep(forTimeInterval: 0.01) }
+  try await eventually { Int64(Date.now.timeIntervalSince1970 * 1_000) > end }
 }

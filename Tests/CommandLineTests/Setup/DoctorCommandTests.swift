@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -103,7 +104,7 @@ import Testing
   }
 
   @Test("a hub that wants a token, one that does not answer, and a variable that names another folder")
-  func hubs() throws {
+  func hubs() async throws {
     try folder.moai("init", "--yes").expectSuccess()
     var moai = folder.moai
     moai.environment["MOAI_FLOW_DATA"] = folder.path + "/.moai-flow"
@@ -112,7 +113,7 @@ import Testing
     #expect(try problems().isEmpty)
     let secret = try #require(try moai("token", "create", "--role", "agent", "--as", "ann").lines.first)
     // The hub knows of its first token from the next second on.
-    while try hub("GET", "state").status == 200 {}
+    try await eventually { try hub("GET", "state").status != 200 }
     #expect(try problems().first?.contains("set MOAI_FLOW_TOKEN") == true)
     var known = folder.moai
     known.environment["MOAI_FLOW_TOKEN"] = secret

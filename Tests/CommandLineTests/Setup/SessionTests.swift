@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -271,11 +272,11 @@ import Testing
   }
 
   @Test("a new agent is told how many others are there, and not of those that have failed")
-  func scene() throws {
+  func scene() async throws {
     let hub = try HubProcess(folder.moai, ["--data", folder.path + "/.moai-flow"])
     try hub("PUT", "agents/there", #"{"heartbeat_interval_ms": 60000}"#)
     try hub("PUT", "agents/gone", #"{"heartbeat_interval_ms": 400}"#)
-    while try hub("GET", "agents/gone").json()["health"] != "failed" {}
+    try await eventually { try hub("GET", "agents/gone").json()["health"] == "failed" }
     #expect(try context(hook("SessionStart", #"{"session_id": "8f14e45f"}"#)).contains(" 1 other agent is there"))
     withExtendedLifetime(hub) {}
   }

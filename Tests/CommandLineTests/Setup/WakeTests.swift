@@ -1,4 +1,5 @@
 import Foundation
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -55,9 +56,9 @@ import Testing
     let answer = try moai.run(hook, input: Array(#"{"session_id": "s-1", "last_assistant_message": "done"}"#.utf8))
     #expect(answer.status == 0 && answer.output.isEmpty && answer.errors.isEmpty, "\(answer)")
     var queued: String?
-    for _ in 0..<3_000 where queued == nil {
+    try await eventually {
       queued = try? String(contentsOfFile: log, encoding: .utf8)
-      if queued == nil { try await Task.sleep(for: .milliseconds(10)) }
+      return queued != nil
     }
     let words = try #require(queued).split(separator: "\n").map(String.init)
     #expect(words.prefix(3) == ["queue", "--thread", "s-1"])

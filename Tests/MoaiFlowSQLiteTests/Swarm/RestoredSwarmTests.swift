@@ -1,4 +1,5 @@
 import MoaiFlowSQLite
+import MoaiFlowTesting
 import Synchronization
 import Testing
 
@@ -29,7 +30,7 @@ import Testing
           }
         }
         for number in 1...4 {
-          while counts.acknowledged.load(ordering: .relaxed) < number * 60 { await Task.yield() }
+          try await eventually { counts.acknowledged.load(ordering: .relaxed) >= number * 60 }
           let before = counts.acknowledged.load(ordering: .relaxed)
           let cursor = try await swarm.status().cursor
           let backup = try await store.backup(to: "\(folder)/copy-\(number).sqlite")

@@ -19,13 +19,13 @@ import Testing
   }
 
   /// Lets time pass in steps in which the swarm looks after its agents.
-  private func pass(_ milliseconds: Int64, in swarm: Swarm? = nil) async {
+  private func pass(_ milliseconds: Int64, in swarm: Swarm? = nil) async throws {
     for _ in 0..<(milliseconds / 500) {
       bench.monotonic.now += 500
       bench.time.now += 500
       await (swarm ?? self.swarm).superviseAgents(now: bench.time.now)
     }
-    await (swarm ?? self.swarm).until(writing: false)
+    try await (swarm ?? self.swarm).until(writing: false)
   }
 
   private func health(_ agent: String) async throws -> AgentHealth? {
@@ -61,17 +61,17 @@ import Testing
   func failsAndRecovers() async throws {
     try await alice.presence.register(.init(heartbeatInterval: 1_000))
     let news = try #require(await swarm.watchAgents())
-    await pass(1_000)
+    try await pass(1_000)
     #expect(try await health("alice") == .degraded)
-    await pass(1_000)
+    try await pass(1_000)
     #expect(try await health("alice") == .critical)
-    await pass(1_000)
+    try await pass(1_000)
     #expect(try await health("alice") == .failed)
     #expect(try await bench.entries().count == 2)
     let failure = try #require(try await swarm.agents.status(of: "alice")?.failure)
     #expect(failure.revision == 2 && failure.lastSign == bench.time.now - 3_000)
     // Nobody is declared twice.
-    await pass(5_000)
+    try await pass(5_000)
     #expect(try await bench.entries().count == 2)
     // Whatever it asks for is behind the entry that it lives.
     try await alice.state.increment("c")
@@ -89,7 +89,7 @@ import Testing
   @Test("§7.4 a heartbeat of a failed agent is answered after its recovery")
   func heartbeatRecovers() async throws {
     try await alice.presence.register(.init(heartbeatInterval: 1_000))
-    await pass(3_000)
+    try await pass(3_000)
     #expect(try await health("alice") == .failed)
     let status = try await alice.presence.heartbeat()
     #expect(status.standing.health == .healthy && status.failure == nil)
@@ -101,7 +101,7 @@ import Testing
     try await alice.presence.register(.init(heartbeatInterval: 1_000))
     try await bob.presence.register(.init(heartbeatInterval: 1_000))
     for _ in 0..<20 {
-      await pass(500)
+      try await pass(500)
       try await alice.presence.heartbeat(Heartbeat(progress: 1, status: "thinking"))
       try await bob.state.increment("c")
     }
@@ -115,27 +115,27 @@ import Testing
   @Test("§7.2 a restart, a pause of the hub and a slow disk declare nobody dead")
   func nobodyDies() async throws {
     try await alice.presence.register(.init(heartbeatInterval: 1_000))
-    await pass(2_500)
+    try await pass(2_500)
     // The hub is stopped, a minute long.
     bench.monotonic.now += 60_000
-    await pass(2_000)
+    try await pass(2_000)
     #expect(try await bench.entries().count == 1)
     // A restart: silence counts from when it is ready.
     try await swarm.close()
     bench.monotonic.now += 60_000
     let second = try await bench.open()
-    await pass(2_500, in: second)
+    try await pass(2_500, in: second)
     #expect(try await bench.entries().count == 1)
     // The disk takes its time while the agent speaks: what it asked for is a sign when it came.
     let member = try await second.join(as: "alice")
     bench.journal.appendGate.close()
     async let write: Outcome = second.perform(
       Request(author: member.agent, body: .write([WriteRequest(StateKey("k"), .operations([.assign(1)]))])))
-    await second.until(writing: true)
+    try await second.until(writing: true)
     await pass(2_500, in: second, waiting: false)
     bench.journal.appendGate.open()
     _ = try await write
-    await second.until(writing: false)
+    try await second.until(writing: false)
     #expect(try await bench.entries().count == 2, "the write, and no failure")
   }
 
@@ -148,9 +148,9 @@ import Testing
     try await swarm.close()
     let second = try await bench.open()
     await second.hearStream(of: alice.agent)
-    await pass(59_000, in: second)
+    try await pass(59_000, in: second)
     #expect(try await second.agents.status(of: "alice")?.failure == nil)
-    await pass(2_000, in: second)
+    try await pass(2_000, in: second)
     #expect(try await second.agents.status(of: "alice")?.failure != nil)
   }
 
@@ -161,9 +161,9 @@ import Testing
     _ = try await alice.tasks.claim(lease: .seconds(60))
     try await swarm.close()
     let second = try await bench.open()
-    await pass(10_000, in: second)
+    try await pass(10_000, in: second)
     try await second.join(as: "alice").state.set("k", to: 1)
-    await pass(4_000, in: second)
+    try await pass(4_000, in: second)
     #expect(try await second.agents.status(of: "alice")?.failure != nil)
   }
 
@@ -177,15 +177,15 @@ import Testing
   @Test("§7.4 who is heard while the entry that declares him failed is on its way recovers by himself")
   func heardTooLate() async throws {
     try await alice.presence.register(.init(heartbeatInterval: 1_000))
-    await pass(2_500)
+    try await pass(2_500)
     bench.journal.appendGate.close()
     bench.monotonic.now += 500
     await swarm.superviseAgents(now: bench.time.now)
-    await swarm.until(writing: true)
+    try await swarm.until(writing: true)
     async let write = alice.state.set("k", to: 1)
     bench.journal.appendGate.open()
     _ = try await write
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     #expect(try await health("alice") == .healthy)
     let commands = try await bench.entries().map { try Entry(decoding: $0.payload).command }
     #expect(commands.contains(.agent(.recover(alice.agent, incarnation: 1))))
@@ -196,13 +196,13 @@ import Testing
     try await alice.presence.register(.init(heartbeatInterval: 1_000))
     let (tasks, clock) = (alice.tasks, ManualClock())
     let waiting = Task { try await tasks.claim(waiting: .seconds(60), clock: clock) }
-    await swarm.untilSomebodyWaits()
-    await pass(30_000)
+    try await swarm.untilSomebodyWaits()
+    try await pass(30_000)
     #expect(try await health("alice") == .healthy)
     #expect(try await bench.entries().count == 1, "nobody has declared anything")
     let task = try await bob.tasks.add(TaskSpecification(payload: 1))
     #expect(try await waiting.value.map(\.task) == [task])
-    await pass(3_000)
+    try await pass(3_000)
     #expect(try await health("alice") == .failed)
   }
 
@@ -211,10 +211,10 @@ import Testing
     try await alice.presence.register(.init(heartbeatInterval: 60_000))
     let (tasks, clock) = (alice.tasks, ManualClock())
     let waiting = Task { try await tasks.claim(waiting: .seconds(60), clock: clock) }
-    await swarm.untilSomebodyWaits()
+    try await swarm.untilSomebodyWaits()
     await swarm.connect(alice.agent)
     await swarm.disconnect(alice.agent)
-    await pass(30_000)
+    try await pass(30_000)
     #expect(try await health("alice") == .failed)
     waiting.cancel()
     _ = try? await waiting.value
@@ -224,23 +224,23 @@ import Testing
   func unwrittenDeclaration() async throws {
     try await alice.presence.register(.init(heartbeatInterval: 1_000))
     bench.disk.fail(.full)
-    await pass(3_000)
+    try await pass(3_000)
     bench.disk.mend()
     try await alice.presence.heartbeat()
-    await pass(1_500)
+    try await pass(1_500)
     let failure = Entry(
       author: .journal, id: CommandID(high: 9, low: 9), requestHash: 0,
       command: .agent(.fail(alice.agent, incarnation: 1, lastSign: nil)))
     _ = try await bench.journal.append([failure.encoded()])
     try await swarm.refresh()
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     #expect(try await swarm.agents.status(of: "alice")?.failure != nil)
   }
 
   @Test("§7.4 a failed agent is failed after a restart, from a checkpoint, until it speaks")
   func failedAfterRestart() async throws {
     try await alice.presence.register(.init(heartbeatInterval: 1_000))
-    await pass(3_000)
+    try await pass(3_000)
     try await swarm.close()
     let second = try await bench.open()
     let status = try #require(try await second.agents.status(of: "alice"))
@@ -305,7 +305,7 @@ import Testing
     #expect(try await monitor.status(of: "alice")?.profile.capacity == 3)
     #expect(try await monitor.status(of: "bob") == nil)
     try await bob.presence.register(.init(heartbeatInterval: 1_000))
-    await pass(4_000)
+    try await pass(4_000)
     #expect(try await monitor.status(of: "bob")?.failure != nil)
     #expect(try await monitor.list().agents.count == 2)
     let error = await swarmError { try await AgentPresence(connection: connection, agent: AgentID("no")).unregister() }
@@ -327,7 +327,7 @@ import Testing
     }
     bench.journal.appendGate.open()
     _ = try await write.value
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     #expect(try await health("alice") != .failed)
     #expect(try await health("bob") == .failed)
     let entries = try await bench.entries().map { try Entry(decoding: $0.payload).command }
@@ -337,7 +337,7 @@ import Testing
   @Test("§7.4 who only looks gets his answer after the entry that recovers him")
   func looksAgain() async throws {
     try await alice.presence.register(.init(heartbeatInterval: 1_000))
-    await pass(3_000)
+    try await pass(3_000)
     #expect(try await health("alice") == .failed)
     await swarm.hearReader(alice.agent)
     #expect(try await health("alice") == .healthy)
@@ -365,7 +365,7 @@ import Testing
       }
       return kinds
     }
-    while await swarm.machine.agentWatchers.isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.agentWatchers.isEmpty }
     try await alice.presence.register()
     try await alice.presence.unregister()
     try await swarm.close()
@@ -376,7 +376,7 @@ import Testing
   func leftNews() async throws {
     let feed = swarm.agentNews
     let reader = Task { for try await _ in feed { break } }
-    while await swarm.machine.agentWatchers.isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.agentWatchers.isEmpty }
     try await alice.presence.register()
     try await reader.value
     try await alice.presence.unregister()

@@ -17,12 +17,12 @@ import Testing
   }
 
   /// Advances both clocks in steps, so that the swarm does not take the time for an outage.
-  private func pass(seconds: Int) async {
+  private func pass(seconds: Int) async throws {
     for _ in 0..<seconds {
       bench.monotonic.now += 1_000
       bench.time.now += 1_000
       await swarm.superviseAgents(now: bench.time.now)
-      await swarm.until(writing: false)
+      try await swarm.until(writing: false)
     }
   }
 
@@ -44,7 +44,7 @@ import Testing
     try await worker.presence.register(
       .init(heartbeatInterval: 1_000, metadata: isEphemeral ? AgentProfile.ephemeralMetadata : nil))
     let task = try await assignTask()
-    if fails { await pass(seconds: 5) } else { try await worker.presence.unregister() }
+    if fails { try await pass(seconds: 5) } else { try await worker.presence.unregister() }
     #expect(try await boss.tasks.claim().map(\.task) == (isEphemeral ? [task] : []))
   }
 
@@ -53,9 +53,9 @@ import Testing
     try await retire(afterMilliseconds: 60_000)
     try await worker.presence.register(.init(heartbeatInterval: 1_000))
     let task = try await assignTask()
-    await pass(seconds: 55)
+    try await pass(seconds: 55)
     #expect(try await swarm.agents.status(of: "worker")?.standing.health == .failed)
-    await pass(seconds: 75)
+    try await pass(seconds: 75)
     #expect(try await swarm.agents.status(of: "worker") == nil)
     #expect(try await boss.tasks.claim().map(\.task) == [task])
   }

@@ -20,13 +20,13 @@ import Testing
     try await ann.tasks.add(TaskSpecification(payload: ["title": "report hours"]))
   }
 
-  private func pass(_ seconds: Int64) async {
+  private func pass(_ seconds: Int64) async throws {
     for _ in 0..<seconds {
       bench.monotonic.now += 1_000
       bench.time.now += 1_000
       await swarm.superviseAgents(now: bench.time.now)
     }
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
   }
 
   private func hasFailed(_ member: SwarmMember) async throws -> Bool {
@@ -36,14 +36,14 @@ import Testing
   @Test("§7.6 a silent holder is asked when somebody finds nothing else to do; without an answer the task is another's")
   func asked() async throws {
     let stale = try #require(try await cat.tasks.claim(lease: .seconds(3_600)).first)
-    await pass(120)
+    try await pass(120)
     #expect(try await !hasFailed(cat), "nobody wants it")
     let (ann, before) = (ann.tasks, bench.monotonic.now)
     let waiting = Task { try await ann.claim(waiting: .seconds(600)) }
-    while await swarm.machine.waitQueues[.tasks].isEmpty { await Task.yield() }
-    await pass(59)
+    try await eventually { await !swarm.machine.waitQueues[.tasks].isEmpty }
+    try await pass(59)
     #expect(try await !hasFailed(cat), "it has a minute to answer")
-    await pass(3)
+    try await pass(3)
     let taken = try #require(try await waiting.value.first)
     #expect(taken.task == stale.task && bench.monotonic.now - before <= 62_000)
     let error = await swarmError { try await cat.tasks.complete(stale.token) }
@@ -55,15 +55,15 @@ import Testing
     arguments: [true, false])
   func askedForThoseWhoDoNotWait(claims: Bool) async throws {
     let stale = try #require(try await cat.tasks.claim(lease: .seconds(3_600)).first)
-    await pass(100)
+    try await pass(100)
     if claims {
       #expect(try await ann.tasks.claim().isEmpty)
-      await pass(62)
+      try await pass(62)
     } else {
       let (presence, cursor) = (ann.presence, try await swarm.status().cursor)
       let waiting = Task { try await presence.concerns(since: cursor, waiting: .seconds(600)) }
-      while await swarm.machine.waitQueues[.concerns(keys: false)].isEmpty { await Task.yield() }
-      await pass(62)
+      try await eventually { await !swarm.machine.waitQueues[.concerns(keys: false)].isEmpty }
+      try await pass(62)
       #expect(try await waiting.value.kinds.contains(.task))
     }
     #expect(try await hasFailed(cat))
@@ -75,11 +75,11 @@ import Testing
     try await ann.tasks.add(TaskSpecification(payload: 2))
     _ = try await cat.tasks.claim(lease: .seconds(3_600))
     _ = try await ann.tasks.claim(lease: .seconds(3_600))
-    await pass(100)
+    try await pass(100)
     let (presence, cursor) = (ann.presence, try await swarm.status().cursor)
     let waiting = Task { try await presence.concerns(since: cursor, waiting: .seconds(600)) }
-    while await swarm.machine.waitQueues[.concerns(keys: false)].isEmpty { await Task.yield() }
-    await pass(100)
+    try await eventually { await !swarm.machine.waitQueues[.concerns(keys: false)].isEmpty }
+    try await pass(100)
     #expect(try await !hasFailed(cat))
     waiting.cancel()
   }
@@ -88,9 +88,9 @@ import Testing
   func answers() async throws {
     let lease = try #require(try await cat.tasks.claim(lease: .seconds(3_600)).first)
     try await ann.tasks.add(TaskSpecification(payload: 2, dependencies: [lease.task]))
-    await pass(140)
+    try await pass(140)
     _ = try await cat.presence.heartbeat()
-    await pass(85)
+    try await pass(85)
     #expect(try await !hasFailed(cat))
     try await cat.tasks.complete(lease.token)
   }
@@ -100,9 +100,9 @@ import Testing
     _ = try await cat.tasks.claim(lease: .seconds(3_600))
     _ = try await cat.presence.heartbeat(Heartbeat(busyMilliseconds: 600_000))
     _ = try await ann.tasks.claim()
-    await pass(100)
+    try await pass(100)
     _ = try await ann.tasks.claim()
-    await pass(100)
+    try await pass(100)
     #expect(try await !hasFailed(cat))
   }
 
@@ -110,21 +110,21 @@ import Testing
   func leaves() async throws {
     let lease = try #require(try await cat.tasks.claim(lease: .seconds(3_600)).first)
     await swarm.connect(cat.agent)
-    await pass(60)
+    try await pass(60)
     await swarm.disconnect(cat.agent)
-    await pass(15)
+    try await pass(15)
     await swarm.connect(cat.agent)
-    await pass(60)
+    try await pass(60)
     #expect(try await !hasFailed(cat))
     await swarm.disconnect(cat.agent)
-    await pass(19)
+    try await pass(19)
     #expect(try await !hasFailed(cat))
-    await pass(2)
+    try await pass(2)
     #expect(try await hasFailed(cat))
     #expect(try await ann.tasks.claim().first?.task == lease.task)
     // It works on without such a connection.
     try await cat.state.increment("a")
-    await pass(60)
+    try await pass(60)
     #expect(try await !hasFailed(cat))
   }
 
@@ -132,11 +132,11 @@ import Testing
   func vouched() async throws {
     try await cat.presence.register(.init(heartbeatInterval: 10_000))
     await swarm.vouch(for: cat.agent, milliseconds: 120_000)
-    await pass(31)
+    try await pass(31)
     #expect(try await swarm.agents.status(of: "cat")?.standing.health == .critical)
-    await pass(80)
+    try await pass(80)
     #expect(try await !hasFailed(cat))
-    await pass(12)
+    try await pass(12)
     #expect(try await hasFailed(cat))
   }
 
@@ -148,7 +148,7 @@ import Testing
     for payload in 1...2 {
       try await ann.tasks.add(TaskSpecification(payload: .int(Int64(payload)), dependencies: [lease.task]))
     }
-    await pass(100)
+    try await pass(100)
     let outlook = try await ann.tasks.outlook()
     #expect(outlook.description == #"2 tasks wait for "report hours", which cat holds, silent for 1 min"#)
     let item = try #require(try await ann.presence.catchUp().items.first { $0.kind == .agent })
@@ -170,7 +170,7 @@ import Testing
       }
       _ = try await holder.tasks.claim(8, lease: .seconds(3_600))
     }
-    await pass(100)
+    try await pass(100)
     for number in 0..<20 {
       try await cat.state.set("k\(number)", to: .string(UTF8String(String(repeating: "v", count: 400))))
     }
@@ -202,9 +202,9 @@ import Testing
     let lease = try #require(try await cat.tasks.claim(lease: .seconds(3_600)).first)
     let ann = ann.tasks
     let waiting = Task { try await ann.claim(waiting: .seconds(3_600)) }
-    while await swarm.machine.waitQueues[.tasks].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.tasks].isEmpty }
     for _ in 0..<100 {
-      await pass(5)
+      try await pass(5)
       _ = try await cat.presence.heartbeat(Heartbeat(progress: "compiling"))
     }
     #expect(try await swarm.agents.status(of: "cat")?.standing.isStuck == true)

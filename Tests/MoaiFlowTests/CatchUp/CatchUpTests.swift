@@ -215,7 +215,7 @@ import Testing
     for (kind, sleepers) in [(AgentConcerns.Kind.outcome, 2), (.decision, 3), (.answer, 3)] {
       let start = try await swarm.status().cursor
       let waiting = Task { try await bob.presence.concerns(since: start, waiting: .seconds(60)) }
-      await swarm.untilSomebodyWaits()
+      try await swarm.untilSomebodyWaits()
       try #require(await swarm.alarm.isSet)
       // The caller's patience is one, too; and who holds no task looks again after a while.
       await clock.untilSleeping(sleepers)

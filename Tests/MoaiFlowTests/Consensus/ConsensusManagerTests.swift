@@ -79,7 +79,7 @@ import Testing
       for member in [alice, bob] { await swarm.hear(member.agent) }
       await swarm.superviseAgents(now: bench.time.now)
     }
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     let failed = await refusal {
       try await alice.consensus.propose(.init(1, electorate: [alice.agent, carol.agent]))
     }
@@ -221,7 +221,7 @@ import Testing
     let id = try await alice.consensus.propose(.init("x"))
     let proposals = swarm.proposals
     let wait = Task { try await proposals.status(of: id, waiting: .seconds(60)) }
-    while await swarm.machine.waitQueues.count == 0 { await Task.yield() }
+    try await eventually { await swarm.machine.waitQueues.count > 0 }
     try await alice.consensus.vote(.for, on: id)
     try await bob.consensus.vote(.for, on: id)
     #expect(try await wait.value?.decision == .approved)
@@ -246,7 +246,7 @@ import Testing
     let id = try await alice.consensus.propose(.init("x"))
     let proposals = small.proposals
     let wait = Task { try await proposals.status(of: id, waiting: .seconds(3_600)) }
-    while await small.machine.waitQueues.count == 0 { await Task.yield() }
+    try await eventually { await small.machine.waitQueues.count > 0 }
     for member in [alice, bob] { try await member.consensus.vote(.for, on: id) }
     #expect(try await wait.value == nil)
   }
@@ -260,7 +260,7 @@ import Testing
       await swarm.hear(alice.agent)
       await swarm.superviseAgents(now: bench.time.now)
     }
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     #expect(try await swarm.agents.status(of: "bob")?.standing.health == .failed)
     #expect(try await status(id).record.tally == Tally(against: 1, missing: 2))
     #expect(try await alice.consensus.vote(.for, on: id)?.decision == .rejected)

@@ -144,7 +144,7 @@ import Testing
     await bench.journal.appendGate.untilHeld()
     async let second = carol.state.rewind(deletion)
     // Planned before the first one is applied, and appended behind it.
-    await swarm.untilPending(1)
+    try await swarm.untilPending(1)
     bench.journal.appendGate.open()
     #expect(try await first.unchanged.map(\.name.string) == ["leader"])
     #expect(try await second.revision == 5, "the first attempt was refused")
@@ -315,7 +315,7 @@ import Testing
     try mirror.apply(try await swarm.state.changes(ChangesQuery(since: .beginning)))
     let feed = FeedReader(swarm.state.follow(since: .head))
     async let next = feed.next()
-    while await swarm.machine.subscribers.isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.subscribers.isEmpty }
     try await carol.state.rewind(try request("alice"))
     let batch = try #require(try await next)
     #expect(batch.agent?.name == "carol")
@@ -339,7 +339,7 @@ import Testing
     await bench.journal.appendGate.untilHeld()
     // Comes into the journal behind the rewind, so the rewind holds.
     async let increment = bob.state.increment("c")
-    await swarm.untilPending(1)
+    try await swarm.untilPending(1)
     bench.journal.appendGate.open()
     #expect(try await report.revision == 2)
     #expect(try await increment.revision == 3)
@@ -355,7 +355,7 @@ import Testing
     let request = try request("alice")
     async let report = carol.state.rewind(request)
     // Planned before the increment is applied, and appended behind it.
-    await swarm.untilPending(1)
+    try await swarm.untilPending(1)
     bench.journal.appendGate.open()
     _ = try await increment
     #expect(try await report.revision == 4)

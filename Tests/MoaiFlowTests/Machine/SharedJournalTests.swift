@@ -32,7 +32,7 @@ struct SharedJournalTests {
     async let leases = other.join(as: "bob").tasks.claim(waiting: .seconds(60))
     async let mail = other.join(as: "bob").messages.receive(waiting: .seconds(60))
     try await one.join(as: "bob").presence.register()
-    while await other.machine.waitQueues.count < 1 { await Task.yield() }
+    try await eventually { await other.machine.waitQueues.count >= 1 }
     let task = try await one.join(as: "alice").tasks.add(TaskSpecification(payload: 1))
     #expect(try await leases.map(\.task) == [task])
     try await one.join(as: "alice").messages.send(to: "bob", "hello")
@@ -76,7 +76,7 @@ struct SharedJournalTests {
   func countsWhatCameMeanwhile() async throws {
     let (one, other) = (try await open(1), try await open(2))
     try await one.join(as: "alice").state.increment("c")
-    while await other.machine.core.revision < 1 { await Task.yield() }
+    try await eventually { await other.machine.core.revision >= 1 }
     #expect(await other.catchesUp(after: 0))
     #expect(await !other.catchesUp(after: 1))
     try await one.close()
@@ -89,23 +89,21 @@ struct SharedJournalTests {
     let (one, other) = (try await open(1), try await open(2))
     let (alice, bob) = (try await one.join(as: "alice"), try await one.join(as: "bob"))
     for member in [alice, bob] { try await member.presence.register(.init(heartbeatInterval: 1_000)) }
-    while await other.machine.core.revision < 2 { await Task.yield() }
+    try await eventually { await other.machine.core.revision >= 2 }
     func pass(_ seconds: Int) async throws {
       for _ in 0..<(2 * seconds) {
         (time.now, monotonic.now) = (time.now + 500, monotonic.now + 500)
         try await alice.presence.heartbeat(.init(status: "here"))
         await one.superviseAgents(now: time.now)
-        while await other.machine.health.standing(of: alice.agent, at: monotonic.now)?.silence != 0 {
-          await Task.yield()
-        }
+        try await eventually { await other.machine.health.standing(of: alice.agent, at: monotonic.now)?.silence == 0 }
         await other.superviseAgents(now: time.now)
-        await other.until(writing: false)
+        try await other.until(writing: false)
       }
     }
     try await pass(4)
     #expect(try await other.agents.status(of: "bob")?.failure == nil, "the other hub may have heard it")
     try await pass(3)
-    while try await one.agents.status(of: "bob")?.failure == nil { await Task.yield() }
+    try await eventually { try await one.agents.status(of: "bob")?.failure != nil }
     let status = try #require(try await other.agents.status(of: "alice"))
     #expect(status.failure == nil && status.standing.heartbeat.status == "here")
     try await one.close()
@@ -117,17 +115,17 @@ struct SharedJournalTests {
     let (one, other) = (try await open(1), try await open(2))
     let alice = try await one.join(as: "alice")
     try await alice.presence.register(.init(heartbeatInterval: 60_000))
-    while await other.machine.core.revision < 1 { await Task.yield() }
+    try await eventually { await other.machine.core.revision >= 1 }
     try await alice.presence.heartbeat()
     await one.vouch(for: alice.agent, milliseconds: 600_000)
     await one.superviseAgents(now: time.now)
-    while await !other.machine.health.isVouched(alice.agent, at: monotonic.now) { await Task.yield() }
+    try await eventually { await other.machine.health.isVouched(alice.agent, at: monotonic.now) }
     for _ in 0..<190 {
       (time.now, monotonic.now) = (time.now + 1_000, monotonic.now + 1_000)
       for hub in [one, other] { await hub.superviseAgents(now: time.now) }
     }
     for hub in [one, other] {
-      await hub.until(writing: false)
+      try await hub.until(writing: false)
       #expect(try await hub.agents.status(of: "alice")?.failure == nil)
     }
     try await one.close()
@@ -154,7 +152,7 @@ struct SharedJournalTests {
   private func openBoth() async throws -> (Swarm, Swarm) {
     let (one, other) = (try await open(1) { $0.clock = PatientClock() }, try await open(2))
     await other.tellPlace(as: "2", "other")
-    while await one.otherHubs.isEmpty { await Task.yield() }
+    try await eventually { await !one.otherHubs.isEmpty }
     return (one, other)
   }
 
@@ -199,7 +197,8 @@ struct SharedJournalTests {
     let (one, other) = try await openBoth()
     await other.coordinator.register(try AgentID("bob"), receiver: { _, _ in true }, end: {})
     let syncing = Task {
-      while !Task.isCancelled { await Task.yield() }
+      // Returns as soon as the task is cancelled.
+      try? await Task.sleep(for: .seconds(60))
       return await swarmError {
         _ = try await one.state.synchronize("n", timeout: .seconds(300), id: CommandID(high: 9, low: 1))
       }

@@ -117,7 +117,7 @@ import Testing
       bench.monotonic.now += 500
       await swarm.superviseAgents(now: bench.time.now)
     }
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     #expect(try await swarm.agents.status(of: "bob")?.failure != nil)
     try await alice.messages.send(to: "bob", "wake up")
     #expect(try await bob.messages.receive().map(\.body) == ["wake up"])
@@ -176,13 +176,13 @@ import Testing
     clock.advance(by: .seconds(5))
     #expect(try await second.value.map(\.delivery) == [2])
     let third = Task { try await bobs.receive(waiting: .seconds(5), clock: clock) }
-    while await swarm.machine.waitQueues.count == 0 { await Task.yield() }
+    try await eventually { await swarm.machine.waitQueues.count > 0 }
     await clock.untilSleeping(1)
     clock.advance(by: .seconds(5))
     #expect(try await third.value.isEmpty, "the time is over")
     #expect(await swarm.machine.waitQueues.count == 0)
     let fourth = Task { try await bobs.receive(waiting: .seconds(60), clock: clock) }
-    while await swarm.machine.waitQueues.count == 0 { await Task.yield() }
+    try await eventually { await swarm.machine.waitQueues.count > 0 }
     try await swarm.close()
     #expect(await swarmError { _ = try await fourth.value } == .closed)
   }
@@ -202,7 +202,7 @@ import Testing
     let clock = ManualClock()
     let late = Task { try await alices.request("bob", "and now?", within: .seconds(20), clock: clock) }
     let again = try #require(try await bobs.receive(waiting: .seconds(20)).first)
-    while await swarm.machine.waitQueues[.replies(alice.agent)].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.replies(alice.agent)].isEmpty }
     await clock.untilSleeping(1)
     bench.time.now += 20_000
     clock.advance(by: .seconds(20))
@@ -293,10 +293,10 @@ import Testing
     let (alices, bobs) = (alice.messages, bob.messages)
     let request = Task { try await alices.request("bob", "how many?", within: .seconds(600)) }
     let asked = try #require(try await bobs.receive(waiting: .seconds(20)).first)
-    while await swarm.machine.waitQueues[.replies(alice.agent)].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.replies(alice.agent)].isEmpty }
     bench.monotonic.now += 1_500
     await swarm.accuse(alice.agent)
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     #expect(await swarm.machine.core.roster[alice.agent]?.failure != nil)
     try await bobs.reply(to: asked, 7)
     _ = try await alice.presence.heartbeat()

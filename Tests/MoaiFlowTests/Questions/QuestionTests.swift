@@ -35,9 +35,9 @@ import Testing
     let (desk, writes) = (ann.questions, ["yes": [try write("deleted")]])
     let waiting = Task { try await desk.ask(question, onAnswer: writes, waiting: .seconds(600)) }
     var asked: QuestionStatus?
-    while asked == nil {
-      await Task.yield()
+    try await eventually {
       asked = try await swarm.questions.list(open: true).questions.first
+      return asked != nil
     }
     let id = try #require(asked?.id)
     #expect(asked?.onAnswer["yes"]?.arrayValue?.count == 1)

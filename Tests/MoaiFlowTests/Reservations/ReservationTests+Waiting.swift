@@ -16,9 +16,9 @@ extension ReservationTests {
     let before = try await bench.entries().count
     let (bobs, carols) = (bob.reservations, carol.reservations)
     let second = Task { try await bobs.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.waitQueues[.reservations].count < 1 { await Task.yield() }
+    try await eventually { await swarm.machine.waitQueues[.reservations].count >= 1 }
     let third = Task { try await carols.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.waitQueues[.reservations].count < 2 { await Task.yield() }
+    try await eventually { await swarm.machine.waitQueues[.reservations].count >= 2 }
     #expect(try await bench.entries().count == before)
     try await alice.reservations.release(first.token)
     let bobsToken = try await second.value.token
@@ -97,7 +97,7 @@ extension ReservationTests {
     let carol = try await swarm.join(as: "carol")
     try await carol.presence.register(.init(heartbeatInterval: 600_000))
     let waiting = Task { try await carol.reservations.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.waitQueues[.reservations].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.reservations].isEmpty }
     return waiting
   }
 
@@ -202,13 +202,13 @@ extension ReservationTests {
       if !waiting.isEmpty, dice.below(3) == 0 {
         let gone = waiting.remove(at: dice.below(waiting.count))
         gone.call.cancel()
-        while await count() > waiting.count { await Task.yield() }
+        try await eventually { await count() <= waiting.count }
       }
       let name = "agent-\(number)"
       let member = try await swarm.join(as: name)
       try await member.presence.register(.init(heartbeatInterval: 600_000))
       waiting.append((name, Task { try await member.reservations.reserve(wanted, waiting: .seconds(600)) }))
-      while await count() < waiting.count { await Task.yield() }
+      try await eventually { await count() >= waiting.count }
     }
     while !waiting.isEmpty {
       try await holding.reservations.release(holder)
@@ -228,7 +228,7 @@ extension ReservationTests {
     var waiting: [Task<Reservation, any Error>] = []
     for (keeper, wanted) in calls {
       waiting.append(Task { try await keeper.reserve(wanted, waiting: .seconds(600)) })
-      while await swarm.machine.waitQueues[.reservations].count < waiting.count { await Task.yield() }
+      try await eventually { await swarm.machine.waitQueues[.reservations].count >= waiting.count }
     }
     // Bob waits for alice, and carol for bob.
     let more = try await alice.reservations.reserve(try files("b", "c"))
@@ -255,7 +255,7 @@ extension ReservationTests {
     let first = try await alice.reservations.reserve(wanted)
     let bobs = bob.reservations
     let waiting = Task { try await bobs.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.waitQueues[.reservations].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.reservations].isEmpty }
     waiting.cancel()
     #expect(await swarmError { _ = try await waiting.value } != nil)
     try await alice.reservations.release(first.token)

@@ -102,7 +102,7 @@ import Testing
     let leaving = Task { try await alice.presence.unregister() }
     await gate.untilHeld()
     let reserving = Task { try await alice.reservations.reserve(wanted) }
-    await swarm.untilPending(1)
+    try await swarm.untilPending(1)
     gate.open()
     try await leaving.value
     let error = await swarmError { _ = try await reserving.value }
@@ -121,12 +121,12 @@ import Testing
     let leaving = Task { try await alice.presence.unregister() }
     await gate.untilHeld()
     let reserving = Task { try await alice.reservations.reserve(wanted) }
-    await swarm.untilPending(1)
+    try await swarm.untilPending(1)
     bench.journal.willAppend(.succeeds, .succeeds, .refuses(.full("the disk")))
     gate.open()
     try await leaving.value
     #expect(await swarmError { _ = try await reserving.value } != nil)
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     #expect(try await swarm.reservations.list(covering: "a").reservations.map(\.agent) == [alice.agent])
   }
 
@@ -151,7 +151,7 @@ import Testing
     let first = Task { try await bobs.reserve(wanted, waiting: .seconds(600)) }
     await gate.untilHeld()
     let second = Task { try await carols.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.reservationQueue.waiting.count < 2 { await Task.yield() }
+    try await eventually { await swarm.machine.reservationQueue.waiting.count >= 2 }
     #expect(await swarm.machine.queue.pending.isEmpty)
     gate.open()
     try await bobs.release(try await first.value.token)
@@ -226,10 +226,10 @@ import Testing
     let held = try await alice.reservations.reserve(try files("a"))
     let (bobs, wanted) = (bob.reservations, try files("a"))
     let waiting = Task { try await bobs.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.waitQueues[.reservations].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.reservations].isEmpty }
     bench.monotonic.now += 1_500
     await swarm.accuse(bob.agent)
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     #expect(await swarm.machine.core.roster[bob.agent]?.failure != nil)
     try await alice.reservations.release(held.token)
     #expect(await swarmError { _ = try await waiting.value } != nil)
@@ -243,7 +243,7 @@ import Testing
     let held = try await alice.reservations.reserve(try files("a"))
     let (alices, bobs, wanted) = (alice.reservations, bob.reservations, try files("a"))
     let waiting = Task { try await bobs.reserve(wanted, waiting: .seconds(600)) }
-    while await swarm.machine.waitQueues[.reservations].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.reservations].isEmpty }
     let gate = bench.journal.appendGate
     gate.close()
     let releasing = Task { try await alices.release(held.token) }
@@ -252,10 +252,10 @@ import Testing
     await swarm.accuse(bob.agent)
     gate.letThrough()
     try await releasing.value
-    while await !swarm.machine.queue.authors.contains(bob.agent) { await Task.yield() }
+    try await eventually { await swarm.machine.queue.authors.contains(bob.agent) }
     gate.open()
     #expect(await swarmError { _ = try await waiting.value } != nil)
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     #expect(await swarm.machine.core.roster[bob.agent]?.failure != nil)
     #expect(try await swarm.reservations.list(covering: "a").reservations.isEmpty)
   }

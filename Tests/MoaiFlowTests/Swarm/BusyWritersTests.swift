@@ -26,7 +26,7 @@ import Testing
     await clock.untilSleeping()
     try #require(await swarm.expected?.count == 6)
     async let first: Void = write(5)
-    await swarm.untilPending(5)
+    try await swarm.untilPending(5)
     #expect(try await bench.entries().count == Swarm.crowd)
     try await write(1)
     try await first
@@ -38,7 +38,7 @@ import Testing
     try await write(Swarm.crowd)
     await clock.untilSleeping()
     async let alone: Void = write(1)
-    await swarm.untilPending(1)
+    try await swarm.untilPending(1)
     clock.advance(by: .milliseconds(5))
     try await alone
     try await write(1)
@@ -48,7 +48,7 @@ import Testing
   @Test("a few writers never wait")
   func few() async throws {
     for count in [Swarm.crowd - 1, 1, 2] { try await write(count) }
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     #expect(clock.sleepers == 0)
   }
 }

@@ -38,7 +38,7 @@ import Testing
     ]
     for (wanted, wait) in waits {
       let waiting = Task { await swarmError(wait) }
-      await swarm.untilSomebodyWaits()
+      try await swarm.untilSomebodyWaits()
       waiting.cancel()
       #expect(await waiting.value == .cancelled, "\(wanted)")
     }
@@ -48,7 +48,7 @@ import Testing
   func asking() async throws {
     let questions = ann.questions
     let asking = Task { try await questions.ask(Question("Now?"), waiting: .seconds(600)) }
-    await swarm.untilSomebodyWaits()
+    try await swarm.untilSomebodyWaits()
     asking.cancel()
     let asked = try await asking.value
     #expect(asked.end == nil)

@@ -5,8 +5,8 @@ import Testing
 @testable import MoaiFlow
 
 @Suite(.patience) struct FollowTests {
-  private func attached(_ swarm: Swarm, _ count: Int = 1) async {
-    while await swarm.machine.subscribers.count < count { await Task.yield() }
+  private func attached(_ swarm: Swarm, _ count: Int = 1) async throws {
+    try await eventually { await swarm.machine.subscribers.count >= count }
   }
 
   @Test("readers that have left are let go, though nothing they wanted changes any more")
@@ -36,7 +36,7 @@ import Testing
     let alice = try await swarm.join(as: "alice")
     let feed = FeedReader(swarm.state.follow(since: .head))
     async let first = feed.next()
-    await attached(swarm)
+    try await attached(swarm)
     try await alice.state.perform([
       WriteRequest(try StateKey("a"), .operations([.increment(1)])),
       WriteRequest(try StateKey("b"), .operations([.add(1)])),
@@ -68,7 +68,7 @@ import Testing
     #expect(missed.agent == nil)
     #expect(missed.changes.map(\.content) == [.operations([.increment(6)])])
     async let next = feed.next()
-    await attached(swarm)
+    try await attached(swarm)
     try await alice.state.increment("c")
     #expect(try await next?.after == 10)
   }
@@ -82,7 +82,7 @@ import Testing
       try await alice.state.remove("nothing", from: "wanted")
       let feed = FeedReader(swarm.state.follow(since: start, prefix: "wanted"))
       async let next = feed.next()
-      await attached(swarm)
+      try await attached(swarm)
       try await alice.state.increment("other")
       try await alice.state.increment("wanted")
       let batch = try #require(try await next)
@@ -107,7 +107,7 @@ import Testing
     try await alice.state.increment("other")
     let feed = FeedReader(swarm.state.follow(since: .beginning, prefix: "wanted"))
     async let first = feed.next()
-    await attached(swarm)
+    try await attached(swarm)
     try await alice.state.perform(
       try (0..<5).map { WriteRequest(try StateKey("wanted/\($0)"), .operations([.increment(1)])) })
     try await alice.state.increment("wanted/0")
@@ -174,7 +174,7 @@ import Testing
     let feed = FeedReader(swarm.state.follow(since: .beginning, prefix: "a/"))
     #expect(try await feed.next()?.changes.map(\.key.name.string) == ["a/1"])
     async let next = feed.next()
-    await attached(swarm)
+    try await attached(swarm)
     try await alice.state.increment("b/2")
     try await alice.state.perform([
       WriteRequest(try StateKey("b/2"), .operations([.increment(1)])),
@@ -191,7 +191,7 @@ import Testing
       for try await _ in swarm.state.follow(since: .head) { count += 1 }
       return count
     }
-    await attached(swarm)
+    try await attached(swarm)
     reader.cancel()
     #expect(try await reader.value == 0)
     try await swarm.join(as: "alice").state.increment("c")
@@ -205,7 +205,7 @@ import Testing
     let alice = try await swarm.join(as: "alice")
     let feed = FeedReader(swarm.state.follow(since: .head))
     async let first = feed.next()
-    await attached(swarm)
+    try await attached(swarm)
     try await alice.state.increment("c")
     _ = try await first
     try await alice.state.increment("c")

@@ -121,7 +121,7 @@ import Testing
     async let write = alice.state.increment("c")
     await bench.journal.appendGate.untilHeld()
     async let closing: Void = swarm.close()
-    while await swarm.machine.stopped == nil { await Task.yield() }
+    try await eventually { await swarm.machine.stopped != nil }
     bench.journal.appendGate.open()
     #expect(try await reached?.value == 1)
     #expect(await closed == .closed)

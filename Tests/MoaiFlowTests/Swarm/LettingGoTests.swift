@@ -154,7 +154,7 @@ import Testing
     async let writing: KeyResult = alice.increment("c")
     await bench.journal.appendGate.untilHeld()
     async let trimming = swarm.trimHistory()
-    await swarm.untilPending(1)
+    try await swarm.untilPending(1)
     bench.journal.appendGate.open()
     _ = try await (writing, trimming)
     #expect(await swarm.machine.core.state.keys.slot(of: try StateKey("secret")) == nil)

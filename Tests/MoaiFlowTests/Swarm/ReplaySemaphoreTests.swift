@@ -22,19 +22,19 @@ import Testing
       Task { await swarmError { _ = try await swarm.state.history(of: "c") } }
     }
     let reading = [read(), read()]
-    while gate.heldCount < 2 { await Task.yield() }
+    try await eventually { gate.heldCount >= 2 }
     let waiting = [read(), read()]
-    while await swarm.waitingQuestions + gate.heldCount < 4 { await Task.yield() }
+    try await eventually { await swarm.waitingQuestions + gate.heldCount >= 4 }
     try #require(gate.heldCount == 2)
     #expect(await read().value == .busy)
     waiting[0].cancel()
     #expect(await waiting[0].value == .cancelled)
     #expect(await swarm.waitingQuestions == 1)
     async let preview = swarm.state.rehearse(RewindRequest(.revision(.revision(1))))
-    while await swarm.waitingQuestions + gate.heldCount < 4 { await Task.yield() }
+    try await eventually { await swarm.waitingQuestions + gate.heldCount >= 4 }
     #expect(gate.heldCount == 2, "a dry run is a question, too")
     async let repeated = alice.apply(write, id: id)
-    while await swarm.waitingQuestions + gate.heldCount < 5 { await Task.yield() }
+    try await eventually { await swarm.waitingQuestions + gate.heldCount >= 5 }
     #expect(gate.heldCount == 3, "no question holds up a writer")
     gate.open()
     #expect(try await preview.changes.count == 1)

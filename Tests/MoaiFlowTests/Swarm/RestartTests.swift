@@ -119,7 +119,7 @@ import Testing
     await bench.journal.saveGate.untilHeld()
     try await swarm.join(as: "dave").state.increment("c")
     async let closing: Void = swarm.close()
-    while await swarm.machine.stopped == nil { await Task.yield() }
+    try await eventually { await swarm.machine.stopped != nil }
     bench.journal.saveGate.open()
     try await saving
     try await closing
@@ -135,9 +135,9 @@ import Testing
     async let first = alice.state.increment("c")
     await bench.journal.appendGate.untilHeld()
     async let second = alice.state.increment("c")
-    await swarm.untilPending(1)
+    try await swarm.untilPending(1)
     async let closing: Void = swarm.close()
-    while await swarm.machine.stopped == nil { await Task.yield() }
+    try await eventually { await swarm.machine.stopped != nil }
     await #expect(throws: SwarmError.closed) { try await alice.state.increment("c") }
     bench.journal.appendGate.open()
     #expect(try await [first.revision, second.revision] == [1, 2])

@@ -37,7 +37,7 @@ import Testing
     for key in ["a", "b", "b", "c"] {
       #expect(try await bench.journal.checkpoints().isEmpty)
       try await write(swarm, 1, key)
-      await swarm.until(writing: false)
+      try await swarm.until(writing: false)
       await settle(swarm)
     }
     #expect(try await bench.journal.checkpoints().map(\.revision) == [4])
@@ -195,7 +195,7 @@ import Testing
     async let saving: Void = swarm.saveCheckpoint()
     await bench.journal.appendGate.untilHeld()
     async let closing: Void = swarm.close()
-    while await swarm.machine.stopped == nil { await Task.yield() }
+    try await eventually { await swarm.machine.stopped != nil }
     bench.journal.appendGate.open()
     try await saving
     try await closing

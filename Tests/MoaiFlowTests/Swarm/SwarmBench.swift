@@ -78,13 +78,17 @@ extension Swarm {
   }
 
   /// Waits until a caller waits, and nothing is being done any more that was due.
-  func untilSomebodyWaits() async {
-    while machine.waitQueues.count == 0 || alarm.isHeard { await Task.yield() }
+  func untilSomebodyWaits(file: String = #fileID, line: Int = #line) async throws {
+    try await eventually("a caller waits", file: file, line: line) {
+      self.machine.waitQueues.count > 0 && !self.alarm.isHeard
+    }
   }
 
   /// Waits until as many commands wait for the writer.
-  func untilPending(_ count: Int) async {
-    while machine.queue.pending.count < count { await Task.yield() }
+  func untilPending(_ count: Int, file: String = #fileID, line: Int = #line) async throws {
+    try await eventually("\(count) commands are pending", file: file, line: line) {
+      self.machine.queue.pending.count >= count
+    }
   }
 
   /// How many questions wait for a place to read the past.
@@ -97,8 +101,10 @@ extension Swarm {
   }
 
   /// Waits until the writer has a batch in hand, or has none any more.
-  func until(writing: Bool) async {
-    while self.writing.isTaken != writing { await Task.yield() }
+  func until(writing: Bool, file: String = #fileID, line: Int = #line) async throws {
+    try await eventually(writing ? "the writer is busy" : "the writer is idle", file: file, line: line) {
+      self.writing.isTaken == writing
+    }
   }
 }
 

@@ -30,7 +30,7 @@ import Testing
       await bench.journal.appendGate.untilHeld()
       for waiting in 1...10 {
         group.addTask { try await alice.state.increment("c").revision }
-        await swarm.untilPending(waiting)
+        try await swarm.untilPending(waiting)
       }
       // One append for the first, one for the ten; a third would fail.
       bench.journal.willAppend(.succeeds, .succeeds, .refuses(.failed("a third append")))
@@ -71,7 +71,7 @@ import Testing
       func submit(_ number: UInt64, pending: Int) async throws {
         let state = try await swarm.join(as: "alice").state
         group.addTask { try await state.increment("c", id: CommandID(high: 0, low: number)) }
-        if pending > 0 { await swarm.untilPending(pending) }
+        if pending > 0 { try await swarm.untilPending(pending) }
       }
       try await submit(0, pending: 0)
       await bench.journal.appendGate.untilHeld()
@@ -140,7 +140,7 @@ import Testing
     async let first = swarmError { try await alice.state.increment("c", id: id) }
     await bench.journal.appendGate.untilHeld()
     async let second = alice.state.increment("d")
-    await swarm.untilPending(1)
+    try await swarm.untilPending(1)
     bench.journal.appendGate.open()
     #expect(await first == .outcomeUnknown("the link broke"))
     #expect(try await second.revision == 2, "behind the one that was stored after all")
@@ -158,7 +158,7 @@ import Testing
     try await alice.state.increment("c")
     let feed = FeedReader(swarm.state.follow(since: .head))
     async let attached = feed.next()
-    while await swarm.machine.subscribers.isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.subscribers.isEmpty }
     try await alice.state.increment("c")
     _ = try await attached
     bench.journal.appendGate.close()
@@ -166,7 +166,7 @@ import Testing
     async let first = swarmError { try await alice.state.increment("c") }
     await bench.journal.appendGate.untilHeld()
     async let second = swarmError { try await alice.state.increment("c") }
-    await swarm.untilPending(1)
+    try await swarm.untilPending(1)
     bench.journal.appendGate.open()
     let expected = SwarmError.corrupt(revision: 3, "a flipped bit")
     #expect(await [first, second] == [expected, expected])
@@ -190,7 +190,7 @@ import Testing
       ).encoded()
     }
     async let attached = feed.next()
-    while await swarm.machine.subscribers.isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.subscribers.isEmpty }
     bench.journal.willAppend(.comesAfter(others))
     let result = try await alice.state.increment("c")
     #expect(result.revision == 5)
@@ -284,7 +284,7 @@ import Testing
       await bench.journal.appendGate.untilHeld()
       for waiting in 1...3 {
         group.addTask { try await alice.state.increment("c") }
-        await swarm.untilPending(waiting)
+        try await swarm.untilPending(waiting)
       }
       #expect(await swarmError { try await alice.state.increment("c") } == .busy)
       bench.journal.appendGate.open()

@@ -311,7 +311,7 @@ import Testing
     async let written = alice.set("new", to: "alice's")
     await gate.untilHeld()
     async let synchronized = room.synchronize("new")
-    await room.swarm.untilPending(1)
+    try await room.swarm.untilPending(1)
     gate.open()
     _ = try await written
     let report = try await synchronized

@@ -124,7 +124,7 @@ import Testing
     await hub.superviseAgents(now: bench.time.now)
     pass(8_000)
     await hub.superviseAgents(now: bench.time.now)
-    await hub.until(writing: false)
+    try await hub.until(writing: false)
     await hub.superviseAgents(now: bench.time.now)
     pass(1_500)
     await hub.superviseAgents(now: bench.time.now)

@@ -275,7 +275,7 @@ import Testing
       bench.monotonic.now += 500
       await swarm.superviseAgents(now: bench.time.now)
     }
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     let new = try #require(try await alice.tasks.claim().first)
     #expect(new.task == lease.task && new.attempt == 2)
     #expect(await refusal { try await bob.tasks.complete(lease.token) } == .leaseLost(lease.task))

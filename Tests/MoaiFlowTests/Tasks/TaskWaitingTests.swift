@@ -33,7 +33,7 @@ import Testing
     try await bob.release(lease.token)
     #expect(try await second.value.first?.task == lease.task)
     let third = Task { try await bob.claim(waiting: .seconds(5), clock: clock) }
-    while await swarm.machine.waitQueues[.tasks].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.tasks].isEmpty }
     await clock.untilSleeping(1)
     clock.advance(by: .seconds(5))
     #expect(try await third.value.isEmpty, "the time is over")
@@ -47,11 +47,11 @@ import Testing
     let (bobs, mail) = (bob.tasks, bob.messages)
     let claiming = Task { try await bobs.claim(waiting: .seconds(60)) }
     let receiving = Task { try await mail.receive(waiting: .seconds(60)) }
-    while await swarm.machine.waitQueues[.tasks].isEmpty { await Task.yield() }
-    while await swarm.machine.waitQueues[.mail(bob.agent)].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.tasks].isEmpty }
+    try await eventually { await !swarm.machine.waitQueues[.mail(bob.agent)].isEmpty }
     bench.monotonic.now += 1_500
     await swarm.accuse(bob.agent)
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
     #expect(await swarm.machine.core.roster[bob.agent]?.failure != nil)
     let task = try await alice.tasks.add(TaskSpecification(payload: 1))
     try await alice.messages.send(to: "bob", "are you there?")
@@ -68,7 +68,7 @@ import Testing
     let (alice, bob) = (alice.tasks, bob.tasks)
     let waiting = Task { try await bob.claim(waiting: .seconds(60), clock: clock) }
     await clock.untilSleeping(1)
-    while await swarm.machine.waitQueues[.tasks].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.tasks].isEmpty }
     let carol = try await swarm.join(as: "carol").tasks
     try await swarm.join(as: "carol").presence.register(.init(capabilities: ["x"]))
     try await alice.add(TaskSpecification(payload: 1, requiredCapabilities: ["x"]))
@@ -88,7 +88,7 @@ import Testing
     let task = try await swarm.join(as: "alice").tasks.add(
       TaskSpecification(payload: 1, deadline: bench.time.now + 1_000))
     let waiting = Task { try await swarm.tasks.status(of: task, waiting: .seconds(60)) }
-    while await swarm.machine.waitQueues.count == 0 { await Task.yield() }
+    try await eventually { await swarm.machine.waitQueues.count > 0 }
     try #require(await swarm.alarm.isSet)
     await clock.untilSleeping()
     bench.time.now += 1_000
@@ -103,13 +103,13 @@ import Testing
     let task = try await swarm.join(as: "alice").tasks.add(
       TaskSpecification(payload: 1, deadline: bench.time.now + 1_000))
     let waiting = Task { try await swarm.tasks.status(of: task, waiting: .seconds(60)) }
-    while await swarm.machine.waitQueues.count == 0 { await Task.yield() }
+    try await eventually { await swarm.machine.waitQueues.count > 0 }
     await clock.untilSleeping()
     let gate = bench.journal.appendGate
     gate.close()
     bench.time.now += 1_000
     clock.advance(by: .seconds(1))
-    while gate.heldCount == 0 { await Task.yield() }
+    try await eventually { gate.heldCount != 0 }
     #expect(await !swarm.alarm.isSet, "it would ring for what is being written")
     gate.open()
     #expect(try await waiting.value?.record.state == .dead)
@@ -128,7 +128,7 @@ import Testing
     try await alice.tasks.add(task)
     let tasks = bob.tasks
     let waiting = Task { try await tasks.claim(waiting: .seconds(60), clock: clock) }
-    while await swarm.machine.waitQueues[.tasks].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.tasks].isEmpty }
     try #require(await swarm.alarm.isSet)
     await clock.untilSleeping(2)
     bench.time.now += 2_000
@@ -141,13 +141,13 @@ import Testing
     let task = try await alice.tasks.add(TaskSpecification(payload: 1))
     let tasks = swarm.tasks
     let waiter = Task { try await tasks.status(of: task, waiting: .seconds(60)) }
-    while await swarm.machine.waitQueues.count == 0 { await Task.yield() }
+    try await eventually { await swarm.machine.waitQueues.count > 0 }
     let lease = try #require(try await bob.tasks.claim().first)
     try await bob.tasks.complete(lease.token, result: 7)
     #expect(try await waiter.value?.record.result == 7)
     let bob = bob.tasks
     let claim = Task { try await bob.claim(waiting: .seconds(60)) }
-    while await swarm.machine.waitQueues[.tasks].isEmpty { await Task.yield() }
+    try await eventually { await !swarm.machine.waitQueues[.tasks].isEmpty }
     try await swarm.close()
     let error = await swarmError { _ = try await claim.value }
     #expect(error == .closed)
@@ -161,7 +161,7 @@ import Testing
     for (number, member) in [alice, bob, zoe].enumerated() {
       let tasks = member.tasks
       claims.append(Task { try await tasks.claim(waiting: .seconds(60)) })
-      while await swarm.machine.waitQueues[.tasks].count <= number { await Task.yield() }
+      try await eventually { await swarm.machine.waitQueues[.tasks].count > number }
     }
     var plan = TaskPlan()
     plan.add(TaskSpecification(payload: "for anybody"))

@@ -108,13 +108,13 @@ struct TopologyTests {
   }
 
   /// Declares somebody failed, by silence.
-  private func fail(_ number: Int) async {
+  private func fail(_ number: Int) async throws {
     for _ in 0..<100 {
       bench.monotonic.now += 500
       for (index, member) in members.enumerated() where index != number { await swarm.hear(member.agent) }
       await swarm.superviseAgents(now: bench.time.now)
     }
-    await swarm.until(writing: false)
+    try await swarm.until(writing: false)
   }
 
   @Test("§7.5 a message goes along the links and says its path; a broadcast comes to each once")
@@ -135,7 +135,7 @@ struct TopologyTests {
   func healing() async throws {
     try await link(.init(.ring))
     try await send(1, from: 0, to: 2)
-    await fail(1)
+    try await fail(1)
     try await send(2, from: 0, to: 2)
     #expect(try await mail(2) == ["1: ann bob cid", "2: ann cid"])
     for (sender, recipient, blamed) in [(0, 1, 1), (1, 0, 1)] {
