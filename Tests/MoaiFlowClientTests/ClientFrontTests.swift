@@ -421,9 +421,14 @@ struct ClientFrontTests {
     for round in 1...8 {
       #expect(try await ann.state.increment("n").revision == Revision(round))
       let made = try await client.createToken(["role": "observer"])
+      // The hub closes an unused probe after the same idle timeout as the client's connection. A probe opened before the
+      // last request ends just before that connection does, so the next request races with the close. A probe opened
+      // afterwards ends just after it.
+      let early = try HubConnection(port: hub.port)
       #expect(try await client.revokeToken(made["id"]?.stringValue ?? ""))
-      // Around the instant at which the hub closes them.
-      try await Task.sleep(for: .milliseconds(140 + 5 * round))
+      let late = try HubConnection(port: hub.port)
+      let probe = round.isMultiple(of: 2) ? early : late
+      _ = try probe.readToEnd()
     }
     #expect(try await client.swarm().state.read("n")?.value == 8)
   }

@@ -96,8 +96,17 @@ import Testing
     try await eventually { store.durability == .relaxed(problem) }
     #expect(blobs.shared.content.withLock { $0.parts.isEmpty })
     let tried = puts.withLock { $0 }
-    for _ in 0..<100 { await Task.yield() }
+    // A second store runs a whole attempt from start to refusal. An immediate retry would have put parts by then.
+    let control = ClusterStore(MemoryBlobs(blobLimit: 1_000, partLimit: 2_000))
+    let controlJournal = try await control.create(.default)
+    _ = try await controlJournal.append([[1]])
+    let controlSave = Task {
+      try await controlJournal.save(CheckpointUpdate(revision: 1, header: [], upserted: records, removed: []))
+    }
+    try await eventually { control.durability == .relaxed(problem) }
     #expect(puts.withLock { $0 } == tried)
+    try await control.close()
+    _ = await controlSave.result
     // Whoever saves is held up, until the store is closed.
     try await store.close()
     await #expect(throws: JournalError.failed("it is too large")) { try await saving.value }

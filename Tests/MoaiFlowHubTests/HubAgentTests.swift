@@ -95,16 +95,24 @@ struct HubAgentTests {
   }
 
   @Test("§7.2 §7.4 a hub that was killed, and one that was stopped for a while, declare nobody dead")
-  func pauses() throws {
+  func pauses() async throws {
+    /// Registers a silent agent and waits until the hub declares it failed, which takes three intervals.
+    func waitForFailure(on hub: HubProcess, interval: Int) async throws {
+      try hub("PUT", "agents/control", #"{"heartbeat_interval_ms": \#(interval)}"#)
+      try await eventually("the control agent has failed") {
+        try hub("GET", "agents/control").json()["failed_at"]?.stringValue != nil
+      }
+    }
+    let controlHub = try HubProcess()
     try hub("PUT", "agents/alice", #"{"heartbeat_interval_ms": 1500}"#)
-    // Longer than three intervals.
     kill(hub.running.process.processIdentifier, SIGSTOP)
-    Thread.sleep(forTimeInterval: 5)
+    // The pause is long enough for a running hub to fail an agent with Alice's interval.
+    try await waitForFailure(on: controlHub, interval: 1_500)
     kill(hub.running.process.processIdentifier, SIGCONT)
-    try hub("GET", "/healthz")
-    Thread.sleep(forTimeInterval: 1.2)
+    // This proves that the resumed hub has checked its agents.
+    try await waitForFailure(on: hub, interval: 400)
     #expect(try hub("POST", "agents/alice/heartbeat").json()["health"] == "healthy")
-    #expect(try hub("GET", "/v1/swarms/default").json()["revision"] == 1, "nothing but the registration")
+    #expect(try hub("GET", "/v1/swarms/default").json()["revision"] == 3, "two registrations and the control's failure")
     // Its silence begins with the new process, which a busy machine may take a while to ask.
     try hub("PUT", "agents/alice", #"{"heartbeat_interval_ms": 15000}"#)
     try hub.killAndRestart()
@@ -150,6 +158,7 @@ struct HubAgentTests {
     let moai = hub.moai
     let admin = try #require(try moai("token", "create", "--role", "admin").lines.first)
     let alice = try #require(try moai("token", "create", "--role", "agent", "--as", "alice").lines.first)
+    let control = try #require(try moai("token", "create", "--role", "agent", "--as", "control").lines.first)
     try await eventually { try hub("GET", "state").status == 401 }
     func ask(_ token: String, _ method: String, _ path: String, _ body: String? = nil) throws -> HubAddress.Answer {
       try hub(method, path, body, headers: ["Authorization": "Bearer \(token)"])
@@ -158,10 +167,11 @@ struct HubAgentTests {
     #expect(try ask(alice, "PUT", "agents/bob", "{}").code == "not_yours")
     #expect(try ask(alice, "DELETE", "agents/bob").code == "not_yours")
     #expect(try ask(alice, "POST", "agents/bob/heartbeat", "{}").code == "not_yours")
-    // Longer than three intervals.
-    for _ in 0..<35 {
+    // The control agent has the same interval, registers later and sends nothing. Without her reads, Alice would fail first.
+    #expect(try ask(control, "PUT", "agents/control", #"{"heartbeat_interval_ms": 2000}"#).status == 201)
+    try await eventually("the control agent has failed") {
       _ = try ask(alice, "GET", "state")
-      Thread.sleep(forTimeInterval: 0.2)
+      return try ask(admin, "GET", "agents/control").json()["health"] == "failed"
     }
     #expect(try ask(admin, "GET", "agents/alice").json()["health"] != "failed")
     #expect(try ask(admin, "DELETE", "agents/alice").status == 200)
@@ -180,20 +190,23 @@ struct HubAgentTests {
     }
     let profile = AgentProfile.Change(capabilities: ["swift"], capacity: .some(nil), heartbeatInterval: 3_000)
     try await alice.presence.whileAlive(profile, saying: { Heartbeat(status: "here") }) {
-      let start = ContinuousClock.now
-      while ContinuousClock.now - start < .seconds(10) {
-        try await Task.sleep(for: .milliseconds(300))
+      // The control agent has the same interval and sends no heartbeats. Alice must outlive it.
+      let control = try swarm.join(as: "control")
+      try await control.presence.register(profile)
+      try await eventually("the control agent has failed") {
         let status = try #require(try await swarm.agents.status(of: "alice"))
         // A busy machine may be late.
         #expect(status.standing.health != .failed)
+        return try await swarm.agents.status(of: "control")?.failure != nil
       }
+      try await control.presence.unregister()
       let status = try #require(try await swarm.agents.status(of: "alice"))
       #expect(status.standing.heartbeat.status == "here" && status.profile.capabilities == ["swift"])
       #expect(try await swarm.agents.list().agents.map(\.agent.description) == ["alice"])
     }
     // Nobody keeps it alive any more.
     for await message in messages {
-      if case .agent(let event) = message, event.kind == .failed { break }
+      if case .agent(let event) = message, event.kind == .failed, event.agent == alice.agent { break }
     }
     #expect(try await alice.presence.heartbeat().standing.health == .healthy)
     try await alice.presence.unregister()
