@@ -187,11 +187,16 @@ import Testing
   @Test("noise is no entry")
   func noiseIsRefused() {
     var random = SplitMix64(seed: 5)
+    var accepted = 0
     for _ in 0..<20_000 {
       var bytes = (0..<random.below(60)).map { _ in UInt8(random.below(256)) }
       if !bytes.isEmpty, random.below(2) == 0 { bytes[0] = 0 }
-      _ = try? Entry(decoding: bytes)
+      guard let decoded = try? Entry(decoding: bytes) else { continue }
+      accepted += 1
+      #expect(decoded.encoded() == bytes)
     }
+    // Noise is an entry only if it has a valid version, author, flag and command, and ends where the command ends.
+    #expect(accepted <= 2)
   }
 
   @Test("§1.3 an entry with more operations than its dots can number is refused")
