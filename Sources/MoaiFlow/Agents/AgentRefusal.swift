@@ -18,7 +18,8 @@ extension AgentRefusal: FacetRefusal, CustomStringConvertible {
   public var description: String {
     switch self {
     case .unknown(let agent): "agent \(agent) is not registered; register it first"
-    case .tooMany(let limit): "\(limit) agents are registered, which is the limit; unregister agents that have gone"
+    case .tooMany(let limit):
+      "the limit of \(limit) registered agents has been reached; unregister agents that are no longer running"
     }
   }
 

@@ -38,20 +38,23 @@ extension ConsensusRefusal: FacetRefusal, CustomStringConvertible {
 
   public var description: String {
     switch self {
-    case .unknown(let proposal): "proposal \(proposal) does not exist, or was decided long ago"
-    case .notInElectorate(let proposal, let agent): "\(agent) has no vote on proposal \(proposal)"
+    case .unknown(let proposal): "proposal \(proposal) does not exist, or was decided and is no longer kept"
+    case .notInElectorate(let proposal, let agent): "\(agent) is not an eligible voter on proposal \(proposal)"
     case .decided(let proposal, let decision): "proposal \(proposal) is decided: \(decision.rawValue)"
-    case .overdue(let proposal): "the time of proposal \(proposal) is over"
-    case .notDue(let proposal): "the time of proposal \(proposal) is not over"
+    case .overdue(let proposal): "the voting deadline of proposal \(proposal) has passed"
+    case .notDue(let proposal): "the voting deadline of proposal \(proposal) has not passed yet"
     case .unreachable(nil): "no agent that can vote is registered; register one first"
     case .unreachable(let agent?): "agent \(agent) cannot vote: it is not registered, or has failed"
     case .noKey(let agent): "agent \(agent) cannot sign votes: it is registered without a public key"
-    case .weightless: "the agents that would vote have no weight"
+    case .weightless: "the eligible voters have a total weight of 0; give at least one voter a positive weight"
     case .tooFew(let members, let needed): "only \(members) agents would vote, but \(needed) are needed"
     case .tooManyElectors(let count, let limit):
       "\(count) agents would vote, but at most \(limit) can; name the agents that should vote"
     case .tooMany(let limit):
-      "\(limit) proposals are open, or \(ProposalTable.byteLimit >> 20) MiB of them; wait for a decision"
+      """
+      the limit on open proposals has been reached (\(limit) proposals or \(ProposalTable.byteLimit >> 20) MiB); \
+      wait until one is decided
+      """
     case .counterFallback(let key):
       "\(key) is a counter, so it cannot have a fallback: a value that was never decided would be counted"
     }

@@ -23,11 +23,13 @@ extension JournalRefusal: FacetRefusal, CustomStringConvertible {
   public var description: String {
     switch self {
     case .notThere(let revision, let head):
-      "the horizon cannot move to revision \(revision); the journal ends at revision \(head)"
+      "cannot trim history to revision \(revision): the journal ends at revision \(head)"
     case .notFirst(let revision): "this is not the first entry after revision \(revision)"
     case .answerTrimmed(let horizon):
-      "this command was done before, and is not done again; its answer is gone with the history before revision "
-        + "\(horizon): read the keys that the command wrote"
+      """
+      this command was already applied and was not repeated, but its response was trimmed with the history before \
+      revision \(horizon); read the keys that the command wrote to see the result
+      """
     }
   }
 

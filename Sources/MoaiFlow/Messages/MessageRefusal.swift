@@ -22,12 +22,17 @@ extension MessageRefusal: FacetRefusal, CustomStringConvertible {
   public var description: String {
     switch self {
     case .unknownRecipient(let agent):
-      "agent \(agent) is not registered, so nothing was sent; the list of agents shows who is"
+      "agent \(agent) is not registered, so nothing was sent; list the agents to check the name"
     case .unreachable(let agent):
-      "\(agent) has no links, so nothing was sent: it has failed, or is not registered; unrouted mail needs no links"
+      """
+      agent \(agent) is not reachable in the topology, so nothing was sent: it is offline or not registered; send \
+      the message without routing
+      """
     case .mailboxFull(let agent):
-      "the mailbox of \(agent) is full, so nothing was sent: it can hold \(TableLimits().mailbox) messages, and "
-        + "\(MailTable.mailboxBytes >> 20) MiB of them; send again when \(agent) has read some"
+      """
+      the mailbox of \(agent) is full (the limit is \(TableLimits().mailbox) messages or \
+      \(MailTable.mailboxBytes >> 20) MiB), so nothing was sent; send again after \(agent) has read some messages
+      """
     }
   }
 

@@ -27,14 +27,20 @@ extension QuestionRefusal: FacetRefusal, CustomStringConvertible {
 
   public var description: String {
     switch self {
-    case .unknown(let id): "question \(id) does not exist, or ended long ago"
-    case .over(let id): "question \(id) is open no more; its answer, or that there is none, stands in it"
+    case .unknown(let id): "question \(id) does not exist, or was closed and is no longer kept"
+    case .over(let id): "question \(id) is already closed; read the question to see whether it was answered"
     case .notAsked(let id, let agent):
-      "\(agent) cannot answer question \(id): that is for a person, the one whom it names if it names one, and never for who asked it"
+      """
+      \(agent) cannot answer question \(id): only a person other than the asker can answer, and if the question is \
+      addressed to someone, only that person
+      """
     case .notAsker(let id, let agent): "\(agent) cannot withdraw question \(id), which another agent has asked"
     case .noSuchChoice(let id): "the answer to question \(id) must be one of its choices"
     case .tooMany(let limit):
-      "\(limit) questions are open, or they are too large together; wait for answers, or withdraw some"
+      """
+      the limit on open questions has been reached (\(limit) questions, or their total size); wait for answers, or \
+      withdraw some questions
+      """
     case .notDue(let id): "question \(id) can still be answered"
     }
   }

@@ -42,8 +42,10 @@ extension ReplicaRefusal: FacetRefusal, CustomStringConvertible {
     case .outOfOrder(let replica, let first, let accepted):
       "replica \(replica): the next write must be number \(accepted + 1), not \(first)"
     case .forked(let replica, let first):
-      "replica \(replica) has sent other writes under number \(first), or another delta before it; if its folder was "
-        + "copied, continue under a new id. A delta takes a number for each key and one for each of its operations"
+      """
+      replica \(replica) already sent different writes as number \(first), or a different delta before it; if its \
+      folder was copied, continue under a new id (a delta uses one number for each key and one for each operation)
+      """
     case .tooManyKept(let replica, let limit):
       "replica \(replica) has \(limit) refused deltas; resolve some of them"
     case .notReservable(let key, let why): "\(key): \(why)"

@@ -47,15 +47,19 @@ extension ReservationRefusal: FacetRefusal, CustomStringConvertible {
     switch self {
     case .taken(let taken):
       "\(StateValue(taken.what).line) is reserved by \(taken.agent)"
-        + (taken.held.map { $0 == taken.what ? "" : ", who has \(StateValue($0).line)" } ?? "")
+        + (taken.held.map { $0 == taken.what ? "" : ", who holds \(StateValue($0).line)" } ?? "")
         + " since \(Timestamp(milliseconds: taken.since).rfc3339)"
         + (taken.until.map { ", until \(Timestamp(milliseconds: $0).rfc3339)" } ?? "")
         + (taken.purpose.isEmpty ? "" : ", for \(StateValue(taken.purpose).line)")
-        + "; wait for it, ask \(taken.agent), or take something else"
-    case .lost(let token): "reservation \(token) is over, or another agent's; reserve again before you go on"
+        + "; wait for it, ask \(taken.agent), or work on something else"
+    case .lost(let token):
+      "reservation \(token) has ended or belongs to another agent; reserve again before you continue"
     case .tooMany(let limit): "there are \(limit) reservations, which is the limit; release some"
     case .notPerson(let agent):
-      "\(agent) cannot take it away: only people can, and a person who is registered must have the capability person"
+      """
+      \(agent) cannot revoke a reservation: only a person can, and a registered agent counts as a person only if it \
+      has the capability 'person'
+      """
     }
   }
 

@@ -58,15 +58,22 @@ extension StateRefusal: FacetRefusal, CustomStringConvertible {
     case .typeMismatch(let key, let holds, let asked):
       "\(key): it holds a \(holds.rawValue), this writes a \(asked.rawValue); a key's type is fixed when it is made"
     case .strategyMismatch(let key, let holds): "\(key): the key already has the strategy \(holds.rawValue)"
-    case .counterOverflow(let key): "\(key): the counter, or what one agent has counted of it, would not fit in 64 bits"
+    case .counterOverflow(let key): "\(key): the counter, or one agent's share of it, would not fit in 64 bits"
     case .valueTooLarge(let key, let limit): "\(key): the value would take more than \(limit) bytes"
     case .tooManySiblings(let key, let limit):
-      "\(key): \(limit) writes of the key have not seen each other, which is the limit; read it and write with that base"
+      """
+      \(key): the limit of \(limit) concurrent writes has been reached; read the key, then write with the revision \
+      you read as the base
+      """
     case .notAllowed(let key, let agent): "\(key): the key's policy does not let \(agent) write it"
-    case .futureBase(let key, let base): "\(key): the base \(base) is in the future"
+    case .futureBase(let key, let base):
+      "\(key): base revision \(base) does not exist yet; use the revision you read as the base"
     case .changedSincePlanned(let key): "\(key): the key changed while the rewind was planned; try again"
     case .baseTrimmed(let key, let base, let horizon):
-      "\(key): the base \(base) lies before the horizon \(horizon); read the key and write with that base"
+      """
+      \(key): base revision \(base) is too old, because history is trimmed to revision \(horizon); read the key, \
+      then write with the revision you read as the base
+      """
     case .boundExceeded(let key, let sum, let bounds, let reserved):
       "\(key): the counter cannot be \(sum): it must be \(bounds)\(reserved.isEmpty ? "" : "; \(reserved) is reserved")"
     }

@@ -29,16 +29,22 @@ extension TaskRefusal: FacetRefusal, CustomStringConvertible {
 
   public var description: String {
     switch self {
-    case .unknown(let task): "task \(task) does not exist, or ended long ago"
+    case .unknown(let task): "task \(task) does not exist, or finished and is no longer kept"
     case .leaseLost(let task):
-      "the lease of task \(task) is over, or another agent has it; what was done under it does not count: claim again"
-    case .tooMany(let limit): "\(limit) tasks have not ended; complete or cancel some"
+      """
+      the lease on task \(task) has ended or belongs to another agent, so this request was not applied; claim a task \
+      again
+      """
+    case .tooMany(let limit): "the limit of \(limit) unfinished tasks has been reached; complete or cancel some tasks"
     case .wrongState(let task, let state): "task \(task) is \(state.rawValue)\(state.obstacle)"
     case .notForAgent(let task, let agent):
-      "\(agent) cannot have task \(task): it is for another agent, needs other capabilities, or is one more than it may hold"
+      """
+      \(agent) cannot claim task \(task): the task is assigned to another agent, needs capabilities that this agent \
+      lacks, or would exceed this agent's task limit
+      """
     case .changedSince(let task, let current):
-      "task \(task) has changed: it is at revision \(current); read it again, then decide"
-    case .circular(let task): "task \(task) would wait for itself; leave one of the tasks out that it depends on"
+      "task \(task) has changed since you read it and is now at revision \(current); read it again before you retry"
+    case .circular(let task): "task \(task) would depend on itself; remove the dependency that creates the cycle"
     }
   }
 
@@ -59,11 +65,11 @@ extension TaskState {
   /// What that means for whoever wanted something else, and what he can do.
   fileprivate var obstacle: String {
     switch self {
-    case .waiting: ", for other tasks, a vote or its time"
+    case .waiting: " for other tasks, a vote or its start time"
     case .ready, .completed, .cancelled: " already; nothing was changed"
-    case .leased: ": an agent has it, and must end it or give it back first"
-    case .blocked: ": what it waits for has died, was cancelled or was not approved; change what it waits for"
-    case .dead: ": its attempts have failed, or its deadline has passed; requeue it first"
+    case .leased: ": the agent that holds it must complete, fail or release it first"
+    case .blocked: ": a dependency failed, was cancelled or was not approved; change the task's dependencies"
+    case .dead: ": it ran out of attempts or missed its deadline; requeue it first"
     }
   }
 }
