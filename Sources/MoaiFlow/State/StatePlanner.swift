@@ -70,7 +70,7 @@ struct StatePlanner {
       if type == .counter {
         throw .invalid(
           field: "\(field)/base",
-          "a whole value over a counter must name the revision it was computed from (base); or send share, or an increment"
+          "overwriting a counter requires the revision you read (base); alternatively, send a share or an increment"
         )
       }
       return ready(parts.map { $0.written }, base: nil)
@@ -102,7 +102,10 @@ struct StatePlanner {
     guard let counted else {
       throw .invalid(
         field: field,
-        "the same request sets a share of this counter, or deletes it at a base, so what it holds then is not known: send the value in a request of its own"
+        """
+        this request also sets a share of this counter or deletes it with a base, so the counter's value at this \
+        write is unknown; send the value in a separate request
+        """
       )
     }
     let difference = Int128(now) - Int128(then.sum) - Int128(counted)
@@ -142,12 +145,16 @@ struct StatePlanner {
       guard revision >= 0 else { throw .invalid(field: "\(field)/base", "must be 0 or more, not \(revision)") }
       guard revision <= head else { throw .futureRevision(revision, head: head) }
       guard revision >= horizon else {
-        throw .trimmed("the base \(revision) lies before the horizon \(horizon); read again")
+        throw .trimmed(
+          """
+          base revision \(revision) is too old, because history is trimmed to revision \(horizon); read the key again
+          """)
       }
       return revision
     case .cursor(let cursor):
       guard cursor.epoch == epoch else {
-        throw .trimmed("the base belongs to another epoch of this swarm; read again")
+        throw .trimmed(
+          "the base revision is from another epoch of this swarm (for example, before a restore); read the key again")
       }
       return try resolve(.revision(cursor.revision), field: field)
     }
@@ -156,7 +163,11 @@ struct StatePlanner {
   private func resolveCondition(_ reference: RevisionReference, field: String) throws(SwarmError) -> Revision {
     switch reference {
     case .cursor(let cursor) where cursor.epoch != epoch:
-      throw .trimmed("the condition belongs to another epoch of this swarm; read again")
+      throw .trimmed(
+        """
+        the condition's revision is from another epoch of this swarm (for example, before a restore); read the key \
+        again
+        """)
     case .cursor(let cursor): return try resolveCondition(.revision(cursor.revision), field: field)
     case .revision(let revision):
       guard revision >= 0 else { throw .invalid(field: "\(field)/if_revision", "must be 0 or more, not \(revision)") }
