@@ -85,7 +85,8 @@ struct RewindPlanner: Sendable {
     guard effects.count <= RewindCommand.limit, effects.reduce(0, { $0 + $1.effect.dots }) <= Dot.operationsPerEntry
     else {
       throw .invalid(
-        field: "/keys", "one entry can rewind at most \(RewindCommand.limit) keys or parts; name fewer keys")
+        field: "/keys",
+        "one rewind can change at most \(RewindCommand.limit) keys, set elements or map fields; select fewer keys")
     }
     let isStopped = effects.isEmpty || (!blocked.isEmpty && !request.isPartial)
     let command = RewindCommand(
@@ -93,7 +94,8 @@ struct RewindPlanner: Sendable {
     if !isStopped {
       let bytes = command.encodedSize + Entry.frameBytes
       guard fits(bytes) else {
-        throw .invalid(field: "/keys", "one entry cannot rewind so much, \(bytes) bytes; name fewer keys")
+        throw .invalid(
+          field: "/keys", "the rewind is too large for one journal entry (\(bytes) bytes); select fewer keys")
       }
     }
     return Plan(

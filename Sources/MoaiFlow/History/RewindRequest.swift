@@ -93,10 +93,10 @@ public struct RewindReport: Sendable, Hashable {
 extension RewindReport.Obstacle: CustomStringConvertible {
   public var description: String {
     switch self {
-    case .recreated: "a write that would be taken back deleted the key, and it was created again since"
+    case .recreated: "a write to be reverted deleted the key, and the key has been recreated since"
     case .bound: "the counter would leave its bounds"
-    case .tooLarge: "the value, or the parts that come back, would be too large"
-    case .trimmed: "the rewind needs history from before the horizon"
+    case .tooLarge: "the value, or the restored elements or fields, would be too large"
+    case .trimmed: "the rewind needs history that has been trimmed"
     }
   }
 }

@@ -17,7 +17,7 @@ public final class InMemoryJournal: Journal {
   public var pastEpochs: [PastEpoch] { log.pastEpochs }
 
   public func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {
-    guard !entries.isEmpty else { throw .invalid("an append must have entries") }
+    guard !entries.isEmpty else { throw .invalid("an append must contain at least one entry") }
     return try withContent { content throws(JournalError) in
       let first = content.head + 1
       let appendedAt = source.now()

@@ -14,7 +14,10 @@ extension JournalStore {
         guard !Task.isCancelled, try await journal.horizon() > floor else { throw error }
         guard attempts > 0 else {
           throw .failed(
-            "\(swarm) is trimmed faster than it can be copied; keep more of its history, or copy it when less is written"
+            """
+            \(swarm) is being trimmed faster than it can be copied; keep more of its history, or copy it when there \
+            are fewer writes
+            """
           )
         }
       }

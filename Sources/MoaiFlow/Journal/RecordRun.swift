@@ -76,7 +76,7 @@ package enum RecordRun {
     var hash = StableHash()
     hash.combine(bytes: content)
     guard try tail.fixed64("hash") == hash.finalize() else {
-      throw DecodingFailure(.malformed("the part is not what was written"), field: "hash", offset: part.count - 8)
+      throw DecodingFailure(.malformed("the part does not match its checksum"), field: "hash", offset: part.count - 8)
     }
     var reader = ByteReader(content)
     var changes: [RecordChange] = []

@@ -39,17 +39,21 @@ extension ReplicaError: CustomStringConvertible {
     case .damaged(let failure): "damaged: \(failure)"
     case .swarm(let error): "\(error)"
     case .refused(.closed(let replica, _)):
-      "replica \(replica) was closed while it was away; exchange with the swarm first, and it goes on under a new id"
+      "replica \(replica) was closed while it was offline; sync it with the swarm first, which gives it a new id"
     case .refused(.forked(let replica, _)):
-      "replica \(replica) is there twice, because its folder was copied; let both exchange with the swarm, and the second one that has "
-        + "written since goes on under a new id"
+      """
+      replica \(replica) exists twice because its folder was copied; sync both copies with the swarm: if both have \
+      new writes, the second to sync gets a new id
+      """
     case .refused(let refusal): "\(refusal)"
     case .otherSwarm(let name): "the other replica belongs to the swarm \(name)"
     case .otherEpoch(let epoch):
-      "the swarm was restored, and the other replica knows it in epoch \(epoch), this one in another; the one that has not exchanged with it "
-        + "since must do so first"
+      """
+      the swarm was restored, and the two replicas are in different epochs (the other replica is in \(epoch)); sync \
+      the outdated replica with the swarm first
+      """
     case .closed: "the replica is closed"
-    case .cancelled: "cancelled while another exchange was under way; nothing was done"
+    case .cancelled: "cancelled while another sync was in progress; nothing was done"
     }
   }
 }

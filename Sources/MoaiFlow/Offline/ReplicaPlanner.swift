@@ -26,13 +26,16 @@ struct ReplicaPlanner {
     guard bytes <= ReplicaDelta.byteLimit else {
       throw .invalid(
         field: "/writes",
-        "one write can have at most \(ReplicaDelta.byteLimit) bytes, not \(bytes): write its parts one by one")
+        "one write can have at most \(ReplicaDelta.byteLimit) bytes, not \(bytes); split it into smaller writes")
     }
     let values = writes.lazy.flatMap(\.operations).reduce(0) { $0 + ($1.value?.valueCount ?? 0) }
     guard values <= ReplicaDelta.valueLimit else {
       throw .invalid(
         field: "/writes",
-        "one write can have at most \(ReplicaDelta.valueLimit) JSON values, not \(values): write its parts one by one")
+        """
+        one write can have at most \(ReplicaDelta.valueLimit) JSON values, not \(values); split it into smaller \
+        writes
+        """)
     }
     return writes
   }
@@ -41,7 +44,7 @@ struct ReplicaPlanner {
     guard request.base == nil, request.ifRevision == nil else {
       throw .invalid(
         field: "\(field)/\(request.base == nil ? "if_revision" : "base")",
-        "a replica cannot write with a base: it always writes over the value that it shows")
+        "a replica cannot write with a base revision: it always overwrites its local value")
     }
     let policy = state.settings.policy(for: request.key)
     if let policy, !policy.allows(state.agent) {

@@ -60,7 +60,7 @@ public struct CustomState: Hashable, Sendable {
     try requireView(inputs.allSatisfy { $0.key == version.key }, "state_key", "\(inputs[0].key)")
     try requireView(version.agent == coordinator, "agent_id", "\(coordinator)")
     try requireView(version.timestamp == timestamp, "timestamp", timestamp.rfc3339)
-    try requireView(version.vectorClock == nil, "vector_clock", "without a clock")
-    try requireView(version.crdtType == nil, "crdt_type", "without a type")
+    try requireView(version.vectorClock == nil, "vector_clock", "no clock")
+    try requireView(version.crdtType == nil, "crdt_type", "no type")
   }
 }

@@ -65,12 +65,12 @@ extension ResolutionError {
     case .misfit(let type): "a contribution to a \(type.rawValue) must be \(type.expectation)"
     case .coordinatorAsAgent: "the coordinator's versions need crdt_state: without it they would count twice"
     case .mergedWithoutState: "a merged version needs crdt_state: without it its parts would count twice"
-    case .foreignState: "another strategy made the state, so its parts would count as one write"
-    case .sumOutOfRange: "the sum is outside the range of its numbers"
+    case .foreignState: "crdt_state comes from a different strategy, so its contributions would count as a single write"
+    case .sumOutOfRange: "the sum does not fit in a 64-bit integer or a finite double"
     case .versionOutOfRange: "the result's version would be over \(StateVersion.maxVersion)"
-    case .valueRefused(let error): "after joining, \(error)"
+    case .valueRefused(let error): "after merging, \(error)"
     case .tooManyInputs: "a custom strategy takes at most \(CustomStrategy.maxInputs) distinct versions"
-    case .notTheView: "must be what the strategy makes of the inputs in crdt_state"
+    case .notTheView: "must equal the result of applying the strategy to the inputs in crdt_state"
     }
   }
 

@@ -65,5 +65,5 @@ extension ResolutionState {
 
 /// Refuses a field of a version that is not what its `crdt_state` says.
 func requireView(_ holds: Bool, _ field: String, _ expected: @autoclosure () -> String) throws(StateVersionError) {
-  guard holds else { throw StateVersionError(field, "must be the view of crdt_state, which is \(expected())") }
+  guard holds else { throw StateVersionError(field, "must match crdt_state, which implies \(expected())") }
 }

@@ -10,7 +10,7 @@ extension SnapshotState {
     json: StateValue, declared: CRDTType?, at field: JSONPointer, limits: ValueLimits
   ) throws(StateVersionError) {
     guard case .object(let agents) = json, !agents.isEmpty else {
-      throw StateVersionError(field, "must be an object of agents and their snapshots, at least one")
+      throw StateVersionError(field, "must be an object that maps at least one agent to its snapshot")
     }
     var contributions: [Contribution] = []
     contributions.reserveCapacity(agents.count)
@@ -33,14 +33,15 @@ extension SnapshotState {
         throw StateVersionError(
           JSONPointer("crdt_state").appending("crdt").appending(agent.string).appending("value"),
           "a contribution to a \(type.rawValue) must be \(type.expectation)")
-      case .sumOutOfRange: throw StateVersionError("crdt_state", "the sum is outside the range of its numbers")
+      case .sumOutOfRange:
+        throw StateVersionError("crdt_state", "the sum does not fit in a 64-bit integer or a finite double")
       }
     }
     try requireView(version.crdtType == declared, "crdt_type", declared?.rawValue ?? "undeclared")
     try requireView(version.value == view, "value", "\(view)")
     try requireView(version.agent == coordinator, "agent_id", "\(coordinator)")
     try requireView(version.timestamp == timestamp, "timestamp", timestamp.rfc3339)
-    try requireView(version.vectorClock == nil, "vector_clock", "without a clock")
+    try requireView(version.vectorClock == nil, "vector_clock", "no clock")
   }
 }
 

@@ -20,7 +20,7 @@ extension VectorState {
       join.insert(element, source: nil) { _ in false }
     }
     guard join.candidates.count == elements.count else {
-      throw StateVersionError(field, "cannot hold a write that another one of them replaces")
+      throw StateVersionError(field, "cannot contain a write that is superseded by another write in the list")
     }
     self.init(concurrent: elements)
   }
@@ -31,7 +31,7 @@ extension VectorState {
     try requireView(version.agent == shown.agent, "agent_id", "\(shown.agent)")
     try requireView(version.timestamp == shown.timestamp, "timestamp", shown.timestamp.rfc3339)
     try requireView(version.vectorClock == clock, "vector_clock", "\(StateValue.object(clock.json))")
-    try requireView(version.crdtType == nil, "crdt_type", "without a type")
+    try requireView(version.crdtType == nil, "crdt_type", "no type")
   }
 }
 

@@ -84,7 +84,10 @@ package struct JournalAudit: Sendable {
     } while !isOver
     for checkpoint in waiting {
       problems.append(
-        "entry \(replay.state.revision + 1) is missing: a checkpoint stands at revision \(checkpoint.revision)")
+        """
+        entry \(replay.state.revision + 1) is missing, although there is a checkpoint at revision \
+        \(checkpoint.revision)
+        """)
     }
   }
 
@@ -117,7 +120,8 @@ package struct JournalAudit: Sendable {
     var expected: [CheckpointRecord.Position: [UInt8]] = [:]
     for record in whole.upserted { expected[record.position] = record.bytes }
     if checkpoint.header != whole.header {
-      problems.append("the checkpoint at revision \(checkpoint.revision) has another chain hash than the entries")
+      problems.append(
+        "the chain hash of the checkpoint at revision \(checkpoint.revision) does not match the journal entries")
     }
     do {
       var position: CheckpointRecord.Position?
@@ -130,8 +134,10 @@ package struct JournalAudit: Sendable {
       }
       if differing + expected.count > 0 {
         problems.append(
-          "\(differing + expected.count) records of the checkpoint at revision \(checkpoint.revision) differ from what "
-            + "the entries say")
+          """
+          \(differing + expected.count) records of the checkpoint at revision \(checkpoint.revision) do not match \
+          the journal entries
+          """)
       }
     } catch {
       problems.append("\(error)")

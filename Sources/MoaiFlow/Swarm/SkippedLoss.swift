@@ -26,7 +26,7 @@ package struct SkippedLoss: Sendable {
       }
       guard evenIfIntact else {
         throw SkipRefusal(
-          "entry \(revision) is stored as it was written, and this version cannot read it (\(problem)); a newer one may",
+          "entry \(revision) is intact, but this version cannot read it (\(problem)); a newer version may be able to",
           mayBeForced: true)
       }
       self.problem = "it cannot be read: \(problem)"

@@ -38,14 +38,15 @@ extension SwarmError: CustomStringConvertible {
     switch self {
     case .refused(let refusal): refusal.description
     case .invalid(let field, let problem): "\(field): \(problem)"
-    case .futureRevision(let revision, let head): "revision \(revision) is in the future; the head is \(head)"
+    case .futureRevision(let revision, let head):
+      "revision \(revision) is in the future; the latest revision is \(head)"
     case .notReached(let revision, let head):
       "revision \(revision) was not reached in time; the swarm is at revision \(head)"
     case .trimmed(let what): what
     case .memoryFull(let what): "\(what); delete some, or store persistently"
-    case .busy: "too many commands or readers under way; try again"
+    case .busy: "too many commands or reads are in progress; try again"
     case .outcomeUnknown(let what): "the outcome is unknown (\(what)); repeating under the same id is safe"
-    case .cancelled: "the task that waited for an answer was cancelled"
+    case .cancelled: "the call was cancelled while it was waiting for a response"
     case .corrupt(let revision, let how): "the swarm stopped at revision \(revision): \(how)"
     case .engine(let error): error.description
     case .closed: "the swarm is closed"

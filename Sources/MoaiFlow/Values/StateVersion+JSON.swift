@@ -48,7 +48,7 @@ extension StateVersion {
       crdtState: state, metadata: metadata, limits: limits)
 
     if let given = optional("siblings"), given != .array(siblings.map(\.json)) {
-      throw StateVersionError("siblings", "must be what crdt_state holds")
+      throw StateVersionError("siblings", "must match the writes in crdt_state")
     }
   }
 

@@ -41,7 +41,7 @@ extension Timestamp {
     let minute = try scanner.number(2, "a minute", in: 0...59)
     let (second, microseconds) = scanner.take(":") ? try scanner.seconds() : (0, 0)
     let offset = try scanner.offset()
-    guard scanner.isAtEnd else { throw TimestampError("something follows the time") }
+    guard scanner.isAtEnd else { throw TimestampError("unexpected text after the time") }
 
     let minutes = (daysSinceEpoch(year: year, month: month, day: day) * 24 + hour) * 60 + minute - offset
     let milliseconds = (minutes * 60 + second) * 1000 + microseconds / 1000
@@ -50,7 +50,9 @@ extension Timestamp {
     }
     let counter = microseconds % 1000
     guard counter == 0 || logical == nil else {
-      throw TimestampError("the timestamp has microseconds, which already are the counter", isAboutLogical: true)
+      throw TimestampError(
+        "cannot be combined with a timestamp that has microseconds, because they encode the logical counter",
+        isAboutLogical: true)
     }
     self.init(milliseconds: milliseconds, logical: logical ?? UInt16(counter))
   }

@@ -28,7 +28,7 @@ struct JSONCursor {
 
   mutating func document() throws(Fault) -> StateValue {
     guard bytes.count <= limits.bytes else {
-      throw Fault(reason: .overLimit("the text has \(bytes.count) bytes, at most \(limits.bytes)"), offset: 0)
+      throw Fault(reason: .overLimit("the text has \(bytes.count) bytes, but the limit is \(limits.bytes)"), offset: 0)
     }
     let value = try value(depth: 0)
     skipSpace()

@@ -49,7 +49,7 @@ extension JSONError {
     case .controlCharacter: "a control character in a string (write it as an escape)"
     case .invalidUTF8: "invalid UTF-8"
     case .duplicateField: "a field appears twice"
-    case .trailingBytes: "something follows the end of the value"
+    case .trailingBytes: "unexpected text after the end of the value"
     case .overLimit(let limit): limit
     }
   }

@@ -113,7 +113,7 @@ private struct Glance {
     case .controlCharacter where [0x0A, 0x0D].contains(text[place]):
       "a string continues after the end of its line; write the line end as \\n"
     case .controlCharacter where text[place] == 0x09: "a tab in a string; write it as \\t"
-    case .malformedEscape: "a malformed escape; a backslash in a text is written twice, as in \"C:\\\\Users\""
+    case .malformedEscape: "a malformed escape; a backslash in a string is written twice, as in \"C:\\\\Users\""
     case .unexpectedByte, .trailingBytes, .malformedNumber: sign ?? word ?? number(in: error) ?? shape(of: error)
     default: nil
     }
@@ -143,7 +143,7 @@ private struct Glance {
     let plain = word.lowercased()
     return switch plain {
     case "nan", "infinity", "-infinity", "inf", "-inf", "+infinity", "+inf":
-      "\(word), which is not a number in JSON; write null, or a text"
+      "\(word), which is not a number in JSON; write null or a string"
     case "true", "false", "null": word == plain ? nil : "\(word), which JSON writes as \(plain)"
     case "none", "nil", "undefined": "\(word), which JSON writes as null"
     default: nil
@@ -157,7 +157,7 @@ private struct Glance {
     switch error.reason {
     case .malformedNumber where text[place...].starts(with: [0x30]): return "a number that begins with an extra zero"
     case .unexpectedByte(_, "a field name") where isDigit && previous == UInt8(ascii: ","):
-      return "a comma in a number; JSON uses a point there"
+      return "a comma in a number; JSON uses a decimal point"
     case .unexpectedByte(UInt8(ascii: "+"), "a value"), .unexpectedByte(UInt8(ascii: "."), "a value"):
       return "\(error.detail); a number must begin with a digit or a minus"
     default: return nil

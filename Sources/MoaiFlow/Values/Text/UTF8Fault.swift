@@ -62,7 +62,7 @@ package struct UTF8Fault: Hashable, Sendable {
 extension UTF8Fault: CustomStringConvertible {
   /// What is wrong, and what to do. Of all code pages the one is named that most programs on Windows save in.
   package var description: String {
-    if isCut { return "invalid UTF-8: the text ends within a character; was it copied whole?" }
+    if isCut { return "invalid UTF-8: the text ends in the middle of a character; check whether it was truncated" }
     let digits = "0x" + String(byte, radix: 16)
     guard let character = UTF8Fault.windows1252(byte) else { return "invalid UTF-8: byte \(digits)" }
     return "invalid UTF-8: this is text in cp1252 or another code page (byte \(digits), there \"\(character)\"); "
