@@ -83,7 +83,9 @@ public final class ClusterJournal: Journal {
     let known = isDamaged ? try await current().record : record
     return try items.map { item throws(JournalError) in
       if let replacement = known.replacement(at: item.entry.revision) { return replacement }
-      guard !item.isDamaged else { throw .corrupt(revision: item.entry.revision, "its bytes are not what was written") }
+      guard !item.isDamaged else {
+        throw .corrupt(revision: item.entry.revision, "its checksum does not match what is stored")
+      }
       return item.entry
     }
   }
@@ -125,7 +127,7 @@ public final class ClusterJournal: Journal {
 
   /// What an operator should know.
   var problem: String? {
-    refusal.withLock { $0 }.map { "no checkpoint of swarm \"\(swarm)\" can be saved, so its log grows: \($0)" }
+    refusal.withLock { $0 }.map { "cannot save a checkpoint of swarm \"\(swarm)\", so its log keeps growing: \($0)" }
   }
 
   public func save(_ checkpoint: CheckpointUpdate) async throws(JournalError) {
@@ -220,7 +222,7 @@ public final class ClusterJournal: Journal {
     guard item.isDamaged, record.replacement(at: revision) == nil else { return nil }
     return DamagedEntry(
       revision: revision, appendedAt: item.entry.appendedAt, payload: item.entry.payload,
-      problem: "its bytes are not what was written")
+      problem: "its checksum does not match what is stored")
   }
 
   public func skip(_ revision: Revision, replacement payload: [UInt8], evenIfIntact: Bool) async throws(JournalError) {

@@ -17,7 +17,7 @@ final class NATSBlobs: BlobStore {
   private let connection: NATSConnection
   /// Servers that keep a new stream.
   private let replicas: Atomic<Int>
-  private let promise = Mutex(Durability.relaxed("the servers of NATS did not say yet how they keep what is written"))
+  private let promise = Mutex(Durability.relaxed("the NATS servers have not reported their durability settings yet"))
   var durability: Durability { promise.withLock { $0 } }
   /// What each server last said of itself.
   private let settings = Mutex<[String: NATSConnection.Message]>([:])
@@ -49,7 +49,7 @@ final class NATSBlobs: BlobStore {
     } catch {
       connection.close()
       guard error == .absent else { throw .failed("JetStream cannot be used at \(options.shownServers): \(error)") }
-      throw .invalid("there is no swarm at \(options.shownServers); name other servers, or an account that has some")
+      throw .invalid("there is no swarm at \(options.shownServers); check the server addresses and the NATS account")
     }
     do throws(BlobError) {
       if let replicas = options.replicas {
@@ -83,7 +83,7 @@ final class NATSBlobs: BlobStore {
   /// - Parameter stream: as a server describes it.
   static func checkVersion(with stream: StateValue) throws(BlobError) {
     guard stream["config"]?["metadata"]?["_nats.ver"] != nil else {
-      throw .refused("the servers are too old; install nats-server 2.11 or later, best 2.15.1 or later")
+      throw .refused("the NATS servers are too old; install nats-server 2.11 or later (2.15.1 or later is recommended)")
     }
   }
 
@@ -175,7 +175,7 @@ final class NATSBlobs: BlobStore {
     } catch .absent {
       // Servers that begin may not know the stream yet; a swarm is not deleted by that.
       do throws(BlobError) { _ = try await api("STREAM.INFO.\(Self.records)", [:]) } catch .absent {
-        throw .unreachable("the servers of NATS do not have the stream \(Self.records), where the swarms' records are")
+        throw .unreachable("the NATS servers do not have the stream \(Self.records), which holds the swarm records")
       }
       return nil
     }
@@ -190,7 +190,8 @@ final class NATSBlobs: BlobStore {
       case .isUnderWay, .unanswered:
         // Nobody has taken it, so it may be sent again. A stream that was just made has no leader yet.
         guard ContinuousClock.now - begun < Self.election, !Task.isCancelled, !connection.isClosed else {
-          throw .unreachable("the servers of NATS have no leader for the swarms' records; most of them must run")
+          throw .unreachable(
+            "the NATS stream of swarm records has no leader; a majority of the servers must be running")
         }
         await pause(milliseconds: 50)
       case .unknown(let what): throw .unreachable(what)
@@ -246,7 +247,7 @@ final class NATSBlobs: BlobStore {
     if answers.last?.status == "503" {
       // Nobody serves the log now, or there is none; who leads the servers knows.
       _ = try await end(of: epoch)
-      throw .unreachable("no server of NATS shows the log yet")
+      throw .unreachable("the log is not available from any NATS server yet")
     }
     return answers.compactMap(Self.blob)
   }
@@ -268,7 +269,7 @@ final class NATSBlobs: BlobStore {
 
   func arrivals(in epoch: Epoch) async throws(BlobError) -> AsyncStream<StoredBlob> {
     guard let stream = connection.stream("moai.t.\(epoch).*", .bufferingOldest(10_000), NATSBlobs.blob) else {
-      throw .unreachable("the connection to the servers of NATS is closed")
+      throw .unreachable("the connection to the NATS servers is closed")
     }
     return stream
   }
@@ -291,7 +292,7 @@ final class NATSBlobs: BlobStore {
         throw .refused(what)
       }
     }
-    throw .unreachable("the servers of NATS take no checkpoint")
+    throw .unreachable("the NATS servers are not accepting checkpoints")
   }
 
   func part(_ part: Int, of run: UInt64, in epoch: Epoch) async throws(BlobError) -> [UInt8]? {
@@ -351,7 +352,10 @@ final class NATSBlobs: BlobStore {
     let limit = connection.largestPayload
     guard bytes.count + Self.headerRoom <= limit else {
       return .refused(
-        "\(bytes.count) bytes at once are more than the servers of NATS take, which is \(limit); raise 'max_payload' there"
+        """
+        a message of \(bytes.count) bytes exceeds the NATS servers' limit of \(limit) bytes; raise 'max_payload' on \
+        the servers
+        """
       )
     }
     let answers = await connection.request(
@@ -364,10 +368,12 @@ final class NATSBlobs: BlobStore {
     // The message itself, published again.
     if let sequence = answer.sequence { return .stored(at: sequence, time: Self.milliseconds(answer)) }
     guard let json = try? JSONParser().parse(answer.bytes) else {
-      return .unknown("a server of NATS answered with no JSON")
+      return .unknown("a NATS server sent a response that is not JSON")
     }
     guard let error = json["error"] else {
-      guard let sequence = json["seq"]?.intValue else { return .unknown("a server of NATS named no sequence") }
+      guard let sequence = json["seq"]?.intValue else {
+        return .unknown("a NATS server sent a response without a sequence number")
+      }
       return .stored(at: UInt64(sequence), time: nil)
     }
     let text = error["description"]?.stringValue ?? "error \(error["code"]?.intValue ?? 0)"
@@ -382,7 +388,7 @@ final class NATSBlobs: BlobStore {
     case 10047, 10023, 10002: .full(text)
     // Limits are checked before other servers get the message. After any other error of a store they may have it, or get it.
     case 10077 where text.hasPrefix("maximum "): .full(text)
-    case 10054: .refused("the entries are larger than max_payload of the servers of NATS allows")
+    case 10054: .refused("the entries exceed the NATS servers' 'max_payload'")
     default: .unknown(text)
     }
   }
@@ -402,7 +408,7 @@ final class NATSBlobs: BlobStore {
         "$JS.API.\(subject)", Array(JSONWriter.text(body).utf8), milliseconds: patience)
       if let answer = answers?.first, answer.status != "503" {
         guard let json = try? JSONParser().parse(answer.bytes) else {
-          throw .refused("a server of NATS answered with no JSON")
+          throw .refused("a NATS server sent a response that is not JSON")
         }
         // That it says something does not show that the others hear of it: one that is cut off tells what it knows.
         guard let error = json["error"] else { return json }
@@ -411,7 +417,8 @@ final class NATSBlobs: BlobStore {
         // No message, no stream.
         case 10037, 10059: throw .absent
         // No leader, or the server begins.
-        case 10008, 10009, 10063: reason = "\(text); most of the servers must run, and reach each other"
+        case 10008, 10009, 10063:
+          reason = "\(text); a majority of the servers must be running and able to reach each other"
         // Too few servers for all replicas: it may not have heard of the others yet.
         case 10005 where ContinuousClock.now - begun < .seconds(5):
           (reason, isServed) = (text, true)
@@ -419,7 +426,8 @@ final class NATSBlobs: BlobStore {
         default: throw .refused(text)
         }
       } else if answers?.first?.status == "503" {
-        reason = "JetStream is not enabled for this account, or has no leader; most of the servers must run"
+        reason =
+          "JetStream is not enabled for this account, or has no leader; a majority of the servers must be running"
       }
       if !isServed { connection.note(isServed: false) }
       guard !Task.isCancelled, !connection.isClosed else { break }
@@ -443,12 +451,13 @@ final class NATSBlobs: BlobStore {
         throw error
       }
       guard found["config"]?["subjects"] == config["subjects"] else {
-        throw .refused("the stream \(name) is there, and is for other subjects")
+        throw .refused("the stream \(name) already exists with different subjects")
       }
       let forgets = ["max_age", "max_bytes", "max_msgs"].filter { found["config"]?[$0]?.intValue ?? 0 > 0 }
       // A full one refuses what is new, unless it drops what is old.
       if let limit = forgets.first(where: { $0 == "max_age" || found["config"]?["discard"] == "old" }) {
-        throw .refused("the stream \(name) has '\(limit)', so that its servers forget swarms: take that limit away")
+        throw .refused(
+          "the stream \(name) has '\(limit)' set, which would make NATS delete swarm data; remove that limit")
       }
       made = found
     }

@@ -107,7 +107,10 @@ package final class NATSConnection: Sendable {
   var silence: String {
     // A server whose disk is full may say nothing, either.
     route.withLock { $0.trouble }
-      ?? "no server of \(options.shownServers) answers; most of them must run, and have room on their disks"
+      ?? """
+      no NATS server at \(options.shownServers) responds; a majority of them must be running and have free disk \
+      space
+      """
   }
 
   package func close() {
@@ -138,7 +141,7 @@ package final class NATSConnection: Sendable {
       return true
     }
     guard isFirst else { return }
-    warn("the connection has ended, and is made anew: \(end)")
+    warn("the connection was lost, reconnecting: \(end)")
     Task { [weak self, options] in
       while let self, !self.isClosed {
         switch await NATSLine.connect(options) {

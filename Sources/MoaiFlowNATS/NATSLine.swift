@@ -29,11 +29,11 @@ final class NATSLine: @unchecked Sendable {
   private init(_ options: NATSOptions, first: Int?) throws(JournalError) {
     var problem: UnsafePointer<CChar>?
     guard let library = moai_nats_load(&problem) else {
-      throw .failed(problem.map { String(cString: $0) } ?? "there is no libnats")
+      throw .failed(problem.map { String(cString: $0) } ?? "libnats was not found")
     }
     var settings: OpaquePointer?
     _ = library.pointee.options_create(&settings)
-    guard let settings else { throw .failed("libnats has no memory") }
+    guard let settings else { throw .failed("libnats is out of memory") }
     defer { library.pointee.options_destroy(settings) }
     func check(_ status: natsStatus, _ what: String) throws(JournalError) {
       guard status != 0 else { return }
@@ -79,7 +79,7 @@ final class NATSLine: @unchecked Sendable {
       library.pointee.options_use_global_delivery(settings, true),
     ] { try check(status, "an option") }
     var connection: OpaquePointer?
-    try check(library.pointee.connect(&connection, settings), "no server of \(options.shownServers) can be reached")
+    try check(library.pointee.connect(&connection, settings), "cannot reach a NATS server at \(options.shownServers)")
     guard let connection else { throw .failed("libnats has no connection") }
     (self.library, self.connection, self.options) = (library, connection, options)
   }
@@ -101,7 +101,7 @@ final class NATSLine: @unchecked Sendable {
       }
       if let result = attempts.firstResult(waiting: seconds) { return try result.get() }
     }
-    throw .failed("no server of \(options.shownServers) completes its handshake")
+    throw .failed("no NATS server at \(options.shownServers) completed the handshake")
   }
 
   /// Like ``open(_:)``, without blocking the caller's thread.
@@ -156,7 +156,8 @@ final class NATSLine: @unchecked Sendable {
     var text: UnsafePointer<CChar>?
     let status = library.pointee.connection_error(connection, &text)
     let words = text.map { String(cString: $0) } ?? ""
-    return status == NATSLine.refused ? options.refusal(words) : "a server of \(options.shownServers) says: \(words)"
+    return status == NATSLine.refused
+      ? options.refusal(words) : "a NATS server at \(options.shownServers) reported: \(words)"
   }
 }
 
@@ -165,7 +166,7 @@ extension NATSOptions {
   fileprivate func refusal(_ words: String) -> String {
     let shown =
       credentials.map { "MOAI_FLOW_NATS_CREDENTIALS, which is \($0)" }
-      ?? (user == nil ? "who has no " : "") + "MOAI_FLOW_NATS_USER and MOAI_FLOW_NATS_PASSWORD"
-    return "a server of \(shownServers) refuses \(shown) (\(words))"
+      ?? (user == nil ? "a connection without " : "") + "MOAI_FLOW_NATS_USER and MOAI_FLOW_NATS_PASSWORD"
+    return "a NATS server at \(shownServers) rejected \(shown) (\(words))"
   }
 }

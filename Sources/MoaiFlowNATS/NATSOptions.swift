@@ -33,7 +33,10 @@ public struct NATSOptions: Sendable, Hashable {
       let address = part.hasPrefix(scheme) ? String(part.dropFirst(scheme.count)) : part
       guard !address.contains("@") else {
         throw .invalid(
-          "the address of NATS cannot have a password in it, because it is shown; use MOAI_FLOW_NATS_USER and MOAI_FLOW_NATS_PASSWORD"
+          """
+          the NATS address cannot contain a password, because the address is displayed; use MOAI_FLOW_NATS_USER and \
+          MOAI_FLOW_NATS_PASSWORD
+          """
         )
       }
       guard !address.isEmpty, !address.contains(where: { $0 == "/" || $0.isWhitespace }) else {

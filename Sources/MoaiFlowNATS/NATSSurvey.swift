@@ -10,7 +10,7 @@ struct NATSSurvey {
   /// Earlier ones lose acknowledged messages when a stream is compacted, whatever the setting.
   private static let version = [2, 15, 1]
   private static let remedy =
-    "set 'sync_interval: always' for JetStream, and let this account ask for it (docs/Cluster.md)"
+    "set 'sync_interval: always' for JetStream, and allow this account to query that setting (docs/Cluster.md)"
   /// Milliseconds. Entries have the time of the server that leads, so after an election a lease may end by so much too early.
   private static let clockTolerance: Int64 = 1_000
   private static let now = SwarmOptions().wallMilliseconds
@@ -50,8 +50,8 @@ struct NATSSurvey {
         return nil
       }
       return """
-        the clock of \(fast.key) is \(fast.value - slow.value) ms ahead of that of \(slow.key): leases and deadlines may end too early; \
-        have NTP set them
+        the clock of \(fast.key) is \(fast.value - slow.value) ms ahead of the clock of \(slow.key), so leases and \
+        deadlines may expire early; synchronize the clocks with NTP
         """
     }
   }
@@ -88,22 +88,25 @@ struct NATSSurvey {
   /// - Parameter servers: those that keep the swarms; none: there is but one, which is in no cluster.
   static func promise(of answers: [String: NATSConnection.Message], by servers: Set<String>) -> Durability {
     guard !answers.isEmpty else {
-      return .relaxed("the servers of NATS do not say whether they flush before they answer; \(remedy)")
+      return .relaxed(
+        "the NATS servers do not report whether they flush writes to disk before acknowledging them; \(remedy)")
     }
     for (name, answer) in answers.sorted(by: { $0.key < $1.key }) {
       guard let json = try? JSONParser().parse(answer.bytes), let server = json["server"] else { continue }
       let numbers =
         (server["ver"]?.stringValue ?? "").split(separator: "-").first?.split(separator: ".").map { Int($0) ?? 0 } ?? []
       guard json["data"]?["config"]?["sync_always"]?.boolValue == true else {
-        return .relaxed("\(name) does not flush before it answers; \(remedy)")
+        return .relaxed("\(name) does not flush writes to disk before acknowledging them; \(remedy)")
       }
       guard !numbers.lexicographicallyPrecedes(version) else {
-        return .relaxed("\(name) is older than nats-server 2.15.1, which loses messages when it tidies up; upgrade it")
+        return .relaxed(
+          "\(name) runs a nats-server older than 2.15.1, which can lose messages during compaction; upgrade it")
       }
     }
     let missing = servers.subtracting(answers.keys)
     return missing.isEmpty
-      ? .durable : .relaxed("\(missing.sorted().joined(separator: ", ")) did not say whether they flush")
+      ? .durable
+      : .relaxed("\(missing.sorted().joined(separator: ", ")) did not report whether writes are flushed to disk")
   }
 }
 

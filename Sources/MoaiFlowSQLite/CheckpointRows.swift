@@ -113,7 +113,10 @@ enum CheckpointRows {
     let revisions = try headers(of: swarm, path: path, in: db).map(\.revision)
     guard floor == 0 || revisions.first == floor else {
       throw JournalError.damaged(
-        "\(path): the checkpoint of swarm \"\(swarm.name)\" at its horizon, revision \(floor), is missing")
+        """
+        \(path): the checkpoint of swarm \"\(swarm.name)\" at revision \(floor), where its retained history starts, \
+        is missing
+        """)
     }
     return KeptCheckpoints(revisions: revisions, floor: floor)
   }

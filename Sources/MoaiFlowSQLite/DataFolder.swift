@@ -19,7 +19,7 @@ enum DataFolder {
     case EEXIST, EISDIR:
       let state = FileState(path: folder)
       guard state.exists else {
-        throw .invalid("\(folder) is a link that leads nowhere; make the folder that it names, or remove the link")
+        throw .invalid("\(folder) is a broken symbolic link; create the folder it points to, or remove the link")
       }
       guard state.isFolder else { throw .invalid("\(folder) is a file, not a folder") }
       guard access(folder, W_OK | X_OK) == 0 else { throw JournalError(errno: errno, path: folder) }

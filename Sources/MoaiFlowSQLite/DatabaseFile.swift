@@ -69,10 +69,11 @@ struct DatabaseFile {
     var status = stat()
     guard lstat(path, &status) != 0 else {
       throw .invalid(
-        "\(path) is a link that leads nowhere, perhaps to a disk that is away: mend the link, or remove it")
+        "\(path) is a broken symbolic link, possibly to an unmounted disk; fix or remove the link")
     }
     guard isLogEmpty else {
-      throw .damaged("\(path) is missing, but its log \(logPath) is there: put the file back, or move the log away")
+      throw .damaged(
+        "\(path) is missing, but its write-ahead log \(logPath) exists; restore the file, or move the log elsewhere")
     }
   }
 
@@ -122,7 +123,7 @@ struct DatabaseFile {
         : try DatabasePool(path: DatabaseFile.literalName(path), configuration: configuration)
       try reader.read { db in
         guard try version(db) >= Schema.firstReadable else {
-          throw JournalError.notOurs("\(path) has an older version: open it for writing once to bring it up to date")
+          throw JournalError.notOurs("\(path) uses an older format version; open it for writing once to upgrade it")
         }
       }
       return reader
@@ -203,7 +204,10 @@ struct DatabaseFile {
     let journalMode = try String.fetchOne(db, sql: "PRAGMA journal_mode")
     guard synchronous == 2, journalMode == "wal" else {
       throw JournalError.failed(
-        "\(path): SQLite did not take synchronous = FULL with WAL, but \(synchronous ?? -1) with \(journalMode ?? "-")")
+        """
+        \(path): cannot set SQLite to synchronous = FULL with WAL; it reports synchronous = \(synchronous ?? -1) and \
+        journal_mode = \(journalMode ?? "-")
+        """)
     }
   }
 

@@ -15,7 +15,7 @@ struct DraftLock: Sendable {
       guard descriptor >= 0 else { throw JournalError(errno: errno, path: file.path) }
       guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
         close(descriptor)
-        throw .failed("\(file.path) is already being made")
+        throw .failed("\(file.path) is already being created")
       }
       // Whoever had it before may have removed the name since it was opened here.
       var (held, named) = (stat(), stat())

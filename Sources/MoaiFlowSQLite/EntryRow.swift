@@ -34,9 +34,13 @@ struct EntryRow {
   ///   - seam: what stands in for the link if the entry before was skipped.
   func problem(after previous: UInt64?, seam: UInt64?) -> String? {
     guard isContentIntact else { return "its checksum does not match what is stored" }
-    if let seam { return seam == SeamRows.checksum(of: self) ? nil : "its checksum does not match its seam" }
+    if let seam {
+      return seam == SeamRows.checksum(of: self)
+        ? nil : "its checksum does not match the one recorded when the previous entry was skipped"
+    }
     guard let previous else { return nil }
-    return link == EntryChecksum.link(of: checksum, after: previous) ? nil : "it does not follow on the entry before"
+    return link == EntryChecksum.link(of: checksum, after: previous)
+      ? nil : "its hash chain link does not match the previous entry"
   }
 }
 

@@ -77,7 +77,7 @@ enum EntryRows {
     let tail = try tail(of: swarm, in: db)
     if let newest = try CheckpointRows.newestRevision(of: swarm, in: db), newest > tail.head {
       throw JournalError.corrupt(
-        revision: tail.head + 1, "it is missing; the checkpoint stands at revision \(newest)")
+        revision: tail.head + 1, "it is missing, although there is a checkpoint at revision \(newest)")
     }
     return tail
   }

@@ -70,7 +70,7 @@ final class FileReader: Sendable {
     throw restless
   }
 
-  var restless: JournalError { .failed("other programs open and close \(file.path) all the time; try again") }
+  var restless: JournalError { .failed("other programs keep opening and closing \(file.path); try again") }
 
   func close() throws {
     try view.withLock { try $0.reader.close() }
@@ -99,7 +99,10 @@ final class FileReader: Sendable {
   private static func openStill(_ file: DatabaseFile, _ stillness: Stillness) throws(JournalError) -> View {
     guard stillness.isLogEmpty else {
       throw .failed(
-        "\(file.path) has a log with entries and \(file.folder) cannot be written: copy the folder and read the copy")
+        """
+        \(file.path) has a non-empty write-ahead log, and \(file.folder) is not writable; copy the folder and read \
+        the copy
+        """)
     }
     return View(reader: try file.openForReading(isStill: true), stillness: stillness)
   }

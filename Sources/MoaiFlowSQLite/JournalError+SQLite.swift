@@ -13,7 +13,7 @@ extension JournalError {
       return
     }
     if error is RowDecodingError {
-      self = .damaged("\(path) is damaged: a row holds something else than its table says")
+      self = .damaged("\(path) is damaged: a row does not match its table's schema")
       return
     }
     guard let error = error as? DatabaseError else {
@@ -29,7 +29,7 @@ extension JournalError {
     case .SQLITE_TOOBIG: self = .invalid("the data is too large for \(path): \(reason)")
     // It says no more than that the file cannot be opened.
     case .SQLITE_CANTOPEN where path.utf8.count > 400:
-      self = .invalid("\(path) is too long: SQLite takes some 500 bytes, counted from the root")
+      self = .invalid("\(path) is too long: SQLite limits absolute paths to about 500 bytes")
     case .SQLITE_BUSY, .SQLITE_LOCKED: self = .failed("\(path) is locked by another program: \(reason)")
     // The index of the log could not be made as long as it has to be.
     case .SQLITE_IOERR where error.extendedResultCode == .SQLITE_IOERR_SHMSIZE: self = .full(path)

@@ -16,7 +16,7 @@ enum PastEpochRows {
     } row: { row in
       guard row.isInteger(0), row.isInteger(1) else {
         throw DatabaseError(
-          resultCode: .SQLITE_CORRUPT, message: "a past epoch of swarm \"\(swarm.name)\" is no number")
+          resultCode: .SQLITE_CORRUPT, message: "a past epoch of swarm \"\(swarm.name)\" is not a number")
       }
       epochs.append(PastEpoch(Epoch(UInt64(bitPattern: row.int64(0))), last: row.int64(1)))
       return true

@@ -74,7 +74,8 @@ enum RecordRows {
       try $0.bind((pack ?? position)?.id ?? [], at: 3)
     } row: { row in
       guard let table = UInt8(exactly: row.int64(0)) else {
-        throw JournalError.damaged("\(path): a checkpoint record of swarm \"\(swarm.name)\" is in no table")
+        throw JournalError.damaged(
+          "\(path): a checkpoint record of swarm \"\(swarm.name)\" belongs to an unknown table")
       }
       let record = CheckpointRecord(table: table, id: row.bytes(1), bytes: row.bytes(4))
       let version = row.int64(2)

@@ -20,7 +20,7 @@ public final class SQLiteJournal: Journal {
   public var isReadOnly: Bool { file.isReadOnly }
 
   public func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {
-    guard !entries.isEmpty else { throw .invalid("an append must have entries") }
+    guard !entries.isEmpty else { throw .invalid("an append must contain at least one entry") }
     for entry in entries { try EntryRows.checkSize(entry) }
     return try await file.writer().append(entries, to: swarm)
   }

@@ -18,7 +18,7 @@ extension SQLiteStore {
     let collection: SQLiteStore
     do { collection = try await SQLiteStore(folder: folder) } catch {
       // The folder belongs to somebody who makes the same backup.
-      if case .locked = error { throw .failed("\(path) is already being made") }
+      if case .locked = error { throw .failed("\(path) is already being created") }
       try? FileManager.default.removeItem(atPath: folder)
       throw error
     }

@@ -54,7 +54,7 @@ enum SwarmRows {
       sql: "INSERT INTO swarm (name, epoch, horizon, horizonChecksum) VALUES (?, ?, 0, 0)",
       arguments: [draftName(epoch), Int64(bitPattern: epoch.rawValue)])
     guard db.lastInsertedRowID <= Place.largestSwarm else {
-      throw JournalError.full("\(Place.largestSwarm) swarms were created, which is as many as fit")
+      throw JournalError.full("the limit of \(Place.largestSwarm) created swarms has been reached")
     }
     let row = SwarmRow(id: db.lastInsertedRowID, name: name, epoch: epoch)
     try setHorizon(Tail(head: floor, link: EntryChecksum.root(of: epoch)), of: row, in: db)
@@ -112,7 +112,7 @@ enum SwarmRows {
     } row: { row in
       let name = row.text(1)
       guard name == draftName(Epoch(UInt64(bitPattern: row.int64(2)))) else {
-        throw JournalError.damaged("\(path): a swarm has the name \"\(name)\"")
+        throw JournalError.damaged("\(path): a swarm has the invalid name \"\(name)\"")
       }
       drafts.append(row.int64(0))
       return true

@@ -22,6 +22,6 @@ extension BlobStore {
       }
     }
     return .failed(
-      "the engine has lost the log \(epoch) of swarm \"\(swarm)\"; restore it there from a backup, or delete the swarm")
+      "the storage backend has lost log \(epoch) of swarm \"\(swarm)\"; restore the swarm from a backup, or delete it")
   }
 }

@@ -74,7 +74,7 @@ struct Frame: Sendable, Hashable {
     }
     let end = reader.offset
     guard try reader.fixed64("hash of the head") == Frame.hash(Array(bytes[..<end])) else {
-      throw reader.failure(.malformed("the head is not what was written"), "hash of the head")
+      throw reader.failure(.malformed("the frame header does not match its checksum"), "hash of the head")
     }
     var start = reader.offset
     entries = []

@@ -226,7 +226,7 @@ actor FrameTail {
       // Whoever answered does not know yet what others do.
       guard ContinuousClock.now - begun < .seconds(10), !Task.isCancelled else {
         throw .failed(
-          "the engine says that there are entries behind revision \(place.revision), and does not show them")
+          "the storage backend reports entries after revision \(place.revision) but does not return them")
       }
       try? await Task.sleep(for: .milliseconds(5))
     }
@@ -272,7 +272,7 @@ actor FrameTail {
     guard agrees(frame.known) else {
       failure = .corrupt(
         revision: place.revision + 1,
-        "frame \(place.sequence + 1) was written by who had counted other entries before it")
+        "the writer of frame \(place.sequence + 1) counted a different number of entries before it")
       return false
     }
     let taken = Taken(start: place, frame: frame, time: time)

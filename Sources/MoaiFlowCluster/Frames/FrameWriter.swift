@@ -64,7 +64,7 @@ actor FrameWriter {
 
   /// Appends as many of the entries as a frame holds, one at least.
   func append(_ entries: [Frame.Entry]) async throws(JournalError) -> Appended {
-    guard !entries.isEmpty else { throw .invalid("an append must have entries") }
+    guard !entries.isEmpty else { throw .invalid("an append must contain at least one entry") }
     try await enter()
     guard !isClosed else {
       leave()
@@ -103,7 +103,10 @@ actor FrameWriter {
   nonisolated func refusal(ofBytes count: Int) -> JournalError? {
     guard Frame.overhead + 24 + count > store.blobLimit else { return nil }
     return .invalid(
-      "an entry of \(count) bytes is more than the engine takes, which is \(store.blobLimit) bytes; 'max_payload' of its servers sets that"
+      """
+      an entry of \(count) bytes exceeds the storage backend's limit of \(store.blobLimit) bytes; raise \
+      'max_payload' on the NATS servers
+      """
     )
   }
 
@@ -126,9 +129,9 @@ actor FrameWriter {
     } catch .noSuchSwarm {
       throw .noSuchSwarm(swarm)
     } catch {
-      throw .uncertain("it is stored, and its revision is not known: \(error)")
+      throw .uncertain("the write was stored, but its revision is unknown: \(error)")
     }
-    throw .uncertain("it is stored, and its revision is not known")
+    throw .uncertain("the write was stored, but its revision is unknown")
   }
 
   /// Sends a frame until there is an answer that tells what became of it.
@@ -136,7 +139,8 @@ actor FrameWriter {
     let begun = ContinuousClock.now
     // Whether an earlier attempt may be in, or get in; and whether anybody can have got it.
     var (isOpen, isHeard) = (forEver, forEver)
-    var reason = "the servers do not confirm it; most of them must run, and reach each other"
+    var reason =
+      "the servers did not confirm the write; a majority of them must be running and able to reach each other"
     var tried = 0
     var lacksEntries = false
     while !isClosed,
@@ -149,7 +153,7 @@ actor FrameWriter {
       case .stored(let sequence, let time): return stored(sequence, time)
       case .lastIsAt(let sequence) where sequence > last:
         guard isOpen else {
-          let error = JournalError.failed("another process writes under the name of this one")
+          let error = JournalError.failed("another process is writing with this process's writer name")
           failure = error
           return .failure(error)
         }
@@ -157,15 +161,16 @@ actor FrameWriter {
       case .lastIsAt(let sequence) where sequence > 0:
         // A trim takes the earlier ones first. Who answers may be cut off from the others, and catch up.
         reason = """
-          the engine has lost entries of swarm "\(swarm)" that it had acknowledged: this process's last ones stood at \(last) in the log \
-          \(epoch), and it shows none behind \(sequence); bring back the servers that have them, or move a backup to new ones
+          the storage backend has lost acknowledged entries of swarm \"\(swarm)\": this process last wrote at \
+          sequence \(last) of log \(epoch), but the servers have none of its entries after \(sequence); bring back \
+          the servers that have them, or restore a backup to new servers
           """
         if isBehind, !forEver, !isOpen { return .failure(.failed(reason)) }
       case .lastIsAt:
         // Its last frame was trimmed, and with it perhaps an earlier attempt: then only who reads on can tell.
         last = 0
         guard isOpen, !forEver else { continue }
-        return .failure(.uncertain("\(reason); then what this process had stored was trimmed"))
+        return .failure(.uncertain("\(reason); then this process's earlier writes were trimmed"))
       case .isUnderWay: (isOpen, isHeard) = (true, true)
       case .unknown(let what):
         (isOpen, isHeard) = (true, true)
@@ -244,7 +249,7 @@ actor FrameWriter {
       let begun = since ?? .now
       since = begun
       guard ContinuousClock.now - begun < .seconds(FrameWriter.doubtLimit) else {
-        throw .failed("it is not known yet what became of an earlier append: \(doubt)")
+        throw .failed("the outcome of an earlier append is still unknown: \(doubt)")
       }
       await MoaiFlowCluster.pause(milliseconds: FrameWriter.pause)
     }

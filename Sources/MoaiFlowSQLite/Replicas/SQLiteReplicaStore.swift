@@ -51,12 +51,12 @@ public final class SQLiteReplicaStore: ReplicaStore {
       try RawStatement(db, "SELECT kind, id, bytes, checksum FROM record ORDER BY kind, id").query { _ in
       } row: { row in
         guard let table = UInt8(exactly: row.int64(0)) else {
-          throw JournalError.damaged("\(path): a record is in no table")
+          throw JournalError.damaged("\(path): a record belongs to an unknown table")
         }
         let record = StoredRecord(.init(table: table, id: row.bytes(1)), row.bytes(2))
         guard record.checksum == row.int64(3) else {
           throw JournalError.damaged(
-            "\(path): the record \(record.position) has another checksum than it was stored with")
+            "\(path): the record \(record.position) does not match its checksum")
         }
         records.append(record)
         return true
@@ -142,7 +142,7 @@ public final class SQLiteReplicaStore: ReplicaStore {
     }
     try db.execute(sql: "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA fullfsync = ON")
     guard try Int.fetchOne(db, sql: "PRAGMA synchronous") == 2 else {
-      throw JournalError.failed("\(path): SQLite did not take synchronous = FULL")
+      throw JournalError.failed("\(path): cannot set SQLite to synchronous = FULL")
     }
     guard isNew else { return }
     try db.inTransaction(.immediate) {
