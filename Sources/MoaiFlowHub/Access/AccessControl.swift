@@ -39,7 +39,7 @@ final class AccessControl: Sendable {
     do { tokens = try file?.read() } catch { throw HubConfigurationError("\(error)") }
     guard !isExposed || tokens != nil else {
       let advice =
-        file.map { "make one with 'moai-flow token create --role admin \($0.option)'" } ?? "name a file of tokens"
+        file.map { "make one with 'moai-flow token create --role admin \($0.option)'" } ?? "specify a token file"
       throw HubConfigurationError(
         "other machines can reach \(configuration.host), but there is no token; \(advice), or listen on 127.0.0.1")
     }
@@ -73,7 +73,7 @@ final class AccessControl: Sendable {
     guard parts.count == 2, parts[0].lowercased() == "bearer", let secret = TokenSecret(parts[1]) else {
       throw .unauthorized(
         field.lowercased().hasPrefix("bearer moai_")
-          ? "this is not a whole token; copy all of it, or make a new one with 'moai-flow token create'"
+          ? "the token is incomplete; copy all of it, or create a new one with 'moai-flow token create'"
           : "Authorization must have the form: Bearer moai_…")
     }
     guard let token = token(secret.id), secret.matches(token.hash) else {
@@ -128,18 +128,18 @@ final class AccessControl: Sendable {
       let read = try file.read()
       if read == nil, isExposed || !isOpen {
         logger.error(
-          "the token file is gone; the hub lets no caller in until it is back, or the hub is started again",
+          "the token file is missing; the hub rejects all callers until the file is restored or the hub is restarted",
           metadata: ["file": "\(file.path)"])
         tokens = .needed([:])
-        trouble = "the hub's list of tokens is gone; its log says more"
+        trouble = "the hub's token file is missing; see the hub's log for details"
       } else {
         tokens = read.map { AccessControl.needed($0) } ?? .notNeeded
         logger.notice("tokens were read", metadata: ["file": "\(file.path)", "count": "\(read?.count ?? 0)"])
       }
     } catch {
-      logger.error("the tokens cannot be read; the hub lets no caller in", metadata: ["error": "\(error)"])
+      logger.error("cannot read the tokens; the hub rejects all callers", metadata: ["error": "\(error)"])
       tokens = .needed([:])
-      trouble = "the hub cannot read its list of tokens; its log says why"
+      trouble = "the hub cannot read its tokens; see the hub's log for the cause"
     }
     contents.withLock { contents in
       contents.stamp = stamp

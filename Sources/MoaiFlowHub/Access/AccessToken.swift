@@ -74,7 +74,7 @@ public struct TokenGrant: Sendable {
     case .agent where agent == nil:
       throw WireError(place.appending("agent"), "the role agent needs a name, or a pattern like worker-*")
     case .host where agent == nil || isPattern:
-      throw WireError(place.appending("agent"), "a host must have a name of its own, without stars")
+      throw WireError(place.appending("agent"), "a host needs an exact name, without * wildcards")
     case .admin where isPattern:
       throw WireError(place.appending("agent"), "an admin cannot have a pattern: it can write as any agent")
     default: break

@@ -26,7 +26,7 @@ enum Caller: Sendable {
   /// - Parameter swarm: nil: all of them.
   func require(_ swarm: SwarmName?) throws(Problem) {
     guard let token, let own = token.swarm, own != swarm else { return }
-    throw Problem(.forbidden, "forbidden", "the token is for the swarm \(own)")
+    throw Problem(.forbidden, "forbidden", "the token is only valid for the swarm \(own)")
   }
 
   func sees(_ swarm: SwarmName) -> Bool {
@@ -51,7 +51,7 @@ enum Caller: Sendable {
   func author(orOperator named: AgentID?) throws(Problem) -> Author {
     if named == nil, token.map({ $0.role == .admin }) ?? true { return .operator }
     guard let author = try author(named: named) else {
-      throw .invalid("/agent_id", "the field is missing: the token stands for several agents")
+      throw .invalid("/agent_id", "the field is required because the token is valid for several agents")
     }
     return author
   }

@@ -48,20 +48,25 @@ actor SharedSettings {
   private func log(_ setting: HubSetting, in note: SettingsNote, holding value: StateValue) {
     var metadata: Logger.Metadata = ["setting": "\(setting.rawValue)", "value": "\(value)"]
     guard let named = note[setting] else {
-      return logger.notice("no hub names a setting any more, so its default holds", metadata: metadata)
+      return logger.notice("no hub specifies this setting any more, so the default applies", metadata: metadata)
     }
     // As JSON: what another process has written stays one line of text.
     metadata["named_by"] = "\(StateValue(named.hub))"
     if named.value != value {
       metadata["named"] = "\(named.value)"
-      logger.warning("this hub cannot use a setting of another one, and keeps its own; upgrade it", metadata: metadata)
+      logger.warning(
+        "this hub does not support a setting from another hub and keeps its own value; upgrade this hub",
+        metadata: metadata)
     } else if own.named.contains(setting), own.values[setting] != value {
       metadata["own"] = "\(own.values[setting])"
       logger.warning(
-        "a hub that started later names another value, which holds here, too; give all hubs the same one",
+        """
+        a hub that started later set a different value, which now applies to this hub too; configure all hubs with \
+        the same value
+        """,
         metadata: metadata)
     } else {
-      logger.notice("a setting holds at all hubs", metadata: metadata)
+      logger.notice("a setting now applies to all hubs", metadata: metadata)
     }
   }
 }

@@ -26,7 +26,9 @@ struct AgentStream: Sendable {
     }
     let since: Cursor?
     if let last = request.headers[.lastEventID] {
-      guard let cursor = Cursor(last) else { throw Problem.invalid("/Last-Event-ID", "must be an id of this stream") }
+      guard let cursor = Cursor(last) else {
+        throw Problem.invalid("/Last-Event-ID", "must be an event id from this stream")
+      }
       since = cursor
     } else {
       since = nil

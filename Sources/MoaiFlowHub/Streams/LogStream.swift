@@ -20,7 +20,7 @@ struct LogStream: Sendable {
     let since: RevisionReference?
     if let last = request.headers[.lastEventID] {
       since = RevisionReference(last)
-      if since == nil { throw Problem.invalid("/Last-Event-ID", "must be an id of this stream") }
+      if since == nil { throw Problem.invalid("/Last-Event-ID", "must be an event id from this stream") }
     } else {
       since = try request.query.reference("since")
     }

@@ -246,8 +246,8 @@ actor HubSwarms {
       let end = Timestamp(milliseconds: options.wallMilliseconds() + (leads[name] ?? 0))
       logger.warning(
         """
-        the time of a swarm is ahead of this machine's clock: until that has caught up, leases and votes may last too long, and what is due \
-        1h from now may be due at once
+        a swarm's journal time is ahead of this machine's clock; until the clock catches up, leases and votes may \
+        last too long, and something scheduled for 1h from now may be due immediately
         """, metadata: ["swarm": "\(name)", "until": "\(end.rfc3339)"])
     }
     return news
@@ -397,7 +397,7 @@ actor HubSwarms {
     } catch {
       throw Problem(error)
     }
-    throw Problem(.notImplemented, "not_supported", "this engine cannot make copies")
+    throw Problem(.notImplemented, "not_supported", "this storage backend does not support backups")
   }
 
   /// Whether none can be opened any more, because they or the store were closed.

@@ -107,10 +107,10 @@ struct StorageHealth {
     default:
       isOnServers
         ? """
-        the servers that keep the swarms take no writes: most of them must run, know this hub's password, and have room; what is current \
-        can still be read, and the hub's log says why
+        the NATS servers are not accepting writes: a majority must be running, accept this hub's credentials and \
+        have free disk space; current state is still readable; see the hub's log for the cause
         """
-        : "writes do not reach the disk; reads still work, and the hub's log says why"
+        : "writes to disk are failing, but reads still work; see the hub's log for the cause"
     }
   }
 }
@@ -142,7 +142,7 @@ final class StorageWatch: Sendable {
     switch news {
     case .began(let error):
       logger.error(
-        "writes fail; what is current can still be read, and the hub tries to write again",
+        "writes are failing; current state is still readable, and the hub keeps trying to write",
         metadata: ["error": "\(error)"])
     case .ended(let milliseconds):
       logger.notice("writes succeed again", metadata: ["after_ms": "\(milliseconds)"])
