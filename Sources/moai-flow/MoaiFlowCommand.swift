@@ -29,18 +29,38 @@ struct MoaiFlowCommand: AsyncParsableCommand {
         3  Storage error: the folder is in use, read-only, damaged or full.
       """,
     version: Release.version,
-    subcommands: [
-      InitCommand.self, DoctorCommand.self, HookCommand.self,
-      Demo.self, DemoAgent.self, Serve.self, OpenCommand.self, Token.self,
-      Resolve.self, State.self, Memory.self, Swarms.self,
-      Agents.self, CatchUpCommand.self, WaitCommand.self, TopologyCommand.self, Tasks.self, Send.self, Inbox.self,
-      ReserveCommand.self, ReleaseCommand.self, ReservationsCommand.self, GuardCommand.self,
-      AskCommand.self, QuestionsCommand.self, AnswerCommand.self, Propose.self, VoteCommand.self, Proposals.self,
-      Replicas.self, MCPCommand.self, WhereCommand.self,
-      Log.self, Check.self, Skip.self,
-      BackupCommand.self, RestoreCommand.self, MoveCommand.self, Export.self, Import.self,
-      DeveloperTools.Bench.self, DeveloperTools.BenchHello.self, DeveloperTools.Crash.self,
-      DeveloperTools.ChildWriter.self,
+    groupedSubcommands: [
+      CommandGroup(
+        name: "Setup",
+        subcommands: [
+          InitCommand.self, DoctorCommand.self, OpenCommand.self, Demo.self, WhereCommand.self, MCPCommand.self,
+          HookCommand.self, DemoAgent.self,
+        ]),
+      CommandGroup(
+        name: "Task and agent",
+        subcommands: [Tasks.self, Agents.self, CatchUpCommand.self, WaitCommand.self, TopologyCommand.self]),
+      CommandGroup(
+        name: "Reservation",
+        subcommands: [ReserveCommand.self, ReleaseCommand.self, ReservationsCommand.self, GuardCommand.self]),
+      CommandGroup(
+        name: "Shared state",
+        subcommands: [State.self, Memory.self, Log.self, Replicas.self, Resolve.self]),
+      CommandGroup(
+        name: "Message and vote",
+        subcommands: [
+          Send.self, Inbox.self, AskCommand.self, QuestionsCommand.self, AnswerCommand.self, Propose.self,
+          VoteCommand.self, Proposals.self,
+        ]),
+      CommandGroup(
+        name: "Hub",
+        subcommands: [Serve.self, Token.self, Swarms.self]),
+      CommandGroup(
+        name: "Maintenance",
+        subcommands: [
+          BackupCommand.self, RestoreCommand.self, Export.self, Import.self, MoveCommand.self, Check.self, Skip.self,
+          DeveloperTools.Bench.self, DeveloperTools.BenchHello.self, DeveloperTools.Crash.self,
+          DeveloperTools.ChildWriter.self,
+        ]),
     ])
 
   static func main() async {
