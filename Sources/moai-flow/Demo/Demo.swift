@@ -58,7 +58,7 @@ struct Demo: AsyncParsableCommand {
     do {
       try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
       if engine == .nats {
-        stage.title("three hubs as one, every total checked at the end", folder: folder)
+        stage.title("a cluster of three hubs, every total checked at the end", folder: folder)
         defer { try? FileManager.default.removeItem(atPath: folder) }
         try await DemoCluster(agents: agents, seconds: seconds, folder: folder).run(stage, ledger)
         if !ledger.report(on: stage, after: start.duration(to: .now)) { throw ExitCode.failure }
@@ -87,11 +87,11 @@ struct Demo: AsyncParsableCommand {
 
   /// The journal that the hub leaves behind, from its first entry to its last.
   private func audit(_ hub: DemoHub, _ folder: String, _ ledger: DemoLedger) async throws {
-    ledger.check("hub: ended when told to, exit code", Int(hub.terminate()), equals: 0)
+    ledger.check("hub: exit code after SIGTERM", Int(hub.terminate()), equals: 0)
     let store = try await SQLiteStore(readingFrom: folder)
     let problems = await JournalAudit(of: try await store.open(.default)).problems
     try await store.close()
-    ledger.check("journal: entries or checkpoints that are off", problems.count, equals: 0)
+    ledger.check("journal: damaged entries or checkpoints", problems.count, equals: 0)
     if keep { try hub.restart() }
   }
 
@@ -103,7 +103,7 @@ struct Demo: AsyncParsableCommand {
     hub.keep()
     let state = "\(hub.url)/v1/swarms/default"
     stage.hints([
-      "open \(hub.url)/ in a browser: who did what, and how each value came about",
+      "open \(hub.url)/ in a browser to see the dashboard",
       "curl '\(state)/state?include=value&limit=5'",
       "curl \(state)/state/demo%2Flimits/explain",
       "curl -X POST \(state)/state/demo%2Frequests/ops -H 'Content-Type: application/json' \\",

@@ -20,7 +20,7 @@ struct DemoBooks {
     let tasks = try await swarm.state.read("demo/tasks")?.value
     ledger.check("\(place)set: every element added", tasks?.arrayValue?.count ?? 0, equals: added.count)
     ledger.check(
-      "\(place)set: exactly those", isTrue: tasks == .array(added), tasks == .array(added) ? "equal" : "different")
+      "\(place)set: elements match", isTrue: tasks == .array(added), tasks == .array(added) ? "equal" : "different")
     var (lostFields, lostRegisters) = (0, 0)
     let config = try await swarm.state.read("demo/config")?.value
     for book in writers {
@@ -29,7 +29,7 @@ struct DemoBooks {
       guard let own = book["own"], !own.isNull else { continue }
       if try await swarm.state.read("demo/status/\(name)")?.value != own { lostRegisters += 1 }
     }
-    ledger.check("\(place)map: fields that are not their last write", lostFields, equals: 0)
-    ledger.check("\(place)registers that are not their last write", lostRegisters, equals: 0)
+    ledger.check("\(place)map: fields with a lost write", lostFields, equals: 0)
+    ledger.check("\(place)registers with a lost write", lostRegisters, equals: 0)
   }
 }

@@ -15,7 +15,7 @@ struct DemoCluster {
     let hubs = try (1...3).map { try DemoHub(folder: "\(folder)/hub-\($0)", engine: servers.engine) }
     for hub in hubs { stage.note("hub \(hub.url)") }
 
-    stage.scene("\(agents) processes write at three hubs; one hub and one server are killed")
+    stage.scene("\(agents) processes write to three hubs; one hub and one server are killed")
     let start = ContinuousClock.now
     let writers = try (0..<agents).map { number in
       // Each begins at another hub, and knows all.
@@ -29,7 +29,7 @@ struct DemoCluster {
     }
     try await after(0.2, "hub 1: SIGKILL") { hubs[0].killHard() }
     try await after(0.4, "server 1: SIGKILL") { servers.killHard(0) }
-    try await after(0.7, "both are started again") {
+    try await after(0.7, "both are restarted") {
       try servers.restart(0)
       try hubs[0].restart()
     }
@@ -47,6 +47,6 @@ struct DemoCluster {
       _ = try await swarm.answer(.status, atLeast: Freshness(atLeast: .revision(head), within: .seconds(30)))
       try await DemoBooks(writers: books).check(swarm, at: "hub \(number + 1): ", ledger)
     }
-    for hub in hubs { ledger.check("hub: ended when told to, exit code", Int(hub.terminate()), equals: 0) }
+    for hub in hubs { ledger.check("hub: exit code after SIGTERM", Int(hub.terminate()), equals: 0) }
   }
 }

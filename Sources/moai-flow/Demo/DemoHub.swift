@@ -34,7 +34,7 @@ final class DemoHub {
     let text = (try? process.readLine(timeout: .seconds(120))) ?? ""
     guard let port = text.split(separator: ":").last.flatMap({ Int($0) }) else {
       process.stop()
-      throw DemoFailure("the hub did not start: it said \"\(text)\"")
+      throw DemoFailure("the hub did not start; its output was \"\(text)\"")
     }
     return (process, port)
   }

@@ -41,8 +41,8 @@ final class DemoLedger: Sendable {
     let seconds = "\((duration.seconds * 10).rounded() / 10) s"
     stage.verdict(
       wrong == 0
-        ? "All \(all.count) checks hold: every acknowledged write is there. (\(seconds))"
-        : "\(wrong) of \(all.count) checks are off.", isRight: wrong == 0)
+        ? "All \(all.count) checks passed: no acknowledged write was lost. (\(seconds))"
+        : "\(wrong) of \(all.count) checks failed.", isRight: wrong == 0)
     return wrong == 0
   }
 

@@ -33,7 +33,7 @@ final class DemoProcess {
       let bytes = try process.readToEnd(timeout: .seconds(3_600))
       let status = process.wait(timeout: .seconds(10)) ?? -1
       guard status == 0, let json = try? JSONParser().parse(bytes) else {
-        throw DemoFailure("\(name) ended with \(status): \(String(decoding: bytes, as: UTF8.self))")
+        throw DemoFailure("\(name) exited with code \(status): \(String(decoding: bytes, as: UTF8.self))")
       }
       return json
     }.value

@@ -46,7 +46,7 @@ final class DemoServers {
     let end = ContinuousClock.now + .seconds(20)
     while let awaited = ports.indices.first(where: { !LocalPort.isServed(ports[$0]) }) {
       guard processes[awaited].isRunning, ContinuousClock.now < end else {
-        throw DemoFailure("nats-server does not start: \(lastWords(of: awaited))")
+        throw DemoFailure("nats-server did not start: \(lastWords(of: awaited))")
       }
       Thread.sleep(forTimeInterval: 0.02)
     }
@@ -65,7 +65,7 @@ final class DemoServers {
 
   private func lastWords(of index: Int) -> String {
     let text = String(decoding: FileManager.default.contents(atPath: log(of: index)) ?? Data(), as: UTF8.self)
-    return text.split(whereSeparator: \.isNewline).last.map { String($0).harmless } ?? "it does not say why"
+    return text.split(whereSeparator: \.isNewline).last.map { String($0).harmless } ?? "its log is empty"
   }
 
   private func start(_ index: Int) throws -> ChildProcess {
@@ -92,6 +92,6 @@ final class DemoServers {
       found.append(port)
       if found.count == count { return found }
     }
-    throw DemoFailure("this machine has no \(count) free ports from 20000 to 32767; end some of its servers")
+    throw DemoFailure("cannot find \(count) free ports between 20000 and 32767; free some ports and try again")
   }
 }

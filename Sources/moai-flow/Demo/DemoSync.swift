@@ -8,7 +8,7 @@ struct DemoSync {
   private static let patience = Duration.seconds(30)
 
   func run(on hub: DemoHub, _ stage: DemoStage, _ ledger: DemoLedger) async throws {
-    stage.scene("A full sync: four processes are asked, one does not answer")
+    stage.scene("Full sync: four agents are asked for their state, and one does not respond")
     let swarm = try HubClient(hub.url).swarm()
     let key = "demo/plan"
     try await swarm.join(as: "planner").state.set(key, to: ["step": "draft"], type: .map)
@@ -27,10 +27,10 @@ struct DemoSync {
       guard start.duration(to: .now) < DemoSync.patience else { throw DemoFailure("the agents opened no sessions") }
     }
     let report = try await synchronize(key, in: swarm, timeout: .milliseconds(300), quorum: nil)
-    stage.line("answered", report.responders.map(\.description).sorted().joined(separator: ", "))
+    stage.line("responded", report.responders.map(\.description).sorted().joined(separator: ", "))
     for (agent, reason) in report.missing { stage.line("missing", "\(agent): \(reason)") }
     stage.line("merged by the key's type", DemoLedger.text(report.result?.value))
-    ledger.check("full sync: answers of 4, quorum 3", report.responders.count, equals: 3)
+    ledger.check("full sync: responses (4 asked, quorum 3)", report.responders.count, equals: 3)
     ledger.check("full sync: merged", report.result?.value, equals: ["step": "checked", "title": "Moai"])
   }
 

@@ -13,7 +13,7 @@ struct DemoUseCases {
 
   /// Alice writes a whole map back that she read before Bob changed it.
   private func staleWrite(_ swarm: HubSwarm, _ stage: DemoStage, _ ledger: DemoLedger) async throws {
-    stage.scene("A stale whole-value write keeps what it did not touch")
+    stage.scene("A write based on a stale read keeps another agent's change")
     let alice = try swarm.join(as: "alice")
     let bob = try swarm.join(as: "bob")
     let key = "demo/profile"
@@ -25,12 +25,12 @@ struct DemoUseCases {
     try await alice.state.set(key, to: ["colour": "blue", "retries": 3], base: read?.cursor)
     let after = try await swarm.state.read(key)?.value
     stage.line("alice writes blue, no debug", DemoLedger.text(after))
-    stage.note("bob's 5 stays: alice had not changed that field")
+    stage.note("bob's 5 is kept, because alice did not change that field")
     ledger.check("stale write: both changes are there", after, equals: ["colour": "blue", "retries": 5])
   }
 
   private func originalUseCases(_ swarm: HubSwarm, _ stage: DemoStage, _ ledger: DemoLedger) async throws {
-    stage.scene("A task queue, a request counter, a configuration: two agents each")
+    stage.scene("Two agents share a task queue, a request counter and a configuration")
     let one = try swarm.join(as: "worker-1")
     let two = try swarm.join(as: "worker-2")
     for task in ["task-1", "task-2"] { try await one.state.add(.string(.init(task)), to: "demo/queue") }
@@ -38,7 +38,7 @@ struct DemoUseCases {
     try await one.state.add("task-3", to: "demo/queue")
     try await two.state.remove("task-1", from: "demo/queue", base: seen)
     let queue = try await swarm.state.read("demo/queue")?.value
-    stage.line("queue, adds and remove cross", DemoLedger.text(queue))
+    stage.line("queue: concurrent add, remove", DemoLedger.text(queue))
     ledger.check("task queue", queue, equals: ["task-2", "task-3"])
 
     try await one.state.increment("demo/served", by: 100)
@@ -55,7 +55,7 @@ struct DemoUseCases {
   }
 
   private func agentThatWasAway(_ swarm: HubSwarm, _ stage: DemoStage, _ ledger: DemoLedger) async throws {
-    stage.scene("An agent was away and takes only what changed")
+    stage.scene("Delta sync: an agent reconnects and fetches only what changed")
     var mirror = StateMirror()
     let copied = try await catchUp(&mirror, in: swarm)
     let busy = try swarm.join(as: "busy")
@@ -67,13 +67,13 @@ struct DemoUseCases {
     try await busy.state.delete("demo/queue")
     let missed = try await catchUp(&mirror, in: swarm)
     let whole = try await fullCopy(of: swarm)
-    stage.line("its first copy", "\(copied.keys) keys, \(copied.bytes.grouped) bytes")
-    stage.line("after 151 writes, the delta", "\(missed.keys) keys, \(missed.bytes.grouped) bytes")
+    stage.line("initial copy", "\(copied.keys) keys, \(copied.bytes.grouped) bytes")
+    stage.line("delta after 151 writes", "\(missed.keys) keys, \(missed.bytes.grouped) bytes")
     stage.line("a full copy instead", "\(whole.values.count) keys, \(whole.bytes.grouped) bytes")
     ledger.check(
-      "away agent: its copy is the state", isTrue: mirror.values == whole.values,
+      "delta sync: copy matches the hub", isTrue: mirror.values == whole.values,
       mirror.values == whole.values ? "equal" : "different")
-    ledger.check("away agent: delta is smaller", isTrue: missed.bytes < whole.bytes, "\(missed.bytes) bytes")
+    ledger.check("delta sync: smaller than a full copy", isTrue: missed.bytes < whole.bytes, "\(missed.bytes) bytes")
   }
 
   /// Brings a mirror up to date, page by page; counts what came.

@@ -12,7 +12,7 @@ struct DemoVotes {
   private let electorate = [("expert", "for", 5), ("junior-1", "against", 1), ("junior-2", "against", 1)]
 
   func run(on hub: DemoHub, _ stage: DemoStage, _ ledger: DemoLedger) async throws {
-    stage.scene("Votes: by weight, out of time, and about what has changed")
+    stage.scene("Votes: a weighted vote, a timeout, and a stale proposal")
     let swarm = try HubClient(hub.url).swarm()
     let voters = try electorate.map { name, vote, weight in
       try DemoProcess(
@@ -53,10 +53,10 @@ struct DemoVotes {
       onApproval: proposal("2.1", for: key))
     let (end, verdict) = try await decision(of: id, in: swarm)
     stage.line("by weight", "\(verdict.tally.votesFor) for, the juniors against: \(verdict.decision.rawValue)")
-    ledger.check("votes: two heads are outweighed", StateValue(verdict.decision.rawValue), equals: "approved")
+    ledger.check("votes: the expert outweighs two juniors", StateValue(verdict.decision.rawValue), equals: "approved")
     let written = try await swarm.state.read("demo/release")
     ledger.check(
-      "votes: written in the entry that decides", isTrue: written?.value == "2.1" && written?.revision == end.revision,
+      "votes: write is atomic with the decision", isTrue: written?.value == "2.1" && written?.revision == end.revision,
       DemoLedger.short(written?.value))
   }
 
@@ -73,8 +73,8 @@ struct DemoVotes {
     guard let last else { return }
     let (_, verdict) = try await decision(of: last, in: swarm)
     let settled = try await swarm.state.read("demo/colour")?.value
-    stage.line("nobody votes in time", "\(verdict.decision.rawValue), the newest proposal holds")
-    ledger.check("votes: out of time", StateValue(verdict.decision.rawValue), equals: "timeout")
+    stage.line("nobody votes in time", "\(verdict.decision.rawValue), the newest proposal wins")
+    ledger.check("votes: decision without any votes", StateValue(verdict.decision.rawValue), equals: "timeout")
     ledger.check("votes: settled by last write wins", settled, equals: "blue")
   }
 

@@ -14,7 +14,7 @@ struct DemoWork {
   private let patience = Duration.seconds(30)
 
   func run(on hub: DemoHub, _ stage: DemoStage, _ ledger: DemoLedger) async throws {
-    stage.scene("Tasks are divided; one worker is killed, one stops dead and comes back")
+    stage.scene("Workers share tasks; one is killed, and one stalls past its lease")
     let swarm = try HubClient(hub.url).swarm()
     let boss = try swarm.join(as: DemoWork.boss)
     try await boss.presence.register(.init(heartbeatInterval: 60_000))
@@ -25,8 +25,8 @@ struct DemoWork {
     let held = try await holding("victim", in: swarm)
     let stalled = try await holding("sleeper", in: swarm)
     victim.stop()
-    stage.line("killed with a task", "victim, task \(DemoLedger.text(held.record.specification.payload))")
-    stage.line("stopped with a task", "sleeper, task \(DemoLedger.text(stalled.record.specification.payload))")
+    stage.line("killed while holding a task", "victim, task \(DemoLedger.text(held.record.specification.payload))")
+    stage.line("stalled while holding a task", "sleeper, task \(DemoLedger.text(stalled.record.specification.payload))")
     let workers = try (1...3).map { try DemoProcess("worker-\($0)", ["--part", "work", "--hub", hub.url]) }
     for task in tasks {
       guard try await swarm.tasks.status(of: task, waiting: patience)?.record.state == .completed else {
@@ -42,7 +42,7 @@ struct DemoWork {
       let done = try await worker.result()["done"]?.arrayValue?.count ?? 0
       shares.append("\(worker.name) \(done)")
     }
-    stage.line("done", shares.joined(separator: ", "))
+    stage.line("tasks completed", shares.joined(separator: ", "))
     try await check(held, stalled, late, in: swarm, ledger)
     try await readMail(of: boss, stage, ledger)
   }
@@ -55,26 +55,26 @@ struct DemoWork {
       if let task = page.tasks.first(where: { $0.record.lease?.agent.description == agent }) { return task }
       try await Task.sleep(for: .milliseconds(20))
     }
-    throw DemoFailure("\(agent) took no task within \(patience)")
+    throw DemoFailure("\(agent) claimed no task within \(patience)")
   }
 
   private func check(
     _ held: TaskStatus, _ stalled: TaskStatus, _ late: StateValue, in swarm: HubSwarm, _ ledger: DemoLedger
   ) async throws {
     ledger.check(
-      "tasks: counted by those who did them", try await swarm.state.read("demo/done")?.value, equals: .int(count))
+      "tasks: completions counted by workers", try await swarm.state.read("demo/done")?.value, equals: .int(count))
     let results = try await swarm.state.read("demo/results")?.value.arrayValue ?? []
     ledger.check("tasks: results, each once", results.count, equals: Int(count))
     for (name, task) in [("killed", held), ("stopped", stalled)] {
       let now = try await swarm.tasks.status(of: task.id)?.record
       let isElsewhere = now?.attempt == 2 && now?.result != nil && now?.result != "late"
       ledger.check(
-        "tasks: that of the \(name) was done by another", isTrue: isElsewhere, DemoLedger.short(now?.result))
+        "tasks: \(name) worker's task was reassigned", isTrue: isElsewhere, DemoLedger.short(now?.result))
     }
     ledger.check("fencing: a late write", late["write"], equals: "lease_lost")
     ledger.check("fencing: a late completion", late["complete"], equals: "lease_lost")
     ledger.check(
-      "fencing: what it would have written", isTrue: try await swarm.state.read("demo/late") == nil, "absent")
+      "fencing: value of the late write", isTrue: try await swarm.state.read("demo/late") == nil, "absent")
   }
 
   private func readMail(of boss: HubMember, _ stage: DemoStage, _ ledger: DemoLedger) async throws {
@@ -85,9 +85,9 @@ struct DemoWork {
       told += messages.map(\.body)
       try await boss.messages.acknowledge(messages.map(\.id))
     }
-    stage.line("told to the boss by mail", "\(told.count) messages")
-    ledger.check("mail: one for each task", told.count, equals: Int(count))
-    ledger.check("mail: nothing is left, nothing comes twice", Set(told).count, equals: Int(count))
-    ledger.check("mail: left unread", try await boss.messages.peek().messages.count, equals: 0)
+    stage.line("sent to the boss", "\(told.count) messages")
+    ledger.check("messages: one for each task", told.count, equals: Int(count))
+    ledger.check("messages: none lost or duplicated", Set(told).count, equals: Int(count))
+    ledger.check("messages: left unread", try await boss.messages.peek().messages.count, equals: 0)
   }
 }

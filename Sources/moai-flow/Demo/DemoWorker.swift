@@ -52,7 +52,7 @@ struct DemoWorker {
   /// nothing had happened.
   func stall() async throws -> StateValue {
     guard let lease = try await member.tasks.claim(lease: DemoWork.shortLease, waiting: .seconds(10)).first else {
-      throw Failure(.no, "no task came")
+      throw Failure(.no, "no task became available")
     }
     raise(SIGSTOP)
     let write = WriteRequest(try StateKey("demo/late"), .operations([.assign("by one who had lost the task")]))

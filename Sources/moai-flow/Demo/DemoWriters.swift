@@ -10,7 +10,7 @@ struct DemoWriters {
   let folder: String
 
   func run(on hub: DemoHub, _ stage: DemoStage, _ ledger: DemoLedger) async throws {
-    stage.scene("\(agents) processes write at once; the hub is killed in the middle")
+    stage.scene("\(agents) processes write concurrently; the hub is killed midway")
     let start = ContinuousClock.now
     var writers = try (1...agents).map { number in
       try DemoProcess("agent-\(number)", ["--part", "write", "--hub", hub.url, "--seconds", "\(seconds)"])
@@ -19,7 +19,7 @@ struct DemoWriters {
       writers.append(python)
       stage.line("written in Python", python.name)
     } else {
-      stage.note("python3 or the Python client is not here: all agents are Swift")
+      stage.note("python3 or the Python client was not found, so all agents run in Swift")
     }
     let away = try DemoProcess(
       "traveller",
@@ -41,21 +41,21 @@ struct DemoWriters {
     try await DemoBooks(writers: books, traveller: traveller).check(swarm, ledger)
     let offline = try await swarm.state.read("demo/offline")?.value
     ledger.check(
-      "cut off: what it wrote is in the swarm", offline?.arrayValue?.count ?? 0,
+      "offline: its writes reached the hub", offline?.arrayValue?.count ?? 0,
       equals: traveller["increments"]?.number ?? -1)
     show(traveller, stage, ledger)
   }
 
   private func show(_ traveller: StateValue, _ stage: DemoStage, _ ledger: DemoLedger) {
-    stage.scene("One agent was cut off, wrote on, and came back")
+    stage.scene("One agent went offline, kept writing, and reconnected")
     func number(_ name: String) -> Int { traveller[name]?.number ?? 0 }
-    stage.line("written without a network", "\((number("increments") * 2).grouped) writes")
-    stage.line("sent when it came back", "\(number("sent").grouped) deltas, \(number("bytes_sent").grouped) bytes")
+    stage.line("written offline", "\((number("increments") * 2).grouped) writes")
+    stage.line("sent after reconnecting", "\(number("sent").grouped) deltas, \(number("bytes_sent").grouped) bytes")
     stage.line(
-      "received", "\(number("received").grouped) keys and the answers, \(number("bytes_received").grouped) bytes")
-    ledger.check("cut off: has what the hub has", isTrue: traveller["equal"] == true, "equal")
-    ledger.check("cut off: deltas refused", number("refused"), equals: 0)
-    ledger.check("cut off: every write entered once", number("sent"), equals: number("increments") * 2)
+      "received", "\(number("received").grouped) keys and responses, \(number("bytes_received").grouped) bytes")
+    ledger.check("offline: replica matches the hub", isTrue: traveller["equal"] == true, "equal")
+    ledger.check("offline: deltas rejected", number("refused"), equals: 0)
+    ledger.check("offline: each write applied once", number("sent"), equals: number("increments") * 2)
   }
 }
 
