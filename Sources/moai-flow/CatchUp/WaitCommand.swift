@@ -55,7 +55,7 @@ struct WaitCommand: SwarmCommand {
       let concerns = try await swarm.presence(of: agent).concerns(since: since, key: key, waiting: wait)
       return concerns.kinds.isEmpty ? nil : concerns
     }
-    guard let found else { throw Failure(.no, "nothing came that concerns \(agent)") }
+    guard let found else { throw Failure(.no, "nothing needs the attention of \(agent) yet") }
     if output.json { return try output.write(found.json) }
     try Terminal.write(found.hint)
     Terminal.note("next time --since \(found.cursor)")
@@ -64,7 +64,7 @@ struct WaitCommand: SwarmCommand {
   private func cursor() throws(Failure) -> Cursor? {
     guard let since, !since.isEmpty else { return nil }
     guard let cursor = Cursor(since) else {
-      throw Failure(.usage, "--since must be the cursor of a wait, not \(since.debugDescription)")
+      throw Failure(.usage, "--since must be a cursor printed by 'moai-flow wait', not \(since.debugDescription)")
     }
     return cursor
   }

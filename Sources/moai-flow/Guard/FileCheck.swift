@@ -22,7 +22,7 @@ struct FileCheck {
   }
 
   var refusalWithoutSwarm: String? {
-    policy.refusal(ofUnchecked: "no hub can be asked, and the data folder has no swarm")
+    policy.refusal(ofUnchecked: "no hub is reachable, and the data folder has no swarm")
   }
 
   /// The reason to refuse edits of these files, or nil to allow them.

@@ -109,7 +109,7 @@ struct GuardCommand: AsyncParsableCommand {
       input = try HookChannel.readInput(declared: declared)
       HookChannel.startTimeout { [input] in
         refreshSnapshotInBackground()
-        return input.decision(refusal: policy.refusal(ofUnchecked: "the swarm does not answer in time"))
+        return input.decision(refusal: policy.refusal(ofUnchecked: "timed out waiting for the swarm"))
       }
       refusal = try await ToolCallCheck(input: input, target: target, policy: policy).refusal()
     } catch {

@@ -19,7 +19,7 @@ struct GuardPolicy: Sendable {
 
   func refusal(ofFilesOutsideProjects files: GuardedFiles) -> String? {
     guard isStrict, let path = files.withoutProject.first else { return nil }
-    return refusal(ofUnchecked: "\(StateValue(path).line) is in no project")
+    return refusal(ofUnchecked: "\(StateValue(path).line) is not in a project")
   }
 }
 
@@ -33,5 +33,7 @@ extension ReservedFiles.Conflict {
     return "\(StateValue(file.name).line) is reserved by \(reservation.agent)\(until)\(reason)"
   }
 
-  var refusal: String { "\(summary). Take another file, wait with the tool reserve, or ask \(reservation.agent)." }
+  var refusal: String {
+    "\(summary). Work on another file, wait for it with the reserve tool, or ask \(reservation.agent)."
+  }
 }

@@ -44,7 +44,7 @@ struct HookCommand: AsyncParsableCommand {
       silence = input.context(nil, event: "")
       if moment != .idle {
         HookChannel.startTimeout { [silence] in
-          Terminal.writeError("moai-flow: the swarm does not answer")
+          Terminal.writeError("moai-flow: timed out waiting for the swarm")
           return silence
         }
       }

@@ -41,8 +41,8 @@ struct SessionStart {
       session.client.client == .codex && session.target.namedBy == nil ? try? session.target.namedFolder() : nil
     let place = folder.map { " in \($0.visible)" } ?? ""
     return [
-      "You are \(name) of a swarm\(place), and new there.", overview,
-      "Call the tool catch_up of the server \"swarm\" first.",
+      "You are \(name) of a swarm\(place). You are new to this swarm.", overview,
+      "First call the catch_up tool of the MCP server \"swarm\".",
     ].compactMap(\.self).joined(separator: " ")
   }
 
@@ -62,7 +62,7 @@ struct SessionStart {
     let living = agents.agents.count { $0.standing.health != .failed }
     let tasks = try await swarm.tasks.list(in: .ready, after: nil, limit: 100)
     let others = count(living, agents.next != nil, "other agent is", "other agents are")
-    let ready = count(tasks.tasks.count, tasks.next != nil, "task waits", "tasks wait")
-    return "\(others) there, and \(ready) for an agent."
+    let ready = count(tasks.tasks.count, tasks.next != nil, "task is", "tasks are")
+    return "\(others) active, and \(ready) ready to claim."
   }
 }
