@@ -131,11 +131,11 @@ extension Failure {
     {
       message += "; put a value that begins with a minus last, after --"
     } else if isTooMuch {
-      message += "; a text of several words needs quotes around it"
+      message += "; put quotes around text that contains spaces"
     } else if message.wholeMatch(of: /The value .* is invalid for '--(at|at-least|base|before|if-revision|since) .*/)
       != nil
     {
-      message += "; a revision must be a number, and a cursor a text from an answer, such as 000000000000000e-12"
+      message += "; a revision is a number, and a cursor is a string from earlier output, such as 000000000000000e-12"
     }
     self.init(.usage, message + (help.map { "; see '\($0)'" } ?? ""))
   }

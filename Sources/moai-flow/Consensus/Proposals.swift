@@ -57,7 +57,7 @@ struct ProposalsList: SwarmCommand {
       let page: ProposalPage = try await target.readingSwarm { try await read($0) }
       if output.json { return try output.write(page.json) }
       if !page.proposals.isEmpty { try table(page.proposals).write() }
-      if let next = page.next { Terminal.note("more proposals follow; go on with --after \(next)") }
+      if let next = page.next { Terminal.note("more proposals follow; continue with --after \(next)") }
       return
     }
     let command = self

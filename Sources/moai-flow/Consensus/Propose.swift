@@ -76,7 +76,7 @@ struct Propose: SwarmCommand {
 
   func validate() throws {
     guard at == nil || about != nil else {
-      throw ValidationError("--at needs --about: it is the revision of that key")
+      throw ValidationError("--at needs --about, because it gives the revision of the --about key")
     }
   }
 
@@ -121,7 +121,9 @@ struct Propose: SwarmCommand {
           .usage, "--threshold and --participation can only be combined with --algorithm quorum or weighted")
       }
       guard algorithm == "byzantine" else { return .custom(algorithm) }
-      guard let faults else { throw Failure(.usage, "--algorithm byzantine needs --faults: how many agents may lie") }
+      guard let faults else {
+        throw Failure(.usage, "--algorithm byzantine needs --faults, the number of faulty agents to tolerate")
+      }
       return .byzantine(faults: faults)
     }
   }

@@ -36,7 +36,7 @@ struct OpenCommand: SwarmCommand {
       let folder = try target.namedFolder()
       _ = try await FolderHub(folder: folder, token: token, idleExit: "10m").client()
       guard let place = await HubClient.place(in: folder) else {
-        throw Failure(.engine, "the hub of \(folder) has ended; try again")
+        throw Failure(.engine, "the hub for \(folder) has exited; try again")
       }
       address = place.url
     }
@@ -45,7 +45,7 @@ struct OpenCommand: SwarmCommand {
     if output.json { return try output.write(["url": StateValue(page)]) }
     try Terminal.write(page)
     guard !isOnlyPrinted, !openBrowser(page) else { return }
-    Terminal.note("no browser was found; open the address in one")
+    Terminal.note("no browser was found; open the address manually")
   }
 
   private func openBrowser(_ page: String) -> Bool {

@@ -143,7 +143,7 @@ struct Serve: AsyncParsableCommand {
     // Before anybody is let in.
     if let notes = store as? any SharedNotes {
       try await SharedTokens(settings.tokens, notes).synchronise()
-      logger.notice("the servers were asked for tokens", metadata: ["auth": "\(settings.shownAuth)"])
+      logger.notice("synchronized tokens with the NATS servers", metadata: ["auth": "\(settings.shownAuth)"])
     }
     let hub: Hub
     do {
@@ -166,7 +166,7 @@ struct Serve: AsyncParsableCommand {
       let url = "http://\(host):\(port)"
       let note = HubNote(url: url, id: hub.id, tokens: tokens, hasSwarmsHere: hasSwarmsHere)
       do { try address.write(note) } catch {
-        logger.warning("the address is not in the data folder", metadata: ["error": "\(error)"])
+        logger.warning("cannot write the hub's address to the data folder", metadata: ["error": "\(error)"])
       }
       try? Terminal.write("listening on \(url)")
     }
@@ -205,7 +205,7 @@ struct Serve: AsyncParsableCommand {
       // Swarms that a user has of his own are no older ones of these.
       if settings.isOwnFolder, SQLiteStore.isThere(in: settings.data) { return store }
       do { try note.write(nats.servers) } catch {
-        logger.warning("the data folder does not say where its swarms are", metadata: ["error": "\(error)"])
+        logger.warning("cannot record the NATS server addresses in the data folder", metadata: ["error": "\(error)"])
       }
       return store
     }
@@ -216,7 +216,12 @@ struct Serve: AsyncParsableCommand {
     if case .failure(.locked(let folder, let holder)) = opened {
       if let hub = UnreachableHub(folder: folder), !hub.isListening { throw hub.failure }
       let hub = HubAddress(folder: folder).url.map { ", whose hub is at \($0)" } ?? ""
-      throw Failure(.engine, "\(folder) is in use by \(holder)\(hub); stop it, or use another folder")
+      throw Failure(
+        .engine,
+        """
+        \(folder) is in use by \(holder)\(hub); this hub exits because only one process can use a folder; to run a \
+        second hub, pass another folder with --data
+        """)
     }
     let store = try opened.get()
     note.remove()

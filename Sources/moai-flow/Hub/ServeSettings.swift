@@ -75,7 +75,7 @@ struct ServeSettings {
     if let named = data ?? givenData {
       guard !named.isEmpty else { throw Failure(.usage, "--data cannot be empty; name a folder") }
       try DataFolder(path: named).requireFolder(
-        "name servers with --engine, and with --data a folder for what this hub has to itself")
+        "pass NATS servers with --engine, and a folder for this hub's local files with --data")
       folder = Project.resolvingMissingLink(HomeFolder.expanding(named))
       isOwnFolder = false
     } else {
@@ -96,7 +96,7 @@ struct ServeSettings {
     let history = retention ?? givenRetention ?? ServeSettings.forever
     guard let kept = ServeSettings.retention(history) else {
       throw Failure(
-        .usage, "the retention must say how long history stays, such as 30d, 12h, 90m, or forever, not \(history)")
+        .usage, "the retention must be a duration such as 30d, 12h or 90m, or forever, not \(history)")
     }
     self.retention = kept
     let givenDetection = try text(.failureDetection)

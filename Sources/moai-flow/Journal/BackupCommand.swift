@@ -96,7 +96,7 @@ struct BackupCommand: SwarmCommand {
     Terminal.note(
       "saved \(swarms.count == 1 ? "1 swarm" : "\(swarms.count) swarms") as \(backup.path), \(backup.bytes) bytes")
     for case (let name, .failure(let error)) in swarms {
-      Terminal.note("swarm \"\(name)\" was saved as it is, damaged: \(error)")
+      Terminal.note("swarm \"\(name)\" is damaged, and the backup contains the damage: \(error)")
     }
   }
 }

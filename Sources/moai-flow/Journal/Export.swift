@@ -30,7 +30,10 @@ struct Export: SwarmCommand {
       guard horizon == 0 else {
         throw Failure(
           .no,
-          "the history of \(name) up to revision \(horizon) is trimmed, but an export needs all of it; make a backup")
+          """
+          cannot export \(name) because its history up to revision \(horizon) was trimmed; use 'moai-flow backup' \
+          instead
+          """)
       }
       let output = try OutputFile(path: file == "-" ? nil : file)
       do {

@@ -19,13 +19,18 @@ struct FolderReport {
     var advice: String? {
       guard case .success(let audit) = audit else { return nil }
       if opens, let checkpoint = audit.checkpoint, checkpoint > audit.revision {
-        let damage = audit.unreadable.map { "entry \($0)" } ?? "what is damaged"
+        let damage = audit.unreadable.map { "entry \($0)" } ?? "the damage"
         return
-          "swarm \"\(name)\": a checkpoint at revision \(checkpoint) lies behind \(damage): 'moai-flow swarms trim \(name)' "
-          + "gives up the history and keeps the values"
+          """
+          swarm "\(name)": the checkpoint at revision \(checkpoint) is newer than \(damage); run 'moai-flow swarms \
+          trim \(name)' to discard the history and keep the values
+          """
       }
       return audit.unreadable.map {
-        "swarm \"\(name)\": 'moai-flow skip \($0) --swarm \(name)' says what going on without entry \($0) would lose"
+        """
+        swarm "\(name)": run 'moai-flow skip \($0) --swarm \(name)' to see what you would lose by skipping entry \
+        \($0)
+        """
       }
     }
   }
@@ -34,14 +39,20 @@ struct FolderReport {
   var advice: [String] {
     let advice = repairs
     guard advice.isEmpty, !problems.isEmpty else { return advice }
-    return ["keep the folder as it is, and go on from a backup: 'moai-flow restore BACKUP --data NEW'"]
+    return [
+      "leave this folder unchanged, and restore a backup into a new folder: 'moai-flow restore BACKUP --data NEW'"
+    ]
   }
 
   private var repairs: [String] {
     let advice = swarms.compactMap(\.advice)
     guard !file.isEmpty, !swarms.isEmpty, swarms.allSatisfy(\.problems.isEmpty) else { return advice }
-    guard isComplete else { return advice + ["'moai-flow check' without --swarm says whether another one is damaged"] }
-    return advice + ["no swarm needs what is damaged: 'moai-flow move --from DIR --to NEW' takes all into a whole file"]
+    guard isComplete else {
+      return advice + ["run 'moai-flow check' without --swarm to see whether another swarm is damaged"]
+    }
+    return advice + [
+      "the damage affects no swarm; run 'moai-flow move --from DIR --to NEW' to copy all swarms into a new database"
+    ]
   }
 
   /// What is wrong with the file as a whole.

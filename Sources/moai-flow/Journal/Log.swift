@@ -114,7 +114,8 @@ struct Log: SwarmCommand {
     case .revision(let revision): return revision
     case .cursor(let cursor):
       guard cursor.epoch == epoch else {
-        throw SwarmError.trimmed("\(cursor) belongs to another epoch of this swarm; begin without --since")
+        throw SwarmError.trimmed(
+          "\(cursor) belongs to another epoch of this swarm; run the command again without --since")
       }
       return cursor.revision
     }

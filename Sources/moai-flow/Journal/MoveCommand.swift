@@ -40,14 +40,15 @@ struct MoveCommand: AsyncParsableCommand {
       throw Failure(
         .usage,
         """
-        the swarms of \(from) are not in it, but on servers: move them from there, with --from \(ShellWord.quoted(servers.harmless)); to move the \
-        old copies that the folder may have, delete \(ServersNote(folder: folder).path) first
+        the swarms of \(from) are stored on NATS servers; move them with --from \
+        \(ShellWord.quoted(servers.harmless)); to move old local copies instead, delete \
+        \(ServersNote(folder: folder).path) first
         """)
     }
     guard from.contains("://") || FileManager.default.fileExists(atPath: folder + "/swarms.sqlite") else {
       guard FileKind(at: folder) == .file else { throw Failure(.usage, "there is no swarm in \(from)") }
       throw Failure(
-        .usage, "\(from) is a file; make a folder of it first, by 'moai-flow restore \(from) --data DIR', and move that"
+        .usage, "\(from) is a file; run 'moai-flow restore \(from) --data DIR' first, then move from DIR"
       )
     }
     let source = try await MoveCommand.open(from)
@@ -95,10 +96,13 @@ struct MoveCommand: AsyncParsableCommand {
     let way =
       isOutdated
       ? """
-      its swarms are on servers by now, and these are older: if you need none of them, delete the files swarms.sqlite* there; else move \
-      into a new folder
+      these are old copies of swarms that are now on NATS servers; delete the swarms.sqlite* files there if you do \
+      not need them, or move to a new folder
       """
-      : "delete there what you do not need ('moai-flow swarms delete \(taken[0]) --data \(to)'), or move others with --swarm"
+      : """
+      delete the swarms that you do not need ('moai-flow swarms delete \(taken[0]) --data \(to)'), or select \
+      others with --swarm
+      """
     throw Failure(.no, "nothing was moved: \(to) already has \(names); \(way)")
   }
 
@@ -114,8 +118,9 @@ struct MoveCommand: AsyncParsableCommand {
     return Failure(
       .no,
       """
-      somebody wrote to \(names.joined(separator: ", ")) meanwhile, and the copy lacks it: end the hubs there, delete \
-      \(isOne ? "the" : "each") copy ('moai-flow swarms delete \(name) --data \(place)'), and move it again with --swarm \(name)
+      \(names.joined(separator: ", ")) changed during the move, so the copy is incomplete; stop the source's hubs, \
+      delete \(isOne ? "the" : "each") copy ('moai-flow swarms delete \(name) --data \(place)'), and move it again \
+      with --swarm \(name)
       """)
   }
 

@@ -31,7 +31,8 @@ struct RestoreCommand: SwarmCommand {
 
   func run() async throws {
     let folder = try target.folder()
-    try DataFolder(path: folder).requireFolder("restore into a folder, and take the swarms there by 'moai-flow move'")
+    try DataFolder(path: folder).requireFolder(
+      "restore into a folder, then move the swarms to the servers with 'moai-flow move'")
     guard InputFile(path: backup).exists else { throw Failure(.usage, "\(backup) does not exist") }
     do { try await SQLiteStore.restore(backup: backup, to: folder) } catch {
       // 'check', to which the advice for damaged folders leads, cannot look at a backup.

@@ -38,7 +38,7 @@ struct Skip: SwarmCommand {
 
   func validate() throws {
     guard revision > 0 else { throw ValidationError("a revision must be at least 1") }
-    if yes, (reason ?? "").isEmpty { throw ValidationError("--yes needs a --reason, which stays in the log") }
+    if yes, (reason ?? "").isEmpty { throw ValidationError("--yes needs --reason, which is recorded in the journal") }
   }
 
   func run() async throws {
@@ -64,16 +64,18 @@ struct Skip: SwarmCommand {
     if output.json { return try output.write(loss.json(swarm: name, isSkipped: isSkipped)) }
     for line in loss.lines { try Terminal.write(line) }
     if isSkipped {
-      Terminal.note("entry \(revision) of \(name) is skipped; 'moai-flow check' says whether more is damaged")
+      Terminal.note("skipped entry \(revision) of \(name); run 'moai-flow check' to look for more damage")
       if try DataFolder(path: target.folder()).isOnServers {
-        Terminal.note("start all hubs that serve \(name) again; until then they do not notice")
+        Terminal.note("restart all hubs that serve \(name) to apply the change")
       }
       return
     }
     if opens, let checkpoint = loss.checkpoints.last {
       Terminal.note(
-        "the checkpoint at revision \(checkpoint) still has what the entry did: 'moai-flow swarms trim \(name)' gives up "
-          + "the history and keeps the values")
+        """
+        the checkpoint at revision \(checkpoint) still includes the entry's changes; to keep them, run 'moai-flow \
+        swarms trim \(name)' instead, which discards the history and keeps the values
+        """)
     }
     Terminal.note("nothing was changed; add --reason and --yes to skip entry \(revision) of \(name)")
   }

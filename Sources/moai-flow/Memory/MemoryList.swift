@@ -45,6 +45,6 @@ struct MemoryList: SwarmCommand {
       ])
     }
     try table.write()
-    if let next = page.next { Terminal.note("more entries follow; go on with --after \(next.string)") }
+    if let next = page.next { Terminal.note("more entries follow; continue with --after \(next.string)") }
   }
 }

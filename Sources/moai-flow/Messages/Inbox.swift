@@ -111,7 +111,9 @@ struct Inbox: SwarmCommand {
     }
     let messages = found ?? []
     if output.json { try output.write(["messages": .array(messages.map(\.json))]) }
-    guard !messages.isEmpty else { throw Failure(.no, "\(agent) has no mail, or only hidden mail") }
+    guard !messages.isEmpty else {
+      throw Failure(.no, "\(agent) has no messages, or all are hidden because they were already received")
+    }
     if !output.json { try Inbox.show(messages, output) }
   }
 

@@ -42,10 +42,13 @@ struct AnswerCommand: SwarmCommand {
     let answer = answer
     let status = try await target.writingSwarm { try await $0.questions(of: person).answer(id, answer) }
     if output.json { return try output.write(status.json) }
-    try Terminal.write("\(person) has answered \(status.agent)")
+    try Terminal.write("answered \(status.agent)'s question as \(person)")
     if status.end?.isApplied == false {
       Terminal.note(
-        "what \(status.agent) wanted to write on that was refused: \(status.end?.reason?.description ?? "")")
+        """
+        the write that \(status.agent) attached to the question was rejected: \
+        \(status.end?.reason?.description ?? "")
+        """)
     }
   }
 }

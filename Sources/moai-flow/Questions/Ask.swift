@@ -64,7 +64,7 @@ struct AskCommand: SwarmCommand {
     } catch {
       let failure = Failure(error)
       throw Failure(
-        failure.status, "question \(made.id) is asked, but waiting for its answer failed: \(failure.message)")
+        failure.status, "question \(made.id) was posted, but waiting for its answer failed: \(failure.message)")
     }
     let status = ended ?? made
     if output.json { try output.write(status.json) }

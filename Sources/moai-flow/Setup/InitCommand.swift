@@ -63,7 +63,7 @@ struct InitCommand: ParsableCommand {
       throw ValidationError("--user is for all projects, --project for one; give only one of them")
     }
     if undo, !clients.isEmpty {
-      throw ValidationError("--undo takes everything out, so it cannot be combined with --client")
+      throw ValidationError("--undo removes the setup of all clients, so it cannot be combined with --client")
     }
   }
 
@@ -183,7 +183,7 @@ struct InitCommand: ParsableCommand {
     }
     if yes { return true }
     guard isatty(STDIN_FILENO) == 1, Terminal.isInteractive else {
-      throw Failure(.usage, "nothing was changed, because there is no terminal to ask on; add --yes")
+      throw Failure(.usage, "nothing was changed, because confirmation needs a terminal; add --yes")
     }
     print("Do this? [Y/n] ", terminator: "")
     fflush(nil)

@@ -54,8 +54,8 @@ struct StateChanges: SwarmCommand {
       table.add(["\(change.revision)", change.agent.description, change.key.description, change.content.summary])
     }
     try table.write()
-    if page.isSnapshot { Terminal.note("this is a snapshot: it replaces everything that you have") }
-    if let next = page.next { Terminal.note("more changes follow; go on with --since \(next)") }
+    if page.isSnapshot { Terminal.note("this is a full snapshot; replace your local copy with it") }
+    if let next = page.next { Terminal.note("more changes follow; continue with --since \(next)") }
     if let cursor = page.cursor { Terminal.note("up to date; next time --since \(cursor)") }
   }
 }

@@ -42,7 +42,7 @@ struct StateHistory: SwarmCommand {
         table.add(["\(change.revision)", change.timestamp.rfc3339, change.agent.description, change.summary])
       }
       if !page.changes.isEmpty { try table.write() }
-      if let next = page.next { Terminal.note("older changes follow; go on with --before \(next)") }
+      if let next = page.next { Terminal.note("older changes follow; continue with --before \(next)") }
     }
     // What came before the horizon can no longer be told.
     let isCutOff = page.next == nil && page.horizon > 0 && page.changes.last?.isCreation != true

@@ -49,6 +49,6 @@ struct StateList: SwarmCommand {
       table.add(row + (key.value.map { [JSONWriter.text($0, style: .spaced)] } ?? []))
     }
     try table.write()
-    if let next = page.next { Terminal.note("more keys follow; go on with --after \(next)") }
+    if let next = page.next { Terminal.note("more keys follow; continue with --after \(next)") }
   }
 }

@@ -64,10 +64,10 @@ struct StateRewind: SwarmCommand {
         try Terminal.write(line)
       }
     }
-    if report.revision == nil, report.isEmpty { throw Failure(.no, "there is nothing to take back") }
+    if report.revision == nil, report.isEmpty { throw Failure(.no, "there is nothing to undo") }
     if report.revision == nil, !report.blocked.isEmpty, !partial || report.changes.isEmpty && report.unchanged.isEmpty {
       let keys = report.blocked.count == 1 ? "1 key" : "\(report.blocked.count) keys"
-      throw Failure(.no, "\(keys) cannot be rewound, so nothing is written; --partial leaves them out")
+      throw Failure(.no, "\(keys) cannot be rewound, so nothing was written; add --partial to rewind the rest")
     }
   }
 

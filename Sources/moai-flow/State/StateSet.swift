@@ -70,7 +70,10 @@ struct StateSet: KeyWritingCommand {
       do { try await set(ifRevision: .revision(0)) } catch SwarmError.refused(.state(.conditionFailed)) {
         throw Failure(
           .usage,
-          "\(key) is a counter: add to it with 'moai-flow state incr'; for a whole value give --base, the revision that you read, or --share"
+          """
+          \(key) is a counter; add to it with 'moai-flow state incr', set its total with --base (the revision that \
+          you read), or set your own share with --share
+          """
         )
       }
     }

@@ -13,7 +13,7 @@ struct FreshnessOptions: ParsableArguments {
 
   func validate() throws {
     guard let waitMs else { return }
-    guard atLeast != nil else { throw ValidationError("--wait-ms says how long to wait for --at-least; give both") }
+    guard atLeast != nil else { throw ValidationError("--wait-ms needs --at-least, the revision to wait for") }
     guard 0...FreshnessOptions.longestWait ~= waitMs else {
       throw ValidationError("--wait-ms must be between 0 and \(FreshnessOptions.longestWait)")
     }

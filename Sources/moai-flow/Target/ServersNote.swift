@@ -35,10 +35,11 @@ extension DataFolder {
     guard !isOnServers, let servers = note.servers else { return nil }
     let (place, address) = (ShellWord.quoted(absolutePath), ShellWord.quoted(servers.harmless))
     return (
-      "the swarms of \(absolutePath) are not in it: its hub keeps them on servers",
+      "the swarms of \(absolutePath) are stored on NATS servers",
       """
-      start that hub ('moai-flow serve --data \(place) --engine \(address)') if it does not run, name another one with --hub, or, where no \
-      hub is needed, the servers with --data \(address); to have swarms in the folder itself, delete \(note.path)
+      start the folder's hub ('moai-flow serve --data \(place) --engine \(address)'), use another hub with --hub, \
+      or, if the command needs no hub, pass --data \(address); to store swarms in the folder instead, delete \
+      \(note.path)
       """
     )
   }

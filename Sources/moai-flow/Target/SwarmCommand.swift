@@ -52,7 +52,7 @@ extension SwarmCommand {
 extension DataFolder {
   /// - Throws: if servers are named to a command that needs a folder.
   func requireFolder(_ advice: String) throws(Failure) {
-    if isOnServers { throw Failure(.usage, "\(path) is no folder; \(advice)") }
+    if isOnServers { throw Failure(.usage, "\(path) is not a folder; \(advice)") }
   }
 
   /// Whether there are swarms: in the folder, or on servers, and then a hub that keeps them there serves it.
@@ -73,8 +73,8 @@ extension DataFolder {
         isFolder.boolValue ? "holds no swarm" : "is a file, not a folder"
       }
     let advice =
-      if let other = folderAbove { "there are swarms in \(other): name that folder with --data" } else {
-        "name another folder with --data, or make a swarm there with 'moai-flow swarms create'"
+      if let other = folderAbove { "found swarms in \(other), so pass that folder with --data" } else {
+        "pass another folder with --data, or create a swarm with 'moai-flow swarms create'"
       }
     throw Failure(.usage, "there is no swarm here: \(absolutePath) \(problem); \(advice)")
   }

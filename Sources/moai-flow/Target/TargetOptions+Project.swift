@@ -40,20 +40,24 @@ extension Project {
   func requiredDataFolder() throws(Failure) -> String {
     guard let dataFolder else {
       throw Failure(
-        .usage, "\(absence), and HOME does not name a folder for your own swarm; give --data DIR or --hub URL")
+        .usage, "\(absence), and HOME does not name a folder for the per-user swarm; pass --data DIR or --hub URL")
     }
     return dataFolder
   }
 
   fileprivate var absence: String {
-    guard let start else { return "no project is found" }
-    return "neither \(start.folder) nor a folder above it has a \(Project.folderName)"
+    guard let start else { return "no project was found" }
+    return "no \(Project.folderName) was found in \(start.folder) or its parent folders"
   }
 
   /// Tells the user that the per-user swarm is used, if it is.
   func noteIfPerUser() {
     guard origin == .user, let dataFolder else { return }
-    Terminal.note("\(absence), so this uses your own swarm in \(dataFolder); 'moai-flow init' gives the project one")
+    Terminal.note(
+      """
+      \(absence), so this command uses the per-user swarm in \(dataFolder); run 'moai-flow init' to create a project \
+      swarm
+      """)
   }
 }
 
@@ -94,9 +98,13 @@ extension TargetOptions {
     if namedBy == nil, DataFolder(path: folder).absence == nil, !SQLiteStore.isThere(in: folder),
       locatedProject.origin == .user
     {
-      let advice = "'moai-flow init' makes one, and --data names another folder"
+      let advice = "run 'moai-flow init' to create one, or pass another folder with --data"
       throw Failure(
-        .usage, "there is no swarm here: \(locatedProject.absence), and your own \(folder) has none; \(advice)")
+        .usage,
+        """
+        there is no swarm here: \(locatedProject.absence), and the per-user folder \(folder) has no swarm; \
+        \(advice)
+        """)
     }
     try DataFolder(path: folder).requireSwarms()
   }

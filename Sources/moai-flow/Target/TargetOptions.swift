@@ -34,7 +34,7 @@ struct TargetOptions: ParsableArguments {
   var token: String?
 
   func validate() {
-    if project != nil, let namedBy { Terminal.note("\(namedBy) names the place, so --project is ignored") }
+    if project != nil, let namedBy { Terminal.note("--project is ignored because \(namedBy) is set") }
   }
 
   /// What the command line said of the place, for a command that somebody is told to run: perhaps in another folder, and without the
@@ -85,7 +85,7 @@ struct TargetOptions: ParsableArguments {
   /// The hub that is named; what the command line says wins over the environment.
   func hubURL() throws(Failure) -> String? {
     guard hub == nil || data == nil else {
-      throw Failure(.usage, "--hub and --data name two places; give only one of them")
+      throw Failure(.usage, "--hub and --data cannot be combined; give only one of them")
     }
     return data == nil ? TargetOptions.value(hub, or: "MOAI_FLOW_HUB") : nil
   }

@@ -22,7 +22,7 @@ extension StateValue {
       } catch {
         // What begins as JSON is meant as JSON.
         guard isText != nil, error.message.contains("line 1, column 1 ") else { throw error }
-        throw Failure(error.status, "\(error.message); --string takes the input as a text")
+        throw Failure(error.status, "\(error.message); add --string to read the input as a string")
       }
       return
     }
@@ -78,9 +78,10 @@ private struct TypedText {
   func advice(hasStringOption: Bool) -> String {
     let opening = start.first { $0 != "'" }
     guard opening != "{" && opening != "[" || text.contains("\"") else {
-      return #"the shell may have taken quotes: '{"a": 1}' is for sh, '{\"a\": 1}' for PowerShell, "#
+      return #"the shell may have removed the quotes: '{"a": 1}' is for sh, '{\"a\": 1}' for PowerShell, "#
         + #""{\"a\": 1}" for cmd, and - reads standard input"#
     }
-    return #"a text needs quotes within quotes, '"like this"'"# + (hasStringOption ? ", or --string" : "")
+    return #"a string needs JSON quotes inside the shell quotes, '"like this"'"#
+      + (hasStringOption ? ", or --string" : "")
   }
 }

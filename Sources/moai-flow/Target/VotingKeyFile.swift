@@ -24,7 +24,7 @@ struct VotingKeyFile {
 
   func key() throws(Failure) -> VotingKey {
     guard let text = try? InputFile(path: path).text(limit: VotingKeyFile.limit) else {
-      throw Failure(.usage, "--key: \(path) cannot be read; 'moai-flow agents register NAME --key FILE' makes it")
+      throw Failure(.usage, "--key: \(path) cannot be read; create it with 'moai-flow agents register NAME --key FILE'")
     }
     guard let data = Data(base64Encoded: text.trimmingCharacters(in: .whitespacesAndNewlines)),
       let key = VotingKey(privateKey: Array(data))

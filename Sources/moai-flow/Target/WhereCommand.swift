@@ -51,8 +51,8 @@ struct WhereCommand: AsyncParsableCommand {
     }
     guard !place.hasSwarms else { return }
     if let absence { throw Failure(.no, "\(absence.problem); \(absence.step)") }
-    if case .found(.user) = how { throw Failure(.no, "the project has no swarm; 'moai-flow init' gives it one") }
-    throw Failure(.no, "there is no swarm yet; the first write makes one")
+    if case .found(.user) = how { throw Failure(.no, "the project has no swarm; run 'moai-flow init' to create one") }
+    throw Failure(.no, "there is no swarm yet; the first write creates one")
   }
 
   private var how: DataPlace.How {
@@ -89,7 +89,7 @@ struct WhereCommand: AsyncParsableCommand {
       lines.add("swarms", isEmpty ? "none yet" : "yes")
       try lines.write()
     }
-    if isEmpty { throw Failure(.no, "there is no swarm yet; 'moai-flow swarms create' makes one") }
+    if isEmpty { throw Failure(.no, "there is no swarm yet; run 'moai-flow swarms create' to create one") }
   }
 }
 

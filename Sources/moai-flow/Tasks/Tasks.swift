@@ -32,7 +32,8 @@ struct TokenArgument: ParsableArguments {
 
   static func lease(_ token: String) throws(Failure) -> LeaseToken {
     guard let lease = LeaseToken(token) else {
-      throw Failure(.usage, "\(token.debugDescription) is not the token of a lease; 'moai-flow tasks claim' gives one")
+      throw Failure(
+        .usage, "\(token.debugDescription) is not a lease token; use the token that 'moai-flow tasks claim' printed")
     }
     return lease
   }

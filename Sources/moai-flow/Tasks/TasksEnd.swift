@@ -116,8 +116,10 @@ struct TasksRelease: SwarmCommand {
     if output.json { try output.write(["tasks": .array(steps.map(\.json))]) }
     for task in lost {
       Terminal.note(
-        "\(agent) cannot give back \(task): its token is no longer valid, as after a restore; others get the task when the "
-          + "lease ends")
+        """
+        \(agent) cannot release \(task) because its lease token is no longer valid (for example, after a restore); \
+        other agents can claim the task when the lease expires
+        """)
     }
     guard !output.json else { return }
     if steps.isEmpty, lost.isEmpty { return try Terminal.write("\(agent) holds no task") }

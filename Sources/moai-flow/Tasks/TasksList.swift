@@ -50,7 +50,7 @@ struct TasksList: SwarmCommand {
       let page: TaskPage = try await target.readingSwarm { try await read($0, after: after) }
       if output.json { return try output.write(page.json) }
       if !page.tasks.isEmpty { try table(page.tasks).write() }
-      if let next = page.next { Terminal.note("more tasks follow; go on with --after \(next)") }
+      if let next = page.next { Terminal.note("more tasks follow; continue with --after \(next)") }
       return
     }
     let command = self

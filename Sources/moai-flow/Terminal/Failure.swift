@@ -34,7 +34,9 @@ extension Failure {
     case let error as SwarmError: self.init(error)
     case let error as JournalError: self.init(error)
     case let error as SkipRefusal:
-      self.init(.no, error.description + (error.mayBeForced ? "; if no version can, add --even-if-intact" : ""))
+      self.init(
+        .no,
+        error.description + (error.mayBeForced ? "; if no version of MoaiFlow can read it, add --even-if-intact" : ""))
     case let error as WorkspaceError:
       self.init(error.kind == .usage ? .usage : error.kind == .refused ? .no : .engine, error.description)
     case let error as NameError: self.init(.usage, error.description)
@@ -48,7 +50,7 @@ extension Failure {
     switch error {
     case .refused(.settings(let refusal)): self.init(.usage, refusal.description)
     case .refused(.agent(.unknown(let agent))), .refused(.message(.unknownRecipient(let agent))):
-      let advice = "'moai-flow agents list' shows who is, and 'moai-flow agents register' adds one"
+      let advice = "run 'moai-flow agents list' to see the agents, or 'moai-flow agents register' to add one"
       self.init(.no, "agent \(agent) is not registered; \(advice)")
     case .refused(let refusal): self.init(.no, refusal.description)
     case .denied(let why) where why.hasPrefix("this hub needs a token"):
@@ -58,11 +60,11 @@ extension Failure {
     case .invalid(field: "", let problem): self.init(.usage, problem)
     case .invalid, .futureRevision: self.init(.usage, error.description)
     case .engine(let error): self.init(error)
-    case .corrupt: self.init(.engine, "\(error); 'moai-flow check' says more")
+    case .corrupt: self.init(.engine, "\(error); run 'moai-flow check' for details")
     case .outcomeUnknown(let why):
       // Who types the command again sends another one.
       self.init(
-        .engine, "it may have been done, or not (\(why)); 'moai-flow log' tells, so look there before you repeat it")
+        .engine, "the command may or may not have been applied (\(why)); check 'moai-flow log' before you retry")
     default: self.init(.engine, error.description)
     }
   }
@@ -72,8 +74,8 @@ extension Failure {
     case .noSuchSwarm: self.init(.no, "\(error); 'moai-flow swarms list' shows the swarms")
     case .alreadyExists: self.init(.no, "\(error); choose another name, or delete it first")
     case .invalid: self.init(.usage, error.description)
-    case .readOnly: self.init(.engine, "\(error); allow writing there, or use another folder")
-    case .corrupt, .damaged: self.init(.engine, "\(error); 'moai-flow check' says more")
+    case .readOnly: self.init(.engine, "\(error); make it writable, or use another folder")
+    case .corrupt, .damaged: self.init(.engine, "\(error); run 'moai-flow check' for details")
     default: self.init(.engine, error.description)
     }
   }

@@ -16,7 +16,7 @@ struct RepeatOptions: ParsableArguments {
   /// - Parameter times: what options say of times, by their names. A duration would mean another one at each call.
   func id(_ times: [(option: String, text: String?)] = []) throws(Failure) -> CommandID? {
     guard let text else { return nil }
-    guard !text.isEmpty else { throw Failure(.usage, "--key cannot be empty; leave it out, or give a text") }
+    guard !text.isEmpty else { throw Failure(.usage, "--key cannot be empty; omit it, or give a value") }
     for (option, time) in times where time.flatMap({ try? DurationText.milliseconds($0, of: option) }) != nil {
       throw Failure(
         .usage, "with --key, \(option) must be a time, such as 2026-12-19T10:00:00Z, and not a duration from now")

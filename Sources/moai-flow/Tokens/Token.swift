@@ -38,13 +38,13 @@ struct TokenFileOptions: ParsableArguments {
     if let path = auth ?? variable { return .file(TokenFile(path: path)) }
     if let url = try target.hubURL() { return .hub(try await target.client(of: url)) }
     let folder = try target.namedFolder()
-    try DataFolder(path: folder).requireFolder("name one of its hubs with --hub")
+    try DataFolder(path: folder).requireFolder("pass the address of a hub that uses these servers with --hub")
     // The hub that runs may have been told to look elsewhere.
     let list = await HubClient.place(in: folder) == nil ? nil : HubAddress(folder: folder).note?.tokens
     let file = list.map { TokenFile(path: $0) } ?? TokenFile(folder: folder)
     if isNew, target.namedBy != nil, FileKind(at: folder) == .none {
       try SQLiteStore.makeFolder(folder)
-      Terminal.note("\(folder) is new; a hub that is started with the same --data asks for this token")
+      Terminal.note("created \(folder); a hub started with the same --data will require this token")
     } else if ServersNote(folder: folder).servers == nil,
       !FileManager.default.fileExists(atPath: isNew ? folder : file.path)
     {
@@ -64,8 +64,8 @@ extension TokenFile {
   /// How a hub comes to need no tokens again.
   var wayBack: String {
     """
-    to need none again, delete \(path) and restart the hub, whose process swarms.lock in its folder names; for hubs that share servers see \
-    docs/Security.md
+    to turn authentication off, delete \(path) and restart the hub (its process ID is in swarms.lock in the data \
+    folder); for a cluster, see docs/Security.md
     """
   }
 
@@ -74,8 +74,8 @@ extension TokenFile {
     guard TargetOptions.value(nil, or: "MOAI_FLOW_AUTH") == nil, FileKind(at: path) == .none else { return }
     Terminal.note(
       """
-      tokens do not come along: if the hub of these swarms needs them, copy its tokens.json to \(path), or make new ones; without any, a hub \
-      lets everybody do everything
+      tokens were not copied, so a hub on this folder allows all requests; to require tokens, copy the original \
+      tokens.json to \(path) or run 'moai-flow token create'
       """)
   }
 }

@@ -76,7 +76,7 @@ struct TokenCreate: AsyncParsableCommand {
     case .hub(let hub): made = try await hub.createToken(grant.json)
     case .file(let file):
       if try file.read() == nil {
-        remark = "from now on every caller of this hub needs a token, in MOAI_FLOW_TOKEN or --token; \(file.wayBack)"
+        remark = "every client of this hub now needs a token, in MOAI_FLOW_TOKEN or --token; \(file.wayBack)"
       }
       let now = Int64(Date.now.timeIntervalSince1970 * 1_000)
       let (token, secret) = try file.create(grant, now: now)
@@ -86,7 +86,10 @@ struct TokenCreate: AsyncParsableCommand {
     if output.json { return try output.write(made) }
     try Terminal.write(made["token"]?.stringValue ?? "")
     Terminal.note(
-      "this is the only time that it is shown; 'moai-flow token revoke \(made["id"]?.stringValue ?? "")' ends it")
+      """
+      save this token now, because it is not shown again; to revoke it, run 'moai-flow token revoke \
+      \(made["id"]?.stringValue ?? "")'
+      """)
     if let remark { Terminal.note(remark) }
   }
 }

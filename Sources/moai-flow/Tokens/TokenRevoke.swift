@@ -33,7 +33,10 @@ struct TokenRevoke: AsyncParsableCommand {
       wasThere = try file.revoke(token)
       if try file.read()?.isEmpty == true {
         remark =
-          "that was the last token, so the hub lets nobody in now; 'moai-flow token create' makes another, or \(file.wayBack)"
+          """
+          that was the last token, so the hub now rejects all clients; create another with 'moai-flow token create', \
+          or, \(file.wayBack)
+          """
       }
     }
     guard wasThere else {

@@ -110,7 +110,8 @@ struct TopologySet: SwarmCommand {
       return (revision, try await swarm.agents.status(of: center.description) != nil)
     }
     if let center, !isThere {
-      Terminal.note("agent \(center) is not registered; until it is, the first by name takes its place")
+      Terminal.note(
+        "agent \(center) is not registered; until it registers, the first agent in name order is the center")
     }
     if output.json { return try output.write(["revision": .int(revision)]) }
     try Terminal.write("the topology is \(kind.rawValue) from revision \(revision) on")
