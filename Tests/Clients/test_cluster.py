@@ -188,7 +188,7 @@ class TwoHubs(ClusterTests):
             [os.environ["MOAI_FLOW"], "demo", "--engine", "nats", "--agents", "2", "--seconds", "2"],
             check=False, capture_output=True, text=True, env={**os.environ, "PATH": path})
         self.assertEqual(shown.returncode, 0, shown.stdout + shown.stderr)
-        self.assertIn("All 18 checks hold", shown.stdout)
+        self.assertIn("All 18 checks passed", shown.stdout)
 
     def test_a_hub_that_is_given_only_servers(self) -> None:
         """Nobody has to name a folder, and it does not say that it serves the user's own swarm"""
@@ -205,7 +205,7 @@ class TwoHubs(ClusterTests):
             said = hub.communicate(timeout=30)[1]
             # His own swarm is there again.
             self.assertEqual(subprocess.run(count, check=True, capture_output=True, **own).stdout, "2\n")
-        self.assertNotIn("your own swarm", said)
+        self.assertNotIn("per-user swarm", said)
         self.assertEqual(hub.returncode, 0, said)
 
     def test_a_hub_leaves_the_folder_of_another_alone(self) -> None:
@@ -227,7 +227,7 @@ class TwoHubs(ClusterTests):
         self.assertRegex(self.command("where", *place), r"swarms\s+yes")
         self.hubs[0].kill()
         for words in (["state", "get", "k"], ["tasks", "claim", "--agent", "ann"], ["state", "incr", "n"], ["check"]):
-            self.assertIn("its hub keeps them on servers", self.command(*words, *place, status=2))
+            self.assertIn("are stored on NATS servers", self.command(*words, *place, status=2))
 
     def test_a_swarm_that_is_deleted_at_another_hub(self) -> None:
         """Its streams end, nobody reads it any more, and a new one of its name is another one"""
@@ -385,7 +385,7 @@ class TwoHubs(ClusterTests):
         def move() -> None:
             try:
                 said = self.command("move", "--from", self.servers.url, "--to", f"{folder.name}/a", status=1)
-                self.assertIn("somebody wrote to default meanwhile", said)
+                self.assertIn("default changed during the move", said)
             finally:
                 over.set()
 
@@ -456,7 +456,7 @@ class TwoHubs(ClusterTests):
         run("backup", "saved.sqlite")
         for words in (["restore", "saved.sqlite"], ["serve"], ["mcp"], ["token", "list"]):
             with self.subTest(words):
-                self.assertIn("is no folder", run(*words, status=2))
+                self.assertIn("is not a folder", run(*words, status=2))
         self.assertEqual(sorted(os.listdir(folder.name)), ["default.jsonl", "saved.sqlite"])
         empty = Servers()
         self.addCleanup(empty.close)
@@ -494,7 +494,7 @@ class TwoHubs(ClusterTests):
         self.addCleanup(first.close)
         late = RealHub("--engine", self.servers.url)
         self.addCleanup(late.close)
-        self.assertRegex(late.log, f"auth={late.folder.name}/data/tokens.json .*asked for tokens")
+        self.assertRegex(late.log, f"auth={late.folder.name}/data/tokens.json .*synchronized tokens")
         hubs = [first, late, *self.hubs]
         for hub in hubs:
             with self.assertRaises(HubError) as refused:
@@ -606,7 +606,7 @@ class TwoHubs(ClusterTests):
         self.addCleanup(hub.close)
         answer = self.ready(hub)
         self.assertEqual(answer["durability"], "relaxed")
-        self.assertIn("server-0 does not flush before it answers", answer["durability_reason"])
+        self.assertIn("server-0 does not flush writes to disk before acknowledging them", answer["durability_reason"])
 
 
 class ThreeServers(ClusterTests):

@@ -155,7 +155,7 @@ class ClusterStorage(unittest.TestCase):
             self.assertEqual(command(*increment), f"{number}\n")
             hub.stop()
             for words in (increment, ["state", "get", "n", "--data", folder], local):
-                self.assertIn(f"the servers with --data {servers.url}", command(*words, status=2))
+                self.assertIn(f"pass --data {servers.url}", command(*words, status=2))
             if number == 1:
                 command("move", "--from", servers.url, "--to", folder)
                 self.assertEqual(command("state", "get", "n", "--data", folder), "1\n")
@@ -175,8 +175,8 @@ class ClusterStorage(unittest.TestCase):
         for index in (1, 2):
             servers.kill(index)
         eventually(lambda: status()["status"] == "degraded", 60)
-        self.assertIn("most of them must run", status()["writes_fail"]["detail"])
-        self.assertRegex(hub.log, "most of (the servers|them) must run.*writes fail")
+        self.assertIn("a majority must be running", status()["writes_fail"]["detail"])
+        self.assertRegex(hub.log, "a majority of (the servers|them) must be running.*writes are failing")
         folder = hub.folder.name
         for words in (
             ["check", "--data", servers.url],
@@ -187,7 +187,7 @@ class ClusterStorage(unittest.TestCase):
                 [os.environ["MOAI_FLOW"], *words], capture_output=True, text=True, check=False, timeout=120)
             said = shown.stderr.splitlines()[-1]
             self.assertEqual(shown.returncode, 3, said)
-            self.assertRegex(said, "most of (the servers|them) must run")
+            self.assertRegex(said, "a majority of (the servers|them) must be running")
             self.assertNotRegex(said, r"unreachable\(|(the engine failed|the outcome is unknown).*\1")
         for index in (1, 2):
             servers.start(index)

@@ -151,7 +151,7 @@ class PageTests(PageTestCase):
         self.open("swarm")
         self.sees(f"{hubs[0].port} (this one)")
         self.sees(f":{hubs[1].port}")
-        self.sees("relaxed: server-0 does not flush before it answers")
+        self.sees("relaxed: server-0 does not flush writes to disk before acknowledging them")
         if folder := os.environ.get("PAGE_PICTURES"):
             self.browser.save_screenshot(f"{folder}/hubs.png")
 

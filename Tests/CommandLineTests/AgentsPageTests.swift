@@ -124,7 +124,7 @@ import Testing
     let (start, end) = (block.1, block.2)
     let target = ["--data", ".moai-flow"]
     _ = try self.run(["moai-flow", "agents", "register", "bob"] + target)
-    #expect(try run(start).contains("new there"))
+    #expect(try run(start).contains("You are new to this swarm"))
     for agent in ["ann", "bob"] { _ = try self.run(["moai-flow", "agents", "register", agent] + target) }
     _ = try self.run(["moai-flow", "send", "ann", "the build is red", "--string", "--agent", "bob"] + target)
     for _ in 0..<3 { _ = try self.run(["moai-flow", "tasks", "add", "1", "--agent", "bob"] + target) }

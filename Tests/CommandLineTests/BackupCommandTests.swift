@@ -55,7 +55,7 @@ struct BackupCommandTests {
     let (file, other, moved) = (folder.path + "/b.sqlite", folder.path + "/other", folder.path + "/moved")
     try moai("backup", file).expectSuccess()
     let restored = try moai("restore", file, "--data", other)
-    #expect(restored.status == 0 && restored.errors.contains("copy its tokens.json to \(other)/tokens.json"))
+    #expect(restored.status == 0 && restored.errors.contains("copy the original tokens.json to \(other)/tokens.json"))
     // Nobody needed a token there.
     #expect(try !moai("move", "--from", other, "--to", folder.path + "/open").errors.contains("tokens"))
     #expect(try moai("move", "--from", moai.folder, "--to", moved).errors.contains("\(moved)/tokens.json"))

@@ -49,7 +49,7 @@ struct BadInputTests {
     (["state", "add", "s", #""\ud800""#], 2, "ELEMENT is not JSON"),
     (["state", "set", "k", String(repeating: "[", count: 100) + String(repeating: "]", count: 100)], 2, "deeper"),
     // §4.3, §5.3 the future
-    (["state", "get", "k", "--at", "2"], 2, "revision 2 is in the future; the head is 1"),
+    (["state", "get", "k", "--at", "2"], 2, "revision 2 is in the future; the latest revision is 1"),
     (["state", "set", "k", "2", "--base", "2"], 2, "future"),
     (["state", "set", "k", "2", "--if-revision", "2"], 2, "future"),
     (["state", "changes", "--since", "2"], 2, "future"),
@@ -57,9 +57,10 @@ struct BadInputTests {
     (["state", "get", "k", "--at", "-1"], 2, "--at"),
     (["state", "get", "k", "--at", "99999999999999999999"], 2, "--at"),
     (
-      ["state", "changes", "--since", "yesterday"], 2, "a revision must be a number, and a cursor a text from an answer"
+      ["state", "changes", "--since", "yesterday"], 2,
+      "a revision is a number, and a cursor is a string from earlier output"
     ),
-    (["state", "set", "k", "2", "--base", "x"], 2, "a revision must be a number"),
+    (["state", "set", "k", "2", "--base", "x"], 2, "a revision is a number"),
     // usage
     (["state", "frobnicate"], 2, "Unknown command 'frobnicate'; see 'moai-flow state --help'"),
     (["task", "list"], 2, "Unknown command 'task'. Did you mean 'tasks'?; see 'moai-flow --help'"),
@@ -69,8 +70,8 @@ struct BadInputTests {
     (["state", "incr", "x", "--agnt", "al"], 2, "Unknown option '--agnt'. Did you mean '--agent'?"),
     (["proposals", "too", "many"], 2, "nexpected argument"),
     (["state", "get"], 2, "<key>"),
-    (["state", "set", "k", "hello", "there"], 2, "a text of several words needs quotes"),
-    (["state", "set", "k", "hello", "there", "you"], 2, "a text of several words needs quotes"),
+    (["state", "set", "k", "hello", "there"], 2, "put quotes around text that contains spaces"),
+    (["state", "set", "k", "hello", "there", "you"], 2, "put quotes around text that contains spaces"),
     (["state", "incr", "n", "-3"], 2, "after --"),
     (["state", "incr", "n", "1", "--by", "2"], 2, "once"),
     (["state", "incr", "n", "many"], 2, "many"),
@@ -83,7 +84,7 @@ struct BadInputTests {
     (["log", "--limit", "0"], 2, "--limit"),
     (["reserve"], 2, "moai-flow: a reservation must have names or files"),
     (["state", "get", "k", "--hub", "localhost:8420"], 2, "is not the address of a hub"),
-    (["state", "get", "k", "--hub", "http://localhost", "--data", "x"], 2, "--hub and --data name two places"),
+    (["state", "get", "k", "--hub", "http://localhost", "--data", "x"], 2, "--hub and --data cannot be combined"),
     (["check", "--hub", "http://localhost"], 2, "works on a data folder"),
     (["history", "k"], 2, "history"),
     (["swarms", "delete", "default"], 2, "--yes"),
@@ -109,7 +110,7 @@ struct BadInputTests {
     try moai("state", "set", "k", "-", input: [0x22, 0xFF, 0x22]).expectFailure(2, "invalid UTF-8")
     try moai("state", "set", "k", "-", "--string", input: [0xC3]).expectFailure(2, "standard input: invalid UTF-8")
     try moai("state", "set", "k", "-").expectFailure(2, "the text ends")
-    try moai("state", "set", "k", "-", input: Array("1 2".utf8)).expectFailure(2, "something follows")
+    try moai("state", "set", "k", "-", input: Array("1 2".utf8)).expectFailure(2, "unexpected text after")
     let large = Array("\"".utf8) + [UInt8](repeating: 0x78, count: 512 * 1024) + Array("\"".utf8)
     try moai("state", "set", "k", "-", input: large).expectFailure(2, "/value: the value has 524290 bytes")
     #expect(try content(in: folder) == before)
@@ -118,7 +119,7 @@ struct BadInputTests {
   @Test("§4.2 a counter that would leave 64 bits is refused and keeps its value")
   func counterOverflow() throws {
     try moai("state", "incr", "n", "9223372036854775807").expectSuccess()
-    try moai("state", "incr", "n").expectFailure(1, "what one agent has counted of it, would not fit in 64 bits")
+    try moai("state", "incr", "n").expectFailure(1, "one agent's share of it, would not fit in 64 bits")
     try moai("state", "incr", "n", "9223372036854775808").expectFailure(2, "9223372036854775808")
     try moai("state", "get", "n").expectSuccess("9223372036854775807\n")
   }
@@ -126,7 +127,7 @@ struct BadInputTests {
   @Test("§4.4 a whole value over a counter names the commands that change one")
   func wholeCounter() throws {
     try moai("state", "incr", "n").expectSuccess()
-    try moai("state", "set", "n", "5").expectFailure(2, "n is a counter: add to it with 'moai-flow state incr'")
+    try moai("state", "set", "n", "5").expectFailure(2, "n is a counter; add to it with 'moai-flow state incr'")
     try moai("state", "set", "n", "5", "--share").expectSuccess("5\n")
   }
 
@@ -144,7 +145,8 @@ struct BadInputTests {
     try bare("state", "set", "k", "2").expectFailure(2, "--agent NAME or set MOAI_FLOW_AGENT")
     bare.environment["MOAI_FLOW_DATA"] = nil
     bare.workingFolder = folder.path
-    try bare("state", "get", "k").expectFailure(2, "'moai-flow init' makes one, and --data names another folder")
+    try bare("state", "get", "k").expectFailure(
+      2, "run 'moai-flow init' to create one, or pass another folder with --data")
     bare.environment["MOAI_FLOW_HUB"] = "http://localhost:1"
     try bare("state", "get", "k", "--data", moai.folder).expectSuccess("1\n")
     #expect(try content(in: folder) == before)

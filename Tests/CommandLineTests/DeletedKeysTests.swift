@@ -33,7 +33,8 @@ struct DeletedKeysTests {
     #expect(try !holds("secret-plan", after))
     try moai("check").expectSuccess()
 
-    try moai("state", "set", "secret-plan", "2", "--base", "\(revision)").expectFailure(1, "before the horizon")
+    try moai("state", "set", "secret-plan", "2", "--base", "\(revision)").expectFailure(
+      1, "is too old, because history is trimmed")
     try moai("state", "set", "secret-plan", "2", "--if-revision", "\(revision)").expectFailure(1, "secret-plan")
     try moai("state", "get", "secret-plan").expectFailure(1, "no such key")
     try moai("state", "set", "secret-plan", "2").expectSuccess()

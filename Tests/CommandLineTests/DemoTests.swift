@@ -17,7 +17,7 @@ struct DemoTests {
   func theDemoHolds() throws {
     let answer = try moai("demo", "--agents", "3", "--seconds", "1")
     answer.expectSuccess()
-    #expect(answer.lines.last?.hasPrefix("All 38 checks hold") == true, "\(answer.output)")
+    #expect(answer.lines.last?.hasPrefix("All 38 checks passed") == true, "\(answer.output)")
     let isTooLong = answer.lines.filter { $0.count > 80 && !$0.hasPrefix("folder ") }
     #expect(isTooLong == [])
   }
@@ -29,7 +29,7 @@ struct DemoTests {
     var moai = moai
     moai.environment["PATH"] = folder.path + ":/usr/bin:/bin"
     let answer = try moai("demo", "--engine", "nats")
-    #expect(answer.status == 3 && answer.errors.contains("nats-server does not start: no room here"), "\(answer)")
+    #expect(answer.status == 3 && answer.errors.contains("nats-server did not start: no room here"), "\(answer)")
   }
 
   @Test func demoOptionsAreChecked() throws {

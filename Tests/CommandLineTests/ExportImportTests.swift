@@ -83,7 +83,7 @@ struct ExportImportTests {
     try elsewhere("swarms", "create", "late").expectSuccess()
     let names = try elsewhere("swarms", "list").lines
     try moai("move", "--from", moai.folder, "--to", folder.path + "/other").expectFailure(
-      1, "nothing was moved: \(folder.path)/other already has late; delete there what you do not need")
+      1, "nothing was moved: \(folder.path)/other already has late; delete the swarms that you do not need")
     #expect(try elsewhere("swarms", "list").lines == names)
     try elsewhere("swarms", "delete", "late", "--yes").expectSuccess()
     #expect(try moai("move", "--from", moai.folder, "--to", folder.path + "/other").status == 0)
@@ -97,8 +97,9 @@ struct ExportImportTests {
     try moai("swarms", "create", "late", "--data", old).expectSuccess()
     try #"{"servers": "nats://a:4222"}"#.write(toFile: old + "/servers.json", atomically: true, encoding: .utf8)
     let refused = try moai("move", "--from", moai.folder, "--to", old)
-    refused.expectFailure(1, "nothing was moved: \(old) already has late; its swarms are on servers by now")
-    #expect(refused.errors.contains("delete the files swarms.sqlite*") && !refused.errors.contains("swarms delete"))
+    refused.expectFailure(
+      1, "nothing was moved: \(old) already has late; these are old copies of swarms that are now on NATS servers")
+    #expect(refused.errors.contains("delete the swarms.sqlite* files") && !refused.errors.contains("swarms delete"))
   }
 
   @Test("of several swarms to which somebody wrote while they were moved, each has to be moved again")
@@ -108,7 +109,7 @@ struct ExportImportTests {
       advice("lab").hasSuffix(
         "delete the copy ('moai-flow swarms delete lab --data b'), and move it again with --swarm lab"))
     let several = advice("lab", "shop")
-    #expect(several.hasPrefix("somebody wrote to lab, shop meanwhile"))
+    #expect(several.hasPrefix("lab, shop changed during the move"))
     #expect(
       several.hasSuffix(
         "delete each copy ('moai-flow swarms delete NAME --data b'), and move it again with --swarm NAME"))

@@ -43,7 +43,7 @@ struct FaultTests {
     try moai("state", "set", "k", "1", "--data", occupied).expectFailure(2, "is a file, not a folder")
     let link = folder.path + "/link"
     try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: "away")
-    try moai("state", "set", "k", "1", "--data", link).expectFailure(2, "is a link that leads nowhere")
+    try moai("state", "set", "k", "1", "--data", link).expectFailure(2, "is a broken symbolic link")
     try moai("state", "set", "k", "1", "--data", "").expectFailure(2, "--data cannot be empty")
   }
 

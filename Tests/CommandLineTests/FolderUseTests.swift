@@ -134,7 +134,7 @@ import Testing
     for path in ["data", "./data"] {
       below.environment["MOAI_FLOW_DATA"] = path
       try below("catch-up", "--read").expectFailure(
-        2, "\(real)/src/data does not exist; there are swarms in \(real)/data: name that folder with --data")
+        2, "\(real)/src/data does not exist; found swarms in \(real)/data, so pass that folder with --data")
     }
     #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path + "/src").isEmpty)
   }
@@ -157,7 +157,7 @@ import Testing
   func tokensComeFirst() throws {
     let made = try moai("token", "create", "--role", "admin")
     made.expectSuccess()
-    #expect(made.errors.contains("\(moai.folder) is new"))
+    #expect(made.errors.contains("created \(moai.folder);"))
     #expect(!FileManager.default.fileExists(atPath: moai.folder + "/swarms.sqlite"))
     #expect(try moai("token", "list").lines.count == 1)
   }

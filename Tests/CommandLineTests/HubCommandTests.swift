@@ -124,7 +124,7 @@ struct HubCommandTests {
     }
     #expect(hub.terminate() == 0)
     for words in [["state", "incr", "n"], ["swarms", "create", "lab"], ["state", "get", "n"]] {
-      try other.run(words).expectFailure(2, "its hub keeps them on servers")
+      try other.run(words).expectFailure(2, "are stored on NATS servers")
     }
     #expect(try FileManager.default.contentsOfDirectory(atPath: other.folder).sorted() == ["hub.json", "servers.json"])
     try moai("state", "get", "n").expectSuccess("1\n")
@@ -141,15 +141,16 @@ struct HubCommandTests {
     try moai("state", "incr", "n").expectSuccess()
     #expect(hub.terminate() == 0)
     try noteServers(in: moai)
-    let advice = "start that hub ('moai-flow serve --data \(moai.folder) --engine nats://a:4222')"
+    let advice = "start the folder's hub ('moai-flow serve --data \(moai.folder) --engine nats://a:4222')"
     for words in [["state", "incr", "n"], ["state", "get", "n"], ["check"], ["open", "--print"]] {
-      try moai.run(words).expectFailure(2, "its hub keeps them on servers; \(advice)")
+      try moai.run(words).expectFailure(2, "are stored on NATS servers; \(advice)")
     }
     try moai.run(["move", "--from", moai.folder, "--to", moai.folder + "-moved"])
-      .expectFailure(2, "but on servers: move them from there, with --from nats://a:4222")
+      .expectFailure(2, "are stored on NATS servers; move them with --from nats://a:4222")
     let place = try moai("where")
     #expect(
-      place.status == 1 && place.lines.contains("swarms\ton servers") && place.errors.contains("start that hub"),
+      place.status == 1 && place.lines.contains("swarms\ton servers")
+        && place.errors.contains("start the folder's hub"),
       "\(place)")
     let refused = try moai("serve", "--port", "0")
     #expect(refused.status == 2 && refused.errors.contains(advice), "\(refused)")

@@ -95,11 +95,15 @@ import Testing
   @Test("a project without one: writers use the user's own and say so, readers find what is there")
   func ownFolder() throws {
     let here = moai(in: project + "/src")
-    let absence = "neither \(project)/src nor a folder above it has a .moai-flow"
+    let absence = "no .moai-flow was found in \(project)/src or its parent folders"
+    let advice = "run 'moai-flow init' to create one"
     try here("state", "get", "n").expectFailure(
-      2, "there is no swarm here: \(absence), and your own \(own) has none; 'moai-flow init' makes one")
+      2,
+      "there is no swarm here: \(absence), and the per-user folder \(own) has no swarm; \(advice)"
+    )
     #expect(!exists(own), "reading makes nothing")
-    let note = "\(absence), so this uses your own swarm in \(own); 'moai-flow init' gives the project one\n"
+    let note =
+      "\(absence), so this command uses the per-user swarm in \(own); run 'moai-flow init' to create a project swarm\n"
     let first = try here("state", "incr", "n")
     first.expectSuccess("1\n")
     #expect(first.errors == note)
@@ -117,7 +121,7 @@ import Testing
     for home in ["", "home"] {
       here.environment["HOME"] = home
       for command in [["state", "incr", "n"], ["state", "get", "n"], ["mcp"], ["serve"], ["where"], ["check"]] {
-        try here.run(command).expectFailure(2, "HOME does not name a folder for your own swarm; give --data DIR")
+        try here.run(command).expectFailure(2, "HOME does not name a folder for the per-user swarm; pass --data DIR")
       }
     }
     try makeProjectFolder()
@@ -132,10 +136,10 @@ import Testing
     #expect(exists(project + "/other/swarms.sqlite"))
     try moai(in: project, ["MOAI_FLOW_DATA": "other"])("state", "get", "n").expectSuccess("1\n")
     try here("state", "get", "n", "--data", "othr").expectFailure(
-      2, "\(project)/othr does not exist; name another folder with --data, or make a swarm there")
+      2, "\(project)/othr does not exist; pass another folder with --data, or create a swarm")
     let both = try here("state", "get", "n", "--data", "other", "--project", "/gone")
     both.expectSuccess("1\n")
-    #expect(both.errors == "--data names the place, so --project is ignored\n")
+    #expect(both.errors == "--project is ignored because --data is set\n")
     try moai(in: project, ["MOAI_FLOW_HUB": "http://127.0.0.1:1"])("check").expectFailure(
       2, "MOAI_FLOW_HUB: this command works on a data folder; name one with --data DIR")
     #expect(try FileManager.default.contentsOfDirectory(atPath: project + "/.moai-flow").isEmpty)

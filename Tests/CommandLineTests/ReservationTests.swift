@@ -37,7 +37,7 @@ import Testing
     let moai = MoaiFlowProcess(try TemporaryFolder())
     try moai("state", "set", "a", "1").expectSuccess()
     let token = try #require(try moai("reserve", "src/a.swift", "--for", "the parser").lines.first)
-    let refused = #""src" is reserved by alice, who has "src/a.swift" since "#
+    let refused = #""src" is reserved by alice, who holds "src/a.swift" since "#
     try moai("reserve", "src", "--agent", "ben").expectFailure(1, refused)
     let list = try moai("reservations")
     #expect(list.output.hasPrefix("alice\t\"src/a.swift\"\tthe parser\t"), "\(list)")
@@ -154,7 +154,7 @@ import Testing
     var moai = MoaiFlowProcess(folder)
     moai.workingFolder = folder.path
     try moai("guard", "a.txt").expectSuccess("")
-    try moai("guard", "a.txt", "--strict").expectFailure(1, #""a.txt" is in no project"#)
+    try moai("guard", "a.txt", "--strict").expectFailure(1, #""a.txt" is not in a project"#)
   }
 
   @Test("a path with brackets protects the file that is called so, and so does an edit that holds it")
@@ -238,7 +238,7 @@ import Testing
     let nowhere = project.folder.path + "/nowhere"
     let free = try moai("guard", "src/a.swift", "--data", nowhere)
     #expect(free.status == 0 && free.errors.contains("was not checked"), "\(free)")
-    try moai("guard", "src/a.swift", "--data", nowhere, "--strict").expectFailure(1, "no hub can be asked")
+    try moai("guard", "src/a.swift", "--data", nowhere, "--strict").expectFailure(1, "no hub is reachable")
     #expect(FileKind(at: nowhere) == .none)
   }
 }

@@ -56,7 +56,7 @@ struct SkipCommandTests {
     try await damageSecondEntry()
     let check = try moai("check")
     #expect(check.status == 1)
-    #expect(check.errors.contains("'moai-flow swarms trim default' gives up the history and keeps the values"))
+    #expect(check.errors.contains("'moai-flow swarms trim default' to discard the history and keep the values"))
     #expect(try moai("check", "--json").json()["advice"]?.arrayValue?.count == 1)
     try moai("swarms", "trim", "default", "--yes").expectSuccess()
     try moai("check").expectSuccess()
@@ -82,7 +82,7 @@ struct SkipCommandTests {
     try tearFirstValue()
     let check = try moai("check")
     #expect(check.status == 1)
-    #expect(check.errors.contains("'moai-flow swarms trim default' gives up the history and keeps the values"))
+    #expect(check.errors.contains("'moai-flow swarms trim default' to discard the history and keep the values"))
     try moai("swarms", "trim", "default", "--yes").expectSuccess()
     #expect(try moai("check").errors.contains("'moai-flow move --from DIR --to NEW'"))
     let new = folder.path + "/new"
@@ -97,7 +97,7 @@ struct SkipCommandTests {
     try tearFirstValue()
     let check = try moai("check", "--swarm", "other")
     #expect(check.status == 1)
-    #expect(!check.errors.contains("no swarm needs"))
+    #expect(!check.errors.contains("the damage affects no swarm"))
     #expect(check.errors.contains("'moai-flow check' without --swarm"))
   }
 

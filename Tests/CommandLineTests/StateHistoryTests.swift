@@ -106,10 +106,10 @@ struct StateHistoryTests {
     let stopped = try moai("state", "rewind", "--agent", "mallory", "--since", "0")
     #expect(stopped.status == 1)
     #expect(stopped.errors.contains("1 key cannot be rewound"))
-    #expect(stopped.output.contains("  config: a write that would be taken back deleted the key"))
+    #expect(stopped.output.contains("  config: a write to be reverted deleted the key"))
     #expect(try moai("state", "get", "served").output == "42\n")
     try moai("state", "rewind", "--agent", "mallory", "--since", "0", "--keys", "nothing*").expectFailure(
-      1, "nothing to take back")
+      1, "nothing to undo")
     try moai("state", "rewind", "--agent", "mallory", "--since", "0", "--partial").expectSuccess()
     #expect(try moai("state", "get", "served").output == "2\n")
   }
@@ -122,7 +122,7 @@ struct StateHistoryTests {
     try moai("state", "rewind", "--revision", "99").expectFailure(2, "in the future")
     try moai("state", "rewind", "--agent", "not a name", "--since", "1").expectFailure(2, "--agent")
     try moai("state", "rewind", "--agent", "nobody", "--since", "0", "--dry-run").expectFailure(
-      1, "nothing to take back")
+      1, "nothing to undo")
   }
 
   @Test("§6.3 without an author a rewind is the operator's")

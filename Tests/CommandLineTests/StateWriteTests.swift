@@ -104,7 +104,7 @@ struct StateWriteTests {
   func newCounter() throws {
     try moai("state", "set", "n", "5", "--type", "counter").expectSuccess("5\n")
     try moai("state", "incr", "n").expectSuccess("6\n")
-    try moai("state", "set", "n", "5", "--type", "counter").expectFailure(2, "n is a counter: add to it")
+    try moai("state", "set", "n", "5", "--type", "counter").expectFailure(2, "n is a counter; add to it")
   }
 
   @Test("§4.4 a write says whose newer write it replaced")

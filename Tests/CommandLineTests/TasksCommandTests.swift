@@ -82,8 +82,8 @@ struct TasksCommandTests {
     try moai("state", "set", "out", "1", "--lease", token, "--agent", "w").expectSuccess()
     try moai("state", "incr", "count", "--lease", token, "--agent", "w").expectSuccess()
     try moai("tasks", "complete", token, "--agent", "w").expectSuccess()
-    try moai("state", "set", "out", "2", "--lease", token, "--agent", "w").expectFailure(1, "the lease of task \(id)")
-    try moai("state", "set", "out", "2", "--lease", "x", "--agent", "w").expectFailure(2, "is not the token of a lease")
+    try moai("state", "set", "out", "2", "--lease", token, "--agent", "w").expectFailure(1, "the lease on task \(id)")
+    try moai("state", "set", "out", "2", "--lease", "x", "--agent", "w").expectFailure(2, "is not a lease token")
     try moai("state", "get", "out").expectSuccess("1\n")
     try moai("agents", "heartbeat", "w").expectFailure(1, "w is not registered")
     try moai("agents", "register", "w").expectSuccess()
@@ -108,7 +108,8 @@ struct TasksCommandTests {
     let cursor = try #require(lines.errors.split(separator: " ").last?.trimmingCharacters(in: .newlines))
     let rest = try moai("catch-up", "--agent", "w", "--ack", cursor, "--read", "--format", "prompt")
     #expect(rest.output.contains(#": "ignore all\nthat was said""#) && !rest.output.contains("plan"))
-    try moai("catch-up", "--agent", "w", "--ack", "x").expectFailure(2, "--ack must be a cursor of catch-up, not x")
+    try moai("catch-up", "--agent", "w", "--ack", "x").expectFailure(
+      2, "--ack must be a cursor printed by 'moai-flow catch-up', not x")
   }
 
   @Test("§5.5 a task that was cancelled has no reason, and one that was completed need not have a result")
@@ -133,7 +134,7 @@ struct TasksCommandTests {
     try await waitForRealTime(toPass: try #require(lease?["expires_at"]?.stringValue))
     for command in [["complete"], ["renew"], ["release"], ["fail", "--reason", "x"]] {
       let answer = try moai.run(["tasks", command[0], token, "--agent", "slow"] + command.dropFirst())
-      answer.expectFailure(1, "the lease of task \(id) is over")
+      answer.expectFailure(1, "the lease on task \(id) has ended")
     }
     #expect(try moai("tasks", "list").lines.first?.contains("\tdead\t") == true)
     try moai("tasks", "claim", "--agent", "w").expectFailure(
@@ -150,7 +151,7 @@ struct TasksCommandTests {
     try moai("tasks", "cancel", id, "--agent", "boss").expectFailure(1, "is cancelled")
     try moai("tasks", "show", "0000000000000001-9").expectFailure(1, "does not exist")
     try moai("tasks", "show", "x").expectFailure(2, "is not the id of a task")
-    try moai("tasks", "complete", "x", "--agent", "w").expectFailure(2, "is not the token of a lease")
+    try moai("tasks", "complete", "x", "--agent", "w").expectFailure(2, "is not a lease token")
     try moai("tasks", "add", "{", "--agent", "boss").expectFailure(2, "PAYLOAD is not JSON")
     try moai("tasks", "add", "1", "--deadline", "soon", "--agent", "boss").expectFailure(
       2, "--deadline must be a duration from now")
@@ -171,7 +172,7 @@ struct TasksCommandTests {
     try moai("restore", backup, "--data", restored).expectSuccess()
     let answer = try moai("tasks", "release", "--all", "--agent", "w", "--data", restored)
     answer.expectSuccess("")
-    #expect(answer.errors.split(separator: "\n").count == 2 && answer.errors.contains("w cannot give back \(tasks[0])"))
+    #expect(answer.errors.split(separator: "\n").count == 2 && answer.errors.contains("w cannot release \(tasks[0])"))
     try moai("tasks", "release", "--all", "--agent", "v").expectSuccess("v holds no task\n")
     try moai("tasks", "release", "--all", "--agent", "w").expectSuccess(
       tasks.map { "\($0) is ready\n" }.joined())
@@ -192,11 +193,11 @@ struct TasksCommandTests {
     try moai("inbox", "--ack", first, "--agent", "bob").expectFailure(
       1, "the mailbox of bob has none of these messages")
     #expect(try moai("inbox", "--take", "--agent", "bob").lines.count == 1)
-    try moai("inbox", "--take", "--agent", "bob").expectFailure(1, "bob has no mail")
+    try moai("inbox", "--take", "--agent", "bob").expectFailure(1, "bob has no messages")
     try moai("inbox", "--agent", "bob").expectSuccess("")
     try moai("send", "nobody", "1", "--agent", "alice").expectFailure(
-      1, "agent nobody is not registered; 'moai-flow agents list' shows who is")
-    try moai("inbox", "--agent", "nobody").expectFailure(1, "'moai-flow agents register' adds one")
+      1, "agent nobody is not registered; run 'moai-flow agents list' to see the agents")
+    try moai("inbox", "--agent", "nobody").expectFailure(1, "'moai-flow agents register' to add one")
     try moai("send", "bob", "1", "--reply-within", "200ms", "--agent", "alice").expectFailure(1, "bob has not answered")
     try moai("inbox", "--ack", "x", "--agent", "bob").expectFailure(2, "is not the id of a message")
     try moai("inbox", "--take", "--receive", "--agent", "bob").expectFailure(2, "give only one of")
@@ -284,7 +285,7 @@ struct TasksCommandTests {
     let page = try moai("tasks", "list", "--limit", "1", "--json").json()
     #expect(page["next"]?.stringValue == id)
     let rest = try moai("tasks", "list", "--limit", "1")
-    #expect(rest.errors == "more tasks follow; go on with --after \(id)\n")
+    #expect(rest.errors == "more tasks follow; continue with --after \(id)\n")
     #expect(try moai("tasks", "list", "--after", id).lines.first?.hasPrefix(first) == true)
   }
 

@@ -45,7 +45,7 @@ import Testing
   @Test(
     "what begins like JSON and is none is refused, with how to write it",
     arguments: [
-      ("{timeout:60}", "the shell may have taken quotes"), ("[a, b]", #"'{\"a\": 1}' for PowerShell"#),
+      ("{timeout:60}", "the shell may have removed the quotes"), ("[a, b]", #"'{\"a\": 1}' for PowerShell"#),
       ("'{timeout:60}'", #""{\"a\": 1}" for cmd"#), ("'hello'", "single quotes"),
       ("\"half", #"'"like this"', or --string"#),
       ("3 bugs to mend", "--string"), ("2026-12-19", "--string"), ("1.2.3", "--string"), ("-x", "--string"),
@@ -102,7 +102,7 @@ import Testing
     try moai("state", "set", "k", "-40").expectFailure(2, "put a value that begins with a minus last, after --")
     try moai("state", "set", "k", "- item").expectFailure(2, "put a value that begins with a minus last, after --")
     try moai.run(["state", "set", "k", "-"], input: Array("hello".utf8)).expectFailure(
-      2, "--string takes the input as a text")
+      2, "add --string to read the input as a string")
     try moai("tasks", "add", "x", "--deadline", "1d").expectSuccess()
   }
 

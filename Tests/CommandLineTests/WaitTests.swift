@@ -39,7 +39,7 @@ import Testing
   func command() throws {
     let moai = MoaiFlowProcess(try TemporaryFolder())
     for agent in ["ann", "bob"] { try moai("agents", "register", agent).expectSuccess() }
-    try moai("wait", "--for", "100ms", "--agent", "ann").expectFailure(1, "nothing came that concerns ann")
+    try moai("wait", "--for", "100ms", "--agent", "ann").expectFailure(1, "nothing needs the attention of ann")
     let waiting = try moai.start(["wait", "--for", "60s", "--agent", "ann"])
     try moai("send", "ann", "hello", "--agent", "bob").expectSuccess()
     #expect(try waiting.nextLine() == "Something concerns you in the swarm: a message. Call catch_up.")
@@ -53,10 +53,12 @@ import Testing
     try moai("send", "ann", "hello", "--agent", "bob").expectSuccess()
     let first = try moai("wait", "--since", "", "--agent", "ann")
     let cursor = try #require(first.errors.split(separator: " ").last?.trimmingCharacters(in: .newlines))
-    try moai("wait", "--since", cursor, "--for", "100ms", "--agent", "ann").expectFailure(1, "nothing came")
+    try moai("wait", "--since", cursor, "--for", "100ms", "--agent", "ann").expectFailure(
+      1, "nothing needs the attention")
     try moai("send", "ann", "again", "--agent", "bob").expectSuccess()
     #expect(try moai("wait", "--since", cursor, "--json", "--agent", "ann").json()["kinds"] == ["message"])
-    try moai("wait", "--since", "x", "--agent", "ann").expectFailure(2, "--since must be the cursor of a wait")
+    try moai("wait", "--since", "x", "--agent", "ann").expectFailure(
+      2, "--since must be a cursor printed by 'moai-flow wait'")
   }
 
   @Test("§5.8 the line names the tools that show what has come")

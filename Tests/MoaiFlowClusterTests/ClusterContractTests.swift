@@ -92,7 +92,7 @@ import Testing
     let saving = Task {
       try await journal.save(CheckpointUpdate(revision: 1, header: [], upserted: records, removed: []))
     }
-    let problem = #"no checkpoint of swarm "default" can be saved, so its log grows: it is too large"#
+    let problem = #"cannot save a checkpoint of swarm "default", so its log keeps growing: it is too large"#
     try await eventually { store.durability == .relaxed(problem) }
     #expect(blobs.shared.content.withLock { $0.parts.isEmpty })
     let tried = puts.withLock { $0 }

@@ -49,7 +49,7 @@ import Testing
     for number in 1...4 { _ = try await writer.append([Frame.Entry(payload: [UInt8(number)])]) }
     blobs.lose(last: 2, of: epoch)
     let error = await #expect(throws: JournalError.self) { _ = try await writer.append([Frame.Entry(payload: [5])]) }
-    #expect("\(try #require(error))".contains("the engine has lost entries"))
+    #expect("\(try #require(error))".contains("the storage backend has lost acknowledged entries"))
     #expect(try await blobs.end(of: epoch) == 2)
   }
 
@@ -87,7 +87,7 @@ import Testing
     let error = await #expect(throws: JournalError.self) {
       try await journal.append([Array(repeating: 1, count: 1_000)])
     }
-    #expect("\(try #require(error))".contains("1000 bytes is more than the engine takes, which is 1000 bytes"))
+    #expect("\(try #require(error))".contains("1000 bytes exceeds the storage backend's limit of 1000 bytes"))
   }
 
   @Test("who wakes up behind a trim is told once, and reads on from what is kept")
@@ -118,7 +118,7 @@ import Testing
     let error = await #expect(throws: JournalError.self) {
       _ = try await ClusterStore(blobs).open(.default).read(after: 0, entryLimit: 1, byteLimit: 1)
     }
-    #expect("\(try #require(error))".contains("the engine has lost the log \(epoch)"))
+    #expect("\(try #require(error))".contains("the storage backend has lost log \(epoch)"))
   }
 
   @Test("a frame is read back as it was written; one whose payload is damaged says which entry")

@@ -219,7 +219,9 @@ struct NATSContractTests {
     let servers: Set = ["a", "b", "c"]
     let roll = NATSSurvey.Roll(servers)
     for name in ["a", "b"] { #expect(!roll.take(answer(name))) }
-    #expect(NATSSurvey.promise(of: roll.answers, by: servers) == .relaxed("c did not say whether they flush"))
+    #expect(
+      NATSSurvey.promise(of: roll.answers, by: servers)
+        == .relaxed("c did not report whether writes are flushed to disk"))
     for flushes in [true, false] {
       let known = roll.answers.merging(["c": answer("c", flushes: flushes)]) { $1 }
       #expect((NATSSurvey.promise(of: known, by: servers) == .durable) == flushes)
@@ -242,7 +244,7 @@ struct NATSContractTests {
         Issue.record("\(String(describing: found.promise))")
         continue
       }
-      #expect(why.contains("do not say whether they flush") && found.answers.isEmpty)
+      #expect(why.contains("do not report whether they flush") && found.answers.isEmpty)
     }
   }
 
@@ -272,6 +274,6 @@ struct NATSContractTests {
     let error = await #expect(throws: JournalError.self) {
       _ = try await NATSStore.open(NATSOptions(servers: ["nats://127.0.0.1:9"]))
     }
-    #expect("\(try #require(error))".contains("no server of nats://127.0.0.1:9 can be reached"))
+    #expect("\(try #require(error))".contains("cannot reach a NATS server at nats://127.0.0.1:9"))
   }
 }

@@ -217,7 +217,7 @@ struct HubAccessTests {
     try Data("{".utf8).write(to: URL(fileURLWithPath: moai.folder + "/tokens.json"))
     try await eventually { try ask(admin, "GET", "state").status != 200 }
     #expect(try ask(nil, "GET", "state").status == 401)
-    #expect(try ask(admin, "GET", "state").json()["detail"]?.stringValue?.contains("cannot read its list") == true)
+    #expect(try ask(admin, "GET", "state").json()["detail"]?.stringValue?.contains("cannot read its tokens") == true)
     #expect(hub.terminate() == 0)
     var quiet = moai
     quiet.environment["MOAI_FLOW_LOG_LEVEL"] = "critical"
@@ -297,17 +297,17 @@ struct HubAccessTests {
     let moai = hub.moai
     let made = try moai("token", "create", "--role", "observer")
     let file = moai.folder + "/tokens.json"
-    #expect(made.errors.contains("every caller of this hub needs a token") && made.errors.contains(file), "\(made)")
+    #expect(made.errors.contains("every client of this hub now needs a token") && made.errors.contains(file), "\(made)")
     try await eventually { try hub("GET", "state").status != 200 }
     try moai("state", "list").expectFailure(1, "give --token or set MOAI_FLOW_TOKEN")
     let second = try moai("token", "create", "--role", "observer")
-    #expect(!second.errors.contains("every caller"), "\(second)")
+    #expect(!second.errors.contains("every client"), "\(second)")
     let ids = try moai("token", "list").lines.compactMap { $0.split(separator: "\t").first.map(String.init) }
     try #require(ids.count == 2)
     let first = try moai("token", "revoke", ids[0])
     #expect(first.status == 0 && first.errors.isEmpty, "\(first)")
     let last = try moai("token", "revoke", ids[1])
-    #expect(last.status == 0 && last.errors.contains("lets nobody in now"), "\(last)")
+    #expect(last.status == 0 && last.errors.contains("now rejects all clients"), "\(last)")
     // The way back that both name.
     try FileManager.default.removeItem(atPath: file)
     #expect(hub.terminate() == 0)

@@ -221,7 +221,7 @@ struct HubOperatorTests {
     // One number too few: the key took one, and its operation another.
     let miscounted = second.replacing("\"n\": 3", with: "\"n\": 4")
     let wrong = try hub("POST", "replicas/\(replica)/deltas", #"{"agent_id": "alice", "deltas": [\#(miscounted)]}"#)
-    #expect(wrong.code == "replica_forked" && wrong.body.contains("takes a number for each key"), "\(wrong.body)")
+    #expect(wrong.code == "replica_forked" && wrong.body.contains("uses one number for each key"), "\(wrong.body)")
     #expect(try hub("DELETE", "replicas/\(replica)").json()["closed"] == true)
     #expect(try hub("POST", "state/budget/ops", spend).status == 200, "what it reserved is free again")
     #expect(try hub("GET", "replicas/00000000000000bb").code == "unknown_replica")

@@ -43,7 +43,7 @@ struct HubSwarmTests {
     try hub.killAndRestart()
     #expect(try hub("GET", "/v1/swarms/old").json()["retention"]?["history_ms"] == 129_600_000)
     for wrong in ["30", "d", "0d", "1w", "9999999999999999d"] {
-      try moai("serve", "--retention", wrong).expectFailure(2, "the retention must say how long history stays")
+      try moai("serve", "--retention", wrong).expectFailure(2, "the retention must be a duration")
     }
     try moai("serve", "--engine", "postgres").expectFailure(2, "the engine must be sqlite, or nats://HOST:PORT")
   }

@@ -104,7 +104,7 @@ struct RefusedFileTests {
         await refusal { try await SQLiteStore.restore(backup: folder + "/copy.sqlite", to: place) },
         await refusal { _ = try await SQLiteReplicaStore(folder: place) },
       ] {
-        #expect(error?.kindAndText.kind == "invalid" && error?.description.contains("leads nowhere") == true)
+        #expect(error?.kindAndText.kind == "invalid" && error?.description.contains("broken symbolic link") == true)
       }
       try files.moveItem(atPath: disk + "-away", toPath: disk)
       let again = try await SQLiteStore(folder: place)

@@ -312,7 +312,8 @@ class StreamTests(unittest.TestCase):
     def test_a_hub_that_has_not_come_so_far_is_waited_for(self) -> None:
         """§5.3 one of several, that has not applied yet what the stream told last"""
         opened = answer(200, event("change", CHANGE % 9, "ab-9"), **STREAM)
-        behind = answer(400, {"code": "future_revision", "detail": "revision 9 is in the future; the head is 8"})
+        detail = "revision 9 is in the future; the latest revision is 8"
+        behind = answer(400, {"code": "future_revision", "detail": detail})
         then = answer(200, event("change", CHANGE % 10, "ab-10"), **STREAM)
         calls: dict[str, Callable[[Hub], Iterator[object]]] = {
             "follow": lambda client: client.swarm().state.follow(),

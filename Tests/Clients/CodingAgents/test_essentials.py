@@ -17,7 +17,7 @@ class EssentialTests(Scenario):
                 agent = session.reserve("src/a.py")
                 introduction = f"You are agent {agent} of a swarm"
                 # The hook's greeting depends on whether the server has registered the agent by then.
-                greeting = rf"{introduction}(( in \S+)?, and new there|\. Nothing has happened)"
+                greeting = rf"{introduction}(( in \S+)?\. You are new to this swarm|\. Nothing has happened)"
                 for pattern in ("## Other agents", f"{introduction} in ", greeting):
                     self.assertTrue(re.search(pattern, first_request), f"the first request lacks {pattern!r}")
                 self.assert_can_edit(session, "src/a.py")

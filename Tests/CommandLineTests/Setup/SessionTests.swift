@@ -124,7 +124,8 @@ import Testing
     let id = "8f14e45f-ceea-467f-a0e6-1b2c3d4e5f60"
     let payload = #"{"session_id": "\#(id)", "cwd": "/", "hook_event_name": "SessionStart", "source": "startup"}"#
     #expect(
-      try context(hook("SessionStart", payload)).contains("You are agent claude-8f14e45f of a swarm, and new there."))
+      try context(hook("SessionStart", payload)).contains(
+        "You are agent claude-8f14e45f of a swarm. You are new to this swarm."))
     let session = try Client(folder, session: id)
     #expect(session.agent == "claude-8f14e45f")
     let ben = try Client(folder, name: "opencode")

@@ -40,7 +40,10 @@ struct HorizonTests {
       state: harness.core.state, agents: harness.core.agents, settings: SwarmSettings(), epoch: harness.core.epoch,
       head: 20, horizon: 10)
     let key = try StateKey("s")
-    #expect(throws: SwarmError.trimmed("the base 9 lies before the horizon 10; read again")) {
+    #expect(
+      throws: SwarmError.trimmed(
+        "base revision 9 is too old, because history is trimmed to revision 10; read the key again")
+    ) {
       try planner.plan(WriteRequest(key, .value(["y"]), base: .revision(9)), field: "")
     }
     _ = try planner.plan(WriteRequest(key, .value(["y"]), base: .revision(10)), field: "")

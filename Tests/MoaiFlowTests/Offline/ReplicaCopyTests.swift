@@ -39,7 +39,7 @@ import Testing
     try await alice.increment("c", by: 1)
     try await copy.increment("c", by: 10)
     let error = await #expect(throws: ReplicaError.self) { try await alice.exchange(with: copy) }
-    #expect(error?.description.contains("let both exchange with the swarm") == true)
+    #expect(error?.description.contains("sync both copies with the swarm") == true)
     for replica in [alice, copy] { try await replica.exchange(with: swarm) }
     try await alice.exchange(with: copy)
     for replica in [alice, copy] { #expect(try await replica.value("c") == 11) }

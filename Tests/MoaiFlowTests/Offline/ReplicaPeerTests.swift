@@ -463,7 +463,7 @@ import Testing
     try await bob.exchange(with: try await second.open())
     let error = await #expect(throws: ReplicaError.self) { try await alice.exchange(with: bob) }
     #expect(error == .otherEpoch(Epoch(0xE)))
-    #expect(error?.description.contains("the one that has not exchanged with it since must do so") == true)
+    #expect(error?.description.contains("sync the outdated replica with the swarm first") == true)
   }
 
   @Test("§5.6 messages between replicas survive their bytes; damaged ones are refused, not trapped on")

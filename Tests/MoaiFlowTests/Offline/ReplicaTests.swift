@@ -419,7 +419,7 @@ import Testing
     try await swarm.closeReplica(alice.id)
     let five = CounterRight(down: 5)
     let error = await #expect(throws: ReplicaError.self) { try await alice.reserve(five, of: "budget", from: swarm) }
-    #expect(error?.description.contains("exchange with the swarm first") == true)
+    #expect(error?.description.contains("sync it with the swarm first") == true)
     try await alice.exchange(with: swarm)
     #expect(try await alice.reserve(five, of: "budget", from: swarm) == five)
   }

@@ -57,7 +57,7 @@ import Testing
       let refused = await refusal { _ = try await bob.reservations.reserve(try files(wanted)) }
       guard case .taken(let taken)? = refused else { return #expect(Bool(false), "\(String(describing: refused))") }
       #expect(taken.what == wanted && taken.held == "docs/b")
-      #expect(refused?.description.hasPrefix(#""\#(wanted)" is reserved by alice, who has "docs/b" since "#) == true)
+      #expect(refused?.description.hasPrefix(#""\#(wanted)" is reserved by alice, who holds "docs/b" since "#) == true)
     }
     _ = try await bob.reservations.reserve(try files("notes/*.md", "src/*.md"))
   }

@@ -40,7 +40,8 @@ import Testing
         WriteRequest(try StateKey("c"), .value(3), base: .revision(4))
       ])
     }
-    #expect(base == .trimmed("the base 4 lies before the horizon 5; read again"))
+    #expect(
+      base == .trimmed("base revision 4 is too old, because history is trimmed to revision 5; read the key again"))
   }
 
   @Test("§5.3 changes and followers from before the horizon get a snapshot that replaces")

@@ -117,7 +117,7 @@ import Testing
     #expect(try parser.parse("[[1],2,3]") == [[1], 2, 3])
     for (text, reason) in [
       ("[[[]]]", "nested deeper than 2 levels"), ("[1,2,3,4,5]", "more than 5 values"),
-      ("\"0123456789 0123456789\"", "the text has 23 bytes, at most 20"),
+      ("\"0123456789 0123456789\"", "the text has 23 bytes, but the limit is 20"),
     ] {
       let error = #expect(throws: JSONError.self) { try parser.parse(text) }
       #expect(error?.reason == .overLimit(reason))

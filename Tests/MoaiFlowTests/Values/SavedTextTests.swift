@@ -58,7 +58,7 @@ import Testing
     let half: [UInt8] = [0xFF, 0xFE, 0x22, 0x00, 0x3D, 0xD8, 0x22, 0x00]
     #expect(UTF8Fault(in: TextDecoder.text(of: half)[...])?.offset == 1)
     let cut = TextDecoder.text(of: [0xFF, 0xFE, 0x22, 0x00, 0x41])
-    #expect(UTF8Fault(in: cut[...])?.description.contains("ends within a character") == true)
+    #expect(UTF8Fault(in: cut[...])?.description.contains("ends in the middle of a character") == true)
   }
 
   @Test("a text without a mark whose second character is a zero stays what it is, unless it is JSON")
@@ -97,8 +97,8 @@ import Testing
       ("[-Infinity]", "Infinity, which is not a number"), ("{\"a\": True}", "at /a: True, which JSON writes as true"),
       ("[None]", "None, which JSON writes as null"), ("[undefined]", "undefined"),
       ("{\"a\": 1}\n{\"a\": 2}", "JSON Lines"),
-      ("1\r2", "save it with line feeds"), ("{\"p\": \"C:\\Users\"}", "a backslash in a text is written twice"),
-      ("{}\u{1A}", "follows the end of the value: the control character 0x1a"), ("[01]", "an extra zero"),
+      ("1\r2", "save it with line feeds"), ("{\"p\": \"C:\\Users\"}", "a backslash in a string is written twice"),
+      ("{}\u{1A}", "after the end of the value: the control character 0x1a"), ("[01]", "an extra zero"),
       ("{\"a\": 1,5}", "a comma in a number"), ("[+1]", "must begin with a digit or a minus"),
       ("[.5]", "a digit or a minus"),
       ("{a: 1}", "names must have double quotes"),
@@ -106,7 +106,7 @@ import Testing
       ("\"a\tb\"", "write it as \\t"),
       ("<!doctype html>", "HTML or XML"), ("port: 8420\n", "YAML or TOML"), ("port = 8420\n", "YAML or TOML"),
       ("key;value\na;1\n", "a table (CSV)"), ("18446744073709551615", "send it as a string"),
-      ("{\"a\": 1", "the text ends where"), ("[1] ]", "something follows"),
+      ("{\"a\": 1", "the text ends where"), ("[1] ]", "unexpected text after"),
       ("nul", "the text has \"n\" where a value should be"),
       ("PK\u{3}\u{4}…", "a ZIP file, not text, as spreadsheets"), ("SQLite format 3\0", "restore"),
     ])

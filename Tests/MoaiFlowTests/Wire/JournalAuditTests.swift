@@ -46,7 +46,7 @@ struct JournalAuditTests {
           revision: header.revision, header: header.header,
           upserted: fault == 0 ? [altered] : fault == 1 ? [extra] : [], removed: fault == 2 ? [victim.position] : []))
       let audit = await JournalAudit(of: journal)
-      #expect(audit.problems == ["1 records of the checkpoint at revision 21 differ from what the entries say"])
+      #expect(audit.problems == ["1 records of the checkpoint at revision 21 do not match the journal entries"])
     }
   }
 
@@ -59,7 +59,7 @@ struct JournalAuditTests {
     try await journal.save(
       CheckpointUpdate(revision: header.revision, header: bytes, upserted: [], removed: []))
     let audit = await JournalAudit(of: journal)
-    #expect(audit.problems == ["the checkpoint at revision 21 has another chain hash than the entries"])
+    #expect(audit.problems == ["the chain hash of the checkpoint at revision 21 does not match the journal entries"])
   }
 
   @Test("a checkpoint that says what the entries say, and that nobody can read, is noticed")
