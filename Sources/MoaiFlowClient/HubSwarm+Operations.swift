@@ -1,66 +1,59 @@
 import MoaiCRDT
-package import MoaiFlow
+public import MoaiFlow
 
-extension HubSwarm: FacetConnection {
-  /// Waits in as many requests as it takes: a hub lets each wait for a minute at most.
-  package func run<Wanted: FacetErrand>(_ wanted: Wanted) async throws(SwarmError) -> Wanted.Answer {
-    let deadline = ContinuousClock.now + wanted.patience
-    var asked = wanted.call
-    /// What was written, though what was waited for has not come.
-    var written: Wanted.Answer?
+extension HubSwarm {
+  public func run<Value>(_ operation: SwarmOperation<Value>) async throws(SwarmError) -> Value {
+    // A hub lets one request wait for at most a minute, so a longer wait takes several requests.
+    let deadline = ContinuousClock.now + operation.timeout
+    var request = try operation.request()
+    /// The result so far of an operation that has written something. A cancelled caller must still get it.
+    var written: Value?
     while true {
-      let begun = ContinuousClock.now
-      let rest = max(.zero, min(deadline - .now, transport.options.longestWait))
+      let start = ContinuousClock.now
+      let wait = operation.timeout > .zero ? max(.zero, min(deadline - start, transport.options.longestWait)) : nil
       do throws(SwarmError) {
-        let answer = try await ask(asked, waiting: rest, isCancellable: Wanted.Work.isCancellable)
-          .reading { try wanted.answer($0) }
-        guard deadline > .now, let next = (answer as? any Awaited)?.call(after: asked) else { return answer }
-        if Wanted.Work.hasWritten { written = answer }
-        asked = next
-      } catch .cancelled {
-        guard let written else { throw .cancelled }
-        return written
-      } catch .refused(.reservation(.taken)) where deadline > .now {
-        // The place in the queue is kept between two requests.
+        let call = HubCall(request, in: name, waiting: wait, isCancellable: operation.isCancellable)
+        let reply = try await send(call, id: request.id).reading(operation.decode)
+        guard reply.isPending, deadline > .now else { return reply.value }
+        if let followUp = reply.followUp { (request, written) = (followUp, reply.value) }
+      } catch {
+        if case .cancelled = error, let written { return written }
+        if let value = operation.recover(error) { return value }
+        guard operation.isPending(error), deadline > .now else { throw error }
       }
-      await transport.rest(after: begun, until: deadline)
+      await transport.rest(after: start, until: deadline)
     }
   }
 
-  private func ask(
-    _ asked: RemoteRequest, waiting limit: Duration, isCancellable: Bool
-  ) async throws(SwarmError) -> HubSuccess {
-    let wait = limit.milliseconds
-    let query = asked.query.map { name, value in (name, name == "wait_ms" && value != nil ? "\(wait)" : value) }
-    var body = asked.body
-    if let fields = body?.objectValue, fields["wait_ms"] != nil {
-      body = .object(fields.setting("wait_ms", to: .int(wait)))
+  /// Runs a read that does not wait, once the hub has reached a revision.
+  func run<Value>(
+    _ operation: SwarmOperation<Value>, adding query: [(String, String?)], wait: Duration
+  ) async throws(SwarmError) -> Value {
+    let request = try operation.request()
+    let call = HubCall(
+      .get, ["v1", "swarms", name.description] + request.path, query: request.query + query, wait: wait)
+    do { return try await transport.read(call).reading(operation.decode).value } catch {
+      guard let value = operation.recover(error) else { throw error }
+      return value
     }
-    let path = ["v1", "swarms", name.description] + asked.path
-    switch asked.kind {
-    case .question: return try await transport.read(HubCall(.get, path, query: query, wait: limit))
-    case .command(let method, let id):
-      guard let method = HubMethod(rawValue: method) else { throw .invalid(field: "", "must be a method of a hub") }
-      return try await transport.write(
-        HubCall(method, path, query: query, body: body, wait: limit, isCancellable: isCancellable),
-        id: id ?? transport.newID())
-    }
+  }
+
+  private func send(_ call: HubCall, id: CommandID?) async throws(SwarmError) -> HubSuccess {
+    call.method == .get ? try await transport.read(call) : try await transport.write(call, id: id ?? transport.newID())
   }
 }
 
-/// An answer that may come before what was waited for.
-private protocol Awaited {
-  /// How a hub is asked to wait on; nil: it has come.
-  func call(after asked: RemoteRequest) -> RemoteRequest?
-}
-
-extension AgentConcerns: Awaited {
-  func call(after asked: RemoteRequest) -> RemoteRequest? { kinds.isEmpty ? asked : nil }
-}
-
-extension QuestionStatus: Awaited {
-  /// Whoever has asked waits for that question, and puts no other one.
-  func call(after asked: RemoteRequest) -> RemoteRequest? {
-    end == nil ? .get("questions", "\(id)", query: [("wait_ms", "")]) : nil
+extension HubCall {
+  /// - Parameter wait: the request's `wait_ms`, or nil for none.
+  init(_ request: RemoteRequest, in swarm: SwarmName, waiting wait: Duration? = nil, isCancellable: Bool = false) {
+    var (query, body) = (request.query, request.body)
+    if let wait, let fields = body?.objectValue {
+      body = .object(fields.setting("wait_ms", to: .int(wait.milliseconds)))
+    } else if let wait {
+      query.append(("wait_ms", "\(wait.milliseconds)"))
+    }
+    self.init(
+      request.method, ["v1", "swarms", swarm.description] + request.path, query: query, body: body,
+      wait: wait ?? .zero, isCancellable: isCancellable, marks: request.requiredFields)
   }
 }

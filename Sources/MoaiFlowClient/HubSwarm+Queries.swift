@@ -24,6 +24,13 @@ extension HubSwarm {
     func call(_ path: String..., query: [(String, String?)] = []) -> HubCall {
       HubCall(.get, ["v1", "swarms", name.description] + path, query: query + fresh, wait: freshness?.limit ?? .zero)
     }
+    if let operation = query.operation {
+      guard let freshness else { return try await run(operation) }
+      guard operation.timeout > .zero else { return try await run(operation, adding: fresh, wait: freshness.limit) }
+      // One request cannot wait for both a revision and an event.
+      _ = try await answer(.status, freshness)
+      return try await run(operation)
+    }
     switch query {
     case .value(let key, let revision):
       let answer = try await transport.find(call("state", key.description, query: [("at", revision?.text)]))
@@ -70,40 +77,6 @@ extension HubSwarm {
     case .replica(let replica):
       let answer = try await transport.find(call("replicas", replica.description))
       return .replica(try answer?.reading { try ReplicaStatus(answer: $0) })
-    case .mail(let agent, let dead, let after, let limit):
-      let answer = try await transport.read(
-        call(
-          "agents", agent.description, "inbox",
-          query: [("dead", dead ? "true" : nil), ("after", after?.description), ("limit", "\(limit)")]))
-      return .mail(try answer.reading { try MessagePage(answer: $0) })
-    case .task(let task, let limit): return .task(try await status(of: task, waiting: limit))
-    case .proposal(let proposal, let limit): return .proposal(try await status(of: proposal, waiting: limit))
-    case .proposals(let open, let after, let limit):
-      let answer = try await transport.read(
-        call(
-          "proposals",
-          query: [("open", open.map { "\($0)" }), ("after", after?.description), ("limit", "\(limit)")]))
-      return .proposals(try answer.reading { try ProposalPage(answer: $0) })
-    case .tasks(let state, let after, let limit):
-      let answer = try await transport.read(
-        call("tasks", query: [("state", state?.rawValue), ("after", after?.description), ("limit", "\(limit)")]))
-      return .tasks(try answer.reading { try TaskPage(answer: $0) })
-    case .agent(let agent):
-      let answer = try await transport.find(call("agents", agent.description))
-      return .agent(try answer?.reading { try AgentStatus(answer: $0) })
-    case .agents(let after, let limit):
-      let answer = try await transport.read(
-        call("agents", query: [("after", after?.description), ("limit", "\(limit)")]))
-      return .agents(try answer.reading { try AgentPage(answer: $0) })
-    case .topology(let query):
-      let answer = try await transport.read(
-        call(
-          "topology",
-          query: [
-            ("after", query.after?.description), ("limit", "\(query.limit)"),
-            ("from", query.journey?.sender.description), ("to", query.journey?.recipient.description),
-          ]))
-      return .topology(try answer.reading { try TopologyPage(answer: $0) })
     case .replicas:
       var replicas: [ReplicaStatus] = []
       var after: String?
@@ -115,7 +88,7 @@ extension HubSwarm {
         after = answer.fields.optional("next")?.stringValue
       } while after != nil
       return .replicas(replicas)
-    @unknown default: throw .engine(.failed("this client cannot ask a hub for that"))
+    default: throw .engine(.failed("this client cannot ask a hub for that"))
     }
   }
 }

@@ -22,6 +22,8 @@ public struct HubSwarm: Sendable {
 
   /// Tasks for reading.
   public var tasks: TaskReader { TaskReader(connection: self) }
+  /// Proposals for reading.
+  public var proposals: ProposalReader { ProposalReader(connection: self) }
   /// What agents have for themselves.
   public var reservations: ReservationReader { ReservationReader(connection: self) }
   /// What agents ask of people.
@@ -42,6 +44,15 @@ public struct HubSwarm: Sendable {
     return HubMember(agent: name, swarm: self)
   }
 
+  /// Keeps a presence stream open until the task is cancelled, so that the hub notices at once when this process ends.
+  package func stay(as agent: AgentID) async {
+    // A deleted swarm may be created again. The agent registers there with its next heartbeat.
+    repeat {
+      var source = EventSource(transport: transport, call: call(.get, "agents", agent.description, "presence"))
+      _ = try? await source.run { _ in true }
+    } while (try? await Task.sleep(for: .seconds(5))) != nil
+  }
+
   func call(
     _ method: HubMethod, _ path: String..., query: [(String, String?)] = [], body: StateValue? = nil,
     wait: Duration = .zero, isCancellable: Bool = false, marks: [String] = []
@@ -54,7 +65,7 @@ public struct HubSwarm: Sendable {
 
 extension HubSwarm: SwarmConnection {
   public func perform(_ request: Request) async throws(SwarmError) -> Outcome {
-    let id = request.id ?? transport.newID()
+    let (id, author) = (request.id ?? transport.newID(), request.author)
     switch request.body {
     case .write(let writes):
       let body: StateValue = [
@@ -67,10 +78,12 @@ extension HubSwarm: SwarmConnection {
         Outcome(settingsAt: try $0.integer("revision"))
       }
     case .replica(let command): return try await perform(command, as: request.author, id)
-    case .agent(let command): return try await perform(command, id)
-    case .message(let command): return try await perform(command, as: request.author, id)
-    case .consensus(let command, let writes): return try await perform(command, writes, as: request.author, id)
-    case .task(let command, let writes): return try await perform(command, writes, as: request.author, id)
+    case .agent(let command): return try await run(.agent(command, by: author, via: nil, id: id))
+    case .message(let command): return try await run(.message(command, by: author, via: nil, id: id))
+    case .consensus(let command, let writes):
+      return try await run(.consensus(command, writes: writes, by: author, via: nil, id: id))
+    case .task(let command, let writes):
+      return try await run(.task(command, writes: writes, by: author, via: nil, id: id))
     }
   }
 

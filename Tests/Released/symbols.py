@@ -57,6 +57,23 @@ def symbols(folder: pathlib.Path) -> list[str]:
     return sorted(lines)
 
 
+def inherited(folder: pathlib.Path, own: list[str]) -> set[str]:
+    """The members that a type has through a public protocol. A caller cannot tell them from the type's own."""
+    lines = set()
+    graphs = [(file.name, json.loads(file.read_text())) for file in folder.glob("*.symbols.json")]
+    names = {s["identifier"]["precise"]: s["pathComponents"] for _, graph in graphs for s in graph["symbols"]}
+    members = [line.split(" ", 1)[1] for line in own]
+    for file, graph in graphs:
+        module = file.removesuffix(".symbols.json").split("@")[0]
+        for relation in graph["relationships"]:
+            if relation["kind"] == "conformsTo" and {relation["source"], relation["target"]} <= names.keys():
+                conformer, protocol = (".".join(names[relation[end]]) + "." for end in ("source", "target"))
+                for member in members:
+                    if member.startswith(protocol):
+                        lines.add(f"{module} {conformer}{member.removeprefix(protocol)}")
+    return lines | {line.replace(" :: func ", " :: nonisolated func ") for line in lines}
+
+
 def main() -> int:
     now = symbols(pathlib.Path(sys.argv[1]))
     if not now:
@@ -64,7 +81,7 @@ def main() -> int:
     if len(sys.argv) == 2:
         print("\n".join(now))
         return 0
-    known = set(now)
+    known = set(now) | inherited(pathlib.Path(sys.argv[1]), now)
     gone = 0
     for released in sys.argv[2:]:
         for line in sorted(set(pathlib.Path(released).read_text().splitlines())):

@@ -8,7 +8,7 @@ import MoaiCRDT
 public struct HeartbeatMonitor: Sendable {
   public let connection: any SwarmConnection
 
-  package init(connection: any SwarmConnection) {
+  public init(connection: any SwarmConnection) {
     self.connection = connection
   }
 
@@ -16,16 +16,12 @@ public struct HeartbeatMonitor: Sendable {
   public func status(of agent: String) async throws(SwarmError) -> AgentStatus? {
     let name: AgentID
     do { name = try AgentID(agent) } catch { throw .invalid(field: "/agent_id", error.problem) }
-    guard case .agent(let status) = try await connection.answer(.agent(name)) else { connection.mismatch() }
-    return status
+    return try await connection.run(.agent(name))
   }
 
   /// A page of the agents that are registered, in the order of their names; `limit` at most 1,000.
   public func list(after: AgentID? = nil, limit: Int = 100) async throws(SwarmError) -> AgentPage {
-    guard case .agents(let page) = try await connection.answer(.agents(after: after, limit: limit)) else {
-      connection.mismatch()
-    }
-    return page
+    try await connection.run(.agents(after: after, limit: limit))
   }
 }
 
@@ -36,7 +32,7 @@ public struct AgentPresence: Sendable {
   /// The host that acts for the agent.
   public let via: AgentID?
 
-  package init(connection: any SwarmConnection, agent: AgentID, via: AgentID? = nil) {
+  public init(connection: any SwarmConnection, agent: AgentID, via: AgentID? = nil) {
     self.connection = connection
     self.agent = agent
     self.via = via
@@ -69,7 +65,7 @@ public struct AgentPresence: Sendable {
   /// - Throws: `.refused` if it is not registered.
   @discardableResult
   public func heartbeat(_ heartbeat: Heartbeat = Heartbeat()) async throws(SwarmError) -> AgentStatus {
-    try await connection.heartbeat(heartbeat, of: agent)
+    try await connection.run(try .heartbeat(heartbeat, of: agent))
   }
 
   /// Gives signs of life, every third of the interval that the agent registered with, until the calling task is cancelled.
@@ -109,13 +105,30 @@ public struct AgentPresence: Sendable {
     return try await body()
   }
 
-  private func perform(_ command: AgentCommand, _ id: CommandID?) async throws(SwarmError) -> AgentOutcome {
-    let outcome = try await connection.perform(Request(author: agent, via: via, id: id, body: .agent(command)))
-    switch outcome.result {
-    case .agent(let result): return result
-    case .refused(let refusal): throw .refused(refusal)
-    default: connection.mismatch()
+  /// Sends a heartbeat, and renews the agent's leases that would otherwise be half over before the next call.
+  ///
+  /// Only the swarm's clock is used, so this process's clock may differ. A failed renewal is ignored: the agent learns of a
+  /// lost lease when it next uses the token.
+  ///
+  /// - Parameter nextCall: the milliseconds until the caller calls again, for a lease of the given length.
+  @discardableResult
+  package func renewLeases(
+    with heartbeat: Heartbeat = Heartbeat(), nextCall: (Int64) -> Int64
+  ) async throws(SwarmError) -> AgentStatus {
+    let status = try await self.heartbeat(heartbeat)
+    let tasks = TaskAllocator(connection: connection, agent: agent, via: via)
+    for lease in status.leases {
+      let remaining = status.lastSeen.map { lease.expiresAt - $0 } ?? 0
+      guard remaining < lease.milliseconds / 2 + nextCall(lease.milliseconds) else { continue }
+      _ = try? await tasks.renew(lease.token, lease: .milliseconds(lease.milliseconds))
     }
+    return status
+  }
+
+  private func perform(_ command: AgentCommand, _ id: CommandID?) async throws(SwarmError) -> AgentOutcome {
+    let outcome = try await connection.run(.agent(command, by: agent, via: via, id: id))
+    guard case .agent(let result) = try outcome.accepted() else { connection.mismatch() }
+    return result
   }
 }
 

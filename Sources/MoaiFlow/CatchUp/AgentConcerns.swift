@@ -42,65 +42,47 @@ extension AgentPresence {
   public func concerns(
     since: Cursor? = nil, key: String? = nil, waiting limit: Duration = .zero
   ) async throws(SwarmError) -> AgentConcerns {
-    try await connection.run(ConcernsOperation(agent: agent, since: since, key: key, patience: limit))
+    let operation = SwarmOperation(
+      ConcernsOperation(agent: agent, since: since, keys: key.map { [UTF8String($0)] } ?? []), timeout: limit,
+      request: .get("agents", "\(agent)", "concerns", query: [("since", since?.description), ("key", key)])
+    ) { try AgentConcerns.form.read($0) }
+    return try await connection.run(operation.polling { $0.kinds.isEmpty })
   }
 }
 
-private struct ConcernsOperation: FacetErrand {
-  let agent: AgentID
+private struct ConcernsOperation: LocalOperation {
+  let agent: AgentID?
   let since: Cursor?
-  let key: String?
-  let patience: Duration
+  let keys: [UTF8String]
 
-  func work(id: CommandID) -> Work { Work(agent: agent, since: since, keys: key.map { [UTF8String($0)] } ?? []) }
-
-  var call: RemoteRequest {
-    let wait = patience > .zero ? "\(patience.milliseconds)" : nil
-    return .get(
-      "agents", "\(agent)", "concerns",
-      query: [("since", since?.description), ("wait_ms", wait), ("key", key)])
-  }
-
-  func answer(_ fields: WireObject) throws(WireError) -> AgentConcerns { try AgentConcerns.form.read(fields) }
-
-  struct Work: LocalOperation {
-    let agent: AgentID?
-    let since: Cursor?
-    let keys: [UTF8String]
-
-    init(agent: AgentID, since: Cursor?, keys: [UTF8String]) {
-      (self.agent, self.since, self.keys) = (agent, since, keys)
+  mutating func step(
+    _ news: OperationEvent, in swarm: inout SwarmMachine
+  ) throws(SwarmError) -> OperationStep<AgentConcerns> {
+    if let stopped = swarm.stopped { throw stopped }
+    guard let agent else { return .read }
+    guard swarm.core.roster[agent] != nil else { throw .refused(.agent(.unknown(agent))) }
+    let kinds = swarm.concerns(of: agent, since: since, keys: keys)
+    var isOver = !kinds.isEmpty
+    if case .timedOut = news { isOver = true }
+    guard !isOver else {
+      let known = since.flatMap { $0.epoch == swarm.epoch ? $0.revision : nil }
+      let lost = swarm.core.tasks.lost.losses(
+        of: agent, after: known ?? swarm.core.roster.catchUps[agent].position[.outcomes].order)
+      return .done(
+        AgentConcerns(kinds: kinds, notice: swarm.notice(for: agent), cursor: swarm.cursor, lostLeases: lost.count))
     }
-
-    mutating func step(
-      _ news: OperationEvent, in swarm: inout SwarmMachine
-    ) throws(SwarmError) -> OperationStep<AgentConcerns> {
-      if let stopped = swarm.stopped { throw stopped }
-      guard let agent else { return .read }
-      guard swarm.core.roster[agent] != nil else { throw .refused(.agent(.unknown(agent))) }
-      let kinds = swarm.concerns(of: agent, since: since, keys: keys)
-      var isOver = !kinds.isEmpty
-      if case .timedOut = news { isOver = true }
-      guard !isOver else {
-        let known = since.flatMap { $0.epoch == swarm.epoch ? $0.revision : nil }
-        let lost = swarm.core.tasks.lost.losses(
-          of: agent, after: known ?? swarm.core.roster.catchUps[agent].position[.outcomes].order)
-        return .done(
-          AgentConcerns(kinds: kinds, notice: swarm.notice(for: agent), cursor: swarm.cursor, lostLeases: lost.count))
-      }
-      // Who holds a task may wait for an answer that it needs.
-      let isIdle = swarm.core.tasks.held[agent]?.isEmpty != false
-      if isIdle { swarm.idle.add(agent, at: swarm.instant.monotonic) }
-      let keys = keys
-      // Mail that was taken and not acknowledged comes back.
-      let back = swarm.core.mail.nextVisible(for: agent, replyTo: nil).flatMap { $0 > swarm.now ? $0 : nil }
-      let repetition = isIdle ? swarm.now + IdleAgents.repetition : nil
-      return .wait(
-        .init(place: .concerns(keys: !keys.isEmpty), until: [back, repetition].compactMap(\.self).min()) {
-          core, _ in
-          core.hasJustChanged(keys)
-        })
-    }
+    // Who holds a task may wait for an answer that it needs.
+    let isIdle = swarm.core.tasks.held[agent]?.isEmpty != false
+    if isIdle { swarm.idle.add(agent, at: swarm.instant.monotonic) }
+    let keys = keys
+    // Mail that was taken and not acknowledged comes back.
+    let back = swarm.core.mail.nextVisible(for: agent, replyTo: nil).flatMap { $0 > swarm.now ? $0 : nil }
+    let repetition = isIdle ? swarm.now + IdleAgents.repetition : nil
+    return .wait(
+      .init(key: .concerns(keys: !keys.isEmpty), until: [back, repetition].compactMap(\.self).min()) {
+        core, _ in
+        core.hasJustChanged(keys)
+      })
   }
 }
 

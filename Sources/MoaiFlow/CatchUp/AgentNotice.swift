@@ -16,35 +16,11 @@ public struct AgentNotice: Sendable, Hashable {
   public var isEmpty: Bool { messages == 0 && votes == 0 && tasks == 0 }
 }
 
-/// Looks at one agent's part of a swarm.
-struct AgentLook<Answer: Sendable>: FacetErrand {
-  struct Work: LocalOperation {
-    let agent: AgentID
-    let look: @Sendable (inout SwarmMachine, AgentID) -> Answer
-
-    mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
-    {
-      if let stopped = swarm.stopped { throw stopped }
-      return .done(look(&swarm, agent))
-    }
-  }
-
-  let agent: AgentID
-  /// What it is called below the agent.
-  let name: String
-  let record: JSONRecord<Answer>
-  let look: @Sendable (inout SwarmMachine, AgentID) -> Answer
-
-  func work(id: CommandID) -> Work { Work(agent: agent, look: look) }
-  var call: RemoteRequest { .get("agents", "\(agent)", name) }
-  func answer(_ fields: WireObject) throws(WireError) -> Answer { try record.read(fields) }
-}
-
 extension AgentPresence {
   /// What waits for the agent. It is as cheap as a heartbeat, and changes nothing.
   public func notice() async throws(SwarmError) -> AgentNotice {
     try await connection.run(
-      AgentLook(agent: agent, name: "notice", record: AgentNotice.form) { swarm, agent in swarm.notice(for: agent) })
+      .read(.get("agents", "\(agent)", "notice"), as: AgentNotice.form) { $0.notice(for: agent) })
   }
 }
 
@@ -52,7 +28,7 @@ extension TaskAllocator {
   /// Why a claim finds nothing: how the tasks stand, and who holds what others wait for.
   public func outlook() async throws(SwarmError) -> TaskOutlook {
     try await connection.run(
-      AgentLook(agent: agent, name: "outlook", record: TaskOutlook.form) { swarm, agent in swarm.outlook(for: agent) })
+      .read(.get("agents", "\(agent)", "outlook"), as: TaskOutlook.form) { $0.outlook(for: agent) })
   }
 }
 

@@ -59,6 +59,6 @@ extension AgentPresence {
   public func catchUp(
     acknowledging cursor: CatchUpCursor? = nil, maxBytes: Int = CatchUpPage.defaultBytes
   ) async throws(SwarmError) -> CatchUpPage {
-    try await connection.catchUp(of: agent, acknowledging: cursor, byteLimit: maxBytes, via: via)
+    try await connection.run(try .catchUp(of: agent, acknowledging: cursor, byteLimit: maxBytes, via: via))
   }
 }

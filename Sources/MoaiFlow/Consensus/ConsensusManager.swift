@@ -38,7 +38,7 @@ public struct ProposalPage: Sendable, Hashable {
 public struct ProposalReader: Sendable {
   let connection: any SwarmConnection
 
-  package init(connection: any SwarmConnection) {
+  public init(connection: any SwarmConnection) {
     self.connection = connection
   }
 
@@ -47,19 +47,14 @@ public struct ProposalReader: Sendable {
   public func status(
     of proposal: ProposalID, waiting limit: Duration = .zero
   ) async throws(SwarmError) -> ProposalStatus? {
-    guard case .proposal(let status) = try await connection.answer(.proposal(proposal, waiting: limit)) else {
-      connection.mismatch()
-    }
-    return status
+    try await connection.run(.proposal(proposal, timeout: limit))
   }
 
   /// A page of the proposals, oldest first; `limit` at most 1,000. `open`: only those that are, or are not; nil: all.
   public func list(
     open: Bool? = nil, after: ProposalID? = nil, limit: Int = 100
   ) async throws(SwarmError) -> ProposalPage {
-    guard case .proposals(let page) = try await connection.answer(.proposals(open: open, after: after, limit: limit))
-    else { connection.mismatch() }
-    return page
+    try await connection.run(.proposals(open: open, after: after, limit: limit))
   }
 }
 
@@ -71,7 +66,7 @@ public struct ConsensusManager: Sendable {
   /// The host that acts for the agent.
   public let via: AgentID?
 
-  package init(connection: any SwarmConnection, agent: AgentID, via: AgentID? = nil) {
+  public init(connection: any SwarmConnection, agent: AgentID, via: AgentID? = nil) {
     self.connection = connection
     self.agent = agent
     self.via = via
@@ -130,13 +125,9 @@ public struct ConsensusManager: Sendable {
   private func perform(
     _ command: ConsensusCommand, writes: [WriteRequest] = [], id: CommandID?
   ) async throws(SwarmError) -> ConsensusOutcome {
-    let outcome = try await connection.perform(
-      Request(author: agent, via: via, id: id, body: .consensus(command, writes: writes)))
-    switch outcome.result {
-    case .consensus(let result): return result
-    case .refused(let refusal): throw .refused(refusal)
-    default: connection.mismatch()
-    }
+    let outcome = try await connection.run(.consensus(command, writes: writes, by: agent, via: via, id: id))
+    guard case .consensus(let result) = try outcome.accepted() else { connection.mismatch() }
+    return result
   }
 }
 

@@ -1,4 +1,3 @@
-import HeapModule
 import MoaiCRDT
 
 /// The proposals of a swarm and their votes (rules §8.1 to §8.4).
@@ -11,15 +10,6 @@ struct ProposalTable: Sendable {
   /// Bytes of one page, beyond its first proposal.
   static let pageBytes = 4 << 20
 
-  private struct Due: Comparable, Sendable {
-    let instant: Int64
-    let proposal: ProposalID
-
-    static func < (left: Self, right: Self) -> Bool {
-      left.instant == right.instant ? left.proposal < right.proposal : left.instant < right.instant
-    }
-  }
-
   private let limits: TableLimits
   private(set) var proposals: [ProposalID: ProposalRecord] = [:]
   /// In the order in which they were opened; those that are gone are skipped.
@@ -30,7 +20,6 @@ struct ProposalTable: Sendable {
   private var endedBytes = 0
   /// Those about something that are not settled, in the order in which they were opened.
   private var bySubject: [ProposalSpecification.Subject: [ProposalID]] = [:]
-  private var due = Heap<Due>()
   /// Electorates of the newest proposals, so that equal ones are one.
   private var electorates: [[Elector]] = []
   private static let electoratesKept = 8
@@ -75,7 +64,6 @@ struct ProposalTable: Sendable {
     order.append(id)
     if record.end == nil {
       openBytes += record.weight
-      due.insert(Due(instant: record.deadline, proposal: id))
     } else {
       endedBytes += record.weight
     }
@@ -196,33 +184,6 @@ struct ProposalTable: Sendable {
     return companies
   }
 
-  // MARK: Time
-
-  /// Open proposals whose time is over at `now`, at most so many; each is told once, unless it is put back.
-  mutating func takeDue(at now: Int64, limit: Int) -> [ProposalID] {
-    var taken: [ProposalID] = []
-    while taken.count < limit, let first = due.min, first.instant <= now {
-      due.removeMin()
-      if let record = proposals[first.proposal], record.end == nil { taken.append(first.proposal) }
-    }
-    return taken
-  }
-
-  /// When the time of an open proposal is over next.
-  var nextDue: Int64? {
-    mutating get {
-      while let first = due.min {
-        if let record = proposals[first.proposal], record.end == nil { return first.instant }
-        due.removeMin()
-      }
-      return nil
-    }
-  }
-
-  mutating func putBack(_ id: ProposalID) {
-    if let record = proposals[id], record.end == nil { due.insert(Due(instant: record.deadline, proposal: id)) }
-  }
-
   // MARK: Looking
 
   /// Those opened after a revision that wait for this agent's vote. O(proposals opened since).
@@ -307,7 +268,11 @@ extension ProposalTable: CheckpointedTable {
       throw reader.failure(.malformed("proposal \(proposal) appears twice"), "proposals.id")
     }
     put(record, proposal)
-    if record.end != nil { ended.append(proposal) }
+    if record.end == nil {
+      reading.deadlines.set(.settleProposal(proposal), at: record.deadline)
+    } else {
+      ended.append(proposal)
+    }
     reading.note(record.revision)
   }
 

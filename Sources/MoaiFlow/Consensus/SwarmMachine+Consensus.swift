@@ -97,60 +97,39 @@ extension SwarmMachine {
     }
   }
 
-  // MARK: Time, and rules of one's own
-
-  /// Proposals that one call settles at most.
-  private static let settleLimit = 4_096
-
-  /// The entries that settle the proposals and end the questions whose time is over at `now`, unless they are on their way. What the
-  /// journal's clock does not let pass is due again.
-  mutating func settlements(at now: Int64) -> [Entry] {
-    let due = core.proposals.takeDue(at: now, limit: SwarmMachine.settleLimit)
-    let unanswered = core.questions.due(at: now)
-    guard stopped == nil, !due.isEmpty || !unanswered.isEmpty else { return [] }
-    for proposal in due { core.proposals.putBack(proposal) }
-    let commands = due.map { Command.consensus(.settle($0), epoch) } + unanswered.map { .question(.settle($0), epoch) }
-    let underWay = Set((queue.written + queue.pending).map(\.entry).filter { $0.author == .journal }.map(\.command))
-    return commands.filter { !underWay.contains($0) }.map { entry($0) }
-  }
+  // MARK: Custom voting rules
 
   /// Asks the rules of one's own about the proposals that are open: a process may have ended between a vote and what the rule
   /// made of it, or the queue was full.
   mutating func consultRules() {
     guard !options.votingRules.isEmpty else { return }
-    for (id, record) in core.proposals.proposals.sorted(by: { $0.key < $1.key }) where record.end == nil {
-      consult(ProposalStatus(id: id, record: record))
-    }
+    for id in core.proposals.proposals.keys.sorted() { consultRule(of: id) }
   }
 
   /// Asks the rule of a proposal that has one of its own; what it decides is an entry.
-  private mutating func consult(_ proposal: ProposalStatus) {
-    guard case .custom(let name) = proposal.record.specification.rule, let rule = options.votingRules[name],
-      let decision = rule(proposal), decision != .timeout
+  mutating func consultRule(of id: ProposalID) {
+    guard let record = core.proposals[id], record.end == nil, case .custom(let name) = record.specification.rule,
+      let decision = options.votingRules[name]?(ProposalStatus(id: id, record: record)), decision != .timeout
     else { return }
-    accept(entry(.consensus(.decide(proposal.id, decision), epoch)))
+    accept(entry(.consensus(.decide(id, decision), epoch)))
   }
 
   // MARK: Telling
 
   /// Wakes and tells whoever waits for what an entry did to proposals.
-  mutating func publishProposals(_ applied: SwarmState.Applied) {
-    for (index, news) in applied.consensusNews.enumerated() {
+  mutating func publish(_ changes: [ConsensusNews]) {
+    for (index, news) in changes.enumerated() {
       if news.isDecided { waitQueues.wake(at: .decision(news.proposal)) }
       // While many wait for others, one that was just decided may be the oldest that can be forgotten.
       guard let record = core.proposals[news.proposal] else { continue }
       guard !consensusListeners.isEmpty else { continue }
       let told = ProposalNews(
         status: ProposalStatus(id: news.proposal, record: record), isDecided: news.isDecided,
-        cursor: index == applied.consensusNews.count - 1 ? cursor : nil)
+        cursor: index == changes.count - 1 ? cursor : nil)
       var agents = record.electorate.map(\.agent)
       if news.isDecided, record.elector(record.author) == nil { agents.append(record.author) }
       for agent in agents where consensusListeners[agent]?.take(told) == false { consensusListeners[agent] = nil }
     }
-    guard !options.votingRules.isEmpty, case .consensus(.voted(let id, .open)) = applied.outcome.result,
-      let record = core.proposals[id]
-    else { return }
-    consult(ProposalStatus(id: id, record: record))
   }
 
   /// Has an agent told of proposals from now on, in place of who was told before; returns the votes that were wanted and the

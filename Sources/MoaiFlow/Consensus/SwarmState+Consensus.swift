@@ -54,6 +54,7 @@ extension SwarmState {
       specification, writes: writes, proposed: proposed, by: author, electorate: try electorate(of: specification),
       at: revision, time)
     try proposals.insert(id, record)
+    deadlines.set(.settleProposal(id), at: record.deadline)
   }
 
   /// Who votes, by name, as they are registered now (rule §8.1).
@@ -120,6 +121,7 @@ extension SwarmState {
     let verdict = Verdict(
       decision, record.tally, isApplied: execution.isApplied, reason: execution.reason, keys: execution.keys)
     proposals.end(id, verdict, at: revision, time)
+    deadlines.set(.settleProposal(id), at: nil)
     tasks.note(decision, on: id, moment(), &deadlines)
     consensusNews.append(ConsensusNews(proposal: id, isDecided: true))
     var openRival: ProposalID?

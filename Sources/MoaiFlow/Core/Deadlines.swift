@@ -16,6 +16,8 @@ enum DeadlineID: Hashable, Sendable, Comparable {
   case endReservation(TaskID)
   /// Of a command whose answer is gone even the fingerprint may go.
   case forgetSpentCommands
+  case settleProposal(ProposalID)
+  case settleQuestion(QuestionID)
 
   private var order: (kind: Int, what: Int, epoch: UInt64, index: Int) {
     switch self {
@@ -26,33 +28,49 @@ enum DeadlineID: Hashable, Sendable, Comparable {
     case .giveUpTask(let task): (4, Int(task.revision), task.epoch.rawValue, task.index)
     case .forgetSpentCommands: (5, 0, 0, 0)
     case .endReservation(let id): (6, Int(id.revision), id.epoch.rawValue, 0)
+    case .settleProposal(let id): (7, Int(id.revision), id.epoch.rawValue, 0)
+    case .settleQuestion(let id): (8, Int(id.revision), id.epoch.rawValue, 0)
     }
   }
 
-  fileprivate enum Witness {
-    /// It is only about forgetting.
-    case nobody
-    /// Whoever looks sees a difference.
-    case reader
-    /// Somebody may wait for it.
-    case waiter
+  /// Who notices a deadline, which decides whether a hub writes an entry just for it.
+  fileprivate enum Urgency: Int, CaseIterable {
+    /// It only frees memory, so it waits for the next entry.
+    case cleanup
+    /// Readers see its effect.
+    case visible
+    /// Callers may be waiting for it.
+    case awaited
+    /// It does not fire with other entries. It stays due until its own entry has been applied.
+    case settlement
   }
 
-  fileprivate var witness: Witness {
+  fileprivate var urgency: Urgency {
     switch self {
-    case .forgetCommands, .forgetSpentCommands: .nobody
-    case .deleteIdleKey, .closeReplica: .reader
-    case .moveTask, .giveUpTask, .endReservation: .waiter
+    case .forgetCommands, .forgetSpentCommands: .cleanup
+    case .deleteIdleKey, .closeReplica: .visible
+    case .moveTask, .giveUpTask, .endReservation: .awaited
+    case .settleProposal, .settleQuestion: .settlement
+    }
+  }
+
+  /// The command that a hub appends when this deadline is due. Nil if any entry fires it.
+  func settlement(in epoch: Epoch) -> Command? {
+    switch self {
+    case .settleProposal(let id): .consensus(.settle(id), epoch)
+    case .settleQuestion(let id): .question(.settle(id), epoch)
+    default: nil
     }
   }
 
   static func < (left: Self, right: Self) -> Bool { left.order < right.order }
 }
 
-/// The deadlines of a swarm, fired in (instant, id) order before an entry applies.
+/// The queue of all deadlines of a swarm.
 ///
-/// Journal time is the only clock that reaches them, so every replay fires the same ones at the same revisions.
-/// Setting costs O(log n); a deadline that was moved leaves its old place in the heap to be skipped.
+/// Deadlines fire in (instant, id) order before an entry applies. Journal time is the only clock that reaches them, so every
+/// replay fires the same ones at the same revisions. The queue is not stored: each table sets its deadlines again when it
+/// loads a checkpoint. Setting costs O(log n), and a deadline that was moved leaves a stale item that is skipped later.
 struct Deadlines: Sendable {
   fileprivate struct Item: Comparable, Sendable {
     let instant: Int64
@@ -63,39 +81,28 @@ struct Deadlines: Sendable {
     }
   }
 
-  private var heap = Heap<Item>()
-  /// Those of the heap that somebody would notice, and for which nobody waits.
-  private var visible = Heap<Item>()
-  /// Those of the heap for which somebody may wait.
-  private var awaited = Heap<Item>()
+  /// One heap for each urgency.
+  private var heaps = DeadlineID.Urgency.allCases.map { _ in Heap<Item>() }
   private var instants: [DeadlineID: Int64] = [:]
+  /// No deadline that fires with an entry is earlier. Most entries need no other check.
+  private var earliest = Int64.max
 
   /// Sets, moves or (nil) removes a deadline, in milliseconds of journal time.
   mutating func set(_ id: DeadlineID, at instant: Int64?) {
     guard instants[id] != instant else { return }
     instants[id] = instant
-    defer { dropStale() }
-    guard let instant else { return }
-    let item = Item(instant: instant, id: id)
-    heap.insert(item)
-    switch id.witness {
-    case .nobody: break
-    case .reader: visible.insert(item)
-    case .waiter: awaited.insert(item)
+    if let instant {
+      heaps[id.urgency.rawValue].insert(Item(instant: instant, id: id))
+      earliest = min(earliest, instant)
     }
-  }
-
-  /// What was moved or removed long before its time would otherwise stay until then.
-  private mutating func dropStale() {
-    guard heap.count > 2 * instants.count + 64 else { return }
+    // Stale items of distant deadlines would otherwise pile up.
+    guard placesKept > 2 * instants.count + 64 else { return }
     let items = instants.map { Item(instant: $0.value, id: $0.key) }
-    heap = Heap(items)
-    visible = Heap(items.filter { $0.id.witness == .reader })
-    awaited = Heap(items.filter { $0.id.witness == .waiter })
+    heaps = DeadlineID.Urgency.allCases.map { urgency in Heap(items.filter { $0.id.urgency == urgency }) }
   }
 
-  /// Places in the heap, stale ones included.
-  var placesKept: Int { heap.count }
+  /// The number of items in the heaps, including stale ones.
+  var placesKept: Int { heaps.reduce(0) { $0 + $1.count } }
 
   /// Sets a deadline that is not set yet. For what is put off often: when the old deadline fires, its owner looks again.
   mutating func setIfAbsent(_ id: DeadlineID, at instant: Int64) {
@@ -117,40 +124,48 @@ struct Deadlines: Sendable {
 
   /// Whether something falls due at `now` or before that somebody would notice: what is only forgotten can wait.
   mutating func isNoticeable(at now: Int64) -> Bool {
-    [awaited.next(of: instants), visible.next(of: instants)].contains { $0.map { $0 <= now } ?? false }
+    [first(.awaited), first(.visible)].contains { $0.map { $0.instant <= now } ?? false }
   }
 
-  /// When time has to pass next for those who wait. What nobody waits for has a second more: by then somebody has written, or much of
-  /// it goes with one entry.
+  /// When waiting callers next need an entry. A deadline that is only visible gets one more second, so that another write
+  /// or a single tick covers many of them.
   var nextAwaited: Int64? {
     mutating get {
-      let next = awaited.next(of: instants)
-      guard let visible = visible.next(of: instants) else { return next }
-      return min(next ?? .max, Deadlines.after(visible, 1_000))
+      [
+        first(.awaited)?.instant, first(.settlement)?.instant,
+        first(.visible).map { Deadlines.after($0.instant, 1_000) },
+      ]
+      .compactMap(\.self).min()
     }
   }
 
-  /// Removes and returns the first deadline at or before `now`.
+  /// Removes and returns the first deadline at or before `now` that is not a settlement.
   mutating func popDue(at now: Int64) -> DeadlineID? {
-    while let first = visible.min, first.instant <= now { visible.removeMin() }
-    while let first = awaited.min, first.instant <= now { awaited.removeMin() }
-    while let first = heap.min, first.instant <= now {
-      heap.removeMin()
-      if instants[first.id] == first.instant {
-        instants[first.id] = nil
-        return first.id
-      }
-    }
-    return nil
+    guard earliest <= now else { return nil }
+    let next = [first(.cleanup), first(.visible), first(.awaited)].compactMap(\.self).min()
+    earliest = next?.instant ?? .max
+    guard let next, next.instant <= now else { return nil }
+    heaps[next.id.urgency.rawValue].removeMin()
+    instants[next.id] = nil
+    return next.id
   }
-}
 
-extension Heap<Deadlines.Item> {
-  /// When the first one falls due that was neither moved nor removed.
-  fileprivate mutating func next(of instants: [DeadlineID: Int64]) -> Int64? {
-    while let first = min {
-      if instants[first.id] == first.instant { return first.instant }
-      removeMin()
+  /// The first settlements at or before `now`. They stay in the queue.
+  mutating func dueSettlements(at now: Int64, limit: Int) -> [DeadlineID] {
+    let index = DeadlineID.Urgency.settlement.rawValue
+    var due: [Item] = []
+    while due.count < limit, let next = first(.settlement), next.instant <= now {
+      due.append(heaps[index].removeMin())
+    }
+    heaps[index].insert(contentsOf: due)
+    return due.map(\.id)
+  }
+
+  /// The first deadline of an urgency that was neither moved nor removed.
+  private mutating func first(_ urgency: DeadlineID.Urgency) -> Item? {
+    while let first = heaps[urgency.rawValue].min {
+      if instants[first.id] == first.instant { return first }
+      heaps[urgency.rawValue].removeMin()
     }
     return nil
   }

@@ -1,4 +1,4 @@
-package import MoaiCRDT
+import MoaiCRDT
 
 /// A whole swarm at one revision: everything that its journal says, and nothing else.
 ///
@@ -48,28 +48,6 @@ package struct SwarmState: Sendable {
     chain = epoch.rawValue
   }
 
-  /// What applying one entry did.
-  package struct Applied: Sendable {
-    package let outcome: Outcome
-    package let author: AgentID
-    package let timestamp: Timestamp
-    /// The keys that changed visibly; empty for a refusal or a repeat.
-    package let changes: [StateChange]
-    /// What it did to an agent; nil: nothing.
-    package let agentEvent: AgentEvent?
-    /// Holders who lost a task without giving it back.
-    let losses: [LostLease]
-    /// Whether a claim may find something that found nothing before, and whether a task ended.
-    let feedsClaims: Bool
-    let hasNewEnd: Bool
-    /// Whether somebody may reserve what he could not before.
-    let freesReservations: Bool
-    /// Messages that it brought.
-    let arrivals: [MailTable.Arrival]
-    let consensusNews: [ConsensusNews]
-    let decidedWrites: DecidedWrites?
-  }
-
   /// Applies the next entry: fires what is due, then decides, then remembers.
   ///
   /// `payloadHash` is the hash of the entry's bytes as the journal keeps them.
@@ -113,15 +91,8 @@ package struct SwarmState: Sendable {
     }
     extendChain(payloadHash: payloadHash, appendedAt: appendedAt, outcome: outcome)
     return Applied(
-      outcome: outcome, author: entry.author, timestamp: timestamp, changes: changes, agentEvent: event,
-      losses: tasks.lost.newest, feedsClaims: tasks.feedsClaims, hasNewEnd: tasks.hasNewEnd,
-      freesReservations: freesReservations, arrivals: mail.arrivals, consensusNews: consensusNews,
-      decidedWrites: decidedWrites)
-  }
-
-  /// A reservation may end with a task's lease.
-  private var freesReservations: Bool {
-    reservations.hasFreed || tasks.feedsClaims && (reservations.recordCount > 0 || tasks.nameFiles)
+      outcome: outcome, author: entry.author, timestamp: timestamp, decidedWrites: decidedWrites,
+      events: events(of: outcome, event, changes))
   }
 
   /// The outcome that a command id has already, if it is remembered.
@@ -153,6 +124,7 @@ package struct SwarmState: Sendable {
       case .moveTask(let task): tasks.move(task, moment(), &deadlines)
       case .giveUpTask(let task): tasks.giveUp(task, moment(), &deadlines)
       case .endReservation(let id): reservations.expire(id, at: time, &deadlines)
+      case .settleProposal, .settleQuestion: preconditionFailure("a settlement is an entry of its own")
       }
     }
     return idle.isEmpty ? ([], []) : (Set(idle), deleteIdle(idle))

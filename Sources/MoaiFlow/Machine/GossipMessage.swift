@@ -130,7 +130,7 @@ extension SwarmMachine {
     case .isAnybodyThere: return stopped == nil && writesFailSince == nil && options.resumesLeases ? .here : nil
     case .here:
       peerSeenAt = instant.monotonic
-      waitQueues.wake(at: .company)
+      waitQueues.wake(at: .peers)
     case .place(let place): otherHubs.hear(place, at: instant.monotonic)
     case .vouchings(let vouchings):
       for vouching in vouchings {
@@ -161,6 +161,6 @@ struct PeerDiscovery: LocalOperation {
   mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Bool> {
     if let heard = swarm.peerSeenAt, heard >= since { return .done(true) }
     if case .timedOut = news { return .done(false) }
-    return .wait(.init(place: .company))
+    return .wait(.init(key: .peers))
   }
 }

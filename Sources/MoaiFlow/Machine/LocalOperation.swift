@@ -66,7 +66,7 @@ package enum OperationStep<Answer: Sendable>: Sendable {
 
 /// What an errand waits for.
 package struct WaitCondition: Sendable {
-  let place: WaitQueues.Place
+  let key: WaitQueues.Key
   /// When to look again although nothing has happened, by the time of the journal.
   var until: Int64?
   /// Whether there may be something for this caller.

@@ -88,38 +88,15 @@ extension SwarmMachine {
     subscriberLimit = max(64, 2 * subscribers.count)
   }
 
-  /// Wakes who waits for the entry, and hands what it changed to every reader that wants it; forgets readers that have
-  /// left or fallen behind.
-  mutating func publish(_ applied: SwarmState.Applied) {
-    waitQueues.wake(at: .revision(core.revision))
-    let isOnlyLoss = applied.agentEvent == nil && applied.arrivals.isEmpty && applied.consensusNews.isEmpty
-    tell(applied.losses, areLast: isOnlyLoss)
-    if let event = applied.agentEvent {
-      publish(event)
-      if event.kind == .recovered { lookAgain(for: event.agent) }
-    }
-    if applied.hasNewEnd { for task in core.tasks.ended(at: core.revision) { waitQueues.wake(at: .end(task)) } }
-    if applied.feedsClaims || applied.freesReservations && core.tasks.nameFiles {
-      lastClaimableAt = core.revision
-      wakeClaimers()
-    } else if case .task(.claimed) = applied.outcome.result {
-      // Others who could do the same task may have been woken in place of who can do another one.
-      wakeClaimers()
-    }
-    if applied.freesReservations { waitQueues.wake(at: .reservations) }
-    if case .question(.ended(let question)) = applied.outcome.result { waitQueues.wake(at: .question(question)) }
-    fulfilWishes(by: applied)
-    wakeConcerned(by: applied)
-    publishProposals(applied)
-    if !applied.arrivals.isEmpty { deliver(applied.arrivals) }
-    if case .message(.received) = applied.outcome.result { lookAgain(for: applied.author) }
-    guard !applied.changes.isEmpty, !subscribers.isEmpty else { return }
+  /// Sends an entry's changes to the subscribers that match, and drops those that have left or fallen behind.
+  mutating func feed(_ all: [StateChange], of applied: SwarmState.Applied) {
+    guard !subscribers.isEmpty else { return }
     var hasLeavers = false
     // Of nearly all readers, and as much work as the values are long.
-    let wholeWeight = SwarmMachine.weight(of: applied.changes)
+    let wholeWeight = SwarmMachine.weight(of: all)
     for index in subscribers.indices {
       let filter = subscribers[index].filter
-      let changes = filter == .all ? applied.changes : applied.changes.filter { filter.matches($0.key) }
+      let changes = filter == .all ? all : all.filter { filter.matches($0.key) }
       if changes.isEmpty { continue }
       let weight = filter == .all ? wholeWeight : SwarmMachine.weight(of: changes)
       let batch = ChangeBatch(
@@ -131,47 +108,8 @@ extension SwarmMachine {
     if hasLeavers { subscribers.removeAll { !$0.sink.isOpen } }
   }
 
-  /// Notes what an agent has got, at whichever hub, for those who wanted the same.
-  private mutating func fulfilWishes(by applied: SwarmState.Applied) {
-    guard reservationQueue.hasWishes else { return }
-    var got: [ReservationRequest] = []
-    switch applied.outcome.result {
-    case .reservation(.reserved(let token, _)):
-      if let made = core.reservations.records[token.task] { got.append(made.request) }
-    case .task(.claimed(let claimed)):
-      for case let files? in claimed.map({ core.tasks[$0.task]?.specification.files }) where !files.isEmpty {
-        got.append(ReservationRequest(files: files))
-      }
-    default: return
-    }
-    for request in got { reservationQueue.fulfil(request, of: applied.author, at: instant.monotonic) }
-  }
-
-  /// Wakes those who wait for anything, if an entry did something of which they are told: else each of them would look for nothing.
-  private mutating func wakeConcerned(by applied: SwarmState.Applied) {
-    guard waitQueues.hasConcernWaiters else { return }
-    if applied.concernsAgents {
-      for keys in [false, true] { waitQueues.wake(at: .concerns(keys: keys)) }
-      return
-    }
-    if !applied.changes.isEmpty { waitQueues.wake(at: .concerns(keys: true), supply: .max, in: &core, at: now) }
-    if case .message(.received) = applied.outcome.result {
-      // What was taken comes back at another time.
-      for keys in [false, true] { waitQueues.wake(at: .concerns(keys: keys), for: applied.author) }
-    }
-  }
-
   private static func weight(of changes: [StateChange]) -> Int {
     changes.reduce(0) { $0 + 1 + $1.approximateSize / FeedMailbox.unit }
-  }
-}
-
-extension SwarmState.Applied {
-  /// Whether it may be news to an agent, whichever keys that has asked for.
-  fileprivate var concernsAgents: Bool {
-    if case .question(.ended) = outcome.result { return true }
-    return agentEvent != nil || feedsClaims || hasNewEnd || freesReservations
-      || !losses.isEmpty || !arrivals.isEmpty || !consensusNews.isEmpty
   }
 }
 

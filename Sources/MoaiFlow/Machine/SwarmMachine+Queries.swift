@@ -1,40 +1,13 @@
 import MoaiCRDT
 
-/// Answers a query, once what it waits for has happened.
+/// Answers a query about shared state, settings or replicas.
 struct QueryOperation: LocalOperation {
-  private let query: Query
-  /// Whether entries were asked for that end the voting.
-  private var hasSettled = false
+  let query: Query
 
-  init(_ query: Query) { self.query = query }
-
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer> {
-    if case .some(let error) = swarm.stopped, error != .closed { throw error }
-    let mayWait = if case .timedOut = news { false } else { swarm.stopped == nil }
-    switch query {
-    case .task(let task, let limit) where mayWait && limit > .zero:
-      if let record = swarm.core.tasks[task], !record.state.isFinal { return .wait(.init(place: .end(task))) }
-    case .proposal(let id, let limit) where mayWait && limit > .zero:
-      guard let record = swarm.core.proposals[id], record.end == nil else { break }
-      if record.deadline <= swarm.now, !hasSettled {
-        // What fails is tried again by the next tick.
-        hasSettled = true
-        for settlement in swarm.settlements(at: swarm.now) { swarm.accept(settlement) }
-      }
-      return .wait(.init(place: .decision(id), until: hasSettled ? nil : record.deadline))
-    default: break
-    }
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
+  {
+    if let error = swarm.stopped, error != .closed { throw error }
     return try swarm.answer(query)
-  }
-}
-
-extension Query {
-  /// How long it waits for what it asks for.
-  var patience: Duration {
-    switch self {
-    case .task(_, let limit), .proposal(_, let limit): limit
-    default: .zero
-    }
   }
 }
 
@@ -55,20 +28,10 @@ extension SwarmMachine {
     case .explanation(let query): return try explanation(query)
     case .replica(let replica): return .done(.replica(core.replicaStatus(of: replica)))
     case .replicas: return .done(.replicas(core.replicaStatuses()))
-    case .task(let task, _): return .done(.task(core.tasks[task].map { TaskStatus(id: task, record: $0) }))
-    case .tasks(let state, let after, let limit):
-      return .done(.tasks(core.tasks.page(in: state, after: after, limit: try Swarm.checked(limit), at: core.revision)))
-    case .proposal(let id, _): return .done(.proposal(core.proposals[id].map { ProposalStatus(id: id, record: $0) }))
-    case .proposals(let open, let after, let limit):
-      let page = core.proposals.page(open: open, after: after, limit: try Swarm.checked(limit), at: core.revision)
-      return .done(.proposals(page))
-    case .mail(let agent, let dead, let after, let limit):
-      return .done(.mail(try mail(of: agent, dead: dead, after: after, limit: try Swarm.checked(limit))))
-    case .agent(let agent): return .done(.agent(agentStatus(of: agent, in: core)))
-    case .topology(let query): return .done(.topology(try topologyPage(query)))
-    case .agents(let after, let limit): return .done(.agents(agents(after: after, limit: try Swarm.checked(limit))))
     case .settings: return .done(.settings(core.settings.settings, revision: core.revision))
     case .status: return .done(.status(status(in: core)))
+    case .operation, .task, .tasks, .proposal, .proposals, .mail, .agent, .agents, .topology:
+      preconditionFailure("these queries run as Query.operation")
     }
   }
 
@@ -130,7 +93,7 @@ struct FreshnessOperation: LocalOperation {
     if swarm.core.revision >= revision { return .done(()) }
     if let stopped = swarm.stopped { throw stopped }
     if case .timedOut = news { throw .notReached(revision, head: swarm.core.revision) }
-    return .wait(.init(place: .revision(revision)))
+    return .wait(.init(key: .revision(revision)))
   }
 }
 

@@ -110,16 +110,6 @@ package struct SwarmMachine: Sendable {
     return first.map { epoch(of: $0.revision) } ?? epoch
   }
 
-  /// When next something falls due for which somebody may wait; nil: nobody waits, or nothing will.
-  var nextWanted: Int64? {
-    mutating get {
-      guard waitQueues.dependsOnTime else { return nil }
-      let next = min(
-        core.deadlines.nextAwaited ?? .max, core.proposals.nextDue ?? .max, core.questions.nextDue ?? .max)
-      return next == .max ? nil : next
-    }
-  }
-
   /// The revision behind which nothing of the past can be asked for.
   var horizon: Revision { max(core.horizon.revision, floor) }
 

@@ -84,7 +84,7 @@ extension Swarm {
   package nonisolated func clearMemory(
     _ namespace: String, as author: AgentID, via: AgentID?, id: CommandID
   ) async throws(SwarmError) -> Int {
-    var cleared = try await run(ClearMemoryOperation(namespace, as: author, via: via, id: id))
+    var cleared = try await drive(ClearMemoryOperation(namespace, as: author, via: via, id: id))
     if !cleared.isRepeat { cleared.keys.formUnion(memory.volatile.clear(namespace).map(\.stateKey)) }
     return cleared.keys.count
   }

@@ -13,7 +13,7 @@ public struct MessageQueue: Sendable {
   /// How long a message is hidden that says nothing else: as long as dealing with one should take.
   public static let visibility = Duration.seconds(30)
 
-  package init(connection: any SwarmConnection, agent: AgentID, via: AgentID? = nil) {
+  public init(connection: any SwarmConnection, agent: AgentID, via: AgentID? = nil) {
     self.connection = connection
     self.agent = agent
     self.via = via
@@ -87,9 +87,10 @@ public struct MessageQueue: Sendable {
     _ limit: Int = 10, visibility: Duration = MessageQueue.visibility, replyTo: MessageID? = nil,
     waiting patience: Duration = .zero, id: CommandID? = nil, clock: any Clock<Duration> = .continuous
   ) async throws(SwarmError) -> [Message] {
-    try await connection.receive(
-      limit, visibilityMilliseconds: visibility.milliseconds, replyTo: replyTo, waiting: patience, as: agent,
-      via: via, id: id, clock: clock)
+    let command = MessageCommand.receive(
+      limit: limit, visibilityMilliseconds: visibility.milliseconds, replyTo: replyTo)
+    return try await connection.run(
+      .receive(Request(author: agent, via: via, id: id, body: .message(command)), timeout: patience, clock: clock))
   }
 
   /// Removes messages that were dealt with; returns how many of them were still there.
@@ -105,19 +106,12 @@ public struct MessageQueue: Sendable {
   public func peek(
     dead: Bool = false, after: MessageID? = nil, limit: Int = 100
   ) async throws(SwarmError) -> MessagePage {
-    guard case .mail(let page) = try await connection.answer(.mail(agent, dead: dead, after: after, limit: limit))
-    else {
-      connection.mismatch()
-    }
-    return page
+    try await connection.run(.mail(of: agent, dead: dead, after: after, limit: limit))
   }
 
   private func perform(_ command: MessageCommand, id: CommandID?) async throws(SwarmError) -> MessageOutcome {
-    let outcome = try await connection.perform(Request(author: agent, via: via, id: id, body: .message(command)))
-    switch outcome.result {
-    case .message(let result): return result
-    case .refused(let refusal): throw .refused(refusal)
-    default: connection.mismatch()
-    }
+    let outcome = try await connection.run(.message(command, by: agent, via: via, id: id))
+    guard case .message(let result) = try outcome.accepted() else { connection.mismatch() }
+    return result
   }
 }

@@ -19,16 +19,9 @@ struct ReceiveOperation: LocalOperation {
   var agent: AgentID? { request.author }
 
   /// - Throws: `.invalid` for a number that is out of its bounds.
-  init(
-    _ limit: Int, visibilityMilliseconds: Int64, replyTo: MessageID?, as agent: AgentID, via: AgentID?, id: CommandID?,
-    else newID: @autoclosure () -> CommandID
-  ) throws(SwarmError) {
-    command = .receive(limit: limit, visibilityMilliseconds: visibilityMilliseconds, replyTo: replyTo)
+  init(_ command: MessageCommand, replyTo: MessageID?, request: Request, id: CommandID) throws(SwarmError) {
     try command.check()
-    request = Request(author: agent, via: via, id: id, body: .message(command))
-    hash = request.hash()
-    self.replyTo = replyTo
-    self.id = id ?? newID()
+    (self.command, self.replyTo, self.request, self.id, hash) = (command, replyTo, request, id, request.hash())
   }
 
   mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
@@ -66,7 +59,7 @@ struct ReceiveOperation: LocalOperation {
     // What is hidden becomes visible without an entry. What is there already waits until an agent that was declared failed speaks.
     let hiddenUntil = next.flatMap { $0 > swarm.now ? $0 : nil }
     return .wait(
-      .init(place: replyTo == nil ? .mail(agent) : .replies(agent), until: hiddenUntil) { core, now in
+      .init(key: replyTo == nil ? .mail(agent) : .replies(agent), until: hiddenUntil) { core, now in
         core.mail.nextVisible(for: agent, replyTo: replyTo).map { $0 <= now } ?? false
       })
   }

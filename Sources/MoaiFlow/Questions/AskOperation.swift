@@ -10,7 +10,7 @@ struct AskOperation: LocalOperation {
   private let hash: UInt64
   private var past = PastValues()
   /// Once it is asked.
-  private var waiting: QuestionWait?
+  private var waiting: ReadOperation<QuestionStatus>?
 
   static let hasWritten = true
   var agent: AgentID? { author }
@@ -70,7 +70,7 @@ struct AskOperation: LocalOperation {
   ) throws(SwarmError) -> OperationStep<QuestionStatus> {
     switch outcome.result {
     case .question(.asked(let question)):
-      waiting = QuestionWait(id: question)
+      waiting = question.waitingForEnd
       return try waiting?.step(.begun, in: &swarm) ?? .read
     case .refused(let refusal): throw .refused(refusal)
     default: preconditionFailure("a question is answered with its id")
@@ -78,30 +78,13 @@ struct AskOperation: LocalOperation {
   }
 }
 
-/// Waits until a question has ended.
-struct QuestionWait: Sendable {
-  let id: QuestionID
-  /// Whether entries were asked for that end what nobody has answered in time.
-  private var hasSettled = false
-
-  init(id: QuestionID) { self.id = id }
-
-  mutating func step(
-    _ news: OperationEvent, in swarm: inout SwarmMachine
-  ) throws(SwarmError) -> OperationStep<QuestionStatus> {
-    guard let status = swarm.core.questions.status(of: id) else { throw .refused(.question(.unknown(id))) }
-    if let stopped = swarm.stopped, status.end == nil, stopped != .closed { throw stopped }
-    var isOver = status.end != nil || swarm.stopped != nil
-    switch news {
-    case .timedOut, .abandoned: isOver = true
-    default: break
-    }
-    guard !isOver else { return .done(status) }
-    if status.deadline <= swarm.now, !hasSettled {
-      // What fails is tried again by the next tick.
-      hasSettled = true
-      for settlement in swarm.settlements(at: swarm.now) { swarm.accept(settlement) }
-    }
-    return .wait(.init(place: .question(id), until: hasSettled ? nil : status.deadline))
+extension QuestionID {
+  var waitingForEnd: ReadOperation<QuestionStatus> {
+    ReadOperation(
+      pendingOn: { swarm in swarm.core.questions[self].flatMap { $0.end == nil ? .question(self) : nil } },
+      { swarm throws(SwarmError) in
+        guard let status = swarm.core.questions.status(of: self) else { throw .refused(.question(.unknown(self))) }
+        return status
+      })
   }
 }

@@ -31,8 +31,6 @@ struct QuestionTable: Sendable {
   private(set) var records: [QuestionID: Record] = [:]
   private var open: Set<QuestionID> = []
   private var openBytes = 0
-  /// When the time of an open question is over next.
-  private(set) var nextDue: Int64?
   /// In the order in which they ended.
   private var ended: [QuestionID] = []
   var dirty: Set<QuestionID> = []
@@ -56,13 +54,11 @@ struct QuestionTable: Sendable {
     guard record.end == nil else { return ended.append(id) }
     open.insert(id)
     openBytes += record.weight
-    nextDue = min(nextDue ?? .max, record.deadline)
   }
 
   mutating func end(_ id: QuestionID, _ end: Question.End, at revision: Revision) {
     guard let record = records[id], open.remove(id) != nil else { return }
     openBytes -= record.weight
-    if record.deadline == nextDue { nextDue = open.compactMap { records[$0]?.deadline }.min() }
     records[id]?.end = end
     records[id]?.writes = []
     records[id]?.revision = revision
@@ -76,11 +72,6 @@ struct QuestionTable: Sendable {
   }
 
   // MARK: Looking
-
-  /// Open ones whose time is over.
-  func due(at now: Int64) -> [QuestionID] {
-    open.filter { records[$0].map { $0.deadline <= now } ?? false }.sorted()
-  }
 
   /// What an agent asked and has ended after a revision. O(questions ended since).
   func ended(for author: AgentID, after revision: Revision) -> [(QuestionID, Record)] {
@@ -147,6 +138,7 @@ extension QuestionTable: RecordTable {
     if try reader.bool("question.end") { record.end = try Question.End(from: &reader) }
     guard records[id] == nil else { throw reader.failure(.malformed("question \(id) appears twice"), "questions.id") }
     put(record, id)
+    if record.end == nil { reading.deadlines.set(.settleQuestion(id), at: record.deadline) }
     reading.note(revision)
   }
 

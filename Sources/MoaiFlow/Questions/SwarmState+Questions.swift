@@ -10,6 +10,7 @@ extension SwarmState {
     case .ask(let question, let writes):
       let id = QuestionID(epoch: epoch, revision: revision)
       try questions.insert(id, .init(question, writes: writes, by: author, at: revision, time))
+      deadlines.set(.settleQuestion(id), at: questions[id]?.deadline)
       return (.asked(id), [])
     case .answer(let id, let answer):
       let record = try openQuestion(id)
@@ -56,6 +57,7 @@ extension SwarmState {
     let end = Question.End(
       state: state, answer: answer, person: person, time: time, isApplied: isApplied, reason: reason)
     questions.end(id, end, at: revision)
+    deadlines.set(.settleQuestion(id), at: nil)
     return changes
   }
 }

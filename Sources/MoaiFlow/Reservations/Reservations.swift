@@ -4,7 +4,7 @@ import MoaiCRDT
 public struct ReservationReader: Sendable {
   public let connection: any SwarmConnection
 
-  package init(connection: any SwarmConnection) { self.connection = connection }
+  public init(connection: any SwarmConnection) { self.connection = connection }
 
   /// A page of the reservations, oldest first; `limit` at most 1,000.
   ///
@@ -13,7 +13,11 @@ public struct ReservationReader: Sendable {
     covering file: String? = nil, after: TaskID? = nil, limit: Int = 100
   ) async throws(SwarmError) -> ReservationPage {
     guard 1...1_000 ~= limit else { throw .invalid(field: "/limit", "must be between 1 and 1000, not \(limit)") }
-    return try await connection.run(ListReservations(file: file, after: after, limit: limit))
+    let query = [("file", file), ("after", after?.description), ("limit", "\(limit)")]
+    return try await connection.run(
+      .read(.get("reservations", query: query), as: ReservationPage.form) {
+        $0.core.reservations(covering: file, after: after, limit: limit)
+      })
   }
 }
 
@@ -27,7 +31,7 @@ public struct ReservationKeeper: Sendable {
   /// The host that acts for the agent.
   public let via: AgentID?
 
-  package init(connection: any SwarmConnection, agent: AgentID, via: AgentID? = nil) {
+  public init(connection: any SwarmConnection, agent: AgentID, via: AgentID? = nil) {
     self.connection = connection
     self.agent = agent
     self.via = via
@@ -40,7 +44,16 @@ public struct ReservationKeeper: Sendable {
     _ request: ReservationRequest, waiting limit: Duration = .zero, id: CommandID? = nil
   ) async throws(SwarmError) -> Reservation {
     try request.check()
-    return try await connection.run(Reserve(request: request, agent: agent, via: via, patience: limit, id: id))
+    var operation = SwarmOperation(id: id, timeout: limit) {
+      ReserveOperation(request, by: agent, via: via, id: $0)
+    } request: {
+      .post("reservations", by: agent, ReservationRequest.form.fields(of: request))
+    } decode: {
+      try Reservation.form.read($0)
+    }
+    // The hub keeps the caller's place in the queue between two requests.
+    operation.isPending = { if case .refused(.reservation(.taken)) = $0 { true } else { false } }
+    return try await connection.run(operation)
   }
 
   /// Lets the time of a reservation begin anew, with so much from now on; returns when it ends.
@@ -48,19 +61,41 @@ public struct ReservationKeeper: Sendable {
   public func renew(_ token: LeaseToken, for time: Duration, id: CommandID? = nil) async throws(SwarmError) -> Int64? {
     let command = ReservationCommand.renew(token, milliseconds: time.milliseconds)
     try command.check()
-    let outcome = try await connection.run(ChangeReservation(command: command, agent: agent, via: via, id: id))
+    let outcome = try await change(token, command, "renew", ["lease_ms": .int(time.milliseconds)], id)
     if case .renewed(_, let end) = outcome { return end }
     return nil
   }
 
   /// - Throws: `.refused(.reservation(.lost))` if it was over before: somebody else may have been at it since.
   public func release(_ token: LeaseToken, id: CommandID? = nil) async throws(SwarmError) {
-    _ = try await connection.run(ChangeReservation(command: .release(token), agent: agent, via: via, id: id))
+    _ = try await change(token, .release(token), "release", [:], id)
   }
 
   /// Takes a reservation away from whoever has it, as a person (rule §9.9).
   public func revoke(_ token: LeaseToken, id: CommandID? = nil) async throws(SwarmError) {
-    _ = try await connection.run(ChangeReservation(command: .revoke(token), agent: agent, via: via, id: id))
+    _ = try await change(token, .revoke(token), "release", ["force": true], id)
+  }
+
+  private func change(
+    _ token: LeaseToken, _ command: ReservationCommand, _ action: String,
+    _ fields: KeyValuePairs<UTF8String, StateValue?>, _ id: CommandID?
+  ) async throws(SwarmError) -> ReservationOutcome {
+    let operation = SwarmOperation<ReservationOutcome>(id: id) {
+      CommandOperation(by: agent, via: via, id: $0) {
+        .reservation(command, $0)
+      } read: { outcome, _ in
+        if case .reservation(let result) = outcome.result { result } else { nil }
+      }
+    } request: {
+      var fields = WireFields(fields)
+      fields.add("token", text: token.description)
+      return .post("reservations", action, by: agent, fields)
+    } decode: { fields in
+      let token = try JSONForm.lease.read(try fields.required("token"), fields.place)
+      if case .renew = command { return .renewed(token, expiresAt: try fields.instant("expires_at")) }
+      return .released(token)
+    }
+    return try await connection.run(operation)
   }
 }
 
@@ -73,81 +108,6 @@ extension SwarmMember {
   public var reservations: ReservationKeeper {
     ReservationKeeper(connection: tasks.connection, agent: agent, via: tasks.via)
   }
-}
-
-// MARK: - How they are asked for
-
-private struct Reserve: FacetErrand {
-  let request: ReservationRequest
-  let agent: AgentID
-  let via: AgentID?
-  let patience: Duration
-  let id: CommandID?
-
-  func work(id: CommandID) -> ReserveOperation { ReserveOperation(request, by: agent, via: via, id: self.id ?? id) }
-
-  var call: RemoteRequest {
-    var body = ReservationRequest.form.fields(of: request)
-    body.add("agent_id", .string(agent.name))
-    if patience > .zero { body.add("wait_ms", .int(patience.milliseconds)) }
-    return .post("reservations", id: id, body: body.json)
-  }
-
-  func answer(_ fields: WireObject) throws(WireError) -> Reservation { try Reservation.form.read(fields) }
-}
-
-private struct ChangeReservation: FacetErrand {
-  let command: ReservationCommand
-  let agent: AgentID
-  let via: AgentID?
-  let id: CommandID?
-
-  func work(id: CommandID) -> CommandOperation<ReservationOutcome> {
-    CommandOperation(by: agent, via: via, id: self.id ?? id, { [command] in .reservation(command, $0) }) { outcome in
-      if case .reservation(let result) = outcome.result { result } else { nil }
-    }
-  }
-
-  var call: RemoteRequest {
-    var body = WireFields()
-    body.add("agent_id", .string(agent.name))
-    switch command {
-    case .renew(let token, let milliseconds):
-      body.add("token", text: token.description)
-      body.add("lease_ms", .int(milliseconds))
-      return .post("reservations", "renew", id: id, body: body.json)
-    case .release(let token):
-      body.add("token", text: token.description)
-      return .post("reservations", "release", id: id, body: body.json)
-    case .revoke(let token):
-      body.add("token", text: token.description)
-      body.add("force", true)
-      return .post("reservations", "release", id: id, body: body.json)
-    case .reserve: preconditionFailure("a reservation is made by its own errand, which can wait")
-    }
-  }
-
-  func answer(_ fields: WireObject) throws(WireError) -> ReservationOutcome {
-    let token = try JSONForm.lease.read(try fields.required("token"), fields.place)
-    if case .renew = command { return .renewed(token, expiresAt: try fields.instant("expires_at")) }
-    return .released(token)
-  }
-}
-
-private struct ListReservations: FacetErrand {
-  let file: String?
-  let after: TaskID?
-  let limit: Int
-
-  func work(id: CommandID) -> ReadOperation<ReservationPage> {
-    ReadOperation { [self] core throws(SwarmError) in core.reservations(covering: file, after: after, limit: limit) }
-  }
-
-  var call: RemoteRequest {
-    .get("reservations", query: [("file", file), ("after", after?.description), ("limit", "\(limit)")])
-  }
-
-  func answer(_ fields: WireObject) throws(WireError) -> ReservationPage { try ReservationPage.form.read(fields) }
 }
 
 extension SwarmState {

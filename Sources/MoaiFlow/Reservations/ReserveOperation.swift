@@ -85,7 +85,7 @@ struct ReserveOperation: LocalOperation {
       return .append(Entry(author: author, via: via, id: id.attempt(attempt), requestHash: hash, command: command))
     }
     if let release = releaseOfAbandoned(in: swarm) { return .append(release) }
-    return .wait(.init(place: .reservations))
+    return .wait(.init(key: .reservations))
   }
 
   /// Whether the caller has failed or left since it asked.

@@ -26,8 +26,8 @@ public struct Request: Sendable, Hashable {
   public let body: Body
   /// What is demanded of the key that it writes, beside the write's own condition.
   package var demands: [RevisionPrecondition] = []
-  /// Whether its body was worked out from what was there: under its id and form it is the same request, whatever that came to.
-  var isWorkedOut = false
+  /// True if the body was derived from the current state. A retry is then recognized by its ID and form alone.
+  package var isWorkedOut = false
 
   public init(author: AgentID, via: AgentID? = nil, id: CommandID? = nil, form: String? = nil, body: Body) {
     self.author = author

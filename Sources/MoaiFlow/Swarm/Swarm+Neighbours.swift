@@ -103,9 +103,9 @@ extension Swarm {
   /// Whether another hub serves the swarm.
   func hasPeer() async -> Bool {
     guard let neighbours = journal.neighbours else { return false }
-    let errand = PeerDiscovery(since: options.monotonicMilliseconds())
+    let discovery = PeerDiscovery(since: options.monotonicMilliseconds())
     neighbours.send(GossipMessage.isAnybodyThere.encoded())
-    return (try? await run(errand, waiting: Swarm.peerTimeout, clock: options.clock)) ?? false
+    return (try? await drive(discovery, waiting: Swarm.peerTimeout, clock: options.clock)) ?? false
   }
 }
 

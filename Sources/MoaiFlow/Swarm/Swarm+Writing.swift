@@ -174,7 +174,7 @@ extension Swarm {
   package func tickIfDue(now: Int64) async throws(SwarmError) {
     guard machine.stopped == nil else { return }
     await endDoubtIfIdle()
-    try await settleProposals(now: now)
+    try await settleDue(now: now)
     guard let tick = step({ $0.tick(at: now) }) else { return }
     _ = try await submit(tick).get()
   }
@@ -194,7 +194,7 @@ extension Swarm {
 
   /// Settles the proposals whose time is over at `now`, in one batch. What the engine's clock, or a full queue, does not let pass is
   /// tried again.
-  package func settleProposals(now: Int64) async throws(SwarmError) {
+  package func settleDue(now: Int64) async throws(SwarmError) {
     // Each entry before its time would be refused, and followed by another one a second later.
     for case .failure(let error) in await submit(step { $0.settlements(at: now - $0.lead) }) { throw error }
   }
@@ -208,18 +208,5 @@ extension Swarm {
       // What cannot be written can be read. The first entry that can be is preceded by another resumption.
       step { $0.writesFailSince = .min / 2 }
     }
-  }
-}
-
-extension SwarmMachine {
-  /// The entry that lets fall due what somebody would notice; nil: nothing is due. While nothing can be written it shows when that is
-  /// over.
-  mutating func tick(at now: Int64) -> Entry? {
-    consultRules()
-    // Where the journal's clock does not seem to be there yet, it is asked once a second.
-    let mayBeDue = core.deadlines.isNoticeable(at: now) && instant.monotonic - (tickedAt ?? .min / 2) >= 1_000
-    guard mayBeDue || core.deadlines.isNoticeable(at: now - lead) || writesFailSince != nil else { return nil }
-    tickedAt = instant.monotonic
-    return entry(.journal(.tick))
   }
 }

@@ -143,7 +143,7 @@ public actor Swarm {
   /// - Parameter pause: milliseconds until what is due already is tried.
   private func armAlarm(after pause: Int64 = 1) {
     let now = machine.instant.wall - machine.lead
-    alarm.set(to: machine.nextWanted, in: { $0 > now ? $0 - now : pause }) { [weak self] in
+    alarm.set(to: machine.nextWakeUp, in: { $0 > now ? $0 - now : pause }) { [weak self] in
       Task { await self?.tickForWaiters() }
     }
   }

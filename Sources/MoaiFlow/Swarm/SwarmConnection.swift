@@ -1,8 +1,14 @@
 public import MoaiCRDT
 
-/// The one way into a swarm: the embedded ``Swarm`` conforms, and so does the client of a hub. Facets, command line and
-/// examples are written once over it.
+/// A connection to a swarm. The embedded ``Swarm`` and the client of a hub both conform.
+///
+/// To log, meter or filter calls, wrap a connection in your own type and pass that to ``TaskAllocator``, ``MessageQueue``
+/// and the other calling types. Calls about tasks, messages, votes, agents, reservations and questions arrive at
+/// ``run(_:)``. The requirements `claim`, `receive`, `heartbeat` and `catchUp` have default implementations that call it.
 public protocol SwarmConnection: Sendable {
+  /// Runs an operation. A wrapper implements this by calling `run(_:)` on the connection that it wraps.
+  func run<Value>(_ operation: SwarmOperation<Value>) async throws(SwarmError) -> Value
+
   /// Performs a command. Returns when its entry is durable and applied, so the caller reads its own write.
   ///
   /// A refusal is an outcome, not an error. Cancelling the calling task does not take the command back.
@@ -116,6 +122,8 @@ public enum Query: Sendable, Hashable {
   case proposal(ProposalID, waiting: Duration)
   /// In the order in which they were opened; nil: open ones and decided ones.
   case proposals(open: Bool?, after: ProposalID?, limit: Int)
+  /// Any operation, for a connection that does not implement ``SwarmConnection/run(_:)``. Forward it unchanged.
+  case operation(AnySwarmOperation)
 }
 
 /// The answer to a ``Query``, case by case.
@@ -144,6 +152,7 @@ public enum Answer: Sendable, Hashable {
   /// Nil: there is none.
   case proposal(ProposalStatus?)
   case proposals(ProposalPage)
+  case operation(AnyOperationResult)
 }
 
 /// Where a swarm stands.

@@ -56,7 +56,7 @@ extension JournalEntry {
 
 extension [UInt8] {
   /// The hash by which an entry's bytes enter the chain.
-  var stableHash: UInt64 {
+  package var stableHash: UInt64 {
     var hash = StableHash()
     hash.combine(bytes: self)
     return hash.finalize()

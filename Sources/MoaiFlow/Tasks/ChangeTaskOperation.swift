@@ -1,7 +1,7 @@
 import MoaiCRDT
 
-/// Gives some fields of a task other values.
-struct ChangeTask: FacetErrand {
+/// New values for some fields of a task.
+struct TaskChange: Sendable {
   let task: TaskID
   /// Those of a ``TaskSpecification`` in JSON. Null takes one away.
   let fields: StateObject
@@ -9,81 +9,6 @@ struct ChangeTask: FacetErrand {
   let since: Revision?
   let agent: AgentID
   let via: AgentID?
-  let id: CommandID?
-
-  func work(id: CommandID) -> Work { Work(asked: self, id: self.id ?? id) }
-
-  var call: RemoteRequest {
-    var body = fields.setting("agent_id", to: .string(agent.name))
-    if let since { body = body.setting("if_revision", to: .int(since)) }
-    return RemoteRequest(kind: .command("PATCH", id), path: ["tasks", "\(task)"], query: [], body: .object(body))
-  }
-
-  func answer(_ fields: WireObject) throws(WireError) -> TaskStatus { try TaskStatus.form.read(fields) }
-
-  struct Work: LocalOperation {
-    private let asked: ChangeTask
-    private let id: CommandID
-    private let hash: UInt64
-    private var attempt = 0
-    /// How often a task may change between looking and writing. Raising it lets the caller wait longer where it always does.
-    private static let attempts = 16
-
-    var agent: AgentID? { asked.agent }
-
-    init(asked: ChangeTask, id: CommandID) {
-      (self.asked, self.id) = (asked, id)
-      var writer = ByteWriter()
-      writer.task(asked.task)
-      StateValue.object(asked.fields).encode(into: &writer)
-      writer.optional(asked.since)
-      hash = writer.bytes.stableHash
-    }
-
-    mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
-      TaskStatus
-    > {
-      switch news {
-      case .applied(let aftermath): if let done = try status(after: aftermath.outcome, in: swarm) { return .done(done) }
-      case .failed(let error): throw error
-      case .begun, .read, .woken, .timedOut, .abandoned: break
-      }
-      if let stopped = swarm.stopped { throw stopped }
-      while let earlier = swarm.core.outcome(of: id.attempt(attempt), by: asked.agent, requestHash: hash) {
-        guard let now = try status(after: earlier, in: swarm) else { continue }
-        return now.record.revision == earlier.revision || earlier.revision < swarm.horizon
-          ? .done(now)
-          : .find { [task = asked.task] journal async throws(SwarmError) in
-            // It is told what it did, and not what others have made of the task since.
-            let then = try await SwarmState.kept(by: journal, at: earlier.revision)
-            return then?.tasks[task].map { TaskStatus(id: task, record: $0) } ?? now
-          }
-      }
-      guard let record = swarm.core.tasks[asked.task] else { throw .refused(.task(.unknown(asked.task))) }
-      let specification = try asked.changing(TaskStatus(id: asked.task, record: record).current)
-      let command = TaskCommand.change(asked.task, specification, since: asked.since ?? record.revision)
-      try command.check()
-      return .append(
-        Entry(
-          author: asked.agent, via: asked.via, id: id.attempt(attempt), requestHash: hash,
-          command: .task(command, swarm.epoch)))
-    }
-
-    /// Nil: it has changed since this looked at it, so it looks again.
-    private mutating func status(
-      after outcome: Outcome, in swarm: SwarmMachine
-    ) throws(SwarmError) -> TaskStatus? {
-      switch outcome.result {
-      case .refused(.task(.changedSince)) where asked.since == nil && attempt < Work.attempts:
-        attempt += 1
-        return nil
-      case .refused(let refusal): throw .refused(refusal)
-      default:
-        guard let record = swarm.core.tasks[asked.task] else { throw .refused(.task(.unknown(asked.task))) }
-        return TaskStatus(id: asked.task, record: record)
-      }
-    }
-  }
 
   /// Those in which two specifications differ.
   static func fields(from old: TaskSpecification, to new: TaskSpecification) -> StateObject {
@@ -93,7 +18,7 @@ struct ChangeTask: FacetErrand {
     }
   }
 
-  private func changing(_ old: TaskSpecification) throws(SwarmError) -> TaskSpecification {
+  fileprivate func changing(_ old: TaskSpecification) throws(SwarmError) -> TaskSpecification {
     var object = old.json.objectValue ?? .empty
     for field in fields.fields {
       // A payload may be null; of anything else that is none.
@@ -101,11 +26,76 @@ struct ChangeTask: FacetErrand {
         field.value.isNull && field.name != "payload"
         ? object.removing(field.name) : object.setting(field.name, to: field.value)
     }
-    do {
-      let names = TaskSpecification.form.names
-      return try TaskSpecification.form.read(try WireObject(.object(object), at: .root, allowing: names))
-    } catch {
-      throw .invalid(field: "\(error.field)", error.problem)
+    var new = try TaskSpecification(fields: object)
+    // JSON has only the tags that this program knows.
+    if !old.tagged.isEmpty {
+      new.tagged.keep(old.tagged, except: try TaskSpecification(fields: old.json.objectValue ?? .empty).tagged)
+    }
+    return new
+  }
+}
+
+/// Reads a task, applies a ``TaskChange`` to it, and appends the result if the task has not changed in between.
+struct ChangeTaskOperation: LocalOperation {
+  private let asked: TaskChange
+  private let id: CommandID
+  private let hash: UInt64
+  private var attempt = 0
+  /// How often a task may change between looking and writing. Raising it lets the caller wait longer where it always does.
+  private static let attempts = 16
+
+  var agent: AgentID? { asked.agent }
+
+  init(_ asked: TaskChange, id: CommandID) {
+    (self.asked, self.id) = (asked, id)
+    var writer = ByteWriter()
+    writer.task(asked.task)
+    StateValue.object(asked.fields).encode(into: &writer)
+    writer.optional(asked.since)
+    hash = writer.bytes.stableHash
+  }
+
+  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+    TaskStatus
+  > {
+    switch news {
+    case .applied(let aftermath): if let done = try status(after: aftermath.outcome, in: swarm) { return .done(done) }
+    case .failed(let error): throw error
+    case .begun, .read, .woken, .timedOut, .abandoned: break
+    }
+    if let stopped = swarm.stopped { throw stopped }
+    while let earlier = swarm.core.outcome(of: id.attempt(attempt), by: asked.agent, requestHash: hash) {
+      guard let now = try status(after: earlier, in: swarm) else { continue }
+      return now.record.revision == earlier.revision || earlier.revision < swarm.horizon
+        ? .done(now)
+        : .find { [task = asked.task] journal async throws(SwarmError) in
+          // It is told what it did, and not what others have made of the task since.
+          let then = try await SwarmState.kept(by: journal, at: earlier.revision)
+          return then?.tasks[task].map { TaskStatus(id: task, record: $0) } ?? now
+        }
+    }
+    guard let record = swarm.core.tasks[asked.task] else { throw .refused(.task(.unknown(asked.task))) }
+    let specification = try asked.changing(TaskStatus(id: asked.task, record: record).current)
+    let command = TaskCommand.change(asked.task, specification, since: asked.since ?? record.revision)
+    try command.check()
+    return .append(
+      Entry(
+        author: asked.agent, via: asked.via, id: id.attempt(attempt), requestHash: hash,
+        command: .task(command, swarm.epoch)))
+  }
+
+  /// Nil: it has changed since this looked at it, so it looks again.
+  private mutating func status(
+    after outcome: Outcome, in swarm: SwarmMachine
+  ) throws(SwarmError) -> TaskStatus? {
+    switch outcome.result {
+    case .refused(.task(.changedSince)) where asked.since == nil && attempt < Self.attempts:
+      attempt += 1
+      return nil
+    case .refused(let refusal): throw .refused(refusal)
+    default:
+      guard let record = swarm.core.tasks[asked.task] else { throw .refused(.task(.unknown(asked.task))) }
+      return TaskStatus(id: asked.task, record: record)
     }
   }
 }

@@ -20,16 +20,13 @@ struct ClaimOperation: LocalOperation {
   var agent: AgentID? { request.author }
 
   /// - Throws: `.invalid` for a count or a lease that is out of its bounds.
-  init(
-    _ count: Int, leaseMilliseconds: Int64, as agent: AgentID, via: AgentID?, id: CommandID?,
-    else newID: @autoclosure () -> CommandID
-  ) throws(SwarmError) {
+  init(_ count: Int, leaseMilliseconds: Int64, as agent: AgentID, via: AgentID?, id: CommandID) throws(SwarmError) {
     command = .claim(count: count, leaseMilliseconds: leaseMilliseconds)
     try command.check()
     lease = leaseMilliseconds
     request = Request(author: agent, via: via, id: id, body: .task(command))
     hash = request.hash()
-    self.id = id ?? newID()
+    self.id = id
   }
 
   mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<[Lease]>
@@ -75,7 +72,7 @@ struct ClaimOperation: LocalOperation {
       return .append(Entry(author: agent, via: request.via, id: id, requestHash: hash, command: command))
     }
     swarm.idle.add(agent, at: swarm.instant.monotonic)
-    return .wait(.init(place: .tasks) { core, _ in core.roster[agent]?.failure == nil && core.hasTask(for: agent) })
+    return .wait(.init(key: .tasks) { core, _ in core.roster[agent]?.failure == nil && core.hasTask(for: agent) })
   }
 
   /// Nil: that attempt found nothing.

@@ -4,26 +4,20 @@ import MoaiCRDT
 public struct TaskReader: Sendable {
   public let connection: any SwarmConnection
 
-  package init(connection: any SwarmConnection) {
+  public init(connection: any SwarmConnection) {
     self.connection = connection
   }
 
   /// A task; nil: there is none, or it ended long ago. With `waiting` the answer comes when it has ended, at the latest then.
   public func status(of task: TaskID, waiting limit: Duration = .zero) async throws(SwarmError) -> TaskStatus? {
-    guard case .task(let status) = try await connection.answer(.task(task, waiting: limit)) else {
-      connection.mismatch()
-    }
-    return status
+    try await connection.run(.task(task, timeout: limit))
   }
 
   /// A page of the tasks, oldest first; `limit` at most 1,000.
   public func list(
     in state: TaskState? = nil, after: TaskID? = nil, limit: Int = 100
   ) async throws(SwarmError) -> TaskPage {
-    guard case .tasks(let page) = try await connection.answer(.tasks(state, after: after, limit: limit)) else {
-      connection.mismatch()
-    }
-    return page
+    try await connection.run(.tasks(in: state, after: after, limit: limit))
   }
 }
 
@@ -40,7 +34,7 @@ public struct TaskAllocator: Sendable {
   /// How long a lease lasts that says nothing else.
   public static let lease = Duration.seconds(60)
 
-  package init(connection: any SwarmConnection, agent: AgentID, via: AgentID? = nil) {
+  public init(connection: any SwarmConnection, agent: AgentID, via: AgentID? = nil) {
     self.connection = connection
     self.agent = agent
     self.via = via
@@ -68,7 +62,7 @@ public struct TaskAllocator: Sendable {
     for (place, step) in plan.steps.enumerated() {
       try step.specification.agent?.checkIsMember("/tasks/\(place)/assigned_to")
     }
-    return try await connection.run(AddPlan(plan: plan, agent: agent, via: via, id: id))
+    return try await connection.run(.add(plan, by: agent, via: via, id: id))
   }
 
   /// Lets a task say something else that nobody holds. Others may change it at the same time: `body` is called again then.
@@ -84,10 +78,9 @@ public struct TaskAllocator: Sendable {
       }
       var specification = status.current
       body(&specification)
-      let fields = ChangeTask.fields(from: status.current, to: specification)
+      let fields = TaskChange.fields(from: status.current, to: specification)
       do throws(SwarmError) {
-        return try await connection.run(
-          ChangeTask(task: task, fields: fields, since: status.record.revision, agent: agent, via: via, id: nil))
+        return try await change(task, fields: fields, since: status.record.revision, id: nil)
       } catch .refused(.task(.changedSince)) {
         continue
       }
@@ -98,7 +91,8 @@ public struct TaskAllocator: Sendable {
   package func change(
     _ task: TaskID, fields: StateObject, since: Revision?, id: CommandID?
   ) async throws(SwarmError) -> TaskStatus {
-    try await connection.run(ChangeTask(task: task, fields: fields, since: since, agent: agent, via: via, id: id))
+    try await connection.run(
+      .change(TaskChange(task: task, fields: fields, since: since, agent: agent, via: via), id: id))
   }
 
   /// Takes up to `count` tasks that this agent can do, most urgent first; waits for one if there is none.
@@ -108,8 +102,8 @@ public struct TaskAllocator: Sendable {
     _ count: Int = 1, lease: Duration = TaskAllocator.lease, waiting limit: Duration = .zero, id: CommandID? = nil,
     clock: any Clock<Duration> = .continuous
   ) async throws(SwarmError) -> [Lease] {
-    try await connection.claim(
-      count, leaseMilliseconds: lease.milliseconds, waiting: limit, as: agent, via: via, id: id, clock: clock)
+    try await connection.run(
+      .claim(count, lease: lease.milliseconds, timeout: limit, by: agent, via: via, id: id, clock: clock))
   }
 
   /// Takes one certain task, which must be ready.
@@ -118,19 +112,16 @@ public struct TaskAllocator: Sendable {
   public func claim(
     _ task: TaskID, lease: Duration = TaskAllocator.lease, id: CommandID? = nil
   ) async throws(SwarmError) -> Lease {
-    try await take(.take(task, leaseMilliseconds: lease.milliseconds), id)
+    try TaskCommand.take(task, leaseMilliseconds: lease.milliseconds).check()
+    return try await connection.run(.take(task, lease: lease.milliseconds, by: agent, via: via, id: id))
   }
 
   /// Adds a task and takes it in the same entry, so that nobody else gets it.
   public func begin(
     _ specification: TaskSpecification, lease: Duration = TaskAllocator.lease, id: CommandID? = nil
   ) async throws(SwarmError) -> Lease {
-    try await take(.begin(specification, leaseMilliseconds: lease.milliseconds), id)
-  }
-
-  private func take(_ command: TaskCommand, _ id: CommandID?) async throws(SwarmError) -> Lease {
-    try command.check()
-    return try await connection.run(TakeOperation(command: command, agent: agent, via: via, id: id))
+    try TaskCommand.begin(specification, leaseMilliseconds: lease.milliseconds).check()
+    return try await connection.run(.begin(specification, lease: lease.milliseconds, by: agent, via: via, id: id))
   }
 
   /// Lets the lease begin anew; returns when it ends now, in milliseconds since 1970 of journal time.
@@ -190,13 +181,9 @@ public struct TaskAllocator: Sendable {
   public func write(
     _ writes: [WriteRequest], under token: LeaseToken, id: CommandID? = nil
   ) async throws(SwarmError) -> [KeyResult] {
-    let outcome = try await connection.perform(
-      Request(author: agent, via: via, id: id, body: .task(.write(token, []), writes: writes)))
-    switch outcome.result {
-    case .state(let state): return state.keys
-    case .refused(let refusal): throw .refused(refusal)
-    default: connection.mismatch()
-    }
+    let outcome = try await connection.run(.task(.write(token, []), writes: writes, by: agent, via: via, id: id))
+    guard case .state(let state) = try outcome.accepted() else { connection.mismatch() }
+    return state.keys
   }
 
   private func move(_ command: TaskCommand, _ id: CommandID?) async throws(SwarmError) -> TaskState {
@@ -207,43 +194,9 @@ public struct TaskAllocator: Sendable {
   private func perform(
     _ command: TaskCommand, writes: [WriteRequest] = [], id: CommandID?
   ) async throws(SwarmError) -> TaskOutcome {
-    let outcome = try await connection.perform(
-      Request(author: agent, via: via, id: id, body: .task(command, writes: writes)))
-    switch outcome.result {
-    case .task(let result): return result
-    case .refused(let refusal): throw .refused(refusal)
-    default: connection.mismatch()
-    }
-  }
-}
-
-/// Adds a plan.
-private struct AddPlan: FacetErrand {
-  let plan: TaskPlan
-  let agent: AgentID
-  let via: AgentID?
-  let id: CommandID?
-
-  func work(id: CommandID) -> CommandOperation<[TaskID]> {
-    CommandOperation(by: agent, via: via, id: self.id ?? id, { [plan] in .task(.plan(plan), $0) }) { outcome in
-      if case .task(.planned(let tasks)) = outcome.result { tasks } else { nil }
-    }
-  }
-
-  var call: RemoteRequest {
-    let tasks = plan.steps.enumerated().map { place, step -> StateValue in
-      var specification = step.specification
-      specification.dependencies = []
-      var fields = TaskSpecification.form.fields(of: specification).json.objectValue ?? .empty
-      let needs = step.specification.dependencies.map { StateValue("\($0)") } + step.needs.map { StateValue("#\($0)") }
-      fields = fields.setting("depends_on", to: .array(needs)).setting("name", to: StateValue("#\(place)"))
-      return .object(fields)
-    }
-    return .post("tasks", "plan", id: id, body: ["agent_id": .string(agent.name), "tasks": .array(tasks)])
-  }
-
-  func answer(_ fields: WireObject) throws(WireError) -> [TaskID] {
-    try fields.list("tasks") { fields throws(WireError) in try fields.task("id") }
+    let outcome = try await connection.run(.task(command, writes: writes, by: agent, via: via, id: id))
+    guard case .task(let result) = try outcome.accepted() else { connection.mismatch() }
+    return result
   }
 }
 

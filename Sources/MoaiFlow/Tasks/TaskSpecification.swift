@@ -30,6 +30,8 @@ public struct TaskSpecification: Sendable, Hashable {
   public var files: [FilePattern] = []
   /// A proposal that must be approved before; if it is not, the task is blocked.
   public var approval: ProposalID?
+  /// The storage of all other optional fields. Declare a new field as a computed property over a tag.
+  var tagged = TaggedFields()
 
   public init(
     payload: StateValue, priority: TaskPriority = .medium, requiredCapabilities: [String] = [],
@@ -89,11 +91,13 @@ extension TaskSpecification {
 extension TaskSpecification {
   /// Beside the rank of the priority: more stands at the end, which older versions do not know and refuse.
   private static let moreFlag: UInt8 = 0x80
+  /// Set if ``tagged`` follows. Release 80292beb rejects it.
+  private static let taggedFlag: UInt8 = 0x40
   private var hasMore: Bool { title != nil || agent != nil || !files.isEmpty || approval != nil }
 
   func encode(into writer: inout ByteWriter) {
     payload.encode(into: &writer)
-    writer.byte(UInt8(priority.rank) | (hasMore ? Self.moreFlag : 0))
+    writer.byte(UInt8(priority.rank) | (hasMore ? Self.moreFlag : 0) | (tagged.isEmpty ? 0 : Self.taggedFlag))
     writer.count(requiredCapabilities.count)
     for capability in requiredCapabilities { writer.string(capability) }
     writer.count(dependencies.count)
@@ -101,6 +105,7 @@ extension TaskSpecification {
     writer.optional(notBefore)
     writer.optional(deadline)
     writer.signed(attempts)
+    if !tagged.isEmpty { tagged.encode(into: &writer) }
     guard hasMore else { return }
     writer.string(title ?? "")
     writer.string(agent?.name.string ?? "")
@@ -113,7 +118,7 @@ extension TaskSpecification {
   init(from reader: inout ByteReader) throws(DecodingFailure) {
     let payload = try StateValue(from: &reader)
     let head = try reader.byte("task.priority")
-    let rank = Int(head & ~Self.moreFlag)
+    let rank = Int(head & ~(Self.moreFlag | Self.taggedFlag))
     guard rank < TaskPriority.allCases.count else {
       throw reader.failure(.malformed("\(rank) is not a priority"), "task.priority")
     }
@@ -129,6 +134,7 @@ extension TaskSpecification {
       payload: payload, priority: TaskPriority.allCases[rank], requiredCapabilities: capabilities,
       dependencies: dependencies, notBefore: notBefore, deadline: deadline,
       attempts: try reader.signed("task.attempts"))
+    if head & Self.taggedFlag != 0 { tagged = try TaggedFields(from: &reader) }
     if head & Self.moreFlag != 0 {
       let title = try reader.string("task.title", limit: Self.titleBytes)
       if !title.isEmpty { self.title = title }

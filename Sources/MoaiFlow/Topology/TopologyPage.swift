@@ -75,14 +75,13 @@ public struct TopologyPage: Sendable, Hashable {
 public struct TopologyReader: Sendable {
   let connection: any SwarmConnection
 
-  package init(connection: any SwarmConnection) {
+  public init(connection: any SwarmConnection) {
     self.connection = connection
   }
 
   /// A page of the agents and their links, with the way from one to another if that is asked for.
   public func read(_ query: TopologyQuery = TopologyQuery()) async throws(SwarmError) -> TopologyPage {
-    guard case .topology(let page) = try await connection.answer(.topology(query)) else { connection.mismatch() }
-    return page
+    try await connection.run(.topology(query))
   }
 }
 

@@ -58,6 +58,20 @@ package struct JSONRecord<Value: Sendable>: Sendable {
   }
 }
 
+extension JSONRecord {
+  /// The record with one more member, which reading assigns to a property. Prefer this to a long positional initializer.
+  func adding<Part>(
+    _ part: any WritableKeyPath<Value, Part> & Sendable,
+    _ member: (any KeyPath<Value, Part> & Sendable) -> JSONMember<Value, Part>
+  ) -> JSONRecord {
+    JSONRecord(.all(self), member(part)) { (value: Value, field: Part) in
+      var value = value
+      value[keyPath: part] = field
+      return value
+    }
+  }
+}
+
 /// One or several fields of a record, and the part of the value that they hold.
 struct JSONMember<Record: Sendable, Part: Sendable>: Sendable {
   let answered: [JSONSchema.Field]

@@ -44,20 +44,23 @@ extension TaskSpecification {
   package static let form = makeForm(files: .filePatterns)
 
   fileprivate static func makeForm(files: JSONForm<[FilePattern]>) -> JSONRecord<TaskSpecification> {
-    JSONRecord<TaskSpecification>(
-      .field("payload", \.payload, .anything), .field("priority", \.priority, .word, else: .medium),
-      .field("required_capabilities", \.requiredCapabilities, .list(.string), else: []),
-      .field("depends_on", \.dependencies, .list(.task), else: []), .optional("not_before", \.notBefore, .instant),
-      .optional("deadline", \.deadline, .instant),
-      .field("max_attempts", \.attempts, .integer(in: attemptRange), else: Int64(3)),
-      .optional("title", \.title, .string), .optional("assigned_to", \.agent, .member),
-      .some("files", \.files, list: files), .optional("approval", \.approval, .proposal)
-    ) {
-      var task = TaskSpecification(
-        payload: $0, priority: $1, requiredCapabilities: $2, dependencies: $3, notBefore: $4, deadline: $5, attempts: $6
-      )
-      (task.title, task.agent, task.files, task.approval) = ($7, $8, $9, $10)
-      return task
+    JSONRecord<TaskSpecification>(.field("payload", \.payload, .anything)) { TaskSpecification(payload: $0) }
+      .adding(\.priority) { .field("priority", $0, .word, else: .medium) }
+      .adding(\.requiredCapabilities) { .field("required_capabilities", $0, .list(.string), else: []) }
+      .adding(\.dependencies) { .field("depends_on", $0, .list(.task), else: []) }
+      .adding(\.notBefore) { .optional("not_before", $0, .instant) }
+      .adding(\.deadline) { .optional("deadline", $0, .instant) }
+      .adding(\.attempts) { .field("max_attempts", $0, .integer(in: attemptRange), else: 3) }
+      .adding(\.title) { .optional("title", $0, .string) }
+      .adding(\.agent) { .optional("assigned_to", $0, .member) }
+      .adding(\.files) { .some("files", $0, list: files) }
+      .adding(\.approval) { .optional("approval", $0, .proposal) }
+  }
+
+  /// - Throws: `.invalid`, naming the field.
+  package init(fields: StateObject) throws(SwarmError) {
+    do { self = try Self.form.read(try WireObject(.object(fields), at: .root, allowing: Self.form.names)) } catch {
+      throw .invalid(field: "\(error.field)", error.problem)
     }
   }
 

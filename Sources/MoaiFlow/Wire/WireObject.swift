@@ -23,7 +23,7 @@ package struct WireObject {
   }
 
   /// An object whose fields were not checked.
-  init(trusted object: StateObject, at place: JSONPointer) {
+  package init(trusted object: StateObject, at place: JSONPointer) {
     self.object = object
     self.place = place
   }

@@ -1,12 +1,6 @@
 import MoaiFlow
 
-enum HubMethod: String, Sendable {
-  case get = "GET"
-  case put = "PUT"
-  case post = "POST"
-  case delete = "DELETE"
-  case patch = "PATCH"
-}
+typealias HubMethod = RemoteRequest.Method
 
 /// A request as it goes to the hub, whatever it takes.
 struct HubCall: Sendable {

@@ -11,7 +11,7 @@ package import MoaiFlow
 /// A swarm of the hub that serves a data folder on this machine, called over a plain blocking socket.
 ///
 /// Hooks run on every tool call, and starting the HTTP client would take longer than all their other work. This connection
-/// handles only the short reservation and notification requests, and only when the hub responds normally. Everything else
+/// handles only operations that do not wait, and only when the hub responds normally. Everything else
 /// goes to the regular client.
 package struct LocalHub: ForwardingConnection {
   /// The largest response that is read, in bytes.
@@ -46,24 +46,21 @@ package struct LocalHub: ForwardingConnection {
     else { return nil }
   }
 
-  package func run<Wanted: FacetErrand>(_ wanted: Wanted) async throws(SwarmError) -> Wanted.Answer {
-    let asked = wanted.call
-    let path = ["v1", "swarms", swarm.description] + asked.path
-    let reply: HubReply? =
-      switch asked.kind {
-      case .question where wanted.patience == .zero: send(HubCall(.get, path, query: asked.query), id: nil)
-      case .command("POST", let id) where wanted.patience == .zero:
-        send(HubCall(.post, path, query: asked.query, body: asked.body), id: id ?? .random())
-      default: nil
-      }
-    let isCommand = if case .command("POST", _) = asked.kind { true } else { false }
-    switch reply {
-    case .answer(let answer)?: return try answer.reading { try wanted.answer($0) }
-    case .problem(let problem)? where !problem.isPassing: throw problem.error
-    case nil where isCommand && wanted.patience == .zero:
+  package func run<Value>(_ operation: SwarmOperation<Value>) async throws(SwarmError) -> Value {
+    let request = try operation.request()
+    guard operation.timeout == .zero, [.get, .post].contains(request.method) else {
+      return try await base.run(operation)
+    }
+    let isWrite = request.method == .post
+    switch send(HubCall(request, in: swarm), id: isWrite ? request.id ?? .random() : nil) {
+    case .answer(let response)?: return try response.reading(operation.decode).value
+    case .problem(let problem)? where !problem.isPassing || isWrite && problem.code == "outcome_unknown":
+      guard let value = operation.recover(problem.error) else { throw problem.error }
+      return value
+    case nil where isWrite:
       // The regular client would use another command id, and the hub might apply both.
       throw .outcomeUnknown("the hub did not respond within \(LocalHub.patience) s")
-    default: return try await base.run(wanted)
+    default: return try await base.run(operation)
     }
   }
 

@@ -102,7 +102,7 @@ extension DataFolder {
       let result: Result
       do {
         // No hub looks after the time, so whoever writes does.
-        try await swarm.settleProposals(now: Int64(Date.now.timeIntervalSince1970 * 1_000))
+        try await swarm.settleDue(now: Int64(Date.now.timeIntervalSince1970 * 1_000))
         result = try await body(swarm)
       } catch {
         try? await swarm.close()

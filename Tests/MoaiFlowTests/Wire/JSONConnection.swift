@@ -20,8 +20,35 @@ struct JSONConnection: SwarmConnection {
     try await answer(query)
   }
 
+  func run<Value>(_ operation: SwarmOperation<Value>) async throws(SwarmError) -> Value {
+    let value = try await swarm.run(operation)
+    if let outcome = value as? Outcome { _ = try Self.copy(outcome) }
+    do { try Self.checkRoundTrip(of: value) } catch { throw .engine(.failed("\(error)")) }
+    return value
+  }
+
+  private static func checkRoundTrip(of value: Any) throws {
+    func check(_ answer: Answer) throws { #expect(try copy(answer) == answer) }
+    switch value {
+    case let leases as [Lease] where !leases.isEmpty:
+      #expect(try leases.map { try Lease(answer: parse($0.json)) } == leases)
+    case let messages as [Message]: #expect(try messages.map { try Message(answer: parse($0.json)) } == messages)
+    case let page as CatchUpPage: #expect(try CatchUpPage(answer: parse(page.json)) == page)
+    case let status as AgentStatus: try check(.agent(status))
+    case let status as TaskStatus: try check(.task(status))
+    case let page as TaskPage: try check(.tasks(page))
+    case let page as MessagePage: try check(.mail(page))
+    case let page as AgentPage: try check(.agents(page))
+    case let page as TopologyPage: try check(.topology(page))
+    default: break
+    }
+  }
+
   func perform(_ request: Request) async throws(SwarmError) -> Outcome {
-    let outcome = try await swarm.perform(request)
+    try Self.copy(try await swarm.perform(request))
+  }
+
+  private static func copy(_ outcome: Outcome) throws(SwarmError) -> Outcome {
     do {
       switch outcome.result {
       case .refused(let refusal):
@@ -75,61 +102,6 @@ struct JSONConnection: SwarmConnection {
       }
     }
     return outcomes
-  }
-
-  func claim(
-    _ count: Int, leaseMilliseconds: Int64, waiting limit: Duration, as agent: AgentID, via: AgentID?, id: CommandID?,
-    clock: any Clock<Duration>
-  ) async throws(SwarmError) -> [Lease] {
-    let leases = try await swarm.claim(
-      count, leaseMilliseconds: leaseMilliseconds, waiting: limit, as: agent, via: via, id: id, clock: clock)
-    do {
-      return try leases.map { lease in
-        let copy = try Lease(answer: Self.parse(lease.json))
-        #expect(copy == lease)
-        return copy
-      }
-    } catch { throw .engine(.failed("\(error)")) }
-  }
-
-  func receive(
-    _ limit: Int, visibilityMilliseconds: Int64, replyTo: MessageID?, waiting patience: Duration, as agent: AgentID,
-    via: AgentID?, id: CommandID?, clock: any Clock<Duration>
-  ) async throws(SwarmError) -> [Message] {
-    let messages = try await swarm.receive(
-      limit, visibilityMilliseconds: visibilityMilliseconds, replyTo: replyTo, waiting: patience, as: agent, via: via,
-      id: id, clock: clock)
-    do {
-      return try messages.map { message in
-        let copy = try Message(answer: Self.parse(message.json))
-        #expect(copy == message)
-        return copy
-      }
-    } catch { throw .engine(.failed("\(error)")) }
-  }
-
-  func heartbeat(_ heartbeat: Heartbeat, of agent: AgentID) async throws(SwarmError) -> AgentStatus {
-    do {
-      let copy = try Heartbeat.form.read(Self.parse(Heartbeat.form.json(of: heartbeat)))
-      #expect(copy == heartbeat)
-      let status = try await swarm.heartbeat(copy, of: agent)
-      let read = try AgentStatus(answer: Self.parse(status.json))
-      #expect(read == status)
-      return read
-    } catch let error as SwarmError {
-      throw error
-    } catch { throw .engine(.failed("\(error)")) }
-  }
-
-  func catchUp(
-    of agent: AgentID, acknowledging cursor: CatchUpCursor?, byteLimit: Int, via: AgentID?
-  ) async throws(SwarmError) -> CatchUpPage {
-    let page = try await swarm.catchUp(of: agent, acknowledging: cursor, byteLimit: byteLimit, via: via)
-    do {
-      let read = try CatchUpPage(answer: Self.parse(page.json))
-      #expect(read == page)
-      return read
-    } catch { throw .engine(.failed("\(error)")) }
   }
 
   func rewind(
@@ -187,6 +159,7 @@ struct JSONConnection: SwarmConnection {
           proposals: try page.proposals.map { try sent($0, of: $0.shortJSON) }, next: page.next,
           revision: page.revision,
           statistics: try ProposalPage(answer: parse(page.json)).statistics))
+    case .operation: answer
     case .replicas(let statuses): .replicas(try statuses.map { try ReplicaStatus(answer: parse($0.json)) })
     }
   }

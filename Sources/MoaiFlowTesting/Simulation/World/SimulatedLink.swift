@@ -5,7 +5,7 @@ import Synchronization
 ///
 /// What the participant holds is an ordinary ``SwarmConnection``. An answer that does not come ends, after a while, in
 /// `outcomeUnknown`, as with a real one. A request may arrive long after its sender gave up on it, and twice.
-final class SimulatedLink: FacetConnection {
+final class SimulatedLink: SwarmConnection {
   struct Conditions {
     var requestsAreCut = false
     var answersAreCut = false
@@ -165,24 +165,16 @@ final class SimulatedLink: FacetConnection {
     return messages
   }
 
-  /// Of a command that goes as the errand of a facet: somebody sends it, perhaps several times.
+  /// Of a command that goes as an operation: somebody sends it, perhaps several times.
   func expect(_ id: CommandID, _ what: String) { log.note(waiting: id, what) }
 
-  func run<Wanted: FacetErrand>(_ wanted: Wanted) async throws(SwarmError) -> Wanted.Answer {
-    try await exchange(copying: nil) { swarm throws(SwarmError) in try await swarm.run(wanted) }.answer
+  func run<Value>(_ operation: SwarmOperation<Value>) async throws(SwarmError) -> Value {
+    try await exchange(copying: nil) { swarm throws(SwarmError) in try await swarm.run(operation) }.answer
   }
 
   func heartbeat(_ heartbeat: Heartbeat, of agent: AgentID) async throws(SwarmError) -> AgentStatus {
     try await exchange(copying: nil, by: agent) { swarm throws(SwarmError) in
       try await swarm.heartbeat(heartbeat, of: agent)
-    }.answer
-  }
-
-  func catchUp(
-    of agent: AgentID, acknowledging cursor: CatchUpCursor?, byteLimit: Int, via: AgentID?
-  ) async throws(SwarmError) -> CatchUpPage {
-    try await exchange(copying: nil) { swarm throws(SwarmError) in
-      try await swarm.catchUp(of: agent, acknowledging: cursor, byteLimit: byteLimit, via: via)
     }.answer
   }
 
