@@ -68,10 +68,14 @@ let package = Package(
         .product(name: "NIOPosix", package: "swift-nio"),
       ],
       swiftSettings: features),
+    // Apart from the hub, so that the fuzzer does not have to build the server.
+    .target(
+      name: "MoaiFlowHTTPParser", dependencies: [.product(name: "HTTPTypes", package: "swift-http-types")],
+      swiftSettings: features),
     .target(
       name: "MoaiFlowHub",
       dependencies: [
-        "MoaiCRDT", "MoaiFlow",
+        "MoaiCRDT", "MoaiFlow", "MoaiFlowHTTPParser",
         .product(name: "CoreMetrics", package: "swift-metrics"),
         .product(name: "Crypto", package: "swift-crypto"),
         .product(name: "HTTPTypes", package: "swift-http-types"),
@@ -126,7 +130,11 @@ let package = Package(
       swiftSettings: features),
     .target(
       name: "FuzzTargets",
-      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowCluster", "MoaiFlowSetup", "MoaiFlowWorkspace"],
+      dependencies: [
+        "MoaiCRDT", "MoaiFlow", "MoaiFlowCluster", "MoaiFlowHTTPParser", "MoaiFlowSetup", "MoaiFlowWorkspace",
+        .product(name: "HTTPTypes", package: "swift-http-types"), .product(name: "NIOCore", package: "swift-nio"),
+        .product(name: "NIOEmbedded", package: "swift-nio"), .product(name: "NIOHTTP1", package: "swift-nio"),
+      ],
       path: "Fuzz/Targets",
       swiftSettings: features),
     .executableTarget(name: "fuzz", dependencies: ["FuzzTargets"], path: "Fuzz/Driver", swiftSettings: features),

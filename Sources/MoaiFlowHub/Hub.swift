@@ -96,7 +96,7 @@ public struct Hub: Sendable {
       maxHeaderFieldSize: configuration.headerBytes, maxHeaderListSize: configuration.headerBytes,
       maxHeaderFieldCount: configuration.headers)
     var application = Application(
-      responder: HubRouter(hub: context).responder(),
+      responder: HubRouter(hub: context),
       server: .http1(configuration: channel),
       configuration: ApplicationConfiguration(
         address: .hostname(configuration.host, port: configuration.port), serverName: Hub.serverName),

@@ -28,9 +28,6 @@ public struct HeldLease: Sendable, Hashable {
 
   public var task: TaskID { token.task }
 
-  /// Whether to renew it now, if nobody looks again for `pause`, in milliseconds: its second half will have begun by then.
-  package func isDue(at now: Int64, pause: Int64) -> Bool { expiresAt - now < milliseconds / 2 + pause }
-
   /// Leases in one answer at most.
   static let limit = 100
 }

@@ -1,5 +1,6 @@
 import HTTPTypes
 import MoaiFlow
+import MoaiFlowHTTPParser
 import NIOCore
 
 /// Answers short requests where their bytes come in, past the parser and the router, whose way costs more than what most of them
@@ -120,15 +121,15 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
   private func takeRequest(_ context: ChannelHandlerContext) -> Bool {
     if head == nil {
       let reading = unread.withUnsafeReadableBytes {
-        FastRequestHead.read($0, longest: longestHead, headers: hub.configuration.headers)
+        FastRequestHead.parse($0, maxBytes: longestHead, maxFields: hub.configuration.headers)
       }
       switch reading {
       case .head(let read): (head, looks) = (read, 0)
       // The parser goes on where it was.
-      case .begun where looks < FastPathHandler.mostLooks:
+      case .incomplete where looks < FastPathHandler.mostLooks:
         looks += 1
         return false
-      case .begun, .notPlain:
+      case .incomplete, .unsupported:
         isPassThrough = true
         return true
       }
@@ -136,7 +137,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     guard let head else { return false }
     let length = head.headBytes + head.bodyBytes
     guard head.bodyBytes <= min(FastPathHandler.longestBody, hub.configuration.bodyBytes),
-      let place = ShortRoutes.all.find(head)
+      let place = head.fastRoute
     else {
       giveToRouter(length, context)
       return true
@@ -234,7 +235,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
   // MARK: What goes
 
   private func answer(
-    _ head: FastRequestHead, by route: Route, _ segments: PathSegments, _ body: ByteBuffer,
+    _ head: FastRequestHead, by route: Route, _ segments: PathParameters, _ body: ByteBuffer,
     _ context: ChannelHandlerContext
   ) {
     use.isFastPathBusy = true
@@ -279,27 +280,26 @@ extension RequestHead {
   }
 }
 
-extension ShortRoutes {
-  /// Nil: the request is none for the short way.
-  fileprivate func find(_ head: FastRequestHead) -> (route: Route, segments: PathSegments)? {
-    // Who waits to be told to send is told by the router, and who wants events gets them there.
-    guard !head.headers.contains(.expect), head.headers[.accept]?.contains("event-stream") != true,
-      let place = find(head.method, head.path[...])
+extension FastRequestHead {
+  /// Nil if the router must serve the request.
+  fileprivate var fastRoute: (route: Route, segments: PathParameters)? {
+    // Only the router sends `100 Continue` and event streams.
+    guard !headers.contains(.expect), headers[.accept]?.contains("event-stream") != true,
+      let (resource, parameters) = RouteTable.hub.match(path), let route = resource.route(for: method),
+      route.isFastPathEligible
     else { return nil }
-    // Whoever waits is told when the hub ends; the router sees to that.
-    if let query = head.query, place.route.query.contains("wait_ms"),
-      query.contains("wait_ms") || query.utf8.contains(UInt8(ascii: "%"))
-    {
+    // Only the router ends a waiting request when the hub shuts down.
+    if let query, route.query.contains("wait_ms"), query.contains("wait_ms") || query.utf8.contains(UInt8(ascii: "%")) {
       return nil
     }
-    return place
+    return (route, parameters)
   }
 }
 
 extension HubContext {
   /// Answers a short request, with all that the router's way adds.
   func respondBuffered(
-    _ request: RequestHead, by route: Route, _ segments: PathSegments, _ body: ByteBuffer
+    _ request: RequestHead, by route: Route, _ segments: PathParameters, _ body: ByteBuffer
   ) async -> BufferedResponse {
     let entry = RequestLog.Entry(of: request.headers, orElse: newRequestID(), logger)
     var answer: BufferedResponse

@@ -11,7 +11,7 @@ final class HubRequest: Sendable {
   let method: HTTPRequest.Method
   /// As it came, percent-encoded.
   let path: String
-  let segments: PathSegments
+  let segments: PathParameters
   let query: QueryItems
   let headers: HTTPFields
   let caller: Caller
@@ -22,10 +22,13 @@ final class HubRequest: Sendable {
   let channel: any Channel
   /// What a message of the Model Context Protocol says of itself whose body is too long.
   let tooLong: MCPMessage?
+  /// Set if an MCP tool derived the body from the current state: a hash of the tool's own arguments.
+  let derivedFrom: UInt64?
 
   init(
-    method: HTTPRequest.Method, path: String, segments: PathSegments, query: QueryItems, headers: HTTPFields,
-    caller: Caller, body: ByteBuffer, fields: Set<UTF8String>, channel: any Channel, tooLong: MCPMessage? = nil
+    method: HTTPRequest.Method, path: String, segments: PathParameters, query: QueryItems, headers: HTTPFields,
+    caller: Caller, body: ByteBuffer, fields: Set<UTF8String>, channel: any Channel, tooLong: MCPMessage? = nil,
+    derivedFrom: UInt64? = nil
   ) {
     self.method = method
     self.path = path
@@ -37,6 +40,7 @@ final class HubRequest: Sendable {
     self.fields = fields
     self.channel = channel
     self.tooLong = tooLong
+    self.derivedFrom = derivedFrom
   }
 
   /// Reads deeper than any value may be, so that the limits of the swarm answer.
@@ -173,6 +177,19 @@ final class HubRequest: Sendable {
 
   /// The method and path: the same key with another of them is another request.
   var form: String { "\(method.rawValue) \(path)" }
+
+  /// The command for this request. A retry with the same idempotency key gets the first outcome.
+  ///
+  /// A derived body may differ between a request and its retry, so the tool's arguments identify the command instead.
+  ///
+  /// - Parameter hasForm: false for a command that embedded swarms hash without ``form``.
+  func command(_ body: Request.Body, by author: Author, hasForm: Bool = true) throws(Problem) -> Request {
+    let form = derivedFrom.map { "\(self.form) \($0)" } ?? (hasForm ? self.form : nil)
+    var command = Request(
+      author: author.agent, via: author.via, id: try commandID(of: author.agent), form: form, body: body)
+    command.isWorkedOut = derivedFrom != nil
+    return command
+  }
 
   // MARK: Freshness
 

@@ -66,7 +66,7 @@ extension HubContext {
 
   /// Has a route answer a request whose body has come.
   func answer(
-    _ request: RequestHead, of caller: Caller, by route: Route, _ segments: PathSegments, _ body: ByteBuffer,
+    _ request: RequestHead, of caller: Caller, by route: Route, _ segments: PathParameters, _ body: ByteBuffer,
     tooLong: MCPMessage? = nil
   ) async throws -> HubResponse {
     if body.readableBytes > 0, route.takes == nil {

@@ -24,6 +24,8 @@ final class Route: Sendable {
   let names: Set<UTF8String>
   /// The names of the segments that the path takes, in order.
   let segments: [String]
+  /// Whether the fast path may serve it: it responds with JSON only, and its body cannot ask it to wait.
+  let isFastPathEligible: Bool
 
   init(
     _ method: HTTPRequest.Method, _ path: String, _ summary: String, needs permission: Permission,
@@ -43,6 +45,9 @@ final class Route: Sendable {
     segments = path.split(separator: "/").compactMap {
       $0.hasPrefix("{") ? String($0.dropFirst().dropLast()) : nil
     }
+    isFastPathEligible =
+      answers.fields != nil && answers.types.isEmpty && names.isDisjoint(with: ["wait_ms", "timeout_ms"])
+      && path != "/mcp"
   }
 
   /// Everything that the hub answers.
@@ -51,19 +56,6 @@ final class Route: Sendable {
     + memoryRoutes + replicaRoutes + agentRoutes + taskRoutes + reservationRoutes + questionRoutes + messageRoutes
     + proposalRoutes
     + syncRoutes + resolveRoutes + mcpRoutes
-
-  /// What a path with these routes can be asked.
-  static func methods(of routes: [Route]) -> [HTTPRequest.Method] {
-    routes.map(\.method) + (routes.contains { $0.method == .get } ? [.head] : []) + [.options]
-  }
-
-  /// Whether a path, as it came, is one of this route's.
-  func fits(_ path: String) -> Bool { fits(path.split(separator: "/")) }
-
-  func fits(_ parts: [some StringProtocol]) -> Bool {
-    let template = self.path.split(separator: "/")
-    return parts.count == template.count && zip(template, parts).allSatisfy { $0.hasPrefix("{") || $0 == $1 }
-  }
 
   /// Below one swarm.
   static let swarm = "/v1/swarms/{swarm}"

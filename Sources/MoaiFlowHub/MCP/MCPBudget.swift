@@ -14,6 +14,8 @@ struct MCPBudget {
   var inside: UTF8String?
   /// How to see what was made short.
   var whole = MCPTool.askAgain
+  /// False if the caller chose ``bytes``.
+  var isDefault = true
 
   /// Fields in which agents say what they like. Of the others only lists and objects are made short.
   static let free: Set<UTF8String> = [

@@ -81,16 +81,12 @@ extension MCPServer {
     // There is nothing to end, and nothing that a client could add.
     guard request.method == "tasks/get" else { return .empty }
     let now = Int64(Date.now.timeIntervalSince1970 * 1_000)
-    var look = MCPCall(method: "GET", path: ["agents", agent.description, "concerns"], query: ["since": wait.since])
-    if let key = wait.key { look.query["key"] = key }
-    var isWaiting = false
-    switch await exchange(look) {
-    case .success(let concerns): isWaiting = concerns["kinds"]?.arrayValue?.isEmpty == true
-    // The hub may come back.
-    case .failure(let failure): isWaiting = ["unreachable", "busy", "starting"].contains(failure.code)
-    }
-    if isWaiting, !wait.isOver(at: now) { return wait.state("working", at: now) }
     let result = try await call(request.calling("wait", wait.look)).setting("resultType", to: "complete")
+    let error = result["isError"] == true ? result["content"]?.arrayValue?.first?["text"]?.stringValue : nil
+    // An unreachable hub may come back.
+    let code = error.flatMap { try? JSONParser().parse($0) }?["code"]
+    let isWaiting = result["structuredContent"]?["kinds"] == [] || ["unreachable", "busy", "starting"].contains(code)
+    if isWaiting, !wait.isOver(at: now) { return wait.state("working", at: now) }
     return wait.state("completed", at: now).setting("result", to: .object(result))
   }
 }

@@ -75,7 +75,7 @@ extension StateValue {
   package var requestKind: MCPPendingRequests.Kind {
     if let batch = arrayValue { return batch.contains { $0.requestKind != .plain } ? .waits : .plain }
     if self["method"] == "subscriptions/listen" { return .listens }
-    let name = self["params"]?["name"]?.stringValue ?? ""
-    return MCPTool.wait(of: name, self["params"]?["arguments"]?.objectValue ?? .empty) > 0 ? .waits : .plain
+    let tool = MCPTool.named(self["params"]?["name"]?.stringValue)
+    return tool?.wait(self["params"]?["arguments"]?.objectValue ?? .empty) ?? 0 > 0 ? .waits : .plain
   }
 }

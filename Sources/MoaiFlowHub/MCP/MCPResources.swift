@@ -37,22 +37,22 @@ extension MCPServer {
   private static let resourceBytes = MCPTool.byteRange.upperBound
 
   func resources(_ params: StateValue) async throws -> StateObject {
-    var query = ["limit": "100"]
+    var after: StateKey?
     if let cursor = params["cursor"] {
-      guard let after = cursor.stringValue else { throw MCPError(.invalidParams, "a cursor must be a string") }
-      query["after"] = after
+      after = cursor.stringValue.flatMap { try? StateKey($0) }
+      guard after != nil else { throw MCPError(.invalidParams, "a cursor must be the nextCursor of an earlier page") }
     }
-    let page = try await ask(MCPCall(method: "GET", path: ["state"], query: query))
-    let names = (page["keys"]?.arrayValue ?? []).compactMap { $0["state_key"]?.stringValue }
-    let resources: [StateValue] = names.compactMap { name in
-      guard let key = try? StateKey(name) else { return nil }
+    guard case .keys(let page) = try await ask(.keys(.all, after: after, limit: 100, includingValues: false)) else {
+      throw MCPError(.internalError, Problem.mismatch.detail)
+    }
+    let resources: [StateValue] = page.keys.map(\.key).map { key in
       return [
-        "uri": StateValue(MCPResource(swarm: swarm, key: key).uri), "name": StateValue(name.visible),
+        "uri": StateValue(MCPResource(swarm: swarm, key: key).uri), "name": StateValue(key.description.visible),
         "mimeType": MCPServer.type,
       ]
     }
     let list = StateObject.empty.setting("resources", to: .array(resources))
-    guard let next = page["next"]?.stringValue else { return list }
+    guard let next = page.next?.description else { return list }
     return list.setting("nextCursor", to: StateValue(next))
   }
 
@@ -66,8 +66,9 @@ extension MCPServer {
 
   func resource(_ params: StateValue) async throws -> StateObject {
     let (resource, uri) = try await resource(in: params)
-    let path = ["state", resource.key.description]
-    let answer = try await ask(MCPCall(method: "GET", path: path))
+    guard case .value(let reading?) = try await ask(.value(resource.key, at: nil)),
+      let answer = reading.json.objectValue
+    else { throw MCPError(.resourceNotFound, Problem.unknownKey(resource.key).detail) }
     let content: StateValue = [
       "uri": StateValue(uri), "mimeType": MCPServer.type,
       "text": StateValue(MCPBudget(bytes: MCPServer.resourceBytes).fitting(answer).text),
@@ -85,9 +86,7 @@ extension MCPServer {
         "must be a resource of this server; its resources begin with \(MCPResource.prefix(of: swarm))")
     }
     for resource in resources where resources.count > 1 {
-      if await known(StateObject.empty.setting("state_key", to: .string(resource.key.name))) != nil {
-        return (resource, uri)
-      }
+      if case .value(_?)? = try? await ask(.value(resource.key, at: nil)) { return (resource, uri) }
     }
     return (likeliest, uri)
   }
@@ -118,11 +117,7 @@ extension MCPServer {
     return StateObject.empty.setting("_meta", to: id)
   }
 
-  private func ask(_ call: MCPCall) async throws -> StateObject {
-    switch await exchange(call) {
-    case .success(let answer): return answer
-    case .failure(let failure):
-      throw MCPError(failure.code == "unknown_key" ? .resourceNotFound : .internalError, failure.detail)
-    }
+  private func ask(_ query: Query) async throws(MCPError) -> Answer {
+    do { return try await connection.answer(query) } catch { throw MCPError(.internalError, error.description) }
   }
 }

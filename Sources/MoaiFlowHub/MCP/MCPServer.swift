@@ -6,8 +6,10 @@ package import MoaiFlow
 /// It speaks both eras: revisions with a handshake, and the one in which each request says what it is.
 /// Source: modelcontextprotocol.io, revisions 2024-11-05 to 2026-07-28.
 package struct MCPServer: Sendable {
-  /// What a tool's request came to: the answer's fields, or why not, with what to do next.
-  package typealias Exchange = @Sendable (MCPCall) async -> Result<StateObject, MCPFailure>
+  /// Executes a tool with normalized arguments, and returns the result of `tools/call`.
+  ///
+  /// A hub runs ``MCPToolCall``. The stdio server forwards the call to a hub in one request.
+  package typealias CallTool = @Sendable (MCPTool, StateValue) async -> StateObject
 
   /// Resolves a path or pattern to the patterns that cover it. With `isPattern` false, resolves it to one file's name.
   package typealias Naming = @Sendable (_ path: String, _ isPattern: Bool) throws -> [String]
@@ -25,7 +27,7 @@ package struct MCPServer: Sendable {
   /// Where the swarm is kept, if that is a folder.
   private let place: String?
   let naming: Naming?
-  let exchange: Exchange
+  private let callTool: CallTool
   /// False while ``agent`` is a placeholder, because the client has not identified its session yet.
   package var announcesAgent = true
 
@@ -35,7 +37,7 @@ package struct MCPServer: Sendable {
   ///   - naming: nil: nobody here knows the project's folder.
   package init(
     agent: AgentID, in swarm: SwarmName, of connection: any SwarmConnection, subscriptions: MCPSubscriptions?,
-    place: String? = nil, naming: Naming? = nil, exchange: @escaping Exchange
+    place: String? = nil, naming: Naming? = nil, callTool: @escaping CallTool
   ) {
     self.agent = agent
     self.swarm = swarm
@@ -43,7 +45,7 @@ package struct MCPServer: Sendable {
     self.subscriptions = subscriptions
     self.place = place
     self.naming = naming
-    self.exchange = exchange
+    self.callTool = callTool
   }
 
   /// - Parameter tell: takes what the client is told before it has its answer.
@@ -87,8 +89,7 @@ package struct MCPServer: Sendable {
     }
     guard method == "tools/call" else { return MCPServer.error(id, code, problem) }
     let request = MCPRequest(id: id, method: method, params: message["params"] ?? [:], tell: { _ in })
-    let failure = MCPFailure(code: "invalid", detail: problem)
-    return answer(to: request, MCPServer.refusal(MCPBudget(bytes: MCPTool.defaultBytes).fitting(failure.content)))
+    return answer(to: request, MCPFailure(code: "invalid", detail: problem).result())
   }
 
   private func answer(one message: StateValue, _ tell: @escaping Tell) async -> StateValue? {
@@ -183,6 +184,22 @@ package struct MCPServer: Sendable {
     throw MCPError(.methodNotFound, "there is no method \(request.method.prefix(64))")
   }
 
+  func call(_ request: MCPRequest) async throws -> StateObject {
+    let name = request.params["name"]?.stringValue
+    guard let tool = MCPTool.named(name) else {
+      throw MCPError(.invalidParams, "there is no tool \(name?.prefix(64) ?? "without a name")")
+    }
+    var arguments = tool.normalized((request.params["arguments"] ?? [:]).revealed)
+    if case .object(let fields) = arguments {
+      do { arguments = .object(try MCPServer.named(fields, at: .root, naming)) } catch {
+        return MCPFailure(invalid: error).result()
+      }
+    }
+    return await request.tellingProgress(upTo: tool.wait(arguments.objectValue ?? .empty)) {
+      await callTool(tool, arguments)
+    }
+  }
+
   private var about: StateObject {
     StateObject.empty.setting(
       "capabilities", to: ["tools": [:], "resources": ["subscribe": true], "prompts": [:]]
@@ -274,22 +291,4 @@ package struct MCPError: Error {
 
   static let noSession = MCPError(
     .invalidRequest, "a subscription needs a session, which initialize begins; call initialize again")
-}
-
-/// Why a tool did not do what it was asked for.
-package struct MCPFailure: Error {
-  /// A word from the hub's closed list.
-  package let code: String
-  /// With the next step.
-  package let detail: String
-
-  var content: StateObject {
-    StateObject.empty.setting("code", to: StateValue(code))
-      .setting("detail", to: StateValue(String(detail.prefix(1_000))))
-  }
-
-  package init(code: String, detail: String) {
-    self.code = code
-    self.detail = detail
-  }
 }

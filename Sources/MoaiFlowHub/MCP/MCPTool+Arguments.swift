@@ -4,8 +4,7 @@ package import MoaiFlow
 /// Arguments as clients send them: some keep every number as a double, some write as text what is none.
 extension MCPTool {
   /// Longer than this no call waits, whatever it asks for: clients give up after 60 seconds.
-  private static let longestWait: Int64 = 55_000
-  private static let waits: Set<UTF8String> = ["wait_ms", "timeout_ms"]
+  static let longestWait: Int64 = 55_000
 
   /// All that the tool takes, as one schema.
   private var taken: StateValue {
@@ -15,12 +14,7 @@ extension MCPTool {
   }
 
   /// The arguments as their schemas have them, where it is clear what was meant. Anything else is left to be refused.
-  func normalized(_ given: StateValue) -> StateValue {
-    let meant = given.isNull ? [:] : MCPTool.meant(given, by: taken)
-    // Nobody changes a task so that it says nothing: it is null for what was left out.
-    guard name == "task_change", case .object(let fields) = meant else { return meant }
-    return .object(fields["payload"]?.isNull == true ? fields.removing("payload") : fields)
-  }
+  func normalized(_ given: StateValue) -> StateValue { given.isNull ? [:] : MCPTool.meant(given, by: taken) }
 
   /// A value as a schema has it, to the last field. Where the schema takes anything, agents have what is their own: there 5.0 stays what
   /// it is, and a text a text.
@@ -92,22 +86,10 @@ extension MCPTool {
 
   // MARK: Waiting
 
-  /// Milliseconds that a call may wait for something to happen.
-  static func wait(of tool: String, _ arguments: StateObject) -> Int64 {
-    // A proposal has a time-out of its own, for which nobody waits.
-    let name: UTF8String = tool == "state_sync" ? "timeout_ms" : "wait_ms"
-    let standard = all.first { $0.name == tool }?.defaults[name]
-    return min(max(0, integer(arguments[name]) ?? integer(standard) ?? 0), longestWait)
-  }
-
-  /// With an answer that comes before the client has gone. A longer wait is shortened.
-  func answeredInTime(_ arguments: StateObject) -> StateObject {
-    // Of these nobody waits for the whole time.
-    let waits = ["propose", "ask"].contains(name) ? ["wait_ms"] : MCPTool.waits
-    return waits.reduce(arguments) { arguments, name in
-      guard let wait = arguments[name]?.intValue, wait > MCPTool.longestWait else { return arguments }
-      return arguments.setting(name, to: .int(MCPTool.longestWait))
-    }
+  /// The milliseconds that a call may wait.
+  package func wait(_ arguments: StateObject) -> Int64 {
+    let asked = MCPTool.integer(arguments[waitArgument]) ?? MCPTool.integer(defaults[waitArgument]) ?? 0
+    return min(max(0, asked), MCPTool.longestWait)
   }
 
   // MARK: Texts that look like something else
@@ -166,6 +148,6 @@ extension MCPServer {
   /// Reads a plan's numbers and lists as leniently as the tool `task_plan` does.
   package static func normalized(plan tasks: [StateValue]) -> StateObject {
     let arguments = StateObject.empty.setting("tasks", to: .array(tasks))
-    return MCPTool.all.first { $0.name == "task_plan" }?.normalized(.object(arguments)).objectValue ?? arguments
+    return MCPTool.named("task_plan")?.normalized(.object(arguments)).objectValue ?? arguments
   }
 }

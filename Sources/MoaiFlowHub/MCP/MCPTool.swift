@@ -2,8 +2,10 @@ import HTTPTypes
 import MoaiCRDT
 import MoaiFlow
 
-/// A tool of the Model Context Protocol: a request of the hub's HTTP interface with a name and a description for a model. So it
-/// does what that request does, and is refused what that is refused.
+/// An MCP tool: one of the hub's routes, with a name and a description for a model.
+///
+/// A tool has the permissions and the errors of its route. Code must not branch on a tool's name. Give the tool a
+/// ``handler`` or a property instead.
 package struct MCPTool: Sendable {
   struct Argument: Sendable {
     let name: UTF8String
@@ -15,6 +17,7 @@ package struct MCPTool: Sendable {
 
     /// The same, and it must be given.
     var required: Argument { Argument(name: name, schema: schema, whole: whole, isRequired: true) }
+    var optional: Argument { Argument(name: name, schema: schema, whole: whole) }
   }
 
   static let maxBytes = Argument(
@@ -51,10 +54,10 @@ package struct MCPTool: Sendable {
     }
   }
 
-  let name: String
+  package let name: String
   /// When to use it, what it changes, what comes back.
   let description: String
-  let method: String
+  let method: HTTPRequest.Method
   /// Below the swarm, unless it begins with a slash; segments in braces are arguments, the agent itself, or the task of a token.
   let path: String
   let effect: Effect
@@ -68,14 +71,37 @@ package struct MCPTool: Sendable {
   var defaultBytes: Int { effect == .reads || list != nil ? MCPTool.defaultBytes : MCPTool.echoBytes }
   /// What shows that for which the answer had no room. Of a call that has done something it says so, since a second one would do it again.
   var whole: String?
+  /// Whether every agent needs the tool. Claude Code loads these at once, and their responses do not echo their arguments.
+  var isCore = false
+  /// Whether responses count the agent's unread messages and open votes.
+  var reportsUnread = true
+  /// The argument that says how long the call waits.
+  var waitArgument: UTF8String = "wait_ms"
+  /// What the stdio server must do for the guard's edit reservations.
+  package var editEffect: EditEffect?
+  /// Rejects arguments with a better message than the general checks would give.
+  var precheck: @Sendable (StateValue) throws(WireError) -> Void = { _ in }
+  /// May throw ``MCPFailure``, or a `WireError` for an invalid argument.
+  var handler: @Sendable (inout MCPToolCall) async throws -> StateObject = { try await $0.send() }
+
+  package enum EditEffect: Sendable { case reservesFiles, endsTask }
+
+  package static func named(_ name: String?) -> MCPTool? { all.first { $0.name == name } }
+
+  var route: Route? {
+    RouteTable.hub.match(path.hasPrefix("/") ? path : "\(Route.swarm)/\(path)")?.resource.route(for: method)
+  }
+
   var note: String { whole ?? (effect == .reads ? MCPTool.askAgain : MCPTool.isDone) }
 
   static let askAgain = "the same call with a larger max_bytes shows more"
   private static let isDone = "all of it is done; only this answer is cut"
 
   /// Bytes of an answer's JSON, if the call does not say.
-  static let defaultBytes = CatchUpPage.defaultBytes
+  package static let defaultBytes = CatchUpPage.defaultBytes
   private static let echoBytes = 2_048
+  /// Milliseconds. A model may think for minutes between two calls.
+  static let defaultLease: StateValue = 600_000
   static let byteRange = CatchUpPage.byteRange
 
   /// As `tools/list` has it.
@@ -107,15 +133,9 @@ package struct MCPTool: Sendable {
       ])
     tool.add("outputSchema", outputSchema)
     // Claude Code shows of the others only their names, until it looks for them.
-    if MCPTool.needed.contains(name) { tool.add("_meta", ["anthropic/alwaysLoad": true]) }
+    if isCore { tool.add("_meta", ["anthropic/alwaysLoad": true]) }
     return tool.json
   }
-
-  /// What every agent uses.
-  static let needed: Set<String> = [
-    "catch_up", "wait", "task_add", "task_claim", "task_complete", "task_list", "reserve", "release", "send_message",
-    "read_inbox", "state_get", "state_update",
-  ]
 
   /// A name for people: `task_claim` is "Task claim".
   static func title(of name: String) -> String {
@@ -126,9 +146,7 @@ package struct MCPTool: Sendable {
 extension MCPTool {
   /// That of the request's answer; of what is nested in it only the names that must be there, for a list of tools is to be short.
   private var outputSchema: StateValue {
-    let path = path.hasPrefix("/") ? path : "\(Route.swarm)/\(path)"
-    let schema = MCPTool.requiringNames(
-      in: Route.all.first { $0.method.rawValue == method && $0.fits(path) }?.answers.schema ?? [:])
+    let schema = MCPTool.requiringNames(in: route?.answers.schema ?? [:])
     guard case .object(let properties)? = schema["properties"] else { return .object(schema) }
     let outlines = properties.fields.reduce(properties) { $0.setting($1.name, to: outline(of: $1.value)) }
     return .object(schema.setting("properties", to: .object(outlines)))

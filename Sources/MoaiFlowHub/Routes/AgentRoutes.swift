@@ -58,7 +58,7 @@ extension Route {
       let profile = try AgentProfile.Change.form.read(body)
       let swarm = try await hub.swarm(of: request)
       let aftermath = try await swarm.performAndLook(
-        AgentCommand.register(agent, profile).request(by: author, of: request))
+        request.command(.agent(.register(agent, profile)), by: author))
       guard case .agent(.registered(let incarnation, let isNew)) = try aftermath.outcome.applied() else {
         throw Problem.mismatch
       }
@@ -82,7 +82,7 @@ extension Route {
       let agent = try request.agent()
       let author = try request.author(as: agent)
       let swarm = try await hub.swarm(of: request)
-      _ = try await swarm.perform(AgentCommand.unregister(agent).request(by: author, of: request)).applied()
+      _ = try await swarm.perform(request.command(.agent(.unregister(agent)), by: author)).applied()
       return .json(["unregistered": true])
     },
     Route(
@@ -172,13 +172,5 @@ extension HubRequest {
   func author(as agent: AgentID) throws(Problem) -> Author {
     guard let author = try caller.author(named: agent) else { throw Problem.mismatch }
     return author
-  }
-}
-
-extension AgentCommand {
-  fileprivate func request(by author: Author, of request: HubRequest) throws(Problem) -> Request {
-    Request(
-      author: author.agent, via: author.via, id: try request.commandID(of: author.agent), form: request.form,
-      body: .agent(self))
   }
 }

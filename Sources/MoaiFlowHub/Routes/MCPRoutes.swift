@@ -34,7 +34,8 @@ extension Route {
         for _ in batch.dropFirst() { try hub.access.charge(token, now: hub.now()) }
       }
       // Where that cannot be written down (a disk is full), there is still much to read; a tool that writes says why it does not.
-      try? await live(owner.agent, in: swarm, request.caller, now: hub.now())
+      let isRelayed = MCPRelay.isRelayed(message)
+      if !isRelayed { try? await live(owner.agent, in: swarm, request.caller) }
       if message.contains(kind: .listens), message.arrayValue != nil || !request.wantsEventStream {
         throw Problem(
           .notAcceptable, "not_acceptable",
@@ -48,12 +49,12 @@ extension Route {
           known.requests.cancel(id)
         }
       }
-      let calls = CallNumbers(of: request.headers[.idempotencyKey])
+      let backends = Backends(key: request.headers[.idempotencyKey] ?? hub.newCommandID().description)
       // One that an earlier hub began has no stream on which it could be told of anything.
       let subscriptions = session.flatMap { $0.isAdopted ? nil : $0.subscriptions }
-      let server = MCPServer(
-        agent: owner.agent, in: owner.swarm, of: swarm, subscriptions: subscriptions
-      ) { call in await request.answer(to: call, in: owner.swarm, under: calls.next(), hub) }
+      let server = MCPServer(agent: owner.agent, in: owner.swarm, of: swarm, subscriptions: subscriptions) {
+        await MCPToolCall.run($0, with: $1, on: backends.next(for: owner.agent, in: swarm, request, hub))
+      }
       let requests = session?.requests ?? MCPPendingRequests()
       let answering: @Sendable (@escaping MCPServer.Tell) async -> StateValue? = { tell in
         let answer = requests.begin(message["id"], message.requestKind) { await server.answer(read, tell: tell) }
@@ -69,6 +70,7 @@ extension Route {
         }
       }
       guard let answer = await answering({ _ in }) else { return HubResponse(status: .accepted, body: .none) }
+      if isRelayed, let problem = backends.transientProblem { throw problem }
       var response = HubResponse.message(answer, status: status(of: answer, to: message))
       if message["method"] == "initialize", answer["result"] != nil {
         response.headers[.mcpSessionID] = hub.mcpSessions.begin(hub.newCommandID(), of: owner)
@@ -132,19 +134,15 @@ extension Route {
   }
 
   /// Vouches for an agent while nobody hears of it, and renews the leases that it may need until it calls again.
-  private static func live(_ agent: AgentID, in swarm: Swarm, _ caller: Caller, now: Int64) async throws {
+  private static func live(_ agent: AgentID, in swarm: Swarm, _ caller: Caller) async throws {
     guard caller.mayWrite, let author = try caller.author(named: agent) else { return }
     let member = try await swarm.join(as: author)
     if try await swarm.agents.status(of: agent.description) == nil {
       try await member.presence.register(.init(heartbeatInterval: 60_000))
     }
-    let status = try await swarm.heartbeat(Heartbeat(), of: agent)
+    // The next message may come in ten minutes, so nearly the whole lease must be left.
+    try await member.presence.renewLeases { $0 * 2 / 5 }
     await swarm.vouch(for: agent, milliseconds: thinkMilliseconds)
-    // The next message may come in ten minutes, so that nearly the whole lease must be left.
-    for lease in status.leases where lease.isDue(at: now, pause: lease.milliseconds * 2 / 5) {
-      // One that is lost is told by the tool that needs it.
-      _ = try? await member.tasks.renew(lease.token, lease: .milliseconds(lease.milliseconds))
-    }
   }
 
   /// A request without a handshake has the status of its error; others are told in the answer alone.
@@ -159,14 +157,23 @@ extension Route {
   }
 }
 
-/// Gives each request that one message makes a key of its own, so that the message may be sent again.
-private final class CallNumbers: Sendable {
-  private let key: String?
-  private let last = Atomic(0)
+/// The backends of the tool calls in one message. Each gets its own idempotency key, so that a batch can be retried.
+private final class Backends: Sendable {
+  private let key: String
+  private let made = Mutex<[MCPBackend]>([])
 
-  init(of key: String?) { self.key = key }
+  init(key: String) { self.key = key }
 
-  func next() -> String? { key.map { "\($0)/\(last.wrappingAdd(1, ordering: .relaxed).newValue)" } }
+  var transientProblem: Problem? { made.withLock { $0.last?.transientProblem } }
+
+  func next(for agent: AgentID, in swarm: Swarm, _ request: HubRequest, _ hub: HubContext) -> MCPBackend {
+    made.withLock { made in
+      let backend = MCPBackend(
+        agent: agent, swarm: swarm, origin: request, hub: hub, idempotencyKey: "\(key)/\(made.count + 1)")
+      made.append(backend)
+      return backend
+    }
+  }
 }
 
 extension HubRequest {

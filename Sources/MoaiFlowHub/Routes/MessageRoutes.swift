@@ -56,12 +56,11 @@ extension Route {
       let wait = try body.integer("wait_ms", in: 0...longestWait, default: 0)
       let visibility = try body.integer("visibility_ms", in: MessageCommand.visibilityRange, default: 30_000)
       let replyTo = try body.optionalMessage("reply_to")
-      let id = try request.commandID(of: author.agent)
+      let receive = MessageCommand.receive(limit: Int(limit), visibilityMilliseconds: visibility, replyTo: replyTo)
+      let command = try request.command(.message(receive), by: author, hasForm: false)
       let swarm = try await hub.swarm(of: request)
       let messages = try await request.waiting(upTo: .milliseconds(wait), in: swarm.name, of: hub) {
-        try await swarm.receive(
-          Int(limit), visibilityMilliseconds: visibility, replyTo: replyTo, waiting: .milliseconds(wait),
-          as: author.agent, via: author.via, id: id, clock: .continuous)
+        try await swarm.run(.receive(command, timeout: .milliseconds(wait), clock: .continuous))
       }
       return .json(["messages": .array(messages.map(\.json))])
     },
@@ -115,9 +114,7 @@ extension Swarm {
     _ command: MessageCommand, as author: Author, of request: HubRequest
   ) async throws -> (MessageOutcome, Revision) {
     let outcome = try await perform(
-      Request(
-        author: author.agent, via: author.via, id: try request.commandID(of: author.agent), form: request.form,
-        body: .message(command)))
+      try request.command(.message(command), by: author))
     switch outcome.result {
     case .message(let result): return (result, outcome.revision)
     case .refused(let refusal): throw Problem(refusal)

@@ -37,7 +37,7 @@ extension Route {
         writes.append(try WriteRequest(json: json, at: place))
       }
       let swarm = try await hub.swarm(of: request)
-      let aftermath = try await swarm.performAndLook(command.request(with: writes, by: author, of: request))
+      let aftermath = try await swarm.performAndLook(request.command(.consensus(command, writes: writes), by: author))
       guard case .consensus(.proposed(let id)) = try aftermath.outcome.applied() else { throw Problem.mismatch }
       let status: ProposalStatus?
       if case .proposal(let made)? = aftermath.answers?.first {
@@ -113,21 +113,11 @@ extension QueryItems {
   }
 }
 
-extension ConsensusCommand {
-  fileprivate func request(
-    with writes: [WriteRequest] = [], by author: Author, of request: HubRequest
-  ) throws(Problem) -> Request {
-    Request(
-      author: author.agent, via: author.via, id: try request.commandID(of: author.agent), form: request.form,
-      body: .consensus(self, writes: writes))
-  }
-}
-
 extension Swarm {
   fileprivate func perform(
     _ command: ConsensusCommand, as author: Author, of request: HubRequest
   ) async throws -> (result: ConsensusOutcome, revision: Revision) {
-    let outcome = try await perform(try command.request(by: author, of: request))
+    let outcome = try await perform(try request.command(.consensus(command), by: author))
     guard case .consensus(let result) = try outcome.applied() else { throw Problem.mismatch }
     return (result, outcome.revision)
   }

@@ -124,9 +124,7 @@ private struct ReplicaRequest {
 
   func perform(_ command: ReplicaCommand, as author: Author) async throws -> ReplicaOutcome {
     let outcome = try await hub.swarm(of: request).perform(
-      Request(
-        author: author.agent, via: author.via, id: try request.commandID(of: author.agent), form: request.form,
-        body: .replica(command)))
+      try request.command(.replica(command), by: author))
     switch outcome.result {
     case .replica(let result): return result
     case .refused(let refusal): throw Problem(refusal)

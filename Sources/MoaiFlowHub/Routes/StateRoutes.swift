@@ -222,9 +222,7 @@ struct StateWrite {
       guard case .cursor(let cursor)? = write.ifRevision, cursor.epoch != swarm.epoch else { continue }
       throw try await StateWrite.failure(of: write, in: swarm)
     }
-    return Request(
-      author: author.agent, via: author.via, id: try request.commandID(of: author.agent), form: request.form,
-      body: lease.map { .task(.write($0, []), writes: writes) } ?? .write(writes))
+    return try request.command(lease.map { .task(.write($0, []), writes: writes) } ?? .write(writes), by: author)
   }
 
   @inline(never)  // Tools/async-frames

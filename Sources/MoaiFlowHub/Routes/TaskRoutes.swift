@@ -40,7 +40,7 @@ extension Route {
             specification, leaseMilliseconds: try body.integer("lease_ms", in: TaskCommand.leaseRange, default: 60_000))
         }
       let swarm = try await hub.swarm(of: request)
-      let aftermath = try await swarm.performAndLook(command.request(by: author, of: request))
+      let aftermath = try await swarm.performAndLook(request.command(.task(command), by: author))
       let id: TaskID
       switch try aftermath.outcome.applied() {
       case .task(.created(let made, _)): id = made
@@ -250,16 +250,6 @@ extension QueryItems {
   }
 }
 
-extension TaskCommand {
-  fileprivate func request(
-    with writes: [WriteRequest] = [], by author: Author, of request: HubRequest
-  ) throws(Problem) -> Request {
-    Request(
-      author: author.agent, via: author.via, id: try request.commandID(of: author.agent), form: request.form,
-      body: .task(self, writes: writes))
-  }
-}
-
 extension Outcome {
   /// What came of a command that was not refused.
   func applied() throws(Problem) -> Result {
@@ -272,7 +262,7 @@ extension Swarm {
   fileprivate func perform(
     _ command: TaskCommand, _ writes: [WriteRequest] = [], as author: Author, of request: HubRequest
   ) async throws -> (TaskOutcome, Revision) {
-    let outcome = try await perform(try command.request(with: writes, by: author, of: request))
+    let outcome = try await perform(try request.command(.task(command, writes: writes), by: author))
     guard case .task(let result) = try outcome.applied() else { throw Problem.mismatch }
     return (result, outcome.revision)
   }

@@ -1,7 +1,6 @@
 import Foundation
 import MoaiFlow
 import MoaiFlowClient
-import MoaiFlowHub
 import MoaiFlowWorkspace
 import Synchronization
 
@@ -29,7 +28,6 @@ final class AgentKeepAlive: Sendable {
   private let agent: AgentID
   private let swarm: HubSwarm
   private let presence: AgentPresence
-  private let tasks: TaskAllocator
   private let capabilities: [String]
   private let isEphemeral: Bool
   private let thinkLimit: Duration
@@ -42,7 +40,6 @@ final class AgentKeepAlive: Sendable {
   ) {
     (self.agent, self.swarm) = (agent, swarm)
     presence = swarm.presence(of: agent)
-    tasks = swarm.tasks(of: agent)
     self.capabilities = capabilities
     self.isEphemeral = isEphemeral
     self.thinkLimit = thinkLimit
@@ -75,8 +72,8 @@ final class AgentKeepAlive: Sendable {
   }
 
   /// Notes that the agent works, and what it may hold from now on.
-  func note(_ call: MCPCall) {
-    let lease = call.path.first == "tasks" ? call.body?["lease_ms"]?.intValue : nil
+  func noteCall(_ arguments: StateValue) {
+    let lease = arguments["lease_ms"]?.intValue
     state.withLock { state in
       state.calledAt = .now
       state.calls += 1
@@ -93,7 +90,6 @@ final class AgentKeepAlive: Sendable {
 
   private func giveSigns() async {
     var quiet: Int64 = 0
-    var renewed: [LeaseToken: ContinuousClock.Instant] = [:]
     var lastActivity = activity.stamp
     var commandEnd: ContinuousClock.Instant?
     while (try? await Task.sleep(for: .milliseconds(AgentKeepAlive.tick))) != nil {
@@ -111,7 +107,7 @@ final class AgentKeepAlive: Sendable {
       guard quiet >= pause else { continue }
       quiet = 0
       do throws(SwarmError) {
-        try await beat(pause: pause, &renewed)
+        try await beat(pause: pause)
       } catch {
         // Somebody has let it go: it is here.
         if case .refused = error { try? await begin() }
@@ -119,27 +115,15 @@ final class AgentKeepAlive: Sendable {
     }
   }
 
-  /// - Parameter renewed: when, by this machine's count of time; the time of day at the hub may be another.
-  private func beat(
-    pause: Int64, _ renewed: inout [LeaseToken: ContinuousClock.Instant]
-  ) async throws(SwarmError) {
-    let (calls, holdsTasks) = state.withLock { ($0.calls, $0.holdsTasks) }
-    let leases = try await presence.heartbeat(Heartbeat(progress: holdsTasks ? .int(calls) : nil)).leases
-    let works = state.withLock { state in
-      state.holdsTasks = !leases.isEmpty
-      if state.calls == calls { state.shortestLease = leases.map(\.milliseconds).min() ?? .max }
-      return state.calledAt + thinkLimit > .now
-    }
-    let held = Set(leases.map(\.token))
-    renewed = renewed.filter { held.contains($0.key) }
-    guard works else { return }
-    for lease in leases {
-      let now = ContinuousClock.now
-      // The first half will not be over when we look again.
-      let rest = Duration.milliseconds(lease.milliseconds / 2 - pause)
-      if let last = renewed[lease.token], now - last < rest { continue }
-      guard (try? await tasks.renew(lease.token, lease: .milliseconds(lease.milliseconds))) != nil else { continue }
-      renewed[lease.token] = now
+  private func beat(pause: Int64) async throws(SwarmError) {
+    let (calls, holdsTasks, isActive) = state.withLock { ($0.calls, $0.holdsTasks, $0.calledAt + thinkLimit > .now) }
+    let heartbeat = Heartbeat(progress: holdsTasks ? .int(calls) : nil)
+    let status =
+      isActive
+      ? try await presence.renewLeases(with: heartbeat) { _ in pause } : try await presence.heartbeat(heartbeat)
+    state.withLock { state in
+      state.holdsTasks = !status.leases.isEmpty
+      if state.calls == calls { state.shortestLease = status.leases.map(\.milliseconds).min() ?? .max }
     }
   }
 }

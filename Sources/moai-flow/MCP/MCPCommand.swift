@@ -96,10 +96,10 @@ struct MCPCommand: AsyncParsableCommand {
     let root: @Sendable () -> String? = { tracked?.currentPath ?? naming.root }
     return ServerAgent.Settings(
       naming: naming, capabilities: capabilities, thinkLimit: think,
-      makeServer: { agent, exchange in
+      makeServer: { agent, callTool in
         MCPServer(
           agent: agent, in: naming.swarm.name, of: naming.swarm, subscriptions: subscriptions, place: place,
-          naming: { try PatternResolver(root: root()).names(of: $0, isPattern: $1) }, exchange: exchange)
+          naming: { try PatternResolver(root: root()).names(of: $0, isPattern: $1) }, callTool: callTool)
       }, root: root)
   }
 
@@ -108,7 +108,7 @@ struct MCPCommand: AsyncParsableCommand {
     for message: MCPMessage, _ slot: ServerAgentSlot, _ settings: ServerAgent.Settings, _ placeholder: AgentID
   ) async -> MCPServer {
     func withoutAgent(_ reason: String) -> MCPServer {
-      var server = settings.makeServer(placeholder) { _ in .failure(MCPFailure(code: "unreachable", detail: reason)) }
+      var server = settings.makeServer(placeholder) { _, _ in MCPFailure(code: "unreachable", detail: reason).result() }
       server.announcesAgent = false
       return server
     }

@@ -13,7 +13,7 @@ final class ServerAgent: Sendable {
     let capabilities: [String]
     let thinkLimit: Duration
     /// Creates the protocol handler for an agent.
-    let makeServer: @Sendable (AgentID, @escaping MCPServer.Exchange) -> MCPServer
+    let makeServer: @Sendable (AgentID, @escaping MCPServer.CallTool) -> MCPServer
     /// The project's current root.
     let root: @Sendable () -> String?
   }
@@ -40,11 +40,11 @@ final class ServerAgent: Sendable {
       throw Failure(.no, "\(error); if the token stands for one agent, name it with --agent")
     }
     let edits = ToolEditReservations(agent: agent, swarm: swarm, registry: registry, root: settings.root)
-    server = settings.makeServer(agent) { call in
-      life.note(call)
+    server = settings.makeServer(agent) { tool, arguments in
+      life.noteCall(arguments)
       // A call that waits, such as a claim, gets its lease only at the end.
-      defer { life.note(call) }
-      return await edits.perform(call) { await swarm.answer(to: $0) }
+      defer { life.noteCall(arguments) }
+      return await edits.call(tool, with: arguments) { await swarm.relay($0, with: $1, as: agent) }
     }
     heartbeats = Task { await life.goOn() }
     (self.claim, self.registry, self.life) = (claim, registry, life)
@@ -87,19 +87,17 @@ actor ServerAgentSlot {
 }
 
 extension HubSwarm {
-  /// Sends a tool's request to the hub.
-  fileprivate func answer(to call: MCPCall) async -> Result<StateObject, MCPFailure> {
+  /// Has the hub execute a tool call.
+  fileprivate func relay(_ tool: MCPTool, with arguments: StateValue, as agent: AgentID) async -> StateObject {
+    let wait = Duration.milliseconds(tool.wait(arguments.objectValue ?? .empty))
     do throws(SwarmError) {
-      let exchange = try await exchange(
-        call.method, call.path, isBelowSwarm: call.isBelowSwarm, query: call.query, body: call.body,
-        waitMilliseconds: call.wait, marks: call.marks)
-      switch exchange {
-      case .answer(let fields): return .success(fields)
-      case .problem(let code, let detail): return .failure(MCPFailure(code: code, detail: detail))
+      switch try await send(mcp: MCPRelay.message(calling: tool, with: arguments), as: agent, wait: wait) {
+      case .message(let response): return MCPRelay.result(in: response)
+      case .problem(let code, let detail): return MCPFailure(code: code, detail: detail).result()
       }
     } catch {
-      return .failure(
-        MCPFailure(code: "unreachable", detail: "\(error); the hub may have done what you asked: look first"))
+      return MCPFailure(code: "unreachable", detail: "\(error); the hub may have done what you asked: look first")
+        .result()
     }
   }
 }

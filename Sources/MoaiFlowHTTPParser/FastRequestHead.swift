@@ -1,39 +1,38 @@
-import HTTPTypes
+package import HTTPTypes
 
-/// The head of a request as most clients write it, read without the parser that takes whatever HTTP allows.
+/// An HTTP/1.1 request head in the form that most clients write, parsed without SwiftNIO.
 ///
-/// Here nothing is refused. What is not plain goes to that parser, whether it is allowed or wrong, and so does everything behind it.
-struct FastRequestHead {
-  enum Reading {
+/// This parser rejects nothing. It reports anything unusual, valid or not, as ``Result/unsupported``, and the caller must then
+/// give the rest of the connection to SwiftNIO's parser. Whenever it does return a head, SwiftNIO would parse the same head
+/// and end the request at the same byte. Otherwise a client could smuggle a request. The fuzz target `http` checks this.
+package struct FastRequestHead: Sendable {
+  package enum Result {
     case head(FastRequestHead)
-    /// Its end has not come yet.
-    case begun
-    /// Only the parser can tell what it is, and where it ends.
-    case notPlain
+    /// More bytes are needed.
+    case incomplete
+    case unsupported
   }
 
-  let method: HTTPRequest.Method
-  /// Without the query, percent-encoded.
-  let path: String
-  let query: String?
-  /// From `Host`.
-  let authority: String
-  /// All but `Host`.
-  let headers: HTTPFields
-  /// Whether the connection ends with the answer.
-  let isLast: Bool
-  let headBytes: Int
-  let bodyBytes: Int
+  package let method: HTTPRequest.Method
+  /// Percent-encoded, without the query.
+  package let path: String
+  package let query: String?
+  /// The value of `Host`.
+  package let authority: String
+  /// All fields except `Host`.
+  package let headers: HTTPFields
+  /// Whether the request has `Connection: close`.
+  package let isLast: Bool
+  package let headBytes: Int
+  package let bodyBytes: Int
 
-  /// - Parameters:
-  ///   - longest: bytes of a head that is read here.
-  ///   - headers: that it may have.
-  static func read(_ bytes: UnsafeRawBufferPointer, longest: Int, headers limit: Int) -> Reading {
-    var reader = Reader(bytes: UnsafeRawBufferPointer(rebasing: bytes.prefix(longest)))
+  /// Parses the head at the start of `bytes`. A head that exceeds either limit is unsupported.
+  package static func parse(_ bytes: UnsafeRawBufferPointer, maxBytes: Int, maxFields: Int) -> Result {
+    var reader = Reader(bytes: UnsafeRawBufferPointer(rebasing: bytes.prefix(maxBytes)))
     do throws(Reader.Obstacle) {
-      return .head(try reader.request(headers: limit))
+      return .head(try reader.request(headers: maxFields))
     } catch {
-      return error == .end && bytes.count < longest ? .begun : .notPlain
+      return error == .end && bytes.count < maxBytes ? .incomplete : .unsupported
     }
   }
 }
@@ -42,7 +41,7 @@ struct FastRequestHead {
 private struct Reader {
   enum Obstacle: Error {
     case end
-    case notPlain
+    case unsupported
   }
 
   private static let space = UInt8(ascii: " ")
@@ -66,26 +65,26 @@ private struct Reader {
       let value = try value()
       switch name {
       case .host:
-        guard authority == nil, !value.isEmpty, value.allSatisfy(Reader.isInHost) else { throw .notPlain }
+        guard authority == nil, !value.isEmpty, value.allSatisfy(Reader.isInHost) else { throw .unsupported }
         authority = Reader.text(value)
         continue
       case .contentLength:
-        guard length == nil, 1...9 ~= value.count, value.allSatisfy({ 0x30...0x39 ~= $0 }) else { throw .notPlain }
+        guard length == nil, 1...9 ~= value.count, value.allSatisfy({ 0x30...0x39 ~= $0 }) else { throw .unsupported }
         length = value.reduce(0) { $0 * 10 + Int($1 - 0x30) }
-      case .transferEncoding, .upgrade: throw .notPlain
+      case .transferEncoding, .upgrade: throw .unsupported
       case .connection:
         switch Reader.text(value).lowercased() {
         case "close": isLast = true
         case "keep-alive" where !isLast: break
-        default: throw .notPlain
+        default: throw .unsupported
         }
       default: break
       }
       headers.append(HTTPField(name: name, value: value))
-      guard headers.count < limit else { throw .notPlain }
+      guard headers.count < limit else { throw .unsupported }
     }
     try expect("\r\n")
-    guard let authority else { throw .notPlain }
+    guard let authority else { throw .unsupported }
     return FastRequestHead(
       method: method, path: path, query: query, authority: authority, headers: headers, isLast: isLast,
       headBytes: place, bodyBytes: length ?? 0)
@@ -102,14 +101,14 @@ private struct Reader {
   ) throws(Obstacle) -> UnsafeRawBufferPointer {
     let start = place
     while try fits(byte()) { place += 1 }
-    guard place > start, try byte() == end else { throw .notPlain }
+    guard place > start, try byte() == end else { throw .unsupported }
     defer { place += 1 }
     return UnsafeRawBufferPointer(rebasing: bytes[start..<place])
   }
 
   private mutating func expect(_ text: StaticString) throws(Obstacle) {
     for index in 0..<text.utf8CodeUnitCount {
-      guard try byte() == text.utf8Start[index] else { throw .notPlain }
+      guard try byte() == text.utf8Start[index] else { throw .unsupported }
       place += 1
     }
   }
@@ -122,13 +121,13 @@ private struct Reader {
     case "DELETE": return .delete
     case "HEAD": return .head
     case "OPTIONS": return .options
-    default: throw .notPlain
+    default: throw .unsupported
     }
   }
 
   /// A path, and perhaps a query. Whole URLs are left to the parser.
   private mutating func target() throws(Obstacle) -> (path: String, query: String?) {
-    guard try byte() == UInt8(ascii: "/") else { throw .notPlain }
+    guard try byte() == UInt8(ascii: "/") else { throw .unsupported }
     let target = try take(until: Reader.space, Reader.isInTarget)
     guard let mark = target.firstIndex(of: UInt8(ascii: "?")) else { return (Reader.text(target), nil) }
     return (
@@ -139,7 +138,7 @@ private struct Reader {
 
   private mutating func name() throws(Obstacle) -> HTTPField.Name {
     guard let name = HTTPField.Name(Reader.text(try take(until: Reader.colon, Reader.isInToken))) else {
-      throw .notPlain
+      throw .unsupported
     }
     return name
   }

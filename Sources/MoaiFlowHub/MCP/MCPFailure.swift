@@ -1,0 +1,41 @@
+import MoaiCRDT
+package import MoaiFlow
+
+/// Why a tool call failed. The model gets it as a tool result, not as a JSON-RPC error, so that it can react.
+package struct MCPFailure: Error {
+  /// One of the hub's error codes.
+  package let code: String
+  var detail: String
+  /// Further fields of the result.
+  var notes = StateObject.empty
+  private let hasNextStep: Bool
+
+  /// - Parameter hasNextStep: true if `detail` already says what to do, so that the code's usual advice is not added.
+  package init(code: String, detail: String, hasNextStep: Bool = false) {
+    (self.code, self.detail, self.hasNextStep) = (code, detail, hasNextStep)
+  }
+
+  init(invalid error: any Error) { self.init(code: "invalid", detail: "\(error)") }
+
+  /// The result of `tools/call`. It has no structured content, which would have to match the tool's output schema.
+  package func result(bytes: Int = MCPTool.defaultBytes) -> StateObject {
+    let step = hasNextStep ? nil : MCPFailure.steps[code]
+    let text = step.map { "\(detail.prefix(800)); \($0)" } ?? String(detail.prefix(1_000))
+    let content = notes.setting("code", to: StateValue(code)).setting("detail", to: StateValue(text))
+    return StateObject.empty
+      .setting("content", to: [["type": "text", "text": StateValue(MCPBudget(bytes: bytes).fitting(content).text)]])
+      .setting("isError", to: true)
+  }
+
+  /// The next step after an error, in terms of the tools.
+  private static let steps = [
+    "unknown_key": "state_list shows the names", "unknown_agent": "agents_list shows the agents",
+    "unknown_task": "task_list shows the tasks", "wrong_state": "task_list with task shows all of it",
+    "unknown_proposal": "proposals_list shows the proposals",
+    "type_mismatch": """
+    state_get shows its type, which stays until state_delete; of a key that is not there, a policy of the swarm has the type. Or take \
+    another state_key
+    """,
+    "unauthorized": "the person who set up this server must give it a token, as --token or MOAI_FLOW_TOKEN",
+  ]
+}

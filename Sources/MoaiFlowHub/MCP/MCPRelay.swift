@@ -1,0 +1,30 @@
+import MoaiCRDT
+package import MoaiFlow
+
+/// How the stdio server forwards a tool call: as one `tools/call` message to the hub's `/mcp`, with a mark in `_meta`.
+///
+/// The mark changes two things. The hub leaves the agent's heartbeats and leases to the stdio server. It also responds with 503
+/// after a transient failure, so that the HTTP client retries or fails over. A hub that does not know the mark still executes
+/// the call.
+package enum MCPRelay {
+  private static let mark = "moai-flow/relayed"
+
+  package static func message(calling tool: MCPTool, with arguments: StateValue) -> StateValue {
+    // The hub reverses `visible`, as it does for every client.
+    let params: StateValue = [
+      "name": StateValue(tool.name), "arguments": arguments.visible,
+      "_meta": .object(StateObject.empty.setting(UTF8String(mark), to: true)),
+    ]
+    return ["jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params]
+  }
+
+  /// The tool's result in the hub's response.
+  package static func result(in response: StateObject) -> StateObject {
+    if let result = response["result"]?.objectValue { return result }
+    let detail = response["error"]?["message"]?.stringValue ?? "the hub's response has no result"
+    return MCPFailure(code: "invalid", detail: "\(detail); if the hub is older than this MCP server, restart the hub")
+      .result()
+  }
+
+  static func isRelayed(_ message: StateValue) -> Bool { message["params"]?["_meta"]?[mark] == true }
+}

@@ -1,0 +1,109 @@
+import HTTPTypes
+import MoaiCRDT
+import MoaiFlow
+
+// The handlers of the task tools. They look up what a model cannot know or tends to forget (decision 0018).
+extension MCPToolCall {
+  /// Warns if no registered agent could claim the new task.
+  mutating func addTask() async throws -> StateObject {
+    let task = try await send()
+    if let name = task["assigned_to"]?.stringValue {
+      do { _ = try await backend.send(.init(method: .get, path: ["agents", name])) } catch {
+        guard error.code == "unknown_agent" else { return task }
+        return task.setting(
+          "warning", to: "no agent that is here is called so, and no other will claim it; agents_list shows the names")
+      }
+    }
+    let required = Set(task["required_capabilities"]?.arrayValue ?? [])
+    guard !required.isEmpty, let page = await backend.get("agents", query: ["limit": "1000"]), page["next"] == .null,
+      page["agents"]?.arrayValue?.contains(where: { required.isSubset(of: $0["capabilities"]?.arrayValue ?? []) })
+        == false
+    else { return task }
+    return task.setting(
+      "warning", to: "no agent that is here has all of required_capabilities, so no agent will claim it")
+  }
+
+  /// Some clients send null for an omitted argument, so an empty string is what clears a field.
+  mutating func changeTask() async throws -> StateObject {
+    if arguments["payload"]?.isNull == true { _ = take("payload") }
+    for field in arguments.fields where field.value == "" && !["id", "payload", "priority"].contains(field.name) {
+      arguments = arguments.setting(field.name, to: .null)
+    }
+    return try await send()
+  }
+
+  /// Also lists the tasks that the agent still holds, which others may be waiting for.
+  mutating func claimTask() async throws -> StateObject {
+    let response: StateObject
+    if arguments["task"] != nil {
+      let task = try fields.text("task").string
+      try allowOnly(["task", "lease_ms", "wait_ms"], because: "cannot be combined with task")
+      response = try await claim(["tasks", task, "claim"], lease: arguments["lease_ms"]).asList("tasks")
+    } else {
+      response = try await sendInterruptibly(awaiting: .task) { $0["tasks"] == [] }
+    }
+    let taken = Set((response["tasks"]?.arrayValue ?? []).compactMap { $0["lease"]?["token"] })
+    let leases = await backend.get("agents", agent.description)?["leases"]?.arrayValue ?? []
+    let held = leases.filter { !taken.contains($0["token"] ?? .null) }
+    return held.isEmpty ? response : response.setting("you_hold", to: .array(held))
+  }
+
+  mutating func completeTask() async throws -> StateObject {
+    let claimsNext = take("next") == true
+    if claimsNext {
+      if budget.isDefault { budget.bytes = MCPTool.defaultBytes }
+      (budget.list, budget.inside) = (MCPTool.List(field: "tasks", rest: .taken(nil)), "next")
+    }
+    try await deriveWrites("writes") { call, write in await call.protecting(write) }
+    let response: StateObject
+    do { response = try await send() } catch var failure as MCPFailure {
+      if !["lease_lost", "wrong_state", "unknown_task"].contains(failure.code) {
+        failure.notes = failure.notes.setting(
+          "task", to: "the task is still yours: nothing of this call was done, so call again without what failed")
+      }
+      throw failure
+    }
+    guard claimsNext, let next = try? await claim(["tasks", "claim"], lease: nil) else { return response }
+    return response.setting("next", to: .object(next))
+  }
+
+  mutating func listTasks() async throws -> StateObject {
+    let isBrief = take("brief") == true
+    let page: StateObject
+    if let task = arguments["task"] {
+      guard arguments.fields.count == 1, let id = task.stringValue, !id.isEmpty else {
+        throw WireError(argument: "task", "must be the id of one task, and the only argument")
+      }
+      page = try await backend.send(.init(method: .get, path: ["tasks", id])).asList("tasks")
+    } else {
+      page = try await send()
+    }
+    guard isBrief, let tasks = page["tasks"]?.arrayValue else { return page }
+    return page.setting("tasks", to: .array(tasks.map(MCPToolCall.summary)))
+  }
+
+  private func claim(_ path: [String], lease: StateValue?) async throws(MCPFailure) -> StateObject {
+    let body: StateValue = ["agent_id": .string(agent.name), "lease_ms": lease ?? MCPTool.defaultLease]
+    return try await backend.send(.init(method: .post, path: path, body: body, step: "/claim"))
+  }
+
+  /// `{id, title, state, agent_id?}`.
+  private static func summary(of task: StateValue) -> StateValue {
+    var specification = TaskSpecification(payload: task["payload"] ?? .null)
+    specification.title = task["title"]?.stringValue
+    var fields = WireFields()
+    fields.add("id", task["id"])
+    fields.add("state", task["state"])
+    fields.add("title", text: specification.label)
+    fields.add("agent_id", task["lease"]?["agent_id"] ?? task["completed_by"])
+    return fields.json
+  }
+}
+
+extension StateObject {
+  /// A page with this object as its only element.
+  fileprivate func asList(_ name: UTF8String) -> StateObject {
+    let page = StateObject.empty.setting(name, to: [.object(self)]).setting("next", to: .null)
+    return self["revision"].map { page.setting("revision", to: $0) } ?? page
+  }
+}

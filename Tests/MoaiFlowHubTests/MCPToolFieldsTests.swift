@@ -1,0 +1,27 @@
+import MoaiCRDT
+import MoaiFlow
+import Testing
+
+@testable import MoaiFlowHub
+
+/// Keeps the tools' arguments and their routes' fields from drifting apart.
+@Suite struct MCPToolFieldsTests {
+  /// Fields of a route that its tool deliberately does not offer.
+  private static let omitted: [String: Set<String>] = [:]
+  /// Arguments that a tool's handler uses itself.
+  private static let handled: [String: Set<String>] = [:]
+
+  @Test("a tool has every field of its route, and no other")
+  func fieldsMatch() throws {
+    for tool in MCPTool.all {
+      let route = try #require(tool.route, "\(tool.name)")
+      let fields = Set((route.takes ?? []).map(\.name)).union(route.query)
+        .subtracting(["agent_id", "max_bytes", "at_least"])
+      let arguments = Set(tool.arguments.map(\.name.string)).filter { !tool.path.contains("{\($0)}") }
+      let missing = fields.subtracting(arguments).subtracting(route.query.contains("at_least") ? ["wait_ms"] : [])
+      #expect(missing == Self.omitted[tool.name] ?? [], "\(tool.name) lacks \(missing.sorted())")
+      let extra = arguments.subtracting(fields)
+      #expect(extra == Self.handled[tool.name] ?? [], "the route of \(tool.name) lacks \(extra.sorted())")
+    }
+  }
+}
