@@ -10,7 +10,7 @@ import Testing
   @Test("callers are woken in the order in which they came, whoever has left between them")
   func order() {
     let woken = Mutex<[Int]>([])
-    var (room, random) = (WaitQueues(), SplitMix64(seed: 1))
+    var (queues, random) = (WaitQueues(), SplitMix64(seed: 1))
     var (waiting, arrivals): ([Int], Int) = ([], 0)
     for _ in 0..<3_000 {
       if waiting.isEmpty || random.below(9) < 5 {
@@ -20,16 +20,16 @@ import Testing
           woken.withLock { $0.append(number) }
           return true
         }
-        waiting.append(waitQueues.enter(.tasks, wake: note, end: { _ in }, isReady: { _, _ in true }))
+        waiting.append(queues.enter(.tasks, wake: note, end: { _ in }, isReady: { _, _ in true }))
       } else {
-        waitQueues.leave(waiting.remove(at: random.below(waiting.count)), from: .tasks)
+        queues.leave(waiting.remove(at: random.below(waiting.count)), from: .tasks)
       }
     }
-    waitQueues.leave(-1, from: .tasks)
-    waitQueues.wake(at: .tasks)
-    #expect(woken.withLock { $0 } == waiting && waitQueues.count == waiting.count && waiting.count > 100)
-    for number in waiting { waitQueues.leave(number, from: .tasks) }
-    #expect(waitQueues.count == 0 && !waitQueues.dependsOnTime)
+    queues.leave(-1, from: .tasks)
+    queues.wake(at: .tasks)
+    #expect(woken.withLock { $0 } == waiting && queues.count == waiting.count && waiting.count > 100)
+    for number in waiting { queues.leave(number, from: .tasks) }
+    #expect(queues.count == 0 && !queues.dependsOnTime)
   }
 
   @Test("§5.8 who waits for anything is woken by what may be news to it, and not by leases, acknowledgements and ticks")

@@ -32,7 +32,7 @@ import Testing
 
   @Test("a connection that only forwards the older calls supports every subsystem")
   func everySubsystem() async throws {
-    let own = Forwarder(base: try await Swarm.open(in: InMemoryStore()))
+    let own = Forwarder(base: try await SwarmBench().open())
     let (ann, kim) = (try AgentID("ann"), try AgentID("kim"))
     try await AgentPresence(connection: own, agent: ann).register()
     #expect(try await HeartbeatMonitor(connection: own).list().agents.map(\.agent) == [ann])
@@ -50,7 +50,7 @@ import Testing
     #expect(try await messages.receive().map(\.body) == ["note"])
 
     let votes = ConsensusManager(connection: own, agent: ann)
-    let proposal = try await votes.propose(ProposalSpecification(body: "ship"))
+    let proposal = try await votes.propose(ProposalSpecification("ship"))
     #expect(try await votes.vote(.for, on: proposal)?.decision == .approved)
 
     let held = try await ReservationKeeper(connection: own, agent: ann).reserve(ReservationRequest(names: ["door"]))
@@ -62,7 +62,7 @@ import Testing
 
   @Test("a connection that answers another query in place of an operation gets an error, not a crash")
   func notForwarded() async throws {
-    let own = Forwarder(base: try await Swarm.open(in: InMemoryStore()), dropsOperations: true)
+    let own = Forwarder(base: try await SwarmBench().open(), dropsOperations: true)
     let error = await #expect(throws: SwarmError.self) { try await TaskReader(connection: own).list() }
     #expect(error?.description.contains("implement run(_:)") == true)
   }

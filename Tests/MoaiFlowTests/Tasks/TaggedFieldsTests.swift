@@ -14,15 +14,15 @@ import Testing
   func unknownTagIsKept() async throws {
     var task = TaskSpecification(payload: 1)
     (task.title, task.tagged[9], task.tagged[2]) = ("old", ["a": 1], "two")
-    let store = InMemoryStore()
-    let swarm = try await Swarm.open(in: store)
+    let bench = try await SwarmBench()
+    let swarm = try await bench.open()
     let tasks = try await swarm.join(as: "ann").tasks
     let id = try await tasks.add(task)
     try await tasks.change(id) { $0.title = "new" }
-    let replayed = try await Swarm.open(in: store)
+    let replayed = try await bench.open()
     try await swarm.close()
     task.title = "new"
-    for swarm in [replayed, try await Swarm.open(in: store)] {
+    for swarm in [replayed, try await bench.open()] {
       #expect(try await swarm.tasks.status(of: id)?.record.specification == task)
     }
   }
