@@ -1,14 +1,14 @@
 import MoaiCRDT
 
-/// Takes an agent's heartbeat, and tells how the agent is.
+/// Records an agent's heartbeat and returns its status. A failed agent is recovered first.
 struct HeartbeatOperation: LocalOperation {
-  /// Bytes of canonical JSON of what a heartbeat says. Raising it costs memory for each agent.
+  /// The size limit of `progress` and of `status`, in bytes of canonical JSON. Raising it costs memory per agent.
   private static let byteLimit = 1_024
 
   private let heartbeat: Heartbeat
   private let sender: AgentID
 
-  /// - Throws: `.invalid` for a negative duration or a value that is too large.
+  /// - Throws: `.invalid` for a negative duration or an oversized value.
   init(_ heartbeat: Heartbeat, of agent: AgentID) throws(SwarmError) {
     if let busy = heartbeat.busyMilliseconds, busy < 0 {
       throw .invalid(field: "/busy_for_ms", "must be 0 or more, not \(busy)")

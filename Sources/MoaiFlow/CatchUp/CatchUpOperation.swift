@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// Tells an agent what concerns it, after acknowledging what it has read (rule §5.5).
+/// Acknowledges what an agent has read, then returns its next catch-up page (rule §5.5).
 struct CatchUpOperation: LocalOperation {
   private let reader: AgentID
   private let cursor: CatchUpCursor?
@@ -9,7 +9,7 @@ struct CatchUpOperation: LocalOperation {
 
   var agent: AgentID? { reader }
 
-  /// - Throws: `.invalid` for a limit that is out of its bounds.
+  /// - Throws: `.invalid` if the byte limit is out of range.
   init(of agent: AgentID, acknowledging cursor: CatchUpCursor?, byteLimit: Int, via: AgentID?) throws(SwarmError) {
     guard CatchUpPage.byteRange ~= byteLimit else {
       let range = CatchUpPage.byteRange
@@ -19,7 +19,7 @@ struct CatchUpOperation: LocalOperation {
     (reader, self.cursor, self.byteLimit, self.via) = (agent, cursor, byteLimit, via)
   }
 
-  /// Another hub may have given the cursor, and be ahead.
+  /// The cursor may come from a hub that is ahead of this one.
   func mayBeCausedByLag(at error: SwarmError) -> Bool {
     if case .invalid = error { cursor?.belongs(to: reader) ?? false } else { error.mayBeCausedByLag }
   }
@@ -32,7 +32,7 @@ struct CatchUpOperation: LocalOperation {
     case .applied(let aftermath): if case .refused(let refusal) = aftermath.outcome.result { throw .refused(refusal) }
     case .begun, .read, .woken, .timedOut, .abandoned:
       guard swarm.core.roster[reader] != nil else { throw .refused(.agent(.unknown(reader))) }
-      // What was read before a backup was restored is shown again.
+      // A cursor from before a restore is ignored, so its items are shown again.
       guard let cursor, cursor.epoch == swarm.epoch, cursor.position != swarm.core.roster.catchUps[reader].position
       else { break }
       guard cursor.position.isReached(by: swarm.core.revision), cursor.belongs(to: reader) else {
@@ -49,13 +49,13 @@ struct CatchUpOperation: LocalOperation {
 }
 
 extension AgentPresence {
-  /// What concerns the agent and it has not acknowledged yet, the most urgent first (rule §5.5): its leases, votes that are
-  /// wanted of it, mail, peers that have gone, keys that changed. Begins where its last incarnation stopped.
+  /// Returns the agent's unacknowledged items, most urgent first (rule §5.5): leases, pending votes, messages, departed
+  /// peers and changed keys. It resumes where the agent's last incarnation stopped.
   ///
   /// - Parameters:
-  ///   - cursor: that of an earlier page: what that one said was read. An older one goes back there.
-  ///   - maxBytes: of the answer as JSON, 4,096 to 1,048,576.
-  /// - Throws: `.refused` if it is not registered; `.invalid` for a cursor that this swarm did not give.
+  ///   - cursor: from an earlier page, which it marks as read. An older cursor goes back to that position.
+  ///   - maxBytes: the size limit of the response as JSON, from 4,096 to 1,048,576.
+  /// - Throws: `.refused` if the agent is not registered, or `.invalid` for a cursor that this swarm did not issue.
   public func catchUp(
     acknowledging cursor: CatchUpCursor? = nil, maxBytes: Int = CatchUpPage.defaultBytes
   ) async throws(SwarmError) -> CatchUpPage {

@@ -1,8 +1,10 @@
 import MoaiCRDT
 
-/// Takes recorded writes back, or says what that would do (rules §6.2, §6.3).
+/// Reverts recorded writes, or reports what that would do (rules §6.2, §6.3).
+///
+/// It plans from the journal's history, and plans again if another write changes one of the keys in the meantime.
 struct RewindOperation: LocalOperation {
-  /// Plans of one rewind at most: each one that another write overtakes is made anew.
+  /// The maximum number of plans for one rewind.
   static let attempts = 5
 
   private let request: RewindRequest
@@ -11,7 +13,7 @@ struct RewindOperation: LocalOperation {
   private let id: CommandID
   private let hash: UInt64
   private let isDry: Bool
-  /// An attempt that was overtaken is an outcome of its own, so the next one takes an id of its own.
+  /// A conflicting attempt is recorded as an outcome, so each attempt needs its own command ID.
   private var attempt = 0
   private var overtaken: StateRefusal?
   private var planner: RewindPlanner?
@@ -65,7 +67,7 @@ struct RewindOperation: LocalOperation {
 
   mutating func read(_ journal: ReplayableJournal) async throws(SwarmError) { plan = try await planner?.plan(journal) }
 
-  /// Nil: the plan was overtaken.
+  /// Returns nil if the plan is stale.
   private mutating func entry(in swarm: SwarmMachine) throws(SwarmError) -> OperationStep<RewindReport>? {
     guard let plan else { throw .busy }
     guard !isDry, let command = plan.command else { return .done(plan.report) }
@@ -110,7 +112,7 @@ extension SwarmMachine {
 }
 
 extension StateTable {
-  /// The refusal that applying the rewind would end in, if one of its keys has changed already.
+  /// The refusal that the rewind would get because one of its keys has already changed.
   fileprivate func permanentRefusal(of rewind: RewindCommand) -> StateRefusal? {
     for effect in rewind.effects {
       let slot = keys.slot(of: effect.key)
@@ -122,9 +124,8 @@ extension StateTable {
 }
 
 extension RewindRequest {
-  /// What was answered to a rewind that was asked for before under the same id: planned again where it was planned then.
-  ///
-  /// Once its history has been trimmed, only its revision is known.
+  /// Rebuilds the report for a retried rewind by planning it again at its original revision. If that history has been
+  /// trimmed, only the revision is known.
   fileprivate func report(
     ofRepeat revision: Revision, in journal: ReplayableJournal, horizon: Revision
   ) async throws(SwarmError) -> RewindReport {
@@ -153,7 +154,7 @@ extension RewindPlanner.Plan {
 }
 
 extension RewindReport {
-  /// Of a rewind whose history is no longer kept.
+  /// The report for a rewind whose history has been trimmed.
   fileprivate static func forgotten(_ revision: Revision) -> RewindReport {
     RewindReport(
       revision: revision, plannedAt: revision, entries: 0, changes: [], unchanged: [], blocked: [], dependents: [],
@@ -162,7 +163,7 @@ extension RewindReport {
 }
 
 extension CommandID {
-  /// The id of the n-th attempt at a command; of the first one, the id itself.
+  /// The ID of the nth attempt at a command. Attempt 0 uses the ID itself.
   package func attempt(_ number: Int) -> CommandID {
     guard number > 0 else { return self }
     var hash = StableHash(seed: low)

@@ -1,18 +1,21 @@
-/// Commands on their way into the journal, and those that it has in hand.
+/// The group commit queue: commands that wait for a batch, and the batch that is being appended.
+///
+/// Each agent's commands stay in order, but small commands may overtake another agent's large ones. The caller must
+/// empty ``written`` with ``takeWritten(_:)`` and ``takeRest()`` before it takes the next batch.
 struct CommandQueue: Sendable {
   struct Item: Sendable {
     let entry: Entry
     let payload: [UInt8]
-    /// Whether the caller is to see what the entry left.
+    /// Whether the reply includes the state that the entry produced.
     let readsBack: Bool
-    /// Told once, when the entry is applied or it is certain that it will not be.
+    /// Called once, when the entry has been applied or its append has failed.
     let reply: @Sendable (Result<Aftermath, SwarmError>) -> Void
 
-    /// Whether to apply it may take so long that others had better not wait for it.
+    /// Whether applying it takes long enough that other commands should not wait for it.
     var isLarge: Bool { payload.count > CommandQueue.large }
   }
 
-  /// What a caller is to be told.
+  /// A reply that has not been delivered yet.
   struct Answer: Sendable {
     let item: Item
     let aftermath: Aftermath
@@ -20,21 +23,20 @@ struct CommandQueue: Sendable {
     func tell() { item.reply(.success(aftermath)) }
   }
 
-  /// Bytes of a command above which others may pass it: 200 keys of 100 bytes, 2 ms of work.
+  /// The size in bytes above which a command may be overtaken: 200 keys of 100 bytes, or 2 ms of work.
   static let large = 32 << 10
-  /// Bytes of such commands in one batch, unless one alone has more. Raising it makes everybody else wait longer, some 10 ms for
-  /// 128 KiB; lowering it means more commits for those who write much.
+  /// The total bytes of large commands in a batch, unless a single one is larger. Raising it delays other writers by
+  /// about 10 ms per 128 KiB. Lowering it costs heavy writers more commits.
   static let largeTogether = 256 << 10
 
-  /// Those that wait for the next batch.
   private(set) var pending: [Item] = []
   private(set) var bytes = 0
-  /// How many of them are large.
+  /// The number of large commands in ``pending``.
   private var largeCount = 0
-  /// The batch that the journal has in hand, without those whose entries are applied.
+  /// The commands of the current batch that have not been applied yet.
   private(set) var written: ArraySlice<Item> = []
 
-  /// Who waits for an answer.
+  /// The agents that are waiting for a reply.
   var authors: Set<AgentID> { Set((written + pending).map(\.entry.author)) }
 
   mutating func append(_ item: Item) {
@@ -43,7 +45,6 @@ struct CommandQueue: Sendable {
     largeCount += item.isLarge ? 1 : 0
   }
 
-  /// Puts items before all others.
   mutating func prepend(_ items: some Collection<Item>) {
     pending.insert(contentsOf: items, at: 0)
     bytes += items.reduce(0) { $0 + $1.payload.count }
@@ -55,7 +56,7 @@ struct CommandQueue: Sendable {
     return pending
   }
 
-  /// Hands the first ones to the journal, at least one. Large ones let the others pass.
+  /// Starts the next batch. It has at least one command if any is pending.
   mutating func takeBatch(entryLimit: Int, byteLimit: Int) -> [Item] {
     var count = 0
     var size = 0
@@ -77,9 +78,9 @@ struct CommandQueue: Sendable {
     return batch
   }
 
-  /// Puts the large ones behind the others, and leaves those for the next batch that are too many. An agent's commands stay in their order.
+  /// Moves large commands after small ones and defers the excess to the next batch, keeping each agent's order.
   ///
-  /// - Parameter bytes: what the large ones may have together, unless one alone has more.
+  /// - Parameter bytes: the total size allowed for large commands, unless a single one is larger.
   private static func divide(_ items: ArraySlice<Item>, room bytes: Int) -> (batch: [Item], rest: [Item]) {
     var (small, large, rest): ([Item], [Item], [Item]) = ([], [], [])
     var (behind, left): (Set<AgentID>, Set<AgentID>) = ([], [])
@@ -100,8 +101,8 @@ struct CommandQueue: Sendable {
     return (small + large, rest)
   }
 
-  /// The item of the batch whose entry is being applied; nil: it is not of the batch. The journal keeps the order of a batch, so
-  /// only the first one can be it.
+  /// Removes the item for an entry that is being applied, or returns nil if the entry is not from this batch. The
+  /// journal preserves a batch's order, so only the first item can match.
   mutating func takeWritten(_ entry: Entry) -> Item? {
     guard let first = written.first, first.entry.id == entry.id, first.entry.author == entry.author,
       first.entry.requestHash == entry.requestHash
@@ -109,16 +110,16 @@ struct CommandQueue: Sendable {
     return written.removeFirst()
   }
 
-  /// Those of the batch that were not applied: the journal does not have them in hand any more.
+  /// Ends the batch and returns the commands that were not applied.
   mutating func takeRest() -> ArraySlice<Item> {
     defer { written = [] }
     return written
   }
 }
 
-/// Commands whose append failed in a way that leaves its outcome open, while the journal cannot tell either.
+/// The commands of an append that may or may not have been stored, while the journal cannot be read to find out.
 ///
-/// Each may be found in the journal later, so none of them may be called refused, however often it is sent again.
+/// Any of them may still appear in the journal, so their retries must never be reported as refused.
 struct UncertainAppend: Sendable {
   private struct Name: Hashable {
     let author: AgentID

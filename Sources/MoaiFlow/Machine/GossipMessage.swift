@@ -1,35 +1,37 @@
 import MoaiCRDT
 
-/// A sign of life that another hub heard.
+/// A heartbeat that another hub received.
 struct ForwardedHeartbeat: Sendable, Hashable {
   let agent: AgentID
-  /// Milliseconds since.
+  /// Milliseconds since the heartbeat.
   let silence: Int64
   let heartbeat: Heartbeat
 }
 
-/// Somebody vouches for an agent at another hub.
+/// A period during which an agent at another hub may be silent.
 struct ForwardedGracePeriod: Sendable, Hashable {
   let agent: AgentID
-  /// How long that still lasts.
+  /// The remaining time.
   let milliseconds: Int64
 }
 
-/// What the hubs of one swarm tell each other beside its journal. It may be lost, and what cannot be read is ignored.
+/// A message between the hubs of one swarm that bypasses the journal.
+///
+/// Delivery is best effort. Receivers must ignore messages that they cannot decode.
 enum GossipMessage: Sendable, Hashable {
-  /// Signs in one message at most.
+  /// The maximum number of heartbeats or grace periods in one message.
   static let signLimit = 500
 
   case signs([ForwardedHeartbeat])
   /// Asks whether another hub serves the swarm.
   case isAnybodyThere
-  /// Says that this one does: leases can be renewed here.
+  /// Replies that this hub serves the swarm, so leases can be renewed here.
   case here
-  /// Says how far it has come.
+  /// Reports the sender's applied revision.
   case place(HubProgress)
-  /// Has a full sync ask the agents of all hubs.
+  /// Extends a full sync to the agents of all hubs.
   case sync(SyncMessage)
-  /// Says who may be silent, and is not to be declared failed for that.
+  /// Names agents that must not be declared failed for being silent.
   case vouchings([ForwardedGracePeriod])
 
   private static let version: UInt8 = 1
@@ -58,7 +60,7 @@ enum GossipMessage: Sendable, Hashable {
     case .sync(let message):
       writer.byte(5)
       message.encode(into: &writer)
-    // A message of its own: hubs that do not know it still read the signs.
+    // This is a separate message, so that hubs that do not know it can still decode the heartbeats.
     case .vouchings(let vouchings):
       writer.byte(6)
       writer.count(vouchings.count)
@@ -117,16 +119,13 @@ extension ForwardedHeartbeat {
 }
 
 extension SwarmMachine {
-  /// Takes what another hub says.
-  ///
-  /// - Returns: what to answer; nil: nothing.
+  /// Handles a message from another hub and returns the reply, if any.
   mutating func take(_ message: GossipMessage) -> GossipMessage? {
     switch message {
     case .signs(let signs):
       let reports = signs.compactMap { health.hear($0, at: instant.monotonic) }
       if !reports.isEmpty { tell(.health(reports)) }
-    // Where nothing can be written no lease can be renewed.
-    // Nor does a program serve anybody that only looks.
+    // A hub that cannot write cannot renew leases, and a process that only inspects the swarm serves no agents.
     case .isAnybodyThere: return stopped == nil && writesFailSince == nil && options.resumesLeases ? .here : nil
     case .here:
       peerSeenAt = instant.monotonic
@@ -136,13 +135,13 @@ extension SwarmMachine {
       for vouching in vouchings {
         health.take(vouching, at: instant.monotonic)
       }
-    // ``AgentsElsewhere`` takes it: agents answer in their own time.
+    // ``AgentsElsewhere`` handles it, because agents reply asynchronously.
     case .sync: break
     }
     return nil
   }
 
-  /// Who was heard here lately, and who may be silent, for the other hubs.
+  /// Returns the recent heartbeats and grace periods to forward to the other hubs.
   mutating func takeSigns() -> [GossipMessage] {
     let (signs, vouchings) = health.takeSigns(at: instant.monotonic)
     func pages<Element>(_ all: [Element]) -> [[Element]] {
@@ -154,7 +153,7 @@ extension SwarmMachine {
   }
 }
 
-/// Waits until another hub says that it serves the swarm, since an instant of the clock that never goes back.
+/// Waits until another hub reports that it serves the swarm, at or after the monotonic time `since`.
 struct PeerDiscovery: LocalOperation {
   let since: Int64
 

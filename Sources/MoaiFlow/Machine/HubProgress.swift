@@ -1,21 +1,21 @@
 import MoaiCRDT
 
-/// How far one of the hubs that serve a swarm has come.
+/// The replication progress of one of the hubs that serve a swarm.
 package struct HubProgress: Sendable, Hashable {
-  /// Bytes of an id or a name at most.
+  /// The maximum length of an ID or name, in bytes.
   static let nameLimit = 256
-  /// Milliseconds after which a hub that is silent is forgotten.
+  /// Milliseconds after which a silent hub is forgotten.
   static let memory: Int64 = 600_000
-  /// Milliseconds of silence after which one has ended in whose place another one speaks: hubs speak every second.
+  /// Milliseconds after which a silent hub is forgotten if another has taken its name. Hubs report every second.
   static let succession: Int64 = 5_000
-  /// Hubs that are remembered at most.
+  /// The maximum number of hubs that are tracked.
   static let limit = 256
 
-  /// New at every start of the hub.
+  /// Changes every time the hub starts.
   package let id: String
-  /// What people know it by.
+  /// The display name.
   package let name: String
-  /// The last entry that it has applied.
+  /// The last entry that the hub has applied.
   package let revision: Revision
 
   package init(id: String, name: String, revision: Revision) {
@@ -35,14 +35,14 @@ package struct HubProgress: Sendable, Hashable {
   }
 }
 
-/// What the hubs of a swarm said of their places.
+/// The latest progress report from each of the other hubs.
 struct PeerProgress: Sendable {
   private var heard: [String: (place: HubProgress, at: Int64)] = [:]
 
-  /// - Parameter now: by the clock that never goes back.
+  /// - Parameter now: monotonic time.
   mutating func hear(_ place: HubProgress, at now: Int64) {
     heard = heard.filter { id, known in
-      // A hub that was started again has a new id and its old name.
+      // A restarted hub has a new ID and its old name.
       let isReplaced = known.place.name == place.name && id != place.id
       return now - known.at < (isReplaced ? HubProgress.succession : HubProgress.memory)
     }
@@ -50,7 +50,7 @@ struct PeerProgress: Sendable {
     heard[place.id] = (place, now)
   }
 
-  /// With the milliseconds since each said so.
+  /// Returns each report with its age in milliseconds.
   func all(at now: Int64) -> [(place: HubProgress, silence: Int64)] {
     heard.values.map { ($0.place, now - $0.at) }.filter { $0.silence < HubProgress.memory }
       .sorted { ($0.place.name, $0.place.id) < ($1.place.name, $1.place.id) }

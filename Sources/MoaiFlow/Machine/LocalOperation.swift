@@ -1,28 +1,29 @@
-/// Something that a caller wants of a swarm, in steps.
+/// A call to an embedded swarm, written as a state machine.
 ///
-/// Each step looks at the swarm, changes what needs no entry, and says what must have happened before the next one. So what a facet
-/// does for its callers is a value that needs neither tasks nor clocks; ``Swarm/run(_:waiting:clock:)`` does the waiting for all.
+/// Each step inspects the swarm, may change state that is not journaled, and returns what must happen before the next
+/// step. A step must not block or read a clock: ``Swarm/drive(_:waiting:clock:)`` does all I/O and waiting. After an
+/// error that replication lag may explain, the driver may restart the operation once from its initial value.
 package protocol LocalOperation: Sendable {
   associatedtype Answer: Sendable
 
-  /// Who asks. It is heard by that; if it was declared failed, its recovery is applied before the first step (rule §7.4).
+  /// The calling agent. The call counts as a heartbeat. A failed agent is recovered before the first step (rule §7.4).
   var agent: AgentID? { get }
-  /// Whether nothing may be begun for a caller that has gone.
+  /// If true, no entry is appended after the caller has been cancelled.
   static var isCancellable: Bool { get }
-  /// Whether it waits only for what becomes of something that it has written: its caller hears of that, also if he is cancelled.
+  /// True if it waits only after it has written. Cancellation then acts as a timeout, so the caller sees the write.
   static var hasWritten: Bool { get }
-  /// Whether it writes nothing: then no writer waits while it reads.
+  /// True if it never writes. Its journal reads then do not delay writers.
   var isQuestion: Bool { get }
 
   mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
 
-  /// Reads what the last step found missing.
+  /// Reads from the journal after a step has returned `.read`.
   mutating func read(_ journal: ReplayableJournal) async throws(SwarmError)
 
-  /// What is answered once the entry is applied, if that needs no look at the swarm; nil: it needs another step.
+  /// Returns the result of an applied entry without entering the actor, or nil if another step is needed.
   func answer(after aftermath: Aftermath) -> Answer?
 
-  /// Whether an error may only say that this process has not applied yet what the errand is about.
+  /// Whether the error may only mean that this process has not yet applied another hub's entries.
   func mayBeCausedByLag(at error: SwarmError) -> Bool
 }
 
@@ -36,39 +37,39 @@ extension LocalOperation {
   package func mayBeCausedByLag(at error: SwarmError) -> Bool { error.mayBeCausedByLag }
 }
 
-/// What has happened since the step before.
+/// What has happened since the previous step.
 package enum OperationEvent: Sendable {
   case begun
-  /// The entry that it asked for is applied.
+  /// The requested entry has been applied.
   case applied(Aftermath)
-  /// The entry is not in the journal, or that is not known.
+  /// The append failed, or its outcome is unknown.
   case failed(SwarmError)
   /// ``LocalOperation/read(_:)`` has returned.
   case read
-  /// What it waits for may have come.
+  /// The awaited event may have happened.
   case woken
-  /// The time is over before it was woken, or the caller has gone and is answered as if it were.
+  /// The timeout expired, or a cancellation is being treated as a timeout.
   case timedOut
-  /// The caller has gone, or there is no room for it to wait, and may have been woken in place of others.
+  /// The caller was cancelled or could not wait. The operation must pass on any wake-up that it has consumed.
   case abandoned
 }
 
-/// What has to happen before the next step.
+/// What must happen before the next step.
 package enum OperationStep<Answer: Sendable>: Sendable {
   case done(Answer)
-  /// The answer is in the journal.
+  /// Finish with a result that is read from the journal.
   case find(@Sendable (ReplayableJournal) async throws(SwarmError) -> Answer)
-  /// The entry must be applied. `readsBack`: whether the answer shows what it left.
+  /// Append and apply the entry. With `readsBack`, the next event includes the state that the entry produced.
   case append(Entry, readsBack: Bool = false)
   case read
   case wait(WaitCondition)
 }
 
-/// What an errand waits for.
+/// What an operation waits for.
 package struct WaitCondition: Sendable {
   let key: WaitQueues.Key
-  /// When to look again although nothing has happened, by the time of the journal.
+  /// The journal time at which to wake the operation even without an event.
   var until: Int64?
-  /// Whether there may be something for this caller.
+  /// Whether there may be something for this caller at a given journal time.
   var isReady: @Sendable (inout SwarmState, Int64) -> Bool = { _, _ in true }
 }

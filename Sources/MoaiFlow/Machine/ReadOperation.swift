@@ -8,8 +8,8 @@ struct ReadOperation<Answer: Sendable>: LocalOperation {
   private let read: Read
   private let pendingOn: Condition
 
-  /// - Parameter pendingOn: returns the queue to wait in, or nil once the read should happen. After the timeout, the read
-  ///   happens in any case.
+  /// - Parameter pendingOn: returns the queue to wait in, or nil once the read should happen. After the timeout, the
+  ///   read happens in any case.
   init(pendingOn: @escaping Condition = { _ in nil }, _ read: @escaping Read) {
     (self.pendingOn, self.read) = (pendingOn, read)
   }

@@ -1,19 +1,21 @@
 import MoaiCRDT
 
-/// Performs a command: plans its entry, unless it needs none, and tells what came of it.
+/// Plans a ``Request``, appends its entry and returns the outcome.
+///
+/// A retry, or a request that can never succeed, gets its outcome without an entry.
 struct RequestOperation: LocalOperation {
   private let request: Request
   private let id: CommandID
   private let hash: UInt64
-  /// Whether the caller wants to see what the entry left.
+  /// Whether the result includes the state that the entry produced.
   private let readsBack: Bool
   private var past = PastValues()
   private var first: First?
 
-  /// The first outcome of a command that is repeated. A class: few errands have one, and a state would make all of them large.
+  /// The original outcome of a retried command. It is boxed because it is rare, and a `SwarmState` is large.
   private final class First: Sendable {
     let outcome: Outcome
-    /// The swarm as it was then; nil: it was not read yet, or history does not reach back to that.
+    /// The state at that revision. Nil if it has not been read yet or has been trimmed.
     let state: SwarmState?
 
     init(_ outcome: Outcome, _ state: SwarmState? = nil) { (self.outcome, self.state) = (outcome, state) }
@@ -32,7 +34,7 @@ struct RequestOperation: LocalOperation {
     Aftermath
   > {
     switch news {
-    // Everything else was answered by `answer(after:)`.
+    // Only a retry gets here. `answer(after:)` handles everything else.
     case .applied(let aftermath): return look(at: aftermath.outcome, in: swarm)
     case .failed(let error): throw error
     case .read:
@@ -49,7 +51,7 @@ struct RequestOperation: LocalOperation {
     }
   }
 
-  /// Only a command that was done before has to be looked up.
+  /// Only a retry needs another step, to look up its original result.
   func answer(after aftermath: Aftermath) -> Aftermath? {
     aftermath.outcome.isRepeat && readsBack ? nil : aftermath
   }
@@ -62,7 +64,7 @@ struct RequestOperation: LocalOperation {
     }
   }
 
-  /// What a command that was done before was about, as its first entry left it.
+  /// For a retry, finds the state that the original entry produced.
   private mutating func look(at outcome: Outcome, in swarm: SwarmMachine) -> OperationStep<Aftermath> {
     let now = swarm.answers(about: request.body.agent, outcome)
     guard !now.allSatisfy({ $0.isUnchanged(since: outcome.revision) }) else { return .done(Aftermath(outcome, now)) }
@@ -75,7 +77,7 @@ struct RequestOperation: LocalOperation {
   }
 }
 
-/// What keys showed at revisions that they no longer remember themselves: only the journal knows.
+/// Values of keys at revisions that only the journal still has. Planning notes the missing ones for ``read(_:)``.
 struct PastValues: Sendable {
   private struct Place: Hashable {
     let key: StateKey
@@ -83,12 +85,12 @@ struct PastValues: Sendable {
   }
 
   private var values: [Place: PastValue] = [:]
-  /// By revision, so that each is looked up once.
+  /// Grouped by revision, so that each revision is replayed once.
   private var missing: [Revision: Set<StateKey>] = [:]
 
   var isComplete: Bool { missing.isEmpty }
 
-  /// Nil: it has to be read.
+  /// Returns nil and notes the value as missing if it has not been read yet.
   mutating func value(of key: StateKey, at revision: Revision) -> PastValue? {
     if let value = values[Place(key: key, revision: revision)] { return value }
     missing[revision, default: []].insert(key)
@@ -110,14 +112,14 @@ struct PastValues: Sendable {
 
 extension SwarmMachine {
   enum Admission {
-    /// It needs no entry.
+    /// The outcome is known without an entry.
     case known(Outcome)
     case new(Entry)
-    /// The journal must be asked first.
+    /// Past values must be read from the journal first.
     case incomplete
   }
 
-  /// Looks at a request, and makes the entry that it asks for.
+  /// Validates a request and builds its entry.
   mutating func admit(
     _ request: Request, _ id: CommandID, _ hash: UInt64, _ past: inout PastValues
   ) throws(SwarmError) -> Admission {
@@ -140,7 +142,7 @@ extension SwarmMachine {
     return .new(Entry(author: request.author, via: request.via, id: id, requestHash: hash, command: command))
   }
 
-  /// What needs no entry: it was done before, or can never be.
+  /// The outcome of a retry, or of a request that can never succeed.
   private func knownOutcome(of request: Request, _ id: CommandID, _ hash: UInt64) throws(SwarmError) -> Outcome? {
     if request.id != nil, let first = core.outcome(of: id, by: request.author, requestHash: hash) { return first }
     switch request.body {
@@ -156,7 +158,7 @@ extension SwarmMachine {
     }
   }
 
-  /// Turns the request into the form that applies without history. If `past` is incomplete afterwards, the command is, too.
+  /// Builds a command that can be applied without history. It is valid only if `past` is complete afterwards.
   private mutating func plan(_ request: Request, _ past: inout PastValues) throws(SwarmError) -> Command {
     switch request.body {
     case .settings(let settings):
@@ -173,7 +175,7 @@ extension SwarmMachine {
       switch command {
       case .register(_, let change): try change.check()
       case .unregister, .acknowledge: break
-      // Only who watches the agents says these, and not by a request.
+      // Only the failure detector issues these.
       case .fail, .recover: throw .denied("health is declared by the hub, from silence and signs of life")
       }
       return .agent(command)
@@ -197,7 +199,7 @@ extension SwarmMachine {
     }
   }
 
-  /// - Parameter place: the field that holds them; nil: one write is the request itself.
+  /// - Parameter place: the field that holds the writes, for errors. Nil if a single write is the request itself.
   func plan(
     _ writes: [WriteRequest], _ past: inout PastValues, in place: String? = nil
   ) throws(SwarmError) -> [KeyWrite] {
@@ -210,7 +212,7 @@ extension SwarmMachine {
     var planned: [KeyWrite] = []
     planned.reserveCapacity(writes.count)
     var operations = 0
-    // Only where a key is there more than once.
+    // Earlier writes are tracked only if a key occurs more than once.
     let isRepeating = writes.count > 1 && Set(writes.map(\.key)).count < writes.count
     var earlier: [StateKey: EarlierWrites] = [:]
     for (index, write) in writes.enumerated() {
@@ -240,8 +242,8 @@ extension SwarmMachine {
 }
 
 extension SwarmState {
-  /// A refusal that can never become acceptance again: a condition on a revision that has passed, a replica that was
-  /// closed. It needs no entry.
+  /// A refusal that no later entry can reverse, such as a condition on a past revision or a closed replica. It needs no
+  /// entry.
   func permanentRefusal(of command: Command) -> Refusal? {
     if case .replica(let command) = command { return replicas.permanentRefusal(of: command).map { .replica($0) } }
     guard case .state(.write(let writes)) = command else { return nil }

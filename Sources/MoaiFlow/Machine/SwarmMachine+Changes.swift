@@ -1,25 +1,25 @@
 import MoaiCRDT
 
-/// A reader of live changes.
+/// A subscriber to the change feed.
 struct FeedSubscriber: Sendable {
   let sink: any FeedSink
   let filter: KeyFilter
-  /// The last revision that the reader was told of.
+  /// The last revision that was sent to the subscriber.
   var known: Revision
 }
 
-/// Takes batches of changes without waiting, for a reader that may be slow.
+/// Buffers changes for a subscriber that may be slow. Its methods must not block.
 protocol FeedSink: Sendable {
-  /// - Returns: whether it wants more.
+  /// - Returns: false if the sink accepts no more batches.
   func put(_ batch: ChangeBatch, weight: Int) -> Bool
-  /// Sends the reader to catch up from the state.
+  /// Makes the subscriber catch up from the current state.
   func overflow()
   func end(_ error: SwarmError?)
   var isOpen: Bool { get }
 }
 
 extension SwarmMachine {
-  /// A page of changes (rule §5.3). Another epoch, and what lies before the horizon: a snapshot that replaces.
+  /// A page of changes (rule §5.3). A start in another epoch or before the horizon gets a replacing snapshot.
   func changes(_ query: ChangesQuery) throws(SwarmError) -> ChangesPage {
     guard query.limit > 0 else { throw .invalid(field: "/limit", "must be at least 1, not \(query.limit)") }
     guard query.maxBytes > 0 else { throw .invalid(field: "/max_bytes", "must be at least 1, not \(query.maxBytes)") }
@@ -45,12 +45,12 @@ extension SwarmMachine {
       mark = token.mark(in: epoch)
       isSnapshot = token.isSnapshot
       began = token.began
-      // Another hub may have begun the pass, and be ahead.
+      // The pass may have begun on a hub that is ahead of this one.
       guard began <= head else { throw .futureRevision(began, head: head) }
       guard since <= position, since <= began else {
         throw .invalid(field: "/since", "\(token) is no page of this swarm")
       }
-      // The horizon has passed the pass: what was deleted meanwhile may be forgotten, so it begins anew.
+      // The horizon has overtaken the pass, and tombstones may be gone, so restart with a snapshot.
       if (since == 0 ? began : since) < horizon {
         (since, position, mark, began, isSnapshot) = (0, 0, nil, head, true)
       }
@@ -62,14 +62,14 @@ extension SwarmMachine {
     return page
   }
 
-  /// What a reader has missed. If that was the last page, everything after it goes to `sink`.
+  /// Returns a page of missed changes. If it is the last page, `sink` is subscribed to all later changes.
   mutating func attach(
     at start: ChangesStart, matching filter: KeyFilter, _ sink: any FeedSink
   ) throws(SwarmError) -> (batches: [ChangeBatch], next: PageToken?, cursor: Cursor) {
     let page = try changes(ChangesQuery(since: start, filter: filter))
     var missed: [ChangeBatch] = []
     var known = start == .head ? core.revision : start.knownRevision
-    // The last page of a pass carries its cursor, even if nothing is left for it.
+    // The last page of a pass carries the cursor, so it is sent even if it is empty.
     if !page.changes.isEmpty || page.isSnapshot || !page.isFirst {
       missed.append(ChangeBatch(page, after: start.knownRevision))
       known = core.revision
@@ -81,7 +81,7 @@ extension SwarmMachine {
     return (missed, page.next, Cursor(epoch: epoch, revision: known))
   }
 
-  /// Lets readers go that have left, and whose keys no entry has changed since. Costs each newcomer two looks, on average.
+  /// Drops closed subscribers that no change has reached since. On average it costs two checks per new subscriber.
   private mutating func forgetLeavers() {
     guard subscribers.count >= subscriberLimit else { return }
     subscribers.removeAll { !$0.sink.isOpen }
@@ -92,7 +92,7 @@ extension SwarmMachine {
   mutating func feed(_ all: [StateChange], of applied: SwarmState.Applied) {
     guard !subscribers.isEmpty else { return }
     var hasLeavers = false
-    // Of nearly all readers, and as much work as the values are long.
+    // Computed once, because most subscribers have no filter and the cost is linear in the size of the values.
     let wholeWeight = SwarmMachine.weight(of: all)
     for index in subscribers.indices {
       let filter = subscribers[index].filter

@@ -1,12 +1,12 @@
 import MoaiCRDT
 
-// The way of an entry: into the queue, and out of the journal.
+// The life cycle of an entry: it is queued, appended in a batch, and applied in journal order.
 extension SwarmMachine {
-  /// Puts a command into the queue, or answers at once why not.
+  /// Queues a command, or fails it at once if it is too large or the queue is full.
   ///
   /// - Parameters:
-  ///   - readsBack: whether the answer shows what the entry left.
-  ///   - reply: told once, and must not wait.
+  ///   - readsBack: whether the reply includes the state that the entry produced.
+  ///   - reply: called exactly once. It must not block.
   @inline(never)  // Tools/async-frames
   mutating func accept(
     _ entry: Entry, readsBack: Bool = false,
@@ -14,7 +14,7 @@ extension SwarmMachine {
   ) {
     let item = CommandQueue.Item(entry: entry, payload: entry.encoded(), readsBack: readsBack, reply: reply)
     let bytes = item.payload.count
-    // In a batch it would hold up what others send, or be held up by it for ever.
+    // In a batch, an oversized entry would hold up the other commands, or never be written itself.
     if let error = options.refusal(ofBytes: bytes) { return reply(.failure(error)) }
     guard queue.pending.count < options.pendingEntries, queue.bytes + bytes <= options.pendingBytes else {
       return reply(.failure(.busy))
@@ -22,15 +22,14 @@ extension SwarmMachine {
     queue.append(item)
   }
 
-  /// Hands the next batch to the journal.
   mutating func takeBatch() -> [CommandQueue.Item] {
     resumeLeasesAfterPause()
     return queue.takeBatch(entryLimit: options.batchEntries, byteLimit: options.batchBytes)
   }
 
-  /// Applies the next entry of the journal, whoever wrote it, and tells everybody whom it concerns.
+  /// Applies the next journal entry, from any hub, and publishes its events.
   ///
-  /// - Returns: what the caller who waits for it is to be told.
+  /// - Returns: the reply to deliver, if a caller in this process waits for the entry.
   private mutating func take(
     _ entry: Entry, revision: Revision, appendedAt: Int64, payload: [UInt8]
   ) -> CommandQueue.Answer? {
@@ -40,7 +39,7 @@ extension SwarmMachine {
     if case .journal(.trim) = entry.command { latestWrites.forget(upTo: core.horizon.revision) }
     publish(applied)
     let item = queue.takeWritten(entry)
-    // What other hubs write is looked at, too: one of them may go, and its clients come here with what they were not answered.
+    // Results of other hubs' entries are cached too. If such a hub fails, its clients retry here.
     let isKept = item?.readsBack != false && applied.outcome.keyLeftSmall(in: core.state) != nil
     let readsBack = (item?.readsBack ?? isKept) && !applied.outcome.isRepeat
     let answers = readsBack ? answers(about: entry.command.agent, applied.outcome) : nil
@@ -48,9 +47,9 @@ extension SwarmMachine {
     return item.map { CommandQueue.Answer(item: $0, aftermath: Aftermath(applied.outcome, answers)) }
   }
 
-  /// The same for what the engine took of a batch; the rest goes to the head of the next one.
+  /// Applies the part of a batch that the engine stored. The rest goes to the front of the queue.
   mutating func take(_ batch: [CommandQueue.Item], _ appended: Appended) throws(JournalError) {
-    // Who follows the journal may have come further meanwhile.
+    // The follower task may already have applied some of these entries.
     let known = Int(core.revision + 1 - appended.firstRevision)
     let answered = batch.count - queue.written.count
     guard 0...answered ~= known || core.remembered.isShared && known > 0, 1...batch.count ~= appended.count else {
@@ -58,7 +57,7 @@ extension SwarmMachine {
         revision: core.revision + 1,
         "the engine stored \(appended.count) of \(batch.count) entries from revision \(appended.firstRevision) on")
     }
-    // Callers go on at once, on another thread. Told one by one they would wake it for each entry, and have it sleep in between.
+    // Callers resume on another thread. Replying to all of them together wakes it once instead of once per entry.
     var answers: [CommandQueue.Answer] = []
     answers.reserveCapacity(appended.count)
     for index in min(known, appended.count)..<appended.count {
@@ -75,9 +74,9 @@ extension SwarmMachine {
     for answer in answers { answer.tell() }
   }
 
-  /// The same for entries as the journal keeps them; those that are applied already are left out.
+  /// Applies entries that were read from the journal, skipping those that are already applied.
   ///
-  /// - Throws: `.corrupt` naming the first that is missing or cannot be decoded.
+  /// - Throws: `.corrupt` for the first entry that is missing or cannot be decoded.
   mutating func take(_ page: [JournalEntry]) throws(SwarmError) {
     var answers: [CommandQueue.Answer] = []
     defer { for answer in answers { answer.tell() } }
@@ -88,8 +87,8 @@ extension SwarmMachine {
     }
   }
 
-  /// Goes on from a checkpoint, because entries that this process had not read are no longer kept. Whoever follows catches up
-  /// from there, and commands that are in it are answered.
+  /// Continues from a checkpoint, because entries that this process had not read have been trimmed. Subscribers must
+  /// catch up from there. Commands that the checkpoint contains get their replies.
   mutating func replace(with loaded: SwarmState, checkpoint: Revision, floor: Revision) {
     let known = core.revision
     guard loaded.revision > known else { return }
@@ -113,9 +112,9 @@ extension SwarmMachine {
     }
   }
 
-  // MARK: What was not taken
+  // MARK: Failed appends
 
-  /// Answers the callers of a batch that the engine has refused.
+  /// Fails the commands of a batch that the engine rejected.
   mutating func settle(after error: JournalError) {
     switch error {
     case .corrupt, .damaged, .closed:
@@ -124,18 +123,18 @@ extension SwarmMachine {
       for item in queue.takeRest() { item.reply(.failure(reason)) }
     default:
       let rest = queue.takeRest()
-      // What is wrong with all of them together need not be with each.
+      // An invalid batch does not mean that each of its commands is invalid.
       if case .invalid(let what) = error, rest.count > 1 { return refuse(rest, after: .failed(what)) }
       refuse(rest, after: error)
     }
   }
 
-  /// The journal has told that the rest of a batch of unknown outcome is not in it.
+  /// Fails the rest of an uncertain batch, after a read has shown that it is not in the journal.
   mutating func dropRest(because what: String) {
     for item in queue.takeRest() { item.reply(.failure(.engine(.failed(what)))) }
   }
 
-  /// The journal could not tell.
+  /// Reports an unknown outcome for the rest of an uncertain batch, because the journal could not be read.
   mutating func leaveInDoubt(_ what: String, after error: JournalError) {
     if case .corrupt = error { stop(SwarmError(error)) }
     let rest = queue.takeRest()
@@ -143,26 +142,24 @@ extension SwarmMachine {
     for item in rest { item.reply(.failure(.outcomeUnknown(what))) }
   }
 
-  /// Answers the callers of commands that the engine did not take.
   mutating func refuse(_ items: some Sequence<CommandQueue.Item>, after error: JournalError) {
     for item in items { item.reply(.failure(refusal(of: item.entry, after: error))) }
   }
 
-  /// What the caller of a command is told that the engine did not take.
+  /// The error to report for a command that the engine rejected.
   private func refusal(of entry: Entry, after error: JournalError) -> SwarmError {
     answer(to: entry.id, by: entry.author, after: .engine(error))
   }
 
-  /// What the caller of a command is told after an error, which says that nothing was done: that is not known of what is in doubt.
+  /// The error to report for a command. `error` implies that nothing was done, which is unknown for an uncertain
+  /// append.
   func answer(to id: CommandID, by author: AgentID, after error: SwarmError) -> SwarmError {
     if let doubt, doubt.covers(id, by: author) { .outcomeUnknown(doubt.cause) } else { error }
   }
 
-  /// Remembers since when nothing can be written, and tells whoever watches over the storage.
+  /// Tracks since when appends have been failing, and notifies the storage monitor.
   ///
-  /// - Parameters:
-  ///   - error: nil after a success. What speaks of one swarm's own journal says nothing about the disk.
-  ///   - batch: what was written, or was to be.
+  /// - Parameter error: nil after a success. Errors specific to one journal say nothing about the disk and are ignored.
   mutating func noteWriting(_ error: JournalError?, of batch: some Collection<CommandQueue.Item>) {
     switch error {
     case nil: writesFailSince = nil

@@ -32,7 +32,7 @@ extension SwarmMachine {
     wakeConcernWaiters(applied)
   }
 
-  /// Ends an agent's wait for something that it has now got, possibly through another hub.
+  /// Ends an agent's wait for a reservation that it now holds, possibly through another hub.
   private mutating func noteGranted(_ request: ReservationRequest, to agent: AgentID) {
     if reservationQueue.hasWishes { reservationQueue.fulfil(request, of: agent, at: instant.monotonic) }
   }

@@ -41,7 +41,7 @@ extension SwarmMachine {
       keys: state.state.liveKeys, chain: state.chain)
   }
 
-  /// A value as it was. The journal is asked only if the key has changed since.
+  /// A value at a past revision. It replays the journal only if the key has changed since.
   private func value(of key: StateKey, at reference: RevisionReference) throws(SwarmError) -> OperationStep<Answer> {
     let revision = try resolve(reference)
     try requireKept(revision)
@@ -77,7 +77,7 @@ extension SwarmMachine {
   }
 }
 
-/// Waits until everything up to a revision is applied, whoever wrote it (rule §5.7).
+/// Waits until this process has applied all entries up to a revision (rule §5.7).
 struct FreshnessOperation: LocalOperation {
   let reference: RevisionReference
 
@@ -98,10 +98,10 @@ struct FreshnessOperation: LocalOperation {
 }
 
 extension Swarm {
-  /// Elements in one page of a listing at most.
+  /// The maximum number of elements in one page of a listing.
   static let pageLimit = 1_000
 
-  /// The number of elements in a page that was asked for with `limit`.
+  /// Validates a requested page size and clamps it to ``pageLimit``.
   static func checked(_ limit: Int) throws(SwarmError) -> Int {
     guard limit > 0 else { throw .invalid(field: "/limit", "must be at least 1, not \(limit)") }
     return min(limit, pageLimit)

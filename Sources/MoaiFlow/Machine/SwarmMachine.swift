@@ -1,15 +1,16 @@
 import MoaiCRDT
 
-/// One process's side of a swarm, as a value: what the journal says, what waits to be written, who waits for what, and how the
-/// agents are.
+/// The deterministic core of a swarm in one process: the applied state, the command queue, the waiting callers and the
+/// agents' health.
 ///
-/// It takes requests, entries and instants, and says what has to happen next: an ``LocalOperation`` asks for an entry, for the journal, or
-/// for time. Whoever is to know something at once is told through a closure that never waits. Tasks, clocks and the journal belong
-/// to ``Swarm``, the actor around it. So the same things in the same order always come to the same.
+/// It does no I/O, starts no tasks and reads no clock, so the same inputs in the same order give the same state. A
+/// ``LocalOperation`` returns the effects that it needs as data. Notifications go through closures that must not block.
+/// ``Swarm`` owns the journal and the clocks. It must set ``instant`` before each call and write the ``queue``
+/// afterwards.
 package struct SwarmMachine: Sendable {
-  /// What the clocks of the machine show, in milliseconds.
+  /// A reading of both clocks, in milliseconds.
   struct Instant: Sendable {
-    /// Of the clock that never goes back: how long agents are silent.
+    /// Measures durations, such as an agent's silence.
     var monotonic: Int64 = 0
     /// Since 1970.
     var wall: Int64 = 0
@@ -18,69 +19,65 @@ package struct SwarmMachine: Sendable {
   let name: SwarmName
   let epoch: Epoch
   var options: SwarmOptions
-  /// When it happens what the machine is told.
+  /// The time of the current step.
   var instant = Instant()
 
-  /// What the journal says.
+  /// The result of all applied entries.
   var core: SwarmState
-  /// Why nothing is accepted any more.
+  /// Why the swarm accepts no more commands. Nil while it runs.
   var stopped: SwarmError?
 
-  /// Commands on their way into the journal.
   var queue = CommandQueue()
-  /// What they left, for those that are repeated.
+  /// The results of recent writes, cached for retries.
   var latestWrites = LatestWrites()
-  /// An append of which nobody knows yet whether it is in the journal.
+  /// An append whose outcome is still unknown.
   var doubt: UncertainAppend?
-  /// Since when every append fails, by the clock that never goes back.
+  /// The monotonic time since which every append has failed.
   var writesFailSince: Int64?
-  /// How far the clock of this process is ahead of the journal's, at least, in milliseconds.
+  /// A lower bound on how far this process's clock is ahead of the journal's, in milliseconds.
   var lead: Int64 = 0
-  /// When time was last let pass, by the clock that never goes back.
+  /// The monotonic time of the last tick.
   var tickedAt: Int64?
 
-  /// The health of the agents, as this process sees it.
+  /// The agents' health as this process sees it.
   var health: HealthTracker
-  /// Failed agents whose recovery is on its way, and since when.
+  /// Failed agents whose recovery entry is in flight, and since when.
   var recovering: [AgentID: Int64] = [:]
-  /// Agents whose failure is on its way, and since when.
+  /// Agents whose failure entry is in flight, and since when.
   var accused: [AgentID: Int64] = [:]
-  /// When the agents were last looked after, or leases were resumed.
+  /// When the agents were last supervised, or leases were resumed.
   var supervisedAt: Instant?
   /// When agents were last checked for retirement, by the wall clock.
   var retirementCheckedAt: Int64?
 
-  /// The last entry after which there was more to claim than before, as far as this process knows.
+  /// The last entry known to have made a task claimable.
   var lastClaimableAt: Revision = 0
-  /// Who has found nothing to do lately.
+  /// Agents whose recent claims found nothing.
   var idle = IdleAgents()
 
-  /// When another hub last said that it serves the swarm, too.
+  /// When another hub last reported that it serves the swarm.
   var peerSeenAt: Int64?
-  /// What the others said of their places.
   var otherHubs = PeerProgress()
 
-  /// In which order agents get what others have reserved.
+  /// The order in which waiting agents get contended reservations.
   var reservationQueue = ReservationQueue()
 
-  /// Who waits for something to happen, and who is told whatever happens.
   var waitQueues = WaitQueues()
   var subscribers: [FeedSubscriber] = []
-  /// From how many on a new one has those looked at that may have left.
+  /// The number of subscribers at which a new subscription sweeps out closed ones.
   var subscriberLimit = 64
   var agentWatchers: [AgentWatcher] = []
-  /// By agent.
   var mailListeners: [AgentID: MailListener] = [:]
   var consensusListeners: [AgentID: ConsensusListener] = [:]
 
   /// The newest checkpoint.
   var checkpointRevision: Revision
-  /// The newest that this process has saved or read itself.
+  /// The newest checkpoint that this process saved or loaded itself.
   var savedRevision: Revision
-  /// Where the journal's entries begin; at most the horizon that the entries name.
+  /// Where the journal's stored entries begin. It is at most the horizon that the entries record.
   var floor: Revision
   var bytesSinceCheckpoint = 0
-  /// Whether a checkpoint of this very state is being saved, and not of one that was in its place.
+  /// Whether a checkpoint of this state is being saved. Replacing the state resets it.
   var isSaving = false
 
   init(
@@ -96,39 +93,37 @@ package struct SwarmMachine: Sendable {
     health = HealthTracker(options.failureDetection, pauseLimit: options.pauseLimit)
   }
 
-  /// The time of the journal, as far as this process knows it: milliseconds since 1970.
+  /// This process's estimate of journal time, in milliseconds since 1970.
   var now: Int64 { max(core.time, instant.wall - lead) }
 
   var cursor: Cursor { Cursor(epoch: epoch, revision: core.revision) }
 
-  /// In which epoch an entry was written: another one, if the swarm was restored since.
+  /// The epoch in which an entry was written. It differs from the current one after a restore.
   func epoch(of revision: Revision) -> Epoch { core.pastEpochs.epoch(of: revision, else: epoch) }
 
-  /// In which epoch a command was done; of one that is not remembered: in which it would be done now.
+  /// The epoch in which a command was applied, or the current one if the command is not remembered.
   func epoch(of id: CommandID, by agent: AgentID) -> Epoch {
     let first = core.agents.number(of: agent).flatMap { core.remembered[.init(agent: $0, id: id)] }
     return first.map { epoch(of: $0.revision) } ?? epoch
   }
 
-  /// The revision behind which nothing of the past can be asked for.
+  /// The oldest revision that can be queried.
   var horizon: Revision { max(core.horizon.revision, floor) }
 
-  /// An entry that no agent asked for.
+  /// An entry that the swarm writes on its own behalf.
   func entry(_ command: Command, version: UInt64 = 0) -> Entry {
     Entry(author: .journal, id: options.makeCommandID(), requestHash: 0, command: command, version: version)
   }
 
-  /// Stops for good: what the journal says can no longer be trusted or reached. Commands that were not handed to the journal yet
-  /// are refused with the same error.
+  /// Stops permanently, because the journal is corrupt or unreachable. Queued commands, feeds and waits fail with
+  /// `error`.
   mutating func stop(_ error: SwarmError) {
     stopped = error
     for command in queue.removeAll() { command.reply(.failure(error)) }
     dismissEverybody(error)
   }
 
-  /// Ends every feed and every wait.
-  ///
-  /// - Parameter error: nil: the swarm is closed.
+  /// Ends every feed and every wait. A nil error means that the swarm was closed normally.
   mutating func dismissEverybody(_ error: SwarmError?) {
     for subscriber in subscribers { subscriber.sink.end(error) }
     for watcher in agentWatchers { watcher.end(error) }

@@ -1,31 +1,31 @@
 import MoaiCRDT
 
-/// The callers that wait for something to happen in a swarm: a task to do, mail, a decision, a revision.
+/// First-in, first-out queues of callers that wait for an event, such as a claimable task or a revision.
 ///
-/// A caller that is woken looks for itself whether there is something for it, and may wait again. So waking one for nothing does no
-/// harm, and a facet that callers wait for says two things: at which key they wait, and when they have to look again.
+/// A woken caller checks its condition itself and may wait again, so spurious wake-ups are harmless. Waking does not
+/// remove a caller: it must call ``leave(_:from:)``. A subsystem that supports waiting defines a ``Key``, and wakes it
+/// whenever the condition may have become true.
 struct WaitQueues: Sendable {
-  /// Where something happens that callers wait for.
   enum Key: Hashable, Sendable {
     /// A task can be claimed.
     case tasks
-    /// A message came into an agent's mailbox, or is hidden there until another time.
+    /// A message arrived in an agent's mailbox, or its visibility time changed.
     case mail(AgentID)
-    /// The same for a caller that waits for the reply to one message, which no other caller gets.
+    /// Like `mail`, for a caller that waits for the reply to one message, which no other caller receives.
     case replies(AgentID)
     case end(TaskID)
     case decision(ProposalID)
     /// A question has ended.
     case question(QuestionID)
     case revision(Revision)
-    /// Something concerns an agent, whatever it is; perhaps keys, too, which change all the time.
+    /// Any event that concerns an agent. Key changes are frequent, so a waiter must opt in to them.
     case concerns(keys: Bool)
-    /// Something that was reserved may be free.
+    /// A reservation may have been released.
     case reservations
-    /// Another hub says that it serves the swarm, too.
+    /// Another hub reported that it serves the swarm.
     case peers
 
-    /// Whether time alone may bring what is waited for, at an instant that callers do not know.
+    /// Whether a deadline that callers do not know can cause the event.
     fileprivate var dependsOnTime: Bool {
       switch self {
       case .tasks, .end, .decision, .question, .concerns, .reservations: true
@@ -35,38 +35,34 @@ struct WaitQueues: Sendable {
   }
 
   struct Registration: Sendable {
-    /// How many came before this one.
+    /// The order of arrival.
     fileprivate let number: Int
-    /// For whom it waits; nil: that does not matter.
+    /// The waiting agent, or nil if it does not matter.
     fileprivate let agent: AgentID?
-    /// Returns false if the wait was over before.
+    /// Returns false if the wait had already ended.
     let wake: @Sendable () -> Bool
     let end: @Sendable (SwarmError) -> Void
-    /// Whether there may be something for this caller, at a time of the journal.
+    /// Whether there may be something for this caller at a given journal time.
     let isReady: @Sendable (inout SwarmState, Int64) -> Bool
   }
 
   private var queues: [Key: WaitQueue] = [:]
   private(set) var count = 0
-  /// How many of them wait for what time alone may bring.
   private var timedCount = 0
   private var arrivals = 0
 
-  /// Whether time has to pass for somebody, though nobody writes.
+  /// Whether the swarm must fire deadlines for a waiting caller even if no agent writes.
   var dependsOnTime: Bool { timedCount > 0 }
-  /// Whether somebody waits for whatever comes.
   var hasConcernWaiters: Bool { [false, true].contains { queues[.concerns(keys: $0)] != nil } }
 
-  /// For whom callers wait.
   var agents: Set<AgentID> { Set(queues.values.lazy.flatMap(\.entries).compactMap(\.agent)) }
 
   private var all: [Registration] { queues.values.flatMap(\.entries).sorted { $0.number < $1.number } }
 
-  /// The callers that wait at a key, in the order in which they came.
+  /// The callers that wait at a key, in order of arrival.
   subscript(key: Key) -> [Registration] { queues[key]?.entries ?? [] }
 
-  /// - Parameter agent: for whom the caller waits.
-  /// - Returns: what ``leave(_:from:)`` takes.
+  /// Registers a caller and returns the number to pass to ``leave(_:from:)``.
   mutating func enter(
     _ key: Key, for agent: AgentID? = nil, wake: @escaping @Sendable () -> Bool,
     end: @escaping @Sendable (SwarmError) -> Void, isReady: @escaping @Sendable (inout SwarmState, Int64) -> Bool
@@ -78,7 +74,7 @@ struct WaitQueues: Sendable {
     return arrivals
   }
 
-  /// O(log n) in the callers at the same key.
+  /// O(log n) in the number of callers at the key.
   mutating func leave(_ number: Int, from key: Key) {
     guard queues[key]?.remove(number) == true else { return }
     if queues[key]?.count == 0 { queues[key] = nil }
@@ -86,15 +82,13 @@ struct WaitQueues: Sendable {
     if key.dependsOnTime { timedCount -= 1 }
   }
 
-  /// Wakes all callers at a key, or those that wait for one agent.
+  /// Wakes all callers at a key, or only those of one agent.
   func wake(at key: Key, for agent: AgentID? = nil) {
     guard count > 0 else { return }
     for entry in self[key] where agent == nil || entry.agent == agent { _ = entry.wake() }
   }
 
-  /// Wakes the callers for which there may be something, in the order in which they came.
-  ///
-  /// - Parameter supply: how many things there are; each caller takes one.
+  /// Wakes up to `supply` callers that are ready, in order of arrival. Each is expected to take one item.
   func wake(at key: Key, supply: Int, in core: inout SwarmState, at now: Int64) {
     var left = supply
     for entry in self[key] where left > 0 && entry.isReady(&core, now) {
@@ -113,15 +107,15 @@ struct WaitQueues: Sendable {
   }
 }
 
-/// The callers at one key, in the order in which they came.
+/// The callers at one key, in order of arrival.
 private struct WaitQueue: Sendable {
   private struct Slot: Sendable {
     let number: Int
-    /// Nil: this one has left.
+    /// Nil after the caller has left.
     var entry: WaitQueues.Registration?
   }
 
-  /// Empty ones stay until they are more than the others: nobody has to move up for each caller that leaves.
+  /// Empty slots are compacted only when they outnumber the used ones, so a removal does not shift the array.
   private var slots: [Slot] = []
   private(set) var count = 0
 

@@ -1,11 +1,11 @@
 import MoaiCRDT
 
-/// Deletes every persistent entry of a namespace as ``MemoryProvider/clear(_:)`` does, and once under its id: repeated, it leaves
-/// what others have stored since, and returns what it returned.
+/// Deletes every persistent entry of a namespace, like ``MemoryProvider/clear(_:)``, at most once under its ID. A retry
+/// keeps what has been stored since, and returns the original result.
 struct ClearMemoryOperation: LocalOperation {
   struct Cleared: Sendable {
     fileprivate(set) var keys: Set<StateKey> = []
-    /// Whether that was done before, under the same id.
+    /// Whether the ID had been used before.
     fileprivate(set) var isRepeat = false
   }
 
@@ -18,7 +18,7 @@ struct ClearMemoryOperation: LocalOperation {
 
   var agent: AgentID? { base.author }
 
-  /// - Throws: `.invalid` for a name that no namespace can have.
+  /// - Throws: `.invalid` if the namespace name is not valid.
   init(_ namespace: String, as author: AgentID, via: AgentID?, id: CommandID) throws(SwarmError) {
     try MemoryName.check(namespace)
     prefix = MemoryName.prefix(of: namespace)
@@ -46,7 +46,8 @@ struct ClearMemoryOperation: LocalOperation {
     }
   }
 
-  /// Nothing is remembered without an entry, so the end is one, too: it deletes a key that no entry of the memory has.
+  /// The next batch of deletions. If no key is left, it deletes an unused marker key, because only an entry records an
+  /// ID.
   private func writes(in core: inout SwarmState) -> [WriteRequest] {
     let cursor = Cursor(epoch: core.epoch, revision: core.revision)
     var writes: [WriteRequest] = []
@@ -55,7 +56,7 @@ struct ClearMemoryOperation: LocalOperation {
       let page = core.state.page(
         KeyFilter(prefix: prefix), after: next, limit: StatePlanner.keyLimit - writes.count, includingValues: false,
         agents: core.agents, cursor: cursor)
-      // Other keys may lie between.
+      // The prefix may also match keys that are not memory entries.
       writes += page.keys.filter { MemoryName($0.key) != nil }.map { WriteRequest($0.key, .delete) }
       next = page.next
     } while next != nil && writes.count < StatePlanner.keyLimit
@@ -66,7 +67,7 @@ struct ClearMemoryOperation: LocalOperation {
   private mutating func isOver(after outcome: Outcome) throws(SwarmError) -> Bool {
     if attempt == 0 { cleared.isRepeat = outcome.isRepeat }
     if case .refused(let refusal) = outcome.result {
-      // Somebody may have written the key that marks the end.
+      // An agent may have written the marker key.
       if case .state(let refusal) = refusal, refusal.key == (try? StateKey(prefix)) { return true }
       throw .refused(refusal)
     }
@@ -79,8 +80,8 @@ struct ClearMemoryOperation: LocalOperation {
 }
 
 extension Swarm {
-  /// Deletes every entry of a namespace, once under its id; returns how many. A repeat leaves the volatile ones, which others have stored since,
-  /// and does not count those that went the first time.
+  /// Deletes every entry of a namespace at most once under its ID, and returns how many. A retry keeps the volatile
+  /// entries, which have been stored since, and does not count those that the first call deleted.
   package nonisolated func clearMemory(
     _ namespace: String, as author: AgentID, via: AgentID?, id: CommandID
   ) async throws(SwarmError) -> Int {

@@ -1,24 +1,24 @@
 import MoaiCRDT
 
-/// Takes messages out of an agent's mailbox (rule §9.7), and waits for some if there are none: it is woken, it does not ask again.
-/// They are hidden for a while, and come again unless they are acknowledged.
+/// Receives messages from an agent's mailbox (rule §9.7), and waits without polling if there are none. Received
+/// messages are hidden for a while, and are redelivered unless they are acknowledged.
 ///
-/// Finding nothing costs no entry. Repeated under its id it is answered the messages that it took then, those that were acknowledged
-/// since, too, for as long as history reaches back to that.
+/// An empty mailbox costs no entry. A retry with the same ID returns the same messages, including those acknowledged
+/// since, until that history is trimmed.
 struct ReceiveOperation: LocalOperation {
   private let request: Request
   private let command: MessageCommand
   private let replyTo: MessageID?
   private let hash: UInt64
   private let id: CommandID
-  /// An attempt that found nothing is an outcome of its own, so the next one takes an id of its own.
+  /// An empty attempt is recorded as an outcome, so each attempt needs its own command ID.
   private var attempt = 0
   private var hasWaited = false
 
   static let isCancellable = true
   var agent: AgentID? { request.author }
 
-  /// - Throws: `.invalid` for a number that is out of its bounds.
+  /// - Throws: `.invalid` if an argument is out of range.
   init(_ command: MessageCommand, replyTo: MessageID?, request: Request, id: CommandID) throws(SwarmError) {
     try command.check()
     (self.command, self.replyTo, self.request, self.id, hash) = (command, replyTo, request, id, request.hash())
@@ -35,7 +35,7 @@ struct ReceiveOperation: LocalOperation {
       if let taken = try messages(of: aftermath.outcome, in: swarm) { return taken }
       attempt += 1
     case .failed(let error):
-      // It may have been woken in place of others.
+      // Pass on the wake-up that this caller may have consumed.
       swarm.wakeReceivers(of: agent)
       throw error
     case .timedOut: return .done([])
@@ -56,7 +56,7 @@ struct ReceiveOperation: LocalOperation {
       return .append(Entry(author: agent, via: request.via, id: id, requestHash: hash, command: command))
     }
     let replyTo = replyTo
-    // What is hidden becomes visible without an entry. What is there already waits until an agent that was declared failed speaks.
+    // Hidden messages become visible without an entry. Visible ones wait until the failed agent calls again.
     let hiddenUntil = next.flatMap { $0 > swarm.now ? $0 : nil }
     return .wait(
       .init(key: replyTo == nil ? .mail(agent) : .replies(agent), until: hiddenUntil) { core, now in
@@ -64,7 +64,7 @@ struct ReceiveOperation: LocalOperation {
       })
   }
 
-  /// Nil: that attempt found nothing.
+  /// Returns nil if the attempt found nothing.
   private func messages(of outcome: Outcome, in swarm: SwarmMachine) throws(SwarmError) -> OperationStep<[Message]>? {
     switch outcome.result {
     case .refused(let refusal): throw .refused(refusal)
@@ -82,7 +82,7 @@ struct ReceiveOperation: LocalOperation {
 }
 
 extension MailTable {
-  /// Messages as they were handed out.
+  /// The messages as they were delivered.
   fileprivate func messages(_ deliveries: [Delivery], for agent: AgentID) -> [Message] {
     deliveries.compactMap { delivery in
       message(delivery.message, for: agent).map { message in

@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// Asks a person something, and waits for the answer if its caller does. Repeated under its id it waits for the same one.
+/// Asks a person a question, and optionally waits for the answer. A retry with the same ID waits for the same question.
 struct AskOperation: LocalOperation {
   private let question: Question
   private let writes: [[WriteRequest]]
@@ -9,13 +9,13 @@ struct AskOperation: LocalOperation {
   private let id: CommandID
   private let hash: UInt64
   private var past = PastValues()
-  /// Once it is asked.
+  /// Set once the question is in the journal.
   private var waiting: ReadOperation<QuestionStatus>?
 
   static let hasWritten = true
   var agent: AgentID? { author }
 
-  /// - Parameter writes: in the order of the choices.
+  /// - Parameter writes: one list per choice, in the same order.
   init(
     _ question: Question, onAnswer writes: [[WriteRequest]], by author: AgentID, via: AgentID?, id: CommandID
   ) {
@@ -49,7 +49,7 @@ struct AskOperation: LocalOperation {
     return .append(Entry(author: author, via: via, id: id, requestHash: hash, command: command))
   }
 
-  /// Nobody should wait for who can never answer (rule §9.11).
+  /// Rejects an addressee that could never answer (rule §9.11).
   private func checkPerson(in swarm: SwarmMachine) throws(SwarmError) {
     guard let person = question.person else { return }
     guard person != author else {

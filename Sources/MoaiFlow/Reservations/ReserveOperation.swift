@@ -1,8 +1,8 @@
 import MoaiCRDT
 
-/// Reserves something, or waits until it is free and it is the caller's turn.
+/// Acquires a reservation, and waits for its turn if the files or names are taken.
 ///
-/// Waiting costs no entry. Repeated under its id it is answered the reservation that it made then.
+/// Waiting costs no entry. A retry with the same ID returns the original reservation.
 struct ReserveOperation: LocalOperation {
   private let author: AgentID
   private let via: AgentID?
@@ -12,7 +12,7 @@ struct ReserveOperation: LocalOperation {
   private var attempt = 0
   private var place: Int?
   private var mayTick = true
-  /// What it has given back in the name of agents that are gone, each once.
+  /// The reservations of departed agents that this operation has released, so that it releases each only once.
   private var cleared: Set<LeaseToken> = []
   private var isClearing = false
 
@@ -39,7 +39,7 @@ struct ReserveOperation: LocalOperation {
       }
     case .read: break
     case .woken:
-      // What ends the reservations of an agent that fails or leaves has passed. If it calls again, that is a sign of life.
+      // The cleanup for a failed or departed agent has already run. A new call would count as a heartbeat.
       guard !hasGone(in: swarm) else {
         let refusal = refusal(in: swarm)
         pause(&swarm)
@@ -51,7 +51,7 @@ struct ReserveOperation: LocalOperation {
         isClearing = false
         break
       }
-      // Of a tick nothing is expected but that time passes.
+      // A tick only advances journal time.
       if case .journal = aftermath.outcome.result { break }
       if let made = try reservation(of: aftermath.outcome, in: &swarm) {
         try releaseIfGone(made.token, in: &swarm)
@@ -60,7 +60,7 @@ struct ReserveOperation: LocalOperation {
       attempt += 1
     case .failed(let error):
       leave(&swarm)
-      // It may speak of a tick, and the reservation be in the journal.
+      // The error may be the tick's, while an earlier attempt to reserve is in the journal.
       throw swarm.answer(to: id.attempt(attempt), by: author, after: error)
     case .timedOut, .abandoned:
       let refusal = refusal(in: swarm)
@@ -88,13 +88,13 @@ struct ReserveOperation: LocalOperation {
     return .wait(.init(key: .reservations))
   }
 
-  /// Whether the caller has failed or left since it asked.
+  /// Whether the caller has failed or unregistered since the call began.
   private func hasGone(in swarm: SwarmMachine) -> Bool {
     guard let agent = swarm.core.roster[author] else { return request.endsWithItsAgent }
     return agent.failure != nil
   }
 
-  /// What ends the reservations of an agent that fails or leaves may have stood before the entry in the journal. Then nothing else ends this one.
+  /// The agent's failure or departure may precede the reservation in the journal. Nothing else would release it then.
   private func releaseIfGone(_ token: LeaseToken, in swarm: inout SwarmMachine) throws(SwarmError) {
     guard request.endsWithItsAgent, hasGone(in: swarm),
       swarm.core.reservations.isHeld(token, by: author, swarm.core.tasks)
@@ -103,7 +103,7 @@ struct ReserveOperation: LocalOperation {
     throw .refused(.reservation(.lost(token)))
   }
 
-  /// That release may not have come into the journal. Whoever wants the same makes up for it; nil: there is none, or it is on its way.
+  /// The release from `releaseIfGone` may be lost, so a contender repeats it. Nil if none is needed or one is queued.
   private mutating func releaseOfAbandoned(in swarm: SwarmMachine) -> Entry? {
     let (reservations, roster) = (swarm.core.reservations, swarm.core.roster)
     for held in reservations.holdings(ofOthersThan: author, swarm.core.tasks)
@@ -127,7 +127,7 @@ struct ReserveOperation: LocalOperation {
     return Entry(author: agent, via: via, id: swarm.options.makeCommandID(), requestHash: 0, command: command)
   }
 
-  /// Nil: somebody else was faster.
+  /// Returns nil if another agent won the race.
   private mutating func reservation(
     of outcome: Outcome, in swarm: inout SwarmMachine
   ) throws(SwarmError) -> Reservation? {
@@ -135,7 +135,7 @@ struct ReserveOperation: LocalOperation {
     case .reservation(.reserved(let token, let expiresAt)):
       leave(&swarm)
       if let made = swarm.core.reservations.reservation(token.task) { return made }
-      // Of one that is over: as it was.
+      // The reservation has ended since, so reconstruct it.
       let since = swarm.core.time(of: id.attempt(attempt), by: author) ?? swarm.core.time
       return Reservation(token: token, agent: author, request: request, since: since, expiresAt: expiresAt)
     case .refused(.reservation(.taken)): return nil
@@ -157,7 +157,7 @@ struct ReserveOperation: LocalOperation {
       return .refused(.reservation(.taken(taken)))
     }
     guard let place, let (first, what) = predecessor(of: place, in: swarm) else { return .busy }
-    // It is free, and somebody who came before is about to have it.
+    // It is free, but an earlier waiter is about to take it.
     return .refused(
       .reservation(
         .taken(
@@ -178,7 +178,7 @@ struct ReserveOperation: LocalOperation {
     wakeOthers(in: swarm)
   }
 
-  /// They may have waited for this caller only: in the queue, or for anything.
+  /// Wakes callers that this one may have blocked, whether they wait for a reservation or for any concern.
   private func wakeOthers(in swarm: SwarmMachine) {
     swarm.waitQueues.wake(at: .reservations)
     guard swarm.waitQueues.hasConcernWaiters else { return }

@@ -1,25 +1,25 @@
-/// The deleted keys in the order in which they were last touched, so that those behind the horizon are found without a
-/// look at any other (rule §4.10).
+/// Deleted keys in the order of their last change, so that tombstones behind the horizon can be collected without
+/// scanning all keys (rule §4.10).
 ///
-/// A log of (revision, slot). A key that was touched again leaves its older places to be skipped; they are dropped when
-/// they are about half of the log.
+/// It is a log of (revision, slot) pairs. Changing a key again makes its older pairs stale, and callers must skip
+/// those. Stale pairs are dropped when they make up about half of the log.
 struct TombstoneQueue: Sendable {
   struct Place: Sendable {
     let revision: Revision
     let slot: Int32
   }
 
-  /// From `head` on; before it is room that was given up.
+  /// The elements before `head` have been popped.
   private var places: [Place] = []
   private var head = 0
-  /// So many places are looked through for outdated ones.
+  /// The length above which stale pairs are dropped.
   private var limit = TombstoneQueue.few
   private static let few = 64
 
-  /// Places in the log, outdated ones included.
+  /// The length of the log, including stale pairs.
   var placesKept: Int { places.count - head }
 
-  /// Notes a key that an entry has left deleted. Revisions never descend.
+  /// Records a tombstone. Revisions must not decrease.
   mutating func append(_ slot: Int, at revision: Revision, isCurrent: (Place) -> Bool) {
     places.append(Place(revision: revision, slot: Int32(slot)))
     guard places.count - head > limit else { return }
@@ -27,7 +27,7 @@ struct TombstoneQueue: Sendable {
     limit = max(TombstoneQueue.few, 2 * places.count)
   }
 
-  /// Takes the next place at or before `horizon`. Amortised O(1).
+  /// Removes the next pair at or before `horizon`. Amortized O(1).
   mutating func popFirst(upTo horizon: Revision) -> Place? {
     guard head < places.count, places[head].revision <= horizon else { return nil }
     defer {
@@ -40,7 +40,6 @@ struct TombstoneQueue: Sendable {
     return places[head]
   }
 
-  /// Whether a place is at or before `horizon`.
   func hasPlace(upTo horizon: Revision) -> Bool { head < places.count && places[head].revision <= horizon }
 
   mutating func dropOutdated(isCurrent: (Place) -> Bool) {
@@ -48,7 +47,7 @@ struct TombstoneQueue: Sendable {
     head = 0
   }
 
-  /// Follows ``Table/closeGaps()``, before which the outdated places were dropped.
+  /// Renumbers the slots after ``Table/closeGaps()``. Stale pairs must have been dropped before that.
   mutating func move(to slots: [Int32]) {
     places = places.map { Place(revision: $0.revision, slot: slots[Int($0.slot)]) }
   }

@@ -1,9 +1,10 @@
-/// Wakes a swarm at an instant at which something falls due, though nobody writes then.
+/// A timer that wakes an idle swarm when a deadline is due.
+///
+/// When it rings, the swarm must call ``hear()``, handle what is due, call ``finish()`` and set it again.
 struct Alarm {
-  /// By which it waits.
   var clock: any Clock<Duration>
   private var next: (instant: Int64, patience: Timeout)?
-  /// Whether the swarm is at what it was woken for. It is not set meanwhile: what is due stays so until that is done.
+  /// True while the swarm handles a ring. The deadline is still due then, so the alarm cannot be set.
   private(set) var isHeard = false
 
   init(clock: any Clock<Duration>) { self.clock = clock }
@@ -11,8 +12,8 @@ struct Alarm {
   var isSet: Bool { next != nil }
 
   /// - Parameters:
-  ///   - instant: when to ring; nil: not at all. One that is set to ring before that rings then, and is to be set again.
-  ///   - delay: milliseconds until then. What lies further away than an hour rings after an hour.
+  ///   - instant: when to ring, or nil to cancel. An alarm that is already set to ring earlier is kept.
+  ///   - delay: returns the milliseconds until `instant`. It is capped at one hour.
   mutating func set(to instant: Int64?, in delay: (Int64) -> Int64, ring: @escaping @Sendable () -> Void) {
     if isHeard { return }
     guard let instant else { return stop() }
@@ -21,9 +22,7 @@ struct Alarm {
     next = (instant, Timeout(.milliseconds(min(delay(instant), 3_600_000)), clock, ring))
   }
 
-  /// It has rung, and the swarm begins with what is due.
-  ///
-  /// - Returns: false if the swarm is at that already.
+  /// Starts handling a ring. Returns false if the swarm is already handling one.
   mutating func hear() -> Bool {
     if isHeard { return false }
     stop()
@@ -31,7 +30,7 @@ struct Alarm {
     return true
   }
 
-  /// What was due is done, or cannot be: it may be set again.
+  /// Allows the alarm to be set again.
   mutating func finish() { isHeard = false }
 
   private mutating func stop() {

@@ -1,4 +1,6 @@
-/// Something that an actor does once at a time, and for whose end others of its callers may wait.
+/// Marks an actor operation as in progress across suspension points. Other callers can await its end.
+///
+/// Use it on one actor only. Check ``isTaken`` before ``begin()``, without suspending in between.
 final class InFlightGate {
   private(set) var isTaken = false
   private var waiting: [CheckedContinuation<Void, Never>] = []
@@ -11,7 +13,7 @@ final class InFlightGate {
     waiting = []
   }
 
-  /// Returns when nobody is at it.
+  /// Returns when no operation is in progress.
   func over(isolation: isolated (any Actor)? = #isolation) async {
     while isTaken { await withCheckedContinuation { waiting.append($0) } }
   }

@@ -1,11 +1,11 @@
 import Synchronization
 
-/// An agent's session in this process: its handler gets what others ask of the agent, and what the swarm has for it, one at a time.
+/// An agent's session in this process. It passes requests and notifications to the agent's handler, one at a time.
 actor MemberSession {
   nonisolated let agent: AgentID
   private weak var swarm: Swarm?
   private let handler: SwarmCoordinator.Handler
-  /// Taken while the handler has a message.
+  /// Taken while the handler runs.
   private let turn = InFlightGate()
   private nonisolated let hasEnded = Atomic(false)
 
@@ -15,7 +15,7 @@ actor MemberSession {
 
   nonisolated var isOpen: Bool { !hasEnded.load(ordering: .acquiring) }
 
-  /// Another session has taken its place, or it is closed.
+  /// Called when the session is closed or replaced.
   nonisolated func end() { hasEnded.store(true, ordering: .releasing) }
 
   func hear(_ message: AgentMessage) async throws -> AgentReply? {
@@ -26,8 +26,8 @@ actor MemberSession {
     return try await handler(message)
   }
 
-  /// Tells the handler what the swarm has for the agent, until the session or the swarm ends. One that is too slow is told later what it has
-  /// missed, as a client is that comes back to a hub.
+  /// Delivers notifications until the session or the swarm ends. If the handler is too slow and its buffer overflows,
+  /// the session catches up like a client that reconnects.
   func tell(_ news: SessionNews) async {
     var (mailbox, place, ready) = (news.mailbox, news.place, news.missed)
     while true {
@@ -48,19 +48,19 @@ actor MemberSession {
   }
 }
 
-/// What the swarm has for a session.
+/// The missed and the future notifications of a session.
 struct SessionNews: Sendable {
   let missed: [MissedNews]
-  /// Up to where that is all.
+  /// The position up to which ``missed`` is complete.
   let place: Cursor
-  /// Gets what comes behind it.
+  /// Receives the notifications after ``place``.
   let mailbox: Mailbox<MissedNews>
 }
 
 extension Swarm {
-  /// Has a session in this process told what concerns its agent from now on, in place of the session before.
+  /// Subscribes an in-process session to its agent's notifications, replacing the previous session.
   ///
-  /// - Parameter since: up to where it was told everything; nil: it begins.
+  /// - Parameter since: the last position that was delivered, or nil for a new session.
   /// - Returns: nil if the session or the swarm has ended.
   func attend(_ session: MemberSession, since: Cursor?) -> SessionNews? {
     guard session.isOpen, machine.stopped == nil else { return nil }
@@ -83,7 +83,7 @@ extension Swarm {
 }
 
 extension MissedNews {
-  /// What an agent of this process is told. What is done to others ``Swarm/agentNews`` says.
+  /// The messages for an in-process agent. Events about other agents go to ``Swarm/agentNews``.
   fileprivate var messages: [AgentMessage] {
     switch content {
     case .agents(.leaseLost(_, let task, let reason, _)): [.leaseLost(task, reason: reason)]

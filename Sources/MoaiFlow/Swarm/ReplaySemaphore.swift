@@ -1,10 +1,10 @@
-/// The few places at which callers of an actor read the past of a swarm: whoever does holds a copy of it in memory, or several.
+/// Limits concurrent journal replays, because each holds at least one copy of the swarm's state in memory.
 ///
-/// Whoever finds them taken waits for his turn.
+/// Callers are admitted in order of arrival. Use it on one actor only, and call ``leave()`` after each
+/// ``enter(isolation:)``.
 final class ReplaySemaphore {
   private let waitingLimit: Int
   private var free: Int
-  /// In the order in which they came.
   private var waiting: [Waiter] = []
 
   init(_ options: SwarmOptions) {
@@ -13,9 +13,7 @@ final class ReplaySemaphore {
 
   var waitingCount: Int { waiting.count }
 
-  /// Takes a place; whoever has one gives it back by ``leave()``.
-  ///
-  /// - Throws: `.busy` if too many wait; `.cancelled`.
+  /// - Throws: `.busy` if too many callers are waiting, or `.cancelled`.
   func enter(isolation: isolated (any Actor)? = #isolation) async throws(SwarmError) {
     if free > 0 {
       free -= 1
@@ -24,7 +22,7 @@ final class ReplaySemaphore {
     guard waiting.count < waitingLimit else { throw .busy }
     let waiter = Waiter()
     waiting.append(waiter)
-    // Whoever is woken has got the place of the one who left, and nobody could take it in between.
+    // `leave()` hands its permit directly to the waiter, so no other caller can take it in between.
     if case .woken = await waiter.ending() { return }
     waiting.removeAll { $0 === waiter }
     throw .cancelled

@@ -5,26 +5,26 @@ public struct Request: Sendable, Hashable {
   public enum Body: Sendable, Hashable {
     case write([WriteRequest])
     case settings(SwarmSettings)
-    /// What an offline replica asks; it has the form of the journal already.
+    /// A command from an offline replica, already in journal form.
     case replica(ReplicaCommand)
-    /// Registers an agent, or lets it go.
+    /// Registers or unregisters an agent.
     case agent(AgentCommand)
-    /// What is asked about tasks. Of one that comes with writes, these stand beside it, as they are submitted.
+    /// A task command. Its writes, if any, are given separately, as submitted.
     case task(TaskCommand, writes: [WriteRequest] = [])
     case message(MessageCommand)
-    /// What is asked about proposals. What one writes on its approval stands beside it, as it is submitted.
+    /// A proposal command. The writes to make on approval are given separately, as submitted.
     case consensus(ConsensusCommand, writes: [WriteRequest] = [])
   }
 
   public let author: AgentID
   /// The host that acts for the author.
   public let via: AgentID?
-  /// Nil: the swarm takes a random one, and a caller that loses the answer cannot repeat the command safely.
+  /// The idempotency key. If nil, the swarm picks a random one, and the caller cannot retry safely.
   public let id: CommandID?
-  /// The method and path under which it came, where the same command under another one is not the same; else nil.
+  /// The HTTP method and path, if they are part of the command's identity.
   public let form: String?
   public let body: Body
-  /// What is demanded of the key that it writes, beside the write's own condition.
+  /// Preconditions on the written key, in addition to the write's own condition.
   package var demands: [RevisionPrecondition] = []
   /// True if the body was derived from the current state. A retry is then recognized by its ID and form alone.
   package var isWorkedOut = false
@@ -38,12 +38,12 @@ public struct Request: Sendable, Hashable {
   }
 }
 
-/// The write of one key as it is submitted.
+/// A write to one key, as submitted.
 public struct WriteRequest: Sendable, Hashable {
   public enum Content: Sendable, Hashable {
     case operations([StateOperation])
-    /// A whole value (rule §4.4). Over a set or map it adds and puts; with a base, or `replacing`, it also removes what
-    /// is absent and was visible. Over a counter it needs a base, and means the difference.
+    /// A whole value (rule §4.4). On a set or map it adds and puts. With a base, or `replacing`, it also removes
+    /// visible elements that it omits. On a counter it needs a base, and applies the difference.
     case value(StateValue, replacing: Bool = false)
     /// This agent's share of a counter.
     case share(Int64)
@@ -71,14 +71,14 @@ public struct WriteRequest: Sendable, Hashable {
 }
 
 extension Request {
-  /// The same with other writes.
+  /// A copy of the request with other writes.
   func with(_ writes: [WriteRequest]) -> Request {
     var request = Request(author: author, via: via, id: id, form: form, body: .write(writes))
     (request.demands, request.isWorkedOut) = (demands, isWorkedOut)
     return request
   }
 
-  /// A stable hash of what is asked, by whom: the same command id with another hash is a caller's error.
+  /// A stable hash of the request and its author. Reusing a command ID with another hash is the caller's error.
   func hash() -> UInt64 {
     var writer = ByteWriter(reservingCapacity: 128)
     writer.string(author.name.string)

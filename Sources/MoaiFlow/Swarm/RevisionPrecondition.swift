@@ -1,7 +1,7 @@
 import MoaiCRDT
 
-/// Which revisions of a key its write may meet, where `ifRevision` cannot say it because more than one would do. An absent key
-/// is at revision 0.
+/// A condition on a key's revision that `ifRevision` cannot express, because several revisions satisfy it. An absent
+/// key is at revision 0.
 package enum RevisionPrecondition: Sendable, Hashable {
   case present
   case among([Revision])
@@ -30,10 +30,10 @@ package enum RevisionPrecondition: Sendable, Hashable {
 }
 
 extension StateTable {
-  /// Turns what a request demands of its key into a condition on the revision that the key is at now. If another write comes in
-  /// between, that fails, and the request can be made again.
+  /// Checks a request's preconditions, and replaces them with a condition on the key's current revision. If another
+  /// write intervenes, that condition fails and the request can be retried.
   ///
-  /// - Throws: the refusal, if the key is at none that the request admits.
+  /// - Throws: `.conditionFailed` if the current revision does not satisfy them.
   func fixingDemands(of request: Request) throws(StateRefusal) -> Request {
     guard !request.demands.isEmpty else { return request }
     func fixed(_ writes: [WriteRequest]) throws(StateRefusal) -> [WriteRequest] {
@@ -56,7 +56,7 @@ extension StateTable {
     return Request(author: request.author, via: request.via, id: request.id, form: request.form, body: body)
   }
 
-  /// The last entry that changed a key; 0: it is absent.
+  /// The revision of the key's last change, or 0 if it is absent.
   private func revision(of key: StateKey) -> Revision {
     guard let slot = keys.slot(of: key), !keys[slot].record.isDeleted else { return 0 }
     return keys[slot].revision

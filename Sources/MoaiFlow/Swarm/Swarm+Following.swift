@@ -19,11 +19,11 @@ extension Swarm: ChangeSource {
     return FeedAttachment(batches: batches, next: next, cursor: cursor, mailbox: next == nil ? mailbox : nil)
   }
 
-  /// How far the reader of a mailbox has come that has taken everything; nil while something waits for it.
+  /// The position of a subscriber that has drained its mailbox. Nil while the mailbox has unread changes.
   package func place(of mailbox: FeedMailbox) -> Cursor? { mailbox.isIdle ? machine.cursor : nil }
 }
 
-/// The way to a follower's mailbox, which only the follower keeps: one that leaves its loop by `break` says nothing.
+/// Holds a subscriber's mailbox weakly, because a subscriber that leaves its loop with `break` does not unsubscribe.
 private struct FollowerSink: FeedSink {
   weak var mailbox: FeedMailbox?
 
@@ -33,33 +33,32 @@ private struct FollowerSink: FeedSink {
   func end(_ error: SwarmError?) { mailbox?.end(error) }
 }
 
-// What a hub asks of a swarm beside what callers ask.
+// Calls that only a hub makes.
 extension Swarm {
-  /// Notes that an agent lives: it has asked for something.
+  /// Counts a request as a heartbeat.
   package func hear(_ agent: AgentID) { step { $0.hear(agent) } }
 
-  /// Notes that an agent's client has opened a stream.
+  /// Records that an agent's client has opened a stream.
   package func hearStream(of agent: AgentID) { step { $0.hearStream(of: agent) } }
 
-  /// The same for who only looks: returns when its recovery is applied, so that what it sees is of afterwards (rule §7.4).
+  /// Counts a read as a heartbeat. It waits for a failed agent's recovery, so that the read sees it (rule §7.4).
   @inline(never)  // Tools/async-frames
   package func hearReader(_ agent: AgentID) async {
     if let recovery = step({ $0.greet(agent) }) { _ = await submit(recovery) }
   }
 
-  /// Notes that an agent's client is there, until it leaves.
+  /// Records that an agent's client is connected.
   package func connect(_ agent: AgentID) { step { $0.health.connect(agent) } }
 
-  /// Notes that it has left, in whatever way. What the agent holds goes to others soon, unless it is heard again.
+  /// Records a disconnect for any reason. Unless the agent is heard again, it soon loses what it holds.
   package func disconnect(_ agent: AgentID) { step { $0.health.disconnect(agent, at: $0.instant.monotonic) } }
 
-  /// Vouches for an agent that may think for so long without a sign.
+  /// Grants an agent a grace period in which it needs no heartbeat.
   package func vouch(for agent: AgentID, milliseconds: Int64) {
     step { $0.health.vouch(for: agent, milliseconds: milliseconds, at: $0.instant.monotonic) }
   }
 
-  /// Looks after the agents. Who does, and how often, does not matter, as long as it is more often than
-  /// ``SwarmOptions/pauseLimit``.
+  /// Runs failure detection and forwards heartbeats. Call it more often than ``SwarmOptions/pauseLimit``.
   ///
   /// - Parameter now: milliseconds since 1970.
   package func superviseAgents(now: Int64) {
@@ -68,7 +67,7 @@ extension Swarm {
     for message in step({ $0.takeSigns() }) { neighbours.send(message.encoded()) }
   }
 
-  /// A mailbox that gets the news about agents from now on, for as long as its reader keeps it; nil: the swarm is closed.
+  /// Subscribes to agent events for as long as the caller retains the mailbox. Nil if the swarm is closed.
   package func watchAgents() -> AgentMailbox? {
     let mailbox = AgentMailbox(capacity: options.feedCapacity)
     let watcher = AgentWatcher(
@@ -76,24 +75,25 @@ extension Swarm {
     return step { $0.watchAgents(watcher) == nil } ? nil : mailbox
   }
 
-  /// A mailbox in which nothing comes, and which ends with the swarm; nil: it is closed.
+  /// An empty mailbox that ends when the swarm does. Nil if the swarm is closed.
   package func watchEnd() -> Mailbox<Never>? {
     let mailbox = Mailbox<Never>(capacity: 1)
     let watcher = AgentWatcher(take: { _ in mailbox.isOpen }, end: { mailbox.end($0) })
     return step { $0.watchAgents(watcher) == nil } ? nil : mailbox
   }
 
-  /// Has an agent's session told from now on what concerns it, in place of the session before.
+  /// Subscribes a session to its agent's notifications, replacing the previous session.
   ///
-  /// - Parameter since: where its last session was; nil: it had none. Of another epoch it has missed everything.
-  /// - Returns: what was missed, in the order of entries; what is told from now on begins behind the last of it.
+  /// - Parameter since: where the last session stopped, or nil if there was none. From another epoch, it missed
+  ///   everything.
+  /// - Returns: the missed notifications in journal order. Live ones begin after the last of them.
   package func attend(
     as agent: AgentID, since: Cursor?, _ watcher: AgentWatcher, _ mail: MailListener, _ consensus: ConsensusListener
   ) -> [MissedNews] {
     step { $0.attend(as: agent, since: since, watcher, mail, consensus) }
   }
 
-  /// - Throws: `.futureRevision` if a session cannot have been there yet.
+  /// - Throws: `.futureRevision` if the cursor is ahead of the journal.
   package func requirePast(_ cursor: Cursor) async throws(SwarmError) {
     try await retryingAfterCatchUp { (machine) throws(SwarmError) in try machine.requirePast(cursor) }
   }

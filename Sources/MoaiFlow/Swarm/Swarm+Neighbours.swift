@@ -1,12 +1,12 @@
 import Synchronization
 
-/// Several hubs may serve one swarm, each with this swarm open on the same log: all apply the same entries, and so all are at the same
-/// state at each revision.
+/// Several hubs may serve one swarm from the same journal. They apply the same entries, so they have the same state at
+/// each revision.
 extension Swarm {
-  /// How long a hub waits for others to say that they are there. Raising it delays the first write after an outage.
+  /// How long a hub waits for peers to reply. Raising it delays the first write after an outage.
   private static let peerTimeout = Duration.milliseconds(300)
 
-  /// Follows what others write and say, until it is cancelled or the swarm has gone.
+  /// Starts the tasks that follow other hubs' entries and gossip, until they are cancelled or the swarm is gone.
   func follow(_ neighbours: any Neighbours) -> [Task<Void, Never>] {
     let (journal, messages, elsewhere) = (journal, neighbours.messages(), elsewhere)
     return [
@@ -18,10 +18,10 @@ extension Swarm {
       },
       Task { [weak self] in
         for await bytes in messages {
-          // What a newer version says, an older one need not understand.
+          // The message may come from a newer version.
           guard let message = try? GossipMessage(decoding: bytes) else { continue }
           if case .sync(.result(let key, let revision, let excluded)) = message {
-            // To read the key may take a while, and other messages do not wait for it.
+            // Reading the key may be slow, and must not delay other messages.
             Task { await self?.tellResult(of: key, at: revision ?? 0, excluding: excluded) }
           } else if case .sync(let sync) = message {
             await elsewhere?.take(sync)
@@ -35,17 +35,17 @@ extension Swarm {
 
   private func take(_ message: GossipMessage) -> GossipMessage? { step { $0.take(message) } }
 
-  /// Behind what others write is waited for; nil: the swarm has stopped.
+  /// The revision after which to wait for entries. Nil if the swarm has stopped.
   private var followed: Revision? { machine.stopped == nil ? machine.core.revision : nil }
 
   private func readOnAsFollower(after revision: Revision) async {
-    // What came may be this hub's own, and applied already. To ask for more would cost the engine a question for each write.
+    // The new entry may be this hub's own and already applied. Reading anyway would cost one engine request per write.
     guard machine.core.revision == revision else { return }
     do throws(JournalError) { _ = try await readOn() } catch {
       if case .corrupt = error { step { $0.stop(SwarmError(error)) } }
       if case .noSuchSwarm = error {
         gone.store(true, ordering: .releasing)
-        // First, so that agents hear that the swarm has ended, and not their sessions alone.
+        // Close the coordinator first, so that agents learn that the swarm has ended, and not only their sessions.
         await coordinator.close()
         step { machine in
           machine.dismissEverybody(nil)
@@ -54,15 +54,15 @@ extension Swarm {
         try? await close()
         return
       }
-      // Whatever else it is: who writes will meet it, too, and the journal is asked again soon.
+      // Writers will report any other error. Retry soon.
       try? await options.clock.sleep(for: .milliseconds(100))
     }
   }
 
-  /// Reads on, if another hub may have written what is not known here.
+  /// Reads to the end of the journal if other hubs may have written to it.
   ///
-  /// - Parameter known: the last revision when that was missed. Who follows the journal may have come further since.
-  /// - Returns: whether anything has come after it.
+  /// - Parameter known: the revision at which the caller failed. The follower task may have advanced since.
+  /// - Returns: whether there are entries after `known`.
   @inline(never)  // Tools/async-frames
   func catchesUp(after known: Revision) async -> Bool {
     guard journal.neighbours != nil, machine.stopped == nil else { return false }
@@ -70,7 +70,7 @@ extension Swarm {
     return machine.core.revision > known
   }
 
-  /// Whether another hub has deleted the swarm, of which this one may hear only in a moment.
+  /// Asks the journal whether another hub has deleted the swarm, because the notification may lag.
   package func hasGone() async -> Bool {
     guard journal.neighbours != nil, !isGone else { return isGone }
     do throws(JournalError) { _ = try await journal.checkpoint() } catch {
@@ -79,7 +79,7 @@ extension Swarm {
     return isGone
   }
 
-  /// Does a step, and once more if it failed for the lack of what another hub may have written meanwhile (rule §5.3).
+  /// Runs a step. If its error may be caused by replication lag, catches up and runs it once more (rule §5.3).
   func retryingAfterCatchUp<Result>(
     _ body: (inout SwarmMachine) throws(SwarmError) -> Result
   ) async throws(SwarmError) -> Result {
@@ -90,14 +90,14 @@ extension Swarm {
     return try step(body)
   }
 
-  /// Tells the other hubs how far this one has come.
+  /// Reports this hub's revision to the other hubs.
   package func tellPlace(as id: String, _ name: String) {
     let place = HubProgress(id: id, name: name, revision: machine.core.revision)
     elsewhere?.isHub.store(true, ordering: .relaxed)
     journal.neighbours?.send(GossipMessage.place(place).encoded())
   }
 
-  /// How far the other hubs had come, and how many milliseconds ago they said so.
+  /// The other hubs' progress, with the age of each report in milliseconds.
   package var otherHubs: [(place: HubProgress, silence: Int64)] { step { $0.otherHubs.all(at: $0.instant.monotonic) } }
 
   /// Whether another hub serves the swarm.
@@ -110,7 +110,7 @@ extension Swarm {
 }
 
 extension SwarmError {
-  /// Whether it may only say that this process has not applied yet what it is about.
+  /// Whether the error may only mean that this process has not yet applied another hub's entries.
   var mayBeCausedByLag: Bool {
     switch self {
     case .futureRevision: true

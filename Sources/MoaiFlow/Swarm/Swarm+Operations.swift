@@ -1,25 +1,24 @@
 import MoaiCRDT
 
 extension Swarm {
-  /// Whether calls of this task that are cancelled while they wait are answered as if their time were over. A hub ends requests in this way, and
-  /// owes each an answer.
+  /// If true, a call that is cancelled while it waits returns as if it had timed out. A hub ends requests by cancelling
+  /// them, and must still send each a response.
   @TaskLocal package static var treatsCancellationAsTimeout = false
 
   private var past: ReplayableJournal { ReplayableJournal(entries: journal, limits: options.tableLimits) }
 
-  /// How far an operation has come.
   private enum Progress<Answer: Sendable>: Sendable {
     case done(Answer)
-    /// Its entry is on its way into the journal.
+    /// The operation's entry has been queued.
     case writing(Promise<Result<Aftermath, SwarmError>>)
   }
 
-  /// Does an operation, step by step.
+  /// Runs an operation's steps, and does the I/O and waiting between them.
   ///
-  /// Whoever waits for the journal does so outside the actor. Many do at once, and most need nothing more of the swarm afterwards:
-  /// within it they would stand in line for that.
+  /// It awaits appends outside the actor. Many callers do so at once, and most need no further step, so they would
+  /// queue for the actor in vain.
   ///
-  /// - Parameter limit: how long it may wait for something to happen.
+  /// - Parameter limit: the total time that the operation may wait for events.
   nonisolated func drive<Local: LocalOperation>(
     _ initial: Local, waiting limit: Duration = .zero, clock: any Clock<Duration> = .continuous
   ) async throws(SwarmError) -> Local.Answer {
@@ -41,7 +40,7 @@ extension Swarm {
           }
         }
       } catch {
-        // What is missing here may have come by another hub. Once: where others write all the time, something always comes.
+        // Another hub may have written what is missing. Retry only once, because a busy swarm always has new entries.
         guard mayBeCausedByLag, operation.mayBeCausedByLag(at: error), await catchesUp(after: known) else {
           throw error
         }
@@ -50,9 +49,10 @@ extension Swarm {
     }
   }
 
-  /// Does steps until there is an answer or an entry. Between a step and its wait nothing else happens in the swarm, or it would be missed.
+  /// Runs steps until one yields a result or an entry. It must not suspend between a step and its wait, or it could
+  /// miss the wake-up.
   ///
-  /// - Parameter known: becomes the revision that the first step sees.
+  /// - Parameter known: set to the revision that the first step sees.
   private func proceed<Local: LocalOperation>(
     with operation: inout Local, _ latest: OperationEvent, _ timeout: Timeout?, _ clock: any Clock<Duration>,
     since known: inout Revision
@@ -91,7 +91,7 @@ extension Swarm {
     }
   }
 
-  /// Tells an operation that its caller gets an error in place of an answer: others may wait for what it has left behind.
+  /// Lets an operation clean up before its caller gets an error, because other callers may be waiting behind it.
   private func abandon(_ operation: inout some LocalOperation, _ error: SwarmError) -> SwarmError {
     _ = try? advance(&operation, .abandoned)
     return error
@@ -120,7 +120,7 @@ extension Swarm {
     let alarm = wait.until.map { instant in
       Timeout(.milliseconds(max(1, instant - machine.now)), clock) { waiter.end(.woken) }
     }
-    // Nothing else tells this process what others write.
+    // A read-only process must watch the journal itself to see other processes' writes.
     let reading = journal.isReadOnly ? Task { await keepRefreshing(for: waiter) } : nil
     let ending = await timeout.ending(of: waiter)
     reading?.cancel()
@@ -161,7 +161,7 @@ extension Swarm: SwarmConnection {
     for result in await submit(entries) {
       switch result {
       case .success(let aftermath): outcomes.append(aftermath.outcome)
-      // What was stored before an error stays told; the error is for the next attempt.
+      // Report the deltas that were stored before the error. The next attempt will get the error.
       case .failure(let error): if outcomes.isEmpty { throw error } else { return outcomes }
       }
     }

@@ -1,21 +1,20 @@
 extension Swarm {
-  /// Has an entry written and applied.
+  /// Appends an entry and waits until it is applied.
   @inline(never)  // Tools/async-frames
   func submit(_ entry: Entry) async -> Result<Aftermath, SwarmError> {
     if let stopped = machine.stopped { return .failure(stopped) }
     return await enqueue(entry).value
   }
 
-  /// Puts an entry into the queue, also while the swarm is being closed.
-  ///
-  /// - Parameter readsBack: whether the answer shows what the entry left.
+  /// Queues an entry, even while the swarm is closing. With `readsBack`, the result includes the state that it
+  /// produced.
   func enqueue(_ entry: Entry, readsBack: Bool = false) -> Promise<Result<Aftermath, SwarmError>> {
     let result = Promise<Result<Aftermath, SwarmError>>()
     step { $0.accept(entry, readsBack: readsBack, result.keep) }
     return result
   }
 
-  /// Has entries written and applied one after the other, in one batch if there is room.
+  /// Appends entries in order, in one batch if they fit.
   func submit(_ entries: [Entry]) async -> [Result<Aftermath, SwarmError>] {
     guard !entries.isEmpty else { return [] }
     return await withCheckedContinuation { continuation in
@@ -26,14 +25,14 @@ extension Swarm {
     }
   }
 
-  // MARK: The loop
+  // MARK: Group commit
 
   func writePending() async {
     while !machine.queue.pending.isEmpty {
-      // What is appended now would stand behind what is in doubt, or in its place.
+      // Resolve an uncertain append first. The new batch would otherwise land either after it or in its place.
       var obstacle: JournalError?
       do throws(JournalError) { try await endDoubt() } catch { obstacle = error }
-      // Within a step: to ask the machine from here would copy it.
+      // Reading `machine` outside a step would copy it.
       if step({ $0.hasPaused }), await hasPeer() { step { $0.noteService() } }
       let (batch, began) = step { ($0.takeBatch(), $0.instant.wall) }
       do throws(JournalError) {
@@ -54,11 +53,12 @@ extension Swarm {
     writing.end()
   }
 
-  /// From so many commands in a batch on, their callers are taken for busy. Lowering it makes a few agents wait for each other.
+  /// The batch size from which the loop waits for writers to return. Lowering it makes a few agents wait for each
+  /// other.
   static let crowd = 8
 
-  /// Waits for those who were just answered to write again, but not for the last quarter. Without that, busy writers fall into several
-  /// groups that take turns, and each turn costs an append.
+  /// Briefly waits until three quarters of the active writers have queued a command. Otherwise busy writers split into
+  /// groups that alternate, and each group costs an append.
   private func expectWriters(_ answered: Int) async {
     let count = (machine.queue.pending.count + answered) * 3 / 4
     guard machine.queue.pending.count < count else { return }
@@ -69,7 +69,7 @@ extension Swarm {
     expected = nil
   }
 
-  /// Applies what the engine took of a batch, after what others appended before it; the rest goes to the head of the next batch.
+  /// Applies other hubs' earlier entries, then the stored part of the batch. The rest goes to the front of the queue.
   private func finish(_ batch: [CommandQueue.Item], _ appended: Appended) async throws(JournalError) {
     do throws(JournalError) {
       while machine.core.revision + 1 < appended.firstRevision {
@@ -79,14 +79,14 @@ extension Swarm {
       }
     } catch {
       if case .corrupt = error { throw error }
-      // Ours is in the journal, whatever goes wrong here.
+      // The batch is in the journal despite this error.
       throw .uncertain("\(error)")
     }
     try step { (machine) throws(JournalError) in try machine.take(batch, appended) }
   }
 
-  /// After an append of unknown outcome the journal itself tells which entries are in it. If it cannot, the callers are told so,
-  /// and the swarm goes on: it asks again before it writes anything else.
+  /// Reads the journal to learn the outcome of an uncertain append. If that fails, callers get `.outcomeUnknown`, and
+  /// the swarm reads again before its next append.
   private func settleByReading(_ what: String) async {
     do throws(JournalError) {
       while try await readOn() {}
@@ -96,11 +96,9 @@ extension Swarm {
     }
   }
 
-  // MARK: Reading on
+  // MARK: Catching up
 
-  /// Applies a page of what the journal has behind the last entry that is known here, whoever wrote it.
-  ///
-  /// - Returns: false at the end of the journal.
+  /// Applies the next page of the journal. Returns false at the end of the journal.
   func readOn() async throws(JournalError) -> Bool {
     let page: [JournalEntry]
     do {
@@ -119,7 +117,7 @@ extension Swarm {
     return true
   }
 
-  /// Goes on from a checkpoint, because entries that this process had not read are no longer kept.
+  /// Continues from a checkpoint, because entries that this process had not read have been trimmed.
   @inline(never)  // Tools/async-frames
   private func reload() async throws(JournalError) {
     do throws(SwarmError) {
@@ -130,16 +128,16 @@ extension Swarm {
     }
   }
 
-  /// Applies what other processes have written since the swarm was opened or last refreshed, and tells the followers.
+  /// Applies what other processes have written since the swarm was opened or last refreshed, and notifies subscribers.
   ///
-  /// For a swarm that this process only reads, as from `SQLiteStore(readingFrom:)`: it stays as it is until it is refreshed, or somebody waits
-  /// in it.
+  /// Use it with a read-only swarm, such as one from `SQLiteStore(readingFrom:)`. Such a swarm changes only when you
+  /// refresh it or while a call waits in it.
   public func refresh() async throws(SwarmError) {
-    // While a batch is under way the writer loop does the same.
+    // While a batch is in flight, the writer loop catches up instead.
     do { while !writing.isTaken, machine.stopped == nil, try await readOn() {} } catch { throw SwarmError(error) }
   }
 
-  /// Refreshes a swarm that this process only reads whenever others have written, until it is cancelled.
+  /// Refreshes a read-only swarm after each write by another process, until the task is cancelled.
   func keepRefreshing(for waiter: Waiter) async {
     do throws(SwarmError) {
       while !Task.isCancelled, machine.stopped == nil {
@@ -151,15 +149,13 @@ extension Swarm {
     }
   }
 
-  /// Finds out what became of an append whose outcome was open, and applies it. Does nothing if there is none.
-  ///
-  /// - Throws: what keeps the journal from telling.
+  /// Resolves an uncertain append, if there is one, by reading to the end of the journal.
   private func endDoubt() async throws(JournalError) {
     guard machine.doubt != nil else { return }
     do {
       while try await readOn() {}
     } catch .uncertain(let what) {
-      // It speaks of the reading; nothing new is in doubt.
+      // This error is about the read. No new append is uncertain.
       throw .failed(what)
     }
     step { $0.doubt = nil }
@@ -167,10 +163,10 @@ extension Swarm {
 
   // MARK: Time
 
-  /// Settles proposals whose time is over, and appends a tick if something else has fallen due, so that it happens though
-  /// nobody writes. Who ticks, and how often, does not matter: journal time decides (rule §1.6).
+  /// Settles expired proposals and questions, and appends a tick if another deadline is due in an idle swarm. Any hub
+  /// may call this at any rate, because journal time decides (rule §1.6).
   ///
-  /// - Parameter now: milliseconds since 1970, by the clock of this process.
+  /// - Parameter now: this process's wall clock, in milliseconds since 1970.
   package func tickIfDue(now: Int64) async throws(SwarmError) {
     guard machine.stopped == nil else { return }
     await endDoubtIfIdle()
@@ -179,7 +175,7 @@ extension Swarm {
     _ = try await submit(tick).get()
   }
 
-  /// For a swarm to which nobody writes: what was stored shows without waiting for the next command.
+  /// Resolves an uncertain append in an idle swarm, so that stored entries show without waiting for the next command.
   private func endDoubtIfIdle() async {
     guard machine.doubt != nil, !writing.isTaken else { return }
     writing.begin()
@@ -188,24 +184,24 @@ extension Swarm {
     } catch {
       if case .corrupt = error { step { $0.stop(SwarmError(error)) } }
     }
-    // Whoever came meanwhile has left his command to the loop that seemed to run.
+    // Commands that were queued meanwhile started no loop, because the gate was taken.
     await writePending()
   }
 
-  /// Settles the proposals whose time is over at `now`, in one batch. What the engine's clock, or a full queue, does not let pass is
-  /// tried again.
+  /// Settles the proposals and questions that have expired at `now`, in one batch. Those that the engine's clock or a
+  /// full queue rejects are retried by a later call.
   package func settleDue(now: Int64) async throws(SwarmError) {
-    // Each entry before its time would be refused, and followed by another one a second later.
+    // Subtract the clock lead. An early entry would be refused and then repeated a second later.
     for case .failure(let error) in await submit(step { $0.settlements(at: now - $0.lead) }) { throw error }
   }
 
-  /// Lets leases go on that nobody could renew while this process was away, unless another one served them.
+  /// Extends leases by this process's downtime, when agents could not renew them, unless another hub served the swarm.
   func resumeLeases() async throws(SwarmError) {
     guard options.resumesLeases, machine.core.hasLeases, await !hasPeer() else { return }
     do throws(SwarmError) {
       _ = try await submit(machine.resumption).get()
     } catch .engine, .outcomeUnknown {
-      // What cannot be written can be read. The first entry that can be is preceded by another resumption.
+      // The swarm stays readable. Another resumption will precede the first entry that can be written.
       step { $0.writesFailSince = .min / 2 }
     }
   }

@@ -1,18 +1,17 @@
 import Synchronization
 
-/// A swarm embedded in this process: a pure ``SwarmMachine`` on one journal, with the tasks, clocks and waiting that it needs.
+/// A swarm embedded in this process: a pure ``SwarmMachine`` on one journal, with the tasks and clocks that it needs.
 ///
-/// Commands wait in a queue; a loop takes all that wait, appends them as one batch, applies them in order and answers their
-/// callers. So many writers share one commit, and nobody is answered before the entry is durable and applied. Reads never wait for
-/// writes.
+/// Writes use group commit. A loop appends the queued commands as one batch, applies them in order and replies. No
+/// caller gets a reply before its entry is durable and applied. Reads never wait for writes.
 public actor Swarm {
   public nonisolated let name: SwarmName
   public nonisolated let epoch: Epoch
-  /// The agents of this process that answer requests, for the full sync.
+  /// The agents in this process that take part in a full sync.
   public nonisolated let coordinator: SwarmCoordinator
-  /// Those of other hubs, where several serve the swarm.
+  /// The agents of other hubs, if several serve the swarm.
   nonisolated let elsewhere: AgentsElsewhere?
-  /// Whether somebody has deleted it at another hub.
+  /// Whether another hub has deleted the swarm.
   nonisolated let gone = Atomic(false)
   package nonisolated var isGone: Bool { gone.load(ordering: .acquiring) }
   /// The memory entries of this process that are not in the journal.
@@ -20,22 +19,22 @@ public actor Swarm {
 
   let journal: any Journal
   let options: SwarmOptions
-  /// Everything that needs no waiting; changed by ``step(_:)``.
+  /// Only ``step(_:)`` may change it.
   private(set) var machine: SwarmMachine
 
-  /// Taken while a loop is at the queue.
+  /// Taken while the writer loop runs.
   let writing = InFlightGate()
-  /// While that loop waits for more commands: for how many in all.
+  /// Set while the writer loop waits for the queue to reach `count` commands.
   var expected: (count: Int, waiter: Waiter)?
-  /// Taken while a checkpoint is saved, or history let go of.
+  /// Taken while a checkpoint is saved or history is trimmed.
   let saving = InFlightGate()
-  /// Where callers read the past for an answer, and where for what they write: no question holds up a writer.
+  /// Queries and commands have separate replay limits, so that a query never delays a writer.
   let (queryReplays, commandReplays): (ReplaySemaphore, ReplaySemaphore)
-  /// Removes what lies behind the horizon.
+  /// Deletes the entries behind the horizon.
   var trimming: Task<Void, Never>?
-  /// Set for as long as somebody waits for what time alone may bring.
+  /// Set while a waiting caller depends on a deadline.
   var alarm: Alarm
-  /// Follows what other hubs write and say.
+  /// The tasks that follow other hubs' entries and gossip.
   private var following: [Task<Void, Never>] = []
 
   private init(_ machine: SwarmMachine, _ journal: any Journal) {
@@ -49,14 +48,14 @@ public actor Swarm {
     volatileMemory = VolatileMemory(limits: machine.options.volatileMemory)
   }
 
-  /// Opens a swarm: its newest checkpoint, then the entries after it.
+  /// Opens a swarm by loading its newest checkpoint and replaying the later entries.
   ///
-  /// Open it once for each store, and share it. Opened twice on one store it is two swarms that do not hear each other: each shows what the
-  /// other has written only when it writes next, and takes tasks from agents whose signs of life only the other one gets. A swarm that a hub
-  /// of this program serves is `Hub.swarm(_:)`.
+  /// Open a swarm once per store and share the instance. Two instances on one store do not notify each other. Each sees
+  /// the other's writes only when it next writes, and takes tasks away from agents whose heartbeats go to the other.
+  /// For a swarm that a hub in this program serves, use `Hub.swarm(_:)`.
   ///
-  /// `createIfMissing`: whether a name that the store does not know becomes a new, empty swarm.
-  /// - Throws: `.engine` for what the store says; `.corrupt` if an entry or the checkpoint cannot be read.
+  /// - Throws: `.engine` for a store error, such as an unknown name without `createIfMissing`. `.corrupt` if an entry
+  ///   or the checkpoint cannot be read.
   public static func open(
     _ name: SwarmName = .default, in store: any JournalStore, createIfMissing: Bool = true,
     options: SwarmOptions = SwarmOptions()
@@ -76,7 +75,7 @@ public actor Swarm {
     return swarm
   }
 
-  /// Opens the swarm of a name that comes from outside.
+  /// Validates a name and opens that swarm.
   public static func open(
     _ name: String, in store: any JournalStore, createIfMissing: Bool = true, options: SwarmOptions = SwarmOptions()
   ) async throws(SwarmError) -> Swarm {
@@ -100,10 +99,10 @@ public actor Swarm {
     step { $0.consultRules() }
   }
 
-  /// Accepts no more commands, finishes those under way, ends every feed and saves a checkpoint, which may move the
+  /// Stops accepting commands, finishes those in flight, ends every feed and saves a checkpoint, which may move the
   /// horizon. The store stays open.
   ///
-  /// - Throws: `.engine` if the checkpoint could not be saved; nothing is lost by that, the next opening replays more.
+  /// - Throws: `.engine` if the checkpoint could not be saved. No data is lost, but the next open replays more entries.
   public func close() async throws(SwarmError) {
     step { if $0.stopped == nil { $0.stopped = .closed } }
     await writing.over()
@@ -114,7 +113,7 @@ public actor Swarm {
     await elsewhere?.close()
     let saved: Result<Void, SwarmError>
     do throws(SwarmError) { saved = .success(try await saveCheckpoint()) } catch { saved = .failure(error) }
-    // What it has not removed from the disk yet is removed after the next opening.
+    // Trimming resumes after the next open.
     trimming?.cancel()
     await trimming?.value
     try saved.get()
@@ -122,7 +121,7 @@ public actor Swarm {
 
   // MARK: The machine
 
-  /// Has the machine do something now, and sees to what it cannot do itself: to write, and to look again in time.
+  /// Runs `body` on the machine at the current time. Then starts the writer loop and sets the alarm, if needed.
   func step<Result, Failure>(
     _ body: (inout SwarmMachine) throws(Failure) -> Result
   ) throws(Failure) -> Result {
@@ -138,9 +137,8 @@ public actor Swarm {
     return try body(&machine)
   }
 
-  /// Sees to it that what falls due while somebody waits for that does so, though nobody writes.
-  ///
-  /// - Parameter pause: milliseconds until what is due already is tried.
+  /// Sets the alarm for the next deadline that a caller waits for. An overdue one is retried after `pause`
+  /// milliseconds.
   private func armAlarm(after pause: Int64 = 1) {
     let now = machine.instant.wall - machine.lead
     alarm.set(to: machine.nextWakeUp, in: { $0 > now ? $0 - now : pause }) { [weak self] in
@@ -152,13 +150,12 @@ public actor Swarm {
     guard alarm.hear() else { return }
     let hasTicked: Void? = try? await tickIfDue(now: options.wallMilliseconds())
     alarm.finish()
-    // What is still due is on its way by somebody else. An engine that is full or busy has more time.
+    // If a deadline is still due, another task is writing its entry. Back off longer if the engine is full or busy.
     armAlarm(after: hasTicked == nil ? 1_000 : 100)
   }
 }
 
 extension SwarmError {
-  /// Gives an engine's error its place among the swarm's.
   package init(_ error: JournalError) {
     switch error {
     case .corrupt(let revision, let how): self = .corrupt(revision: revision, how)
@@ -171,10 +168,10 @@ extension SwarmError {
 }
 
 extension Swarm {
-  /// The time of the last entry, in milliseconds since 1970: deadlines pass by it, and it never goes back.
+  /// The time of the last entry, in milliseconds since 1970. Deadlines use it, and it never moves backwards.
   package var journalTime: Int64 { machine.core.time }
 
-  /// How many tasks there are in each state, and how many agents have been declared failed.
+  /// The number of tasks in each state, and the number of failed agents.
   package func load() -> (tasks: [(state: TaskState, count: Int)], failedAgents: Int) {
     let counts = machine.core.tasks.counts
     let agents = machine.core.roster.rows.rows

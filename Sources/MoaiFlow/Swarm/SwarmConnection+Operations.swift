@@ -4,8 +4,8 @@ import MoaiCRDT
 // `SwarmOperation`. Do not add to them: define an operation instead.
 
 extension SwarmConnection {
-  /// Sends the operation through ``answer(_:)`` as ``Query/operation(_:)``, so a connection that forwards queries supports
-  /// every operation.
+  /// Sends the operation through ``answer(_:)`` as ``Query/operation(_:)``, so a connection that forwards queries
+  /// supports every operation.
   public func run<Value>(_ operation: SwarmOperation<Value>) async throws(SwarmError) -> Value {
     let erased = AnySwarmOperation(operation.map { .operation(AnyOperationResult($0)) })
     guard case .operation(let result) = try await answer(.operation(erased)), let value = result.value as? Value else {

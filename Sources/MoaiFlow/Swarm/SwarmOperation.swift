@@ -2,11 +2,12 @@ import MoaiCRDT
 
 /// One call to a swarm, such as a claim or a list of questions, that any ``SwarmConnection`` can run.
 ///
-/// An operation describes the call twice in one place: as a state machine that an embedded ``Swarm`` runs, and as the HTTP
-/// request that a client sends to a hub. Connections run operations without knowing them, so a new operation changes no
-/// connection. Both descriptions must produce the same value.
+/// An operation describes the call twice in one place: as a state machine that an embedded ``Swarm`` runs, and as the
+/// HTTP request that a client sends to a hub. Connections run operations without knowing them, so a new operation
+/// changes no connection. Both descriptions must produce the same value.
 ///
-/// You do not create operations. Types such as ``TaskAllocator`` create them and pass them to ``SwarmConnection/run(_:)``.
+/// You do not create operations. Types such as ``TaskAllocator`` create them and pass them to
+/// ``SwarmConnection/run(_:)``.
 public struct SwarmOperation<Value: Sendable>: Sendable {
   /// A hub's decoded response.
   package struct Reply: Sendable {

@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 extension SwarmState {
-  /// Entries and bytes that one page of a replay reads.
+  /// The limits of one page of a replay.
   static let pageEntries = 10_000
   static let pageBytes = 16 << 20
 
@@ -16,7 +16,7 @@ extension SwarmState {
     }
   }
 
-  /// Applies an entry as the journal keeps it.
+  /// Decodes and applies a stored entry.
   mutating func apply(_ stored: JournalEntry) throws(SwarmError) -> Applied {
     apply(
       try stored.entry(after: revision), revision: stored.revision, appendedAt: stored.appendedAt,
@@ -25,7 +25,7 @@ extension SwarmState {
 }
 
 extension Journal {
-  /// The next entries of a replay, up to `limit` at most; none at the end.
+  /// The next page of a replay, up to revision `limit`. It is empty at the end.
   func page(after revision: Revision, upTo limit: Revision = .max) async throws(SwarmError) -> [JournalEntry] {
     do {
       return try await read(
@@ -38,9 +38,9 @@ extension Journal {
 }
 
 extension JournalEntry {
-  /// What the entry says, for whoever has applied everything up to `revision`.
+  /// Decodes the entry, which must directly follow `revision`.
   ///
-  /// - Throws: `.corrupt` if it is not the next one, or cannot be decoded.
+  /// - Throws: `.corrupt` if it does not, or if it cannot be decoded.
   func entry(after revision: Revision) throws(SwarmError) -> Entry {
     guard self.revision == revision + 1 else {
       throw .corrupt(revision: revision + 1, "the journal continues with entry \(self.revision)")
@@ -55,7 +55,7 @@ extension JournalEntry {
 }
 
 extension [UInt8] {
-  /// The hash by which an entry's bytes enter the chain.
+  /// The hash of an entry's payload that goes into the hash chain.
   package var stableHash: UInt64 {
     var hash = StableHash()
     hash.combine(bytes: self)

@@ -1,6 +1,8 @@
 import Synchronization
 
-/// How long somebody is ready to wait, over as many waits as it takes.
+/// One deadline for a sequence of waits, of which only one may be active at a time.
+///
+/// The timer starts at once. The owner must call ``end()``, or the timer's task lives until the deadline.
 final class Timeout: Sendable {
   private struct State {
     var isOver = false
@@ -10,7 +12,7 @@ final class Timeout: Sendable {
 
   private let state = Mutex(State())
 
-  /// - Parameter ended: called when the time is over, unless ``end()`` came first.
+  /// - Parameter ended: called at the deadline, unless ``end()`` was called first.
   init(_ limit: Duration, _ clock: any Clock<Duration>, _ ended: @escaping @Sendable () -> Void = {}) {
     guard limit > .zero else {
       state.withLock { $0.isOver = true }
@@ -35,7 +37,7 @@ final class Timeout: Sendable {
 
   var isOver: Bool { state.withLock { $0.isOver } }
 
-  /// How a wait ends, at the latest when the time is over.
+  /// Suspends until `waiter` ends, and ends it with `.timedOut` at the deadline.
   func ending(of waiter: Waiter) async -> Waiter.Ending {
     let isOver = state.withLock { state in
       state.waiter = waiter
@@ -45,6 +47,6 @@ final class Timeout: Sendable {
     return await waiter.ending()
   }
 
-  /// Nobody waits any more.
+  /// Cancels the timer.
   func end() { state.withLock { $0.timer }?.cancel() }
 }

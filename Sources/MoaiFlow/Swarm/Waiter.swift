@@ -1,10 +1,11 @@
 import Synchronization
 
-/// One wait. What is waited for, its timer and its cancellation race; the first of them decides.
+/// A one-shot wait. The awaited event, the timeout and cancellation race to end it, and the first one wins.
+///
+/// Any thread may call ``end(_:)``, even before the wait has begun.
 final class Waiter: Sendable {
   enum Ending: Sendable {
     case woken
-    /// The time was over.
     case timedOut
     /// The waiting task was cancelled.
     case cancelled
@@ -18,7 +19,7 @@ final class Waiter: Sendable {
 
   private let state = Mutex(State())
 
-  /// Returns false if the wait had ended before.
+  /// Returns false if the wait had already ended.
   @discardableResult
   func end(_ ending: Ending) -> Bool {
     let (isFirst, sleeper) = state.withLock { state -> (Bool, CheckedContinuation<Ending, Never>?) in
@@ -31,7 +32,7 @@ final class Waiter: Sendable {
     return isFirst
   }
 
-  /// How the wait ends, when it does. Called once.
+  /// Suspends until the wait ends. Call it only once.
   func ending() async -> Ending {
     await withTaskCancellationHandler {
       await withCheckedContinuation { continuation in
@@ -47,7 +48,7 @@ final class Waiter: Sendable {
   }
 }
 
-/// Waits for the answers to several commands.
+/// Collects the replies to several commands, and resumes a continuation when all have arrived.
 final class ReplyCollector: Sendable {
   typealias Answers = [Result<Aftermath, SwarmError>]
 
@@ -65,7 +66,7 @@ final class ReplyCollector: Sendable {
     self.continuation = continuation
   }
 
-  /// Each place is filled once.
+  /// Call it exactly once for each index.
   func take(_ answer: Result<Aftermath, SwarmError>, at index: Int) {
     let whole = state.withLock { state -> Answers? in
       state.answers[index] = answer

@@ -3,14 +3,14 @@ import MoaiCRDT
 /// New values for some fields of a task.
 struct TaskChange: Sendable {
   let task: TaskID
-  /// Those of a ``TaskSpecification`` in JSON. Null takes one away.
+  /// Fields of a ``TaskSpecification`` as JSON. Null clears a field.
   let fields: StateObject
-  /// The revision at which the caller has read the task; nil: whatever it says now.
+  /// The revision at which the caller read the task. If nil, the change applies to the current version.
   let since: Revision?
   let agent: AgentID
   let via: AgentID?
 
-  /// Those in which two specifications differ.
+  /// The fields in which two specifications differ.
   static func fields(from old: TaskSpecification, to new: TaskSpecification) -> StateObject {
     let (old, new) = (old.json.objectValue ?? .empty, new.json.objectValue ?? .empty)
     return TaskSpecification.form.names.filter { old[$0] != new[$0] }.reduce(.empty) { fields, name in
@@ -21,13 +21,13 @@ struct TaskChange: Sendable {
   fileprivate func changing(_ old: TaskSpecification) throws(SwarmError) -> TaskSpecification {
     var object = old.json.objectValue ?? .empty
     for field in fields.fields {
-      // A payload may be null; of anything else that is none.
+      // Null is a valid payload. It clears any other field.
       object =
         field.value.isNull && field.name != "payload"
         ? object.removing(field.name) : object.setting(field.name, to: field.value)
     }
     var new = try TaskSpecification(fields: object)
-    // JSON has only the tags that this program knows.
+    // Keep the tagged fields that this version does not know, which the JSON form omits.
     if !old.tagged.isEmpty {
       new.tagged.keep(old.tagged, except: try TaskSpecification(fields: old.json.objectValue ?? .empty).tagged)
     }
@@ -41,7 +41,7 @@ struct ChangeTaskOperation: LocalOperation {
   private let id: CommandID
   private let hash: UInt64
   private var attempt = 0
-  /// How often a task may change between looking and writing. Raising it lets the caller wait longer where it always does.
+  /// The maximum number of retries after a concurrent change. Raising it delays the error for a contended task.
   private static let attempts = 16
 
   var agent: AgentID? { asked.agent }
@@ -69,7 +69,7 @@ struct ChangeTaskOperation: LocalOperation {
       return now.record.revision == earlier.revision || earlier.revision < swarm.horizon
         ? .done(now)
         : .find { [task = asked.task] journal async throws(SwarmError) in
-          // It is told what it did, and not what others have made of the task since.
+          // A retry gets the task as its own change left it, without later changes.
           let then = try await SwarmState.kept(by: journal, at: earlier.revision)
           return then?.tasks[task].map { TaskStatus(id: task, record: $0) } ?? now
         }
@@ -84,7 +84,7 @@ struct ChangeTaskOperation: LocalOperation {
         command: .task(command, swarm.epoch)))
   }
 
-  /// Nil: it has changed since this looked at it, so it looks again.
+  /// Returns nil if the task changed concurrently and the operation should retry.
   private mutating func status(
     after outcome: Outcome, in swarm: SwarmMachine
   ) throws(SwarmError) -> TaskStatus? {
@@ -101,7 +101,7 @@ struct ChangeTaskOperation: LocalOperation {
 }
 
 extension TaskStatus {
-  /// What the task says now: a pause before the next attempt is a time before which nobody gets it.
+  /// The specification with any retry delay as its `notBefore`.
   var current: TaskSpecification {
     var current = specification
     current.notBefore = record.notBefore

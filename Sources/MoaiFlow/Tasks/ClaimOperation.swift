@@ -1,25 +1,25 @@
 import MoaiCRDT
 
-/// Takes tasks that an agent can do (rule §9.2), and waits for some if there are none: it is woken, it does not ask again.
+/// Claims tasks that an agent can do (rule §9.2), and waits without polling if there are none.
 ///
-/// A claim that finds nothing costs no entry. Repeated under its id it is answered the leases that it took then.
+/// A claim with no candidate costs no entry. A retry with the same ID returns the original leases.
 struct ClaimOperation: LocalOperation {
   private let request: Request
   private let command: TaskCommand
   private let lease: Int64
   private let hash: UInt64
   private let id: CommandID
-  /// An attempt that found nothing is an outcome of its own, so the next one takes an id of its own.
+  /// An empty attempt is recorded as an outcome, so each attempt needs its own command ID.
   private var attempt = 0
   private var hasWaited = false
   private var mayTick = true
-  /// When an entry found nothing although tasks are ready: others have their files.
+  /// The revision of the last attempt that found nothing, although tasks were ready, because their files were reserved.
   private var vainAt: Revision = -1
 
   static let isCancellable = true
   var agent: AgentID? { request.author }
 
-  /// - Throws: `.invalid` for a count or a lease that is out of its bounds.
+  /// - Throws: `.invalid` if the count or the lease duration is out of range.
   init(_ count: Int, leaseMilliseconds: Int64, as agent: AgentID, via: AgentID?, id: CommandID) throws(SwarmError) {
     command = .claim(count: count, leaseMilliseconds: leaseMilliseconds)
     try command.check()
@@ -36,7 +36,7 @@ struct ClaimOperation: LocalOperation {
     case .begun, .read: break
     case .woken: (hasWaited, mayTick) = (true, true)
     case .applied(let aftermath):
-      // Of a tick nothing is expected but that time passes.
+      // A tick only advances journal time.
       if case .journal = aftermath.outcome.result { break }
       if let taken = try leases(of: aftermath.outcome, in: swarm) {
         swarm.idle.remove(agent)
@@ -45,9 +45,9 @@ struct ClaimOperation: LocalOperation {
       vainAt = aftermath.outcome.revision
       attempt += 1
     case .failed(let error):
-      // It may have been woken in place of others.
+      // Pass on the wake-up that this caller may have consumed.
       swarm.wakeClaimers()
-      // It may speak of a tick, and the claim be in the journal.
+      // The error may be the tick's, while an earlier attempt to claim is in the journal.
       throw swarm.answer(to: id.attempt(attempt), by: agent, after: error)
     case .timedOut:
       swarm.idle.add(agent, at: swarm.instant.monotonic)
@@ -64,7 +64,7 @@ struct ClaimOperation: LocalOperation {
       mayTick = false
       return .append(tick)
     }
-    // Who asks is heard, and recovers before its entry; who was declared failed while it waited has to speak again.
+    // A new call recovers a failed agent. An agent that was declared failed while it waited must call again.
     if !hasWaited || swarm.core.roster[agent]?.failure == nil, swarm.lastClaimableAt > vainAt,
       swarm.core.hasTask(for: agent)
     {
@@ -75,17 +75,17 @@ struct ClaimOperation: LocalOperation {
     return .wait(.init(key: .tasks) { core, _ in core.roster[agent]?.failure == nil && core.hasTask(for: agent) })
   }
 
-  /// Nil: that attempt found nothing.
+  /// Returns nil if the attempt found nothing.
   private func leases(of outcome: Outcome, in swarm: SwarmMachine) throws(SwarmError) -> OperationStep<[Lease]>? {
     switch outcome.result {
     case .refused(let refusal): throw .refused(refusal)
     case .task(.claimed(let claimed)) where claimed.isEmpty: return nil
     case .task(.claimed(let claimed)):
       let (epoch, milliseconds) = (swarm.epoch(of: outcome.revision), lease)
-      // Only their records: whoever holds the table has the next entry copy it.
+      // Capture only the records. Holding the table would make the next entry copy it.
       let records = claimed.map { swarm.core.tasks[$0.task] }
       let now = zip(claimed, records).map { Lease($0, $1, outcome.revision, epoch, milliseconds) }
-      // Of a claim that is repeated, a task may have ended long ago.
+      // On a retry, a task may have ended long ago, so that only the journal has its record.
       if records.allSatisfy({ $0 != nil }) || outcome.revision < swarm.horizon { return .done(now) }
       return .find { journal async throws(SwarmError) in
         guard let past = try await SwarmState.kept(by: journal, at: outcome.revision) else { return now }
