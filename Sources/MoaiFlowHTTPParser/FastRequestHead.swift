@@ -2,9 +2,10 @@ package import HTTPTypes
 
 /// An HTTP/1.1 request head in the form that most clients write, parsed without SwiftNIO.
 ///
-/// This parser rejects nothing. It reports anything unusual, valid or not, as ``Result/unsupported``, and the caller must then
-/// give the rest of the connection to SwiftNIO's parser. Whenever it does return a head, SwiftNIO would parse the same head
-/// and end the request at the same byte. Otherwise a client could smuggle a request. The fuzz target `http` checks this.
+/// This parser rejects nothing. It reports anything unusual, valid or not, as ``Result/unsupported``, and the caller
+/// must then give the rest of the connection to SwiftNIO's parser. Whenever it does return a head, SwiftNIO would parse
+/// the same head and end the request at the same byte. Otherwise a client could smuggle a request. The fuzz target
+/// `http` checks this.
 package struct FastRequestHead: Sendable {
   package enum Result {
     case head(FastRequestHead)
@@ -37,7 +38,6 @@ package struct FastRequestHead: Sendable {
   }
 }
 
-/// Reads a head from its beginning to its end.
 private struct Reader {
   enum Obstacle: Error {
     case end
@@ -95,7 +95,7 @@ private struct Reader {
     return bytes[place]
   }
 
-  /// Takes bytes as long as they fit, at least one, and the one behind them, which must be `end`.
+  /// Consumes one or more bytes that satisfy `fits`, and the next byte, which must be `end`.
   private mutating func take(
     until end: UInt8, _ fits: (UInt8) -> Bool
   ) throws(Obstacle) -> UnsafeRawBufferPointer {
@@ -125,7 +125,7 @@ private struct Reader {
     }
   }
 
-  /// A path, and perhaps a query. Whole URLs are left to the parser.
+  /// A path with an optional query. Absolute URLs are left to SwiftNIO.
   private mutating func target() throws(Obstacle) -> (path: String, query: String?) {
     guard try byte() == UInt8(ascii: "/") else { throw .unsupported }
     let target = try take(until: Reader.space, Reader.isInTarget)
@@ -143,7 +143,7 @@ private struct Reader {
     return name
   }
 
-  /// What stands behind the colon, without the blanks around it.
+  /// The field value, without surrounding whitespace.
   private mutating func value() throws(Obstacle) -> UnsafeRawBufferPointer {
     while Reader.isBlank(try byte()) { place += 1 }
     let start = place
@@ -167,7 +167,7 @@ private struct Reader {
     }
   }
 
-  /// What RFC 3986 lets stand in a path and a query.
+  /// The characters that RFC 3986 allows in a path and a query.
   private static func isInTarget(_ byte: UInt8) -> Bool {
     switch byte {
     case 0x21, 0x24...0x3B, 0x3D, 0x3F...0x5A, 0x5F, 0x61...0x7A, 0x7E: true

@@ -1,5 +1,5 @@
-/// The pauses between attempts: twice as long each time, up to a limit, each cut by chance ("full jitter": all clients of
-/// a hub that restarts come back spread over the pause).
+/// Retry delays that double up to a limit. Each is scaled by a random factor between 0.1 and 1 (jitter), so that the
+/// clients of a restarted hub do not all reconnect at once.
 struct ExponentialBackoff {
   private let longest: Duration
   private var current: Duration
@@ -16,7 +16,7 @@ struct ExponentialBackoff {
     return current * Double.random(in: 0.1...1)
   }
 
-  /// An attempt got through.
+  /// Call it after a successful attempt.
   mutating func reset() {
     current = first
   }

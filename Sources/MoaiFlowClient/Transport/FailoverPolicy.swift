@@ -1,16 +1,17 @@
-/// Whom of several hubs a request asks next, and when, after one of them has not answered it.
+/// Decides which hub a failed request tries next, and when.
 ///
-/// A value: it is told what each one said, and when.
+/// Every hub is tried once without delay. After that, retries back off and honor `Retry-After` until the retry timeout.
+/// The policy does no I/O. Create one per request, and report each failure to it.
 struct FailoverPolicy {
   private let hubs: [String]
   private let patience: Duration
   private var pauses: ExponentialBackoff
   private var failures = 0
-  /// When the patience is over, which begins with the first failure.
+  /// When the retry timeout expires. It starts at the first failure.
   private var end: ContinuousClock.Instant?
-  /// Until when each one wants to be left alone.
+  /// The end of each hub's `Retry-After` delay.
   private var rests: [String: ContinuousClock.Instant] = [:]
-  /// Those that last said themselves that they take longer than anybody waits.
+  /// The hubs whose own last `Retry-After` was at least as long as the retry timeout.
   private var hopeless: Set<String> = []
 
   init(_ hubs: [String], _ options: HubClientOptions) {
@@ -19,16 +20,17 @@ struct FailoverPolicy {
     pauses = ExponentialBackoff(options)
   }
 
-  /// The hubs behind one in the list, and this one at last; one that has moved is the only one.
+  /// The hubs after `hub` in cyclic order, ending with `hub`. A hub that has moved, and is not listed, is returned
+  /// alone.
   static func others(than hub: String, of hubs: [String]) -> [String] {
     hubs.firstIndex(of: hub).map { Array(hubs[($0 + 1)...] + hubs[...$0]) } ?? [hub]
   }
 
+  /// Records a failure. Returns the next attempt, or nil if the request should give up.
+  ///
   /// - Parameters:
-  ///   - failed: the hub that was asked.
-  ///   - pause: after which it wants to be asked again.
-  ///   - isOwnWord: whether the hub itself says so, and not what stands before it.
-  /// - Returns: nil: it is time to give up.
+  ///   - pause: the response's `Retry-After`.
+  ///   - isOwnWord: true if the hub itself responded, and not a proxy.
   mutating func next(
     after failed: String, pause: Duration?, isOwnWord: Bool, now: ContinuousClock.Instant
   ) -> (hub: String, time: ContinuousClock.Instant)? {
@@ -38,13 +40,13 @@ struct FailoverPolicy {
     rests[failed] = now + (pause ?? .zero)
     if isOwnWord, pause ?? .zero >= patience { hopeless.insert(failed) } else { hopeless.remove(failed) }
     let others = FailoverPolicy.others(than: failed, of: hubs)
-    // Whatever the first one says, the next may have time, and a line to its servers.
+    // Whatever one hub reports, the next may be less busy or able to reach its servers.
     if failures < hubs.count { return (others.first ?? failed, now) }
     guard now < end, hopeless.count < hubs.count else { return nil }
     let soon = now + pauses.next()
     func time(_ hub: String) -> ContinuousClock.Instant { max(soon, rests[hub] ?? soon) }
     let hub = others.min { time($0) < time($1) } ?? failed
-    // The last pause ends with the patience, so that it is used whole.
+    // Cut the last delay short, so that the final attempt happens at the timeout.
     return (hub, min(time(hub), end))
   }
 }

@@ -2,19 +2,19 @@ import MoaiFlow
 
 typealias HubMethod = RemoteRequest.Method
 
-/// A request as it goes to the hub, whatever it takes.
+/// An HTTP request to a hub. It stays the same across retries.
 struct HubCall: Sendable {
   let method: HubMethod
-  /// The segments of the path, not encoded.
+  /// The segments of the path, not percent-encoded.
   let path: [String]
-  /// Those without a value are left out.
+  /// Items without a value are omitted.
   let query: [(name: String, value: String?)]
   let body: StateValue?
-  /// How much longer than others it may take.
+  /// Extra time that is added to the request timeout.
   let wait: Duration
-  /// Whether a hub begins nothing for a caller who has gone.
+  /// Whether the hub takes nothing for a caller that has disconnected.
   let isCancellable: Bool
-  /// Fields that every answer of a hub to this has. What lacks one of them, somebody else has said.
+  /// Fields that the hub's response always has. A response that lacks one came from another server.
   let marks: [String]
 
   init(
@@ -30,24 +30,22 @@ struct HubCall: Sendable {
     self.marks = marks
   }
 
-  /// What it means that no hub says what became of it: a question changes nothing, whoever got it.
+  /// The error for a request without a response. A GET changes nothing, so its outcome is never unknown.
   func unanswered(_ why: String) -> SwarmError { method == .get ? .unreachable(why) : .outcomeUnknown(why) }
 
-  /// What a caller hears who was cancelled.
-  ///
-  /// - Parameter doubt: why an attempt may have done what was asked for; nil: none may.
+  /// The error for a cancelled caller. `doubt` says why an attempt may have taken effect, or is nil if none can have.
   func cancelled(after doubt: String?) -> SwarmError {
     if let doubt, !isCancellable { .outcomeUnknown(doubt) } else { .cancelled }
   }
 
-  /// The path and query as they stand in a request line.
+  /// The path and query for the request line.
   var target: String {
     let items = query.compactMap { item in item.value.map { "\(item.name)=\(HubCall.encoded($0))" } }
     let path = path.map { "/" + HubCall.encoded($0) }.joined()
     return items.isEmpty ? path : path + "?" + items.joined(separator: "&")
   }
 
-  /// RFC 3986: everything but the unreserved characters.
+  /// Percent-encodes everything except the unreserved characters of RFC 3986.
   private static func encoded(_ text: String) -> String {
     var encoded = ""
     for byte in text.utf8 {
@@ -64,14 +62,14 @@ struct HubCall: Sendable {
   }
 }
 
-/// What the hub answered.
+/// A successful response from a hub.
 struct HubSuccess: Sendable {
   let status: Int
   let fields: WireObject
-  /// The address that answered.
+  /// The address that responded.
   let place: String
 
-  /// Reads the answer's fields; what this version cannot read is a failure of the engine.
+  /// Decodes the response. A decoding error is reported as an engine failure.
   @inline(never)  // Tools/async-frames
   func reading<Result>(_ read: (WireObject) throws -> Result) throws(SwarmError) -> Result {
     do {

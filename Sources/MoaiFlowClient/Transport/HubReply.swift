@@ -4,29 +4,27 @@ import MoaiFlow
 import NIOCore
 import NIOHTTP1
 
-/// What comes back for a request, whoever sent it: the hub itself, or something between.
+/// A response, classified by whether it came from the hub or from an intermediary.
 ///
-/// Only what the hub says counts as its answer. A proxy whose hub restarts says 502 with a page of its own; a gateway that wants
-/// a log-in says 200 with one; and one that has mistaken the way brings another service's JSON.
+/// The status alone does not tell. A proxy sends its own 502 page while the hub restarts, a login gateway sends a page
+/// with 200, and a misconfigured proxy sends another service's JSON.
 enum HubReply {
   case answer(HubSuccess)
   case problem(HubProblem)
-  /// Something before the hub says that it is away, or that there is too much to do: it passes.
+  /// A transient failure: a proxy reports that the hub is down or overloaded, or the response was truncated.
   case away(String, retryAfter: Duration?)
-  /// It is no hub that answers. That does not pass by waiting.
+  /// The server is not a hub. Retrying does not help.
   case stranger(SwarmError)
 
   private static let json = JSONParser(
     limits: JSONLimits(bytes: HubReply.answerBytes, depth: 160, elements: HubReply.answerValues))
-  /// Bytes of an answer at most.
+  /// The maximum size of a response.
   static let answerBytes = 64 << 20
-  /// JSON values of an answer at most: more than a page of 4 MiB, as much of an entry's rest and one value beyond can have, with two
-  /// bytes for each.
+  /// The maximum number of JSON values in a response. At two bytes per value, it covers a 4 MiB page, as much again for
+  /// the rest of an entry, and one more value.
   private static let answerValues = 5_000_000
 
-  /// - Parameters:
-  ///   - place: the address that is configured.
-  ///   - call: what was asked for there.
+  /// - Parameter place: the configured address to which `call` was sent.
   init(_ head: HubReplyHead, _ body: ByteBuffer, at place: String, _ call: HubCall) {
     let parsed = head.isJSON ? try? body.withUnsafeReadableBytes { try HubReply.json.parse($0) } : nil
     if let parsed, let fields = try? WireObject(answer: parsed) {
@@ -40,7 +38,7 @@ enum HubReply {
       }
     }
     if parsed == nil, head.isJSON, 200..<300 ~= head.status {
-      // Whoever went away in the middle of it is asked again.
+      // The server disconnected in the middle of the body, so retry.
       self = .away("the answer of \(place) is cut off: its \(body.readableBytes) bytes are not JSON", retryAfter: nil)
       return
     }
@@ -48,7 +46,7 @@ enum HubReply {
       foreign: head, String(decoding: body.readableBytesView.prefix(4_096), as: UTF8.self), at: place, call.target)
   }
 
-  /// Of an answer that is not the hub's.
+  /// Classifies a response that did not come from a hub.
   init(foreign head: HubReplyHead, _ page: String, at place: String, _ target: String) {
     let said = "\(head.status)\(head.server.map { " (\($0))" } ?? "")"
     if 300..<400 ~= head.status, let location = head.location {
@@ -63,20 +61,20 @@ enum HubReply {
     }
   }
 
-  /// Of what gateways say themselves: too early, too much, or their server fails. 501, 505 and 511 (a network that wants a
-  /// log-in) stay.
+  /// Whether a gateway's status is transient: a timeout, too early, too many requests or a server error. 501, 505 and
+  /// 511 (a captive portal) are permanent.
   private static func isPassing(_ status: Int) -> Bool {
     [408, 425, 429].contains(status) || status >= 500 && ![501, 505, 511].contains(status)
   }
 
-  /// A redirect is not followed: the token would be lost on the way, and a POST would arrive as a GET.
+  /// Redirects are not followed, because the token would be dropped and a POST would become a GET.
   private static func redirect(from place: String, to location: String, _ target: String) -> String {
     let whole = URL(string: location, relativeTo: URL(string: place + target))?.absoluteString ?? location
     guard whole.hasSuffix(target) else { return "\(place) points to \(whole), which is not the address of a hub" }
     return "\(place) points to \(whole.dropLast(target.count)); use that as the hub's address"
   }
 
-  /// What a page calls itself, in one line.
+  /// An HTML page's title, on one line.
   private static func title(of page: String) -> String? {
     guard let start = page.range(of: "<title", options: .caseInsensitive),
       let open = page[start.upperBound...].firstIndex(of: ">"),
@@ -87,10 +85,10 @@ enum HubReply {
   }
 }
 
-/// What a client heeds of an answer's head.
+/// The parts of a response head that the client uses.
 struct HubReplyHead {
   let status: Int
-  /// Without parameters, in lower case.
+  /// The media type in lower case, without parameters.
   let type: String
   let location: String?
   let server: String?
@@ -109,9 +107,9 @@ struct HubReplyHead {
 
   var isJSON: Bool { type == "application/json" || type == "application/problem+json" }
 
-  /// `Retry-After`: seconds, or a date (RFC 9110, section 10.2.3).
+  /// Parses `Retry-After`, which is seconds or a date (RFC 9110, section 10.2.3).
   ///
-  /// - Parameter now: by the clock of who says so, which may not be ours.
+  /// - Parameter now: the server's time, which may differ from the client's.
   static func pause(_ field: String, now: Date) -> Duration? {
     let field = field.trimmingCharacters(in: .whitespaces)
     if !field.isEmpty, field.utf8.allSatisfy({ 0x30...0x39 ~= $0 }) {
@@ -120,10 +118,10 @@ struct HubReplyHead {
     return date(field).map { .seconds(min(max(0, $0.timeIntervalSince(now)), Double(longestPause))) }
   }
 
-  /// Seconds in a year: nobody waits longer, and nothing overflows.
+  /// One year in seconds. The cap prevents overflow.
   private static let longestPause: Int64 = 31_536_000
 
-  /// The three forms that a recipient has to know (section 5.6.7).
+  /// Parses the three date formats that a recipient must accept (section 5.6.7).
   private static func date(_ text: String) -> Date? {
     let formatter = DateFormatter()
     formatter.locale = Locale(identifier: "en_US_POSIX")

@@ -7,28 +7,31 @@ import NIOHTTP1
 import NIOPosix
 import Synchronization
 
-/// Gets requests to a hub and answers back, over lost connections and restarts.
+/// Sends requests to a hub, with retries and failover across lost connections and restarts.
+///
+/// A request may be sent several times, so a write must have an idempotency key or use ``once(_:)``. If the transport
+/// gives up after an attempt that may have taken effect, it throws `.outcomeUnknown`.
 final class HubTransport: Sendable {
-  /// Connections to the hub at once: each stream keeps one for itself.
+  /// The limit of concurrent connections to a hub. Each stream occupies one.
   private static let connections = 1_024
 
   let options: HubClientOptions
   private struct Place {
     var url: String
-    /// By which the hub knows itself; nil: whoever answers there is meant.
+    /// The expected hub's ID. Nil accepts any hub at the address.
     var hub: String?
   }
 
   private let place: Mutex<Place>
-  /// Hubs that serve one swarm together; the next is asked where one does not answer.
+  /// The addresses of the hubs that serve the swarm, in failover order.
   private let bases: [String]
-  /// Whose hub is looked for where it does not answer.
+  /// The data folder in which to look up the hub's new address after a failure.
   private let folder: String?
   private let token: String?
   /// For requests, each of which has its own deadline.
   private let requests: HTTPClient
-  /// For streams, which have none, and are dead when nothing comes; and for what is sent once only. Each takes a connection of its
-  /// own, because one that was kept may have been closed at the other end a moment ago.
+  /// For streams, which have only a read timeout, and for requests that are never retried. It does not reuse
+  /// connections, because the server may just have closed an idle one.
   private let streams: HTTPClient
   private let sent = Atomic(0)
   private let received = Atomic(0)
@@ -61,9 +64,7 @@ final class HubTransport: Sendable {
 
   private var base: String { place.withLock { $0.url } }
 
-  /// Goes on at another hub where `failed` did not answer: at `next`, or at that which serves the folder by now.
-  ///
-  /// - Parameter next: nil: the one behind it in the list.
+  /// Fails over to `next`, which defaults to the following hub in the list, or to the hub that now serves the folder.
   private func relocate(from failed: String, to next: String? = nil) async {
     let next = next ?? FailoverPolicy.others(than: failed, of: bases).first ?? failed
     place.withLock { if $0.url == failed { $0.url = next } }
@@ -77,13 +78,13 @@ final class HubTransport: Sendable {
 
   func newID() -> CommandID { .random() }
 
-  /// Asks something that changes nothing.
+  /// Sends a request that changes nothing.
   @inline(never)  // Tools/async-frames
   func read(_ call: HubCall) async throws(SwarmError) -> HubSuccess {
     try await perform(call, headers: []).get()
   }
 
-  /// Asks for one key or replica; nil: there is none.
+  /// Reads one key or replica. Returns nil if it does not exist.
   @inline(never)  // Tools/async-frames
   func find(_ call: HubCall) async throws(SwarmError) -> HubSuccess? {
     switch try await perform(call, headers: []) {
@@ -93,14 +94,14 @@ final class HubTransport: Sendable {
     }
   }
 
-  /// Asks for something that is done once, however often it is sent: under the id.
+  /// Sends a write with `id` as its idempotency key, so that retries apply it only once.
   @inline(never)  // Tools/async-frames
   func write(_ call: HubCall, id: CommandID) async throws(SwarmError) -> HubSuccess {
     try await perform(call, headers: [("Idempotency-Key", id.description)]).get()
   }
 
-  /// Asks for something once: the caller looks himself whether it was done, if the answer is lost. Where a hub surely did nothing, the next
-  /// one is asked.
+  /// Sends a request that is unsafe to retry. If the response is lost, the caller must check whether it took effect. It
+  /// fails over only if the hub certainly did nothing.
   func once(_ call: HubCall) async throws(SwarmError) -> HubSuccess {
     var asked: Set<String> = []
     while true {
@@ -120,9 +121,9 @@ final class HubTransport: Sendable {
     }
   }
 
-  /// Writes an answer that is a file, as it comes.
+  /// Streams a response body to a file.
   func download(_ call: HubCall, to file: FileHandle) async throws {
-    // The hub says nothing before its copy is complete.
+    // The hub sends nothing until its copy is complete.
     let client = HubTransport.client(silence: max(options.silence, .seconds(600)))
     defer { client.shutdown { _ in } }
     var asked: Set<String> = []
@@ -133,21 +134,21 @@ final class HubTransport: Sendable {
         body = try await open(call, [], of: "application/vnd.sqlite3", by: client)
         break
       } catch {
-        // It goes on at the next hub, if there is one.
+        // Try the next hub, if there is one.
         guard case .unreachable = error, !asked.contains(base) else { throw error }
       }
     }
     for try await part in body { try file.write(contentsOf: Data(part.readableBytesView)) }
   }
 
-  /// - Throws: when every hub has failed once, and the patience is over, or the calling task is cancelled: `.outcomeUnknown` if any attempt may
-  ///   have done what was asked for.
+  /// - Throws: on cancellation, or when all hubs were tried and the retry timeout expired. The error is
+  ///   `.outcomeUnknown` if any attempt may have taken effect.
   func perform(
     _ call: HubCall, headers: [(String, String)]
   ) async throws(SwarmError) -> Result<HubSuccess, HubProblem> {
     var turns = FailoverPolicy(bases, options)
     var wasCut = false
-    /// Why an attempt may have done what was asked for; nil: none may.
+    /// Why an attempt may have taken effect. Nil if none can have.
     var doubt: String?
     while true {
       if Task.isCancelled { throw call.cancelled(after: doubt) }
@@ -169,7 +170,7 @@ final class HubTransport: Sendable {
         failure = call.unanswered(why)
         pause = retryAfter
       case .cut(let why) where !wasCut:
-        // A connection that was kept may have been closed while nobody used it, which is no failure.
+        // The server may have closed an idle pooled connection. Retry once without counting a failure.
         wasCut = true
         doubt = doubt ?? call.unanswered(why).doubt
         continue
@@ -186,14 +187,14 @@ final class HubTransport: Sendable {
     }
   }
 
-  /// What a hub answers to a request that is meant for another one.
+  /// The error code for a request that was meant for another hub.
   private static let misdirected = "misdirected"
 
   private enum Attempt {
     case reply(HubReply)
-    /// The hub may have got the request.
+    /// The hub may have received the request.
     case lost(String)
-    /// The same: the connection ended before anything came back.
+    /// Like `lost`, because the connection closed.
     case cut(String)
     case unreached(String)
   }
@@ -221,7 +222,7 @@ final class HubTransport: Sendable {
     } catch let error as HTTPClientError where error == .remoteConnectionClosed {
       return .cut("\(base) closed the connection")
     } catch let error as ChannelError where [.ioOnClosedChannel, .alreadyClosed, .eof].contains(error) {
-      // It was closed in the moment in which the request was written.
+      // The connection closed just as the request was written.
       return .cut("\(base) closed the connection")
     } catch let error as HTTPClientError where error == .connectTimeout {
       return .unreached("no server answers at \(base)")
@@ -242,14 +243,12 @@ final class HubTransport: Sendable {
 
   fileprivate static let distrust = "this machine does not trust the certificate of"
 
-  /// Keeps a second between two requests that wait for the same thing: some hubs, or what stands before them, answer at once that it has not
-  /// come.
+  /// Keeps long polls at least a second apart, because some hubs and proxies respond at once instead of waiting.
   func rest(after begun: ContinuousClock.Instant, until end: ContinuousClock.Instant) async {
     try? await Task.sleep(until: min(begun + .seconds(1), end), clock: .continuous)
   }
 
-  /// All of an answer's body. A large one may take longer than an attempt, as long as it goes on coming: a line on which nothing comes for
-  /// that time is dead.
+  /// Reads a whole response body. It may take longer than the request timeout, unless no data arrives for that long.
   private func collect(_ body: HTTPClientResponse.Body) async throws -> ByteBuffer {
     let watch = ReadTimeout()
     let reading = Task {
@@ -283,16 +282,16 @@ final class HubTransport: Sendable {
 
   // MARK: Streams
 
-  /// Opens a stream of events, once.
+  /// Makes one attempt to open an event stream.
   ///
-  /// - Throws: `.unreachable` and other passing errors after which it may be tried again; what will not pass otherwise.
+  /// - Throws: `.unreachable` or another transient error if the caller may retry, and otherwise a permanent error.
   func open(_ call: HubCall, lastEventID: String?) async throws(SwarmError) -> HTTPClientResponse.Body {
     var headers = [("Accept", "text/event-stream")]
     if let lastEventID { headers.append(("Last-Event-ID", lastEventID)) }
     return try await open(call, headers, of: "text/event-stream", by: streams)
   }
 
-  /// Opens an answer of a type that is read as it comes. Where none comes, the next hub is asked the next time.
+  /// Opens a streaming response of a media type. If the hub is unreachable, the next call goes to the next hub.
   private func open(
     _ call: HubCall, _ headers: [(String, String)], of type: String, by client: HTTPClient
   ) async throws(SwarmError) -> HTTPClientResponse.Body {
@@ -315,9 +314,9 @@ final class HubTransport: Sendable {
 }
 
 extension HubTransport {
-  /// Reads on only if the answer is the hub's, and of a type.
+  /// Checks that a response is a 200 with the expected media type.
   ///
-  /// - Throws: `.unreachable` for what passes, and what the hub says otherwise.
+  /// - Throws: `.unreachable` for a transient failure, and otherwise the hub's error.
   private static func requireOwn(
     _ response: HTTPClientResponse, of type: String, at place: String, _ call: HubCall
   ) async throws {
@@ -351,7 +350,7 @@ extension Result<HubSuccess, HubProblem> {
 }
 
 extension Error {
-  /// Whether the server's certificate was refused. The library that speaks TLS stands behind another one, so its errors have no type here.
+  /// Whether certificate validation failed. NIOSSL is only a transitive dependency, so its errors are matched by name.
   fileprivate var isDistrust: Bool {
     let name = String(reflecting: type(of: self as any Error))
     return name.hasPrefix("NIOSSL.")
@@ -360,7 +359,7 @@ extension Error {
 }
 
 extension SwarmError {
-  /// What a person should know who waited for it.
+  /// Adds the retry time and a hint to an `.unreachable` error.
   fileprivate func afterTrying(for patience: Duration) -> SwarmError {
     guard case .unreachable(let why) = self, patience > .zero, !why.hasPrefix(HubTransport.distrust) else {
       return self
@@ -368,10 +367,10 @@ extension SwarmError {
     return .unreachable("\(why); the client tried for \(patience); is 'moai-flow serve' running there?")
   }
 
-  /// Why it may have been done; nil: it surely was not.
+  /// Why the request may have taken effect. Nil if it certainly did not.
   fileprivate var doubt: String? { if case .outcomeUnknown(let why) = self { why } else { nil } }
 
-  /// What the last attempt failed with, as the caller has to hear it after earlier ones: it says nothing of what those did.
+  /// Turns the last attempt's error into `.outcomeUnknown` if an earlier attempt may have taken effect.
   fileprivate func after(_ doubt: String?) -> SwarmError {
     guard let doubt, self.doubt == nil else { return self }
     return .outcomeUnknown("\(doubt); after that: \(self)")

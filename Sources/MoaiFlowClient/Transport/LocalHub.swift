@@ -10,9 +10,9 @@ package import MoaiFlow
 
 /// A swarm of the hub that serves a data folder on this machine, called over a plain blocking socket.
 ///
-/// Hooks run on every tool call, and starting the HTTP client would take longer than all their other work. This connection
-/// handles only operations that do not wait, and only when the hub responds normally. Everything else
-/// goes to the regular client.
+/// Hooks run on every tool call, and starting the HTTP client would take longer than all their other work. This
+/// connection handles only operations that do not wait, and only when the hub responds normally. Everything else goes
+/// to the regular client.
 package struct LocalHub: ForwardingConnection {
   /// The largest response that is read, in bytes.
   private static let longest = 4 << 20
@@ -84,9 +84,9 @@ package struct LocalHub: ForwardingConnection {
     return fields.optional("code") == nil ? nil : .problem(HubProblem(status: status, fields, retryAfter: nil))
   }
 
-  /// What the hub sends until it closes the connection.
+  /// Sends a request and reads until the hub closes the connection.
   private func exchange(_ request: [UInt8]) -> [UInt8]? {
-    // A hub that closes the connection at once must not end this process by a signal.
+    // Suppress SIGPIPE, which would kill this process if the hub closed the connection at once.
     #if canImport(Glibc)
       let (descriptor, quietly) = (socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0), Int32(MSG_NOSIGNAL))
     #else

@@ -2,17 +2,17 @@ import AsyncHTTPClient
 import NIOCore
 import Synchronization
 
-/// Notices that an answer has stopped to come.
+/// Detects a stalled response body. Call ``notePart()`` for each chunk, and ``end()`` when the body is complete.
 ///
-/// Nearly all answers are whole before the first look, so that one costs no more than the wish for it.
+/// Most responses are complete before the first check, so they only pay for scheduling one timer.
 final class ReadTimeout: Sendable {
   private let parts = Atomic(0)
-  /// Nil: it has ended.
+  /// The outer optional is nil after ``end()``.
   private let next = Mutex<Scheduled<Void>??>(.some(nil))
 
   func notePart() { parts.wrappingAdd(1, ordering: .relaxed) }
 
-  /// - Parameter isDead: is called once nothing has come for that long, or up to twice as long.
+  /// - Parameter isDead: called after no data has arrived for between one and two times `limit`.
   func begin(limit: TimeAmount, isDead: @escaping @Sendable () -> Void) {
     let look = HTTPClient.defaultEventLoopGroup.any().scheduleTask(in: limit) { [self] in
       if parts.exchange(0, ordering: .relaxed) == 0 { isDead() } else { begin(limit: limit, isDead: isDead) }

@@ -2,16 +2,16 @@ import HTTPTypes
 import NIOCore
 import NIOHTTPTypes
 
-/// Bounds how long a request may take to arrive, and how much of one that was answered already is still read.
+/// Limits how long a request body may take to arrive, and how much of it is read after an early response.
 ///
-/// Requests that arrive in one piece cost no timer. ``IdleTimeoutHandler`` bounds the time for a request's head.
+/// A request that arrives in one read needs no timer. ``IdleTimeoutHandler`` limits the time for a request's head.
 final class BodyTimeoutHandler: ChannelDuplexHandler, RemovableChannelHandler {
   typealias InboundIn = HTTPRequestPart
   typealias InboundOut = HTTPRequestPart
   typealias OutboundIn = HTTPResponsePart
   typealias OutboundOut = HTTPResponsePart
 
-  /// Why a request is not read to its end.
+  /// Fired down the pipeline on a timeout before the response. After the response, the connection is closed instead.
   struct TimedOut: Error {}
 
   private let limit: TimeAmount
@@ -22,8 +22,8 @@ final class BodyTimeoutHandler: ChannelDuplexHandler, RemovableChannelHandler {
   private var timer: Scheduled<Void>?
 
   /// - Parameters:
-  ///   - limit: from a request's head to its end.
-  ///   - discardedBytes: of a body that are still read after the answer.
+  ///   - limit: the time from a request's head to its end.
+  ///   - discardedBytes: the body size above which the connection is closed once a response has been sent.
   init(limit: TimeAmount, discardedBytes: Int) {
     self.limit = limit
     self.discardedBytes = discardedBytes

@@ -1,7 +1,9 @@
 import NIOCore
 import Synchronization
 
-/// Whether a client has left its connection, for a request of it that still waits.
+/// Tells a waiting request that its client has disconnected.
+///
+/// It holds one callback, because a connection serves one request at a time. Call ``forget()`` when the wait ends.
 final class ClientDisconnect: Sendable {
   private struct State {
     var isDisconnected = false
@@ -12,7 +14,7 @@ final class ClientDisconnect: Sendable {
 
   var isDisconnected: Bool { state.withLock { $0.isDisconnected } }
 
-  /// Has `body` called when the client leaves; at once if it has. A connection has one request at a time.
+  /// Calls `body` when the client disconnects, or at once if it already has.
   func onDisconnect(_ body: @escaping @Sendable () -> Void) {
     let isDisconnected = state.withLock { state in
       state.waiting = body
@@ -21,7 +23,6 @@ final class ClientDisconnect: Sendable {
     if isDisconnected { body() }
   }
 
-  /// Nobody waits any more.
   func forget() { state.withLock { $0.waiting = nil } }
 
   fileprivate func leave() {
@@ -33,8 +34,8 @@ final class ClientDisconnect: Sendable {
   }
 }
 
-/// Holds a connection's ``ClientDisconnect``, and has it noticed where nothing hides it: the handler that keeps requests apart tells
-/// nobody of the client's end until the answer is out.
+/// Holds a connection's ``ClientDisconnect``. It watches from the front of the pipeline, because SwiftNIO's pipelining
+/// handler holds back a half-close until the response is sent.
 final class ClientDisconnectHandler: ChannelInboundHandler, RemovableChannelHandler {
   typealias InboundIn = NIOAny
 
@@ -61,13 +62,12 @@ final class ClientDisconnectHandler: ChannelInboundHandler, RemovableChannelHand
   init() {}
 
   func handlerAdded(context: ChannelHandlerContext) {
-    // It fails for a connection only that is closed already.
+    // This fails only if the connection is already closed.
     try? context.pipeline.syncOperations.addHandler(Watcher(disconnect), position: .first)
   }
 }
 
 extension Channel {
-  /// Of the client at the other end.
   func disconnect() async throws -> ClientDisconnect {
     try await eventLoop.submit {
       try self.pipeline.syncOperations.handler(type: ClientDisconnectHandler.self).disconnect

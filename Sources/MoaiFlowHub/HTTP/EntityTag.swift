@@ -2,24 +2,24 @@ import HTTPTypes
 import MoaiCRDT
 import MoaiFlow
 
-/// A key's tag: the cursor of the entry that last changed it, quoted. It changes when the key does, and never returns.
+/// A key's ETag: the quoted cursor of its last change. It changes with the key and never repeats.
 enum EntityTag {
   static func text(_ revision: Revision, _ epoch: Epoch) -> String {
     "\"\(Cursor(epoch: epoch, revision: revision))\""
   }
 }
 
-/// What `If-Match` or `If-None-Match` names (RFC 9110, section 13.1).
+/// The value of `If-Match` or `If-None-Match` (RFC 9110, section 13.1).
 struct TagList: Sendable {
   private struct Tag {
-    /// With its quotes.
+    /// Includes the quotes.
     let text: Substring
     let isWeak: Bool
   }
 
-  /// `*`: whatever is there.
+  /// True for `*`.
   private(set) var isAny = false
-  /// Whether something stands there that is no tag.
+  /// True if the list has an invalid member.
   private(set) var isMalformed = false
   private var tags: [Tag] = []
 
@@ -38,18 +38,18 @@ struct TagList: Sendable {
     if isAny, !tags.isEmpty { isMalformed = true }
   }
 
-  /// Whether the tag of what is there is meant. Compared strongly, a weak tag is equal to none (section 8.8.3.2).
+  /// Whether the list matches a tag. In a strong comparison, a weak tag never matches (section 8.8.3.2).
   func contains(_ tag: String, strongly: Bool) -> Bool {
     isAny || tags.contains { $0.text == tag && !($0.isWeak && strongly) }
   }
 
-  /// Whether the tag is named only as proxies change it that compress: made weak, or with the coding's name behind it.
+  /// Whether the list has the tag only as a compressing proxy rewrites it: weak, or with the coding as a suffix.
   func hasOnlyChanged(_ tag: String) -> Bool {
     !contains(tag, strongly: true) && tags.contains { $0.text == tag || $0.text.hasPrefix("\(tag.dropLast())-") }
   }
 
-  /// The revisions of a key that the tags name, in one epoch. A tag of another one, and one that is no tag of this hub, names
-  /// nothing that can be there.
+  /// The revisions that the tags name in an epoch. Foreign tags and tags of other epochs can never match, and are
+  /// omitted.
   func revisions(in epoch: Epoch, strongly: Bool) -> [Revision] {
     tags.compactMap { tag in
       guard !(tag.isWeak && strongly), let cursor = Cursor(String(tag.text.dropFirst().dropLast())),
@@ -60,7 +60,7 @@ struct TagList: Sendable {
   }
 }
 
-/// The conditions in a request's headers (RFC 9110, section 13.2).
+/// A request's conditional headers (RFC 9110, section 13.2).
 struct Preconditions: Sendable {
   private let match: TagList?
   private let noneMatch: TagList?
@@ -70,7 +70,7 @@ struct Preconditions: Sendable {
     noneMatch = headers[.ifNoneMatch].map { TagList($0) }
   }
 
-  /// What a reader is answered. What has no tag is given without looking.
+  /// Evaluates the conditions for a read. A response without an ETag is returned unchanged.
   ///
   /// - Throws: 412.
   @inline(never)  // Tools/async-frames
@@ -91,8 +91,8 @@ struct Preconditions: Sendable {
     return answer
   }
 
-  /// What to do where a proxy has changed the tag that the key has; nil: `If-Match` names another one. Whoever were told to read the key
-  /// again would get a tag that is changed again, and be refused for ever.
+  /// Advice for a client whose proxy rewrote the current tag. Nil if `If-Match` names another tag. Reading the key
+  /// again would not help, because the proxy would rewrite the tag every time.
   func changeProblem(of tag: String) -> String? {
     guard let match, match.hasOnlyChanged(tag) else { return nil }
     return """
@@ -101,9 +101,9 @@ struct Preconditions: Sendable {
       """
   }
 
-  /// What a write demands of its key.
+  /// The preconditions for a write.
   ///
-  /// - Throws: 400 for what is no list of tags: a condition that is not understood would be taken for one that held.
+  /// - Throws: 400 for a malformed list. If it were ignored, the client would assume that its condition held.
   @inline(never)  // Tools/async-frames
   func demands(in epoch: Epoch) throws(Problem) -> [RevisionPrecondition] {
     var demands: [RevisionPrecondition] = []
@@ -121,7 +121,7 @@ struct Preconditions: Sendable {
 }
 
 extension [RevisionPrecondition] {
-  /// The one revision that is demanded; nil: there is not exactly one.
+  /// The required revision, if there is exactly one.
   var onlyRevision: Revision? {
     if count == 1, case .among(let revisions) = self[0], revisions.count == 1 { revisions[0] } else { nil }
   }

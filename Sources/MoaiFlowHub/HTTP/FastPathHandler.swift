@@ -3,48 +3,52 @@ import MoaiFlow
 import MoaiFlowHTTPParser
 import NIOCore
 
-/// Answers short requests where their bytes come in, past the parser and the router, whose way costs more than what most of them
-/// ask for: those that are plain, have a short body or none, and whose route answers at once. Both ways have the same routes, tokens,
-/// limits, problems, metrics and log.
+/// Serves simple requests directly from the socket's bytes, because SwiftNIO's parser and the router cost more than
+/// most of them. A request qualifies if ``FastRequestHead`` parses it, its body is short and its route does not wait.
+/// Both paths share the routes, tokens, limits, errors, metrics and log.
 ///
-/// Answers keep the order of their requests: while one of them is answered, here or by the router, what follows waits.
+/// Responses stay in request order: while either path serves a request, later bytes are buffered. If this handler
+/// cannot tell where a request ends, it passes the rest of the connection through. It must be in front of SwiftNIO's
+/// parser.
 final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
   typealias InboundIn = ByteBuffer
   typealias InboundOut = ByteBuffer
   typealias OutboundIn = IOData
   typealias OutboundOut = IOData
 
-  /// Bytes of a body that are collected here at most.
+  /// The largest body that the fast path buffers, in bytes.
   private static let longestBody = 65_536
-  /// How often a head is read from its beginning because it had not come to its end.
+  /// How often an incomplete head is parsed again before SwiftNIO's incremental parser takes over.
   private static let mostLooks = 8
-  /// How long the rest of a request may take until the router is asked to wait for it, which knows how long to.
+  /// How long to wait for the rest of a request before handing it to the router, which enforces the real timeouts.
   private static let patience = TimeAmount.seconds(1)
 
   private let hub: HubContext
   private let use: IdleTimeoutHandler
-  /// Bytes of a head that is read here.
+  /// The largest head that the fast path parses, in bytes.
   private let longestHead: Int
   private var context: ChannelHandlerContext?
-  /// What came and was given to nobody yet. Made anew when it is empty: it keeps the memory that the bytes came in.
+  /// Bytes that have not been dispatched. An empty buffer is replaced, because it would retain the read buffer's
+  /// memory.
   private var unread = ByteBuffer()
-  /// The head at its beginning, if that is known.
+  /// The head at the start of `unread`, once it is parsed.
   private var head: FastRequestHead?
-  /// How often the next head was read in vain.
+  /// How often the next head was found incomplete.
   private var looks = 0
-  /// Bytes that the router still gets of its last request.
+  /// The bytes of the router's current request that have yet to be forwarded.
   private var owed = 0
-  /// Whether the router gets everything from now on, because only its parser can tell where a request ends.
+  /// True once all further bytes go to the router, because only its parser can tell where a request ends.
   private var isPassThrough = false
-  /// Whether the router got something that it was not told the end of: the handlers before it work at each such end.
+  /// True if bytes were forwarded since the last `channelReadComplete`. Otherwise that event is skipped, because it
+  /// makes the later handlers work.
   private var hasPassed = false
-  /// Whether nothing more is answered.
+  /// True after the connection's last response.
   private var isOver = false
-  /// What happened to the connection behind what is unread.
+  /// Inbound events that must be delivered after the bytes in `unread`.
   private var events: [Any] = []
-  /// Whether more is to be read once there is room.
+  /// True if backpressure has deferred a `read()`.
   private var wantsMore = false
-  /// Requests that were given to somebody.
+  /// The number of requests dispatched to either path.
   private var taken = 0
   private var timer: Scheduled<Void>?
 
@@ -65,7 +69,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     timer = nil
   }
 
-  // MARK: What comes
+  // MARK: Inbound
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
     guard !isOver else { return }
@@ -83,13 +87,13 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     completePassing(context)
   }
 
-  /// A client that has said all it wants to say still waits for its answer.
+  /// Defers events, because a client that has half-closed its connection still expects its responses.
   func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
     events.append(event)
     tellEvents(context)
   }
 
-  /// A client that sends on and on before it has its answers is read no further.
+  /// Applies backpressure to a client that pipelines requests.
   func read(context: ChannelHandlerContext) {
     if isBusy, unread.readableBytes > 0 { wantsMore = true } else { context.read() }
   }
@@ -99,12 +103,12 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     if context.channel.isWritable { resume() }
   }
 
-  /// Whether a request is being answered, here or by the router, or more than 64 KiB of answers wait for the client to read.
+  /// Whether either path is serving a request, or more than 64 KiB of responses wait for the client to read them.
   private var isBusy: Bool { use.isFastPathBusy || use.routerRequestCount > 0 || context?.channel.isWritable == false }
 
   private var isWaitingForMore: Bool { !isBusy && unread.readableBytes > 0 }
 
-  /// Gives what is unread to whom it belongs, as far as that can be told.
+  /// Dispatches as many buffered bytes as possible.
   private func advance(_ context: ChannelHandlerContext) {
     while unread.readableBytes > 0 {
       if isPassThrough {
@@ -117,7 +121,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     }
   }
 
-  /// - Returns: false: more has to come first.
+  /// - Returns: false if more bytes are needed.
   private func takeRequest(_ context: ChannelHandlerContext) -> Bool {
     if head == nil {
       let reading = unread.withUnsafeReadableBytes {
@@ -125,7 +129,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
       }
       switch reading {
       case .head(let read): (head, looks) = (read, 0)
-      // The parser goes on where it was.
+      // Each attempt starts over, so their number is limited.
       case .incomplete where looks < FastPathHandler.mostLooks:
         looks += 1
         return false
@@ -159,7 +163,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     taken += 1
     owed = length
     pass(min(length, unread.readableBytes), context)
-    // The parser and this one do not agree.
+    // SwiftNIO's parser did not see a request here, so the two parsers disagree.
     if use.routerRequestCount == 0 { isPassThrough = true }
   }
 
@@ -177,7 +181,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     context.fireChannelReadComplete()
   }
 
-  /// Goes on with what has waited for an answer.
+  /// Continues with the bytes, events and reads that waited for a response.
   private func resume() {
     guard let context else { return }
     if unread.readableBytes > 0 {
@@ -194,7 +198,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
 
   private func tellEvents(_ context: ChannelHandlerContext) {
     guard !events.isEmpty, !use.isFastPathBusy else { return }
-    // The rest of this request does not come.
+    // The rest of this request will not arrive.
     if isWaitingForMore { leaveToRouter(context) }
     guard unread.readableBytes == 0 else { return }
     let happened = events
@@ -202,7 +206,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     for event in happened { tell(event, context) }
   }
 
-  /// The router closes a connection whose input has ended, and does not know of the answers that are still on their way from here.
+  /// Delays a half-close until pending responses are flushed. The router would close the connection without them.
   private func tell(_ event: Any, _ context: ChannelHandlerContext) {
     guard event as? ChannelEvent == .inputClosed, context.unsentBytes > 0 else {
       return context.fireUserInboundEventTriggered(event)
@@ -225,14 +229,14 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     }
   }
 
-  /// Leaves a request whose rest does not come to the router, which knows what to say.
+  /// Hands a stalled request to the router, which sends the right error.
   private func leaveToRouter(_ context: ChannelHandlerContext) {
     if let head { return giveToRouter(head.headBytes + head.bodyBytes, context) }
     isPassThrough = true
     advance(context)
   }
 
-  // MARK: What goes
+  // MARK: Outbound
 
   private func answer(
     _ head: FastRequestHead, by route: Route, _ segments: PathParameters, _ body: ByteBuffer,
@@ -256,9 +260,9 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
 
   private func send(_ answer: ByteBuffer, isLast: Bool) {
     use.isFastPathBusy = false
-    // The client may have gone.
+    // The client may have disconnected.
     guard let context else { return }
-    // A short one fits into the socket's buffer.
+    // A short response fits into the socket's buffer, so it needs no tracking.
     let sent = answer.readableBytes > ResponseCoalescer.longest ? use.sending(nil, context) : nil
     if isLast { (isOver, unread) = (true, ByteBuffer()) }
     context.writeAndFlush(wrapOutboundOut(.byteBuffer(answer)), promise: sent)
@@ -268,7 +272,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
 }
 
 extension ChannelHandlerContext {
-  /// What waits for the system to take it.
+  /// The bytes that have not been written to the socket yet.
   fileprivate var unsentBytes: Int { (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
 }
 
@@ -297,7 +301,7 @@ extension FastRequestHead {
 }
 
 extension HubContext {
-  /// Answers a short request, with all that the router's way adds.
+  /// Serves a fast-path request with the same checks, headers and logging as the router.
   func respondBuffered(
     _ request: RequestHead, by route: Route, _ segments: PathParameters, _ body: ByteBuffer
   ) async -> BufferedResponse {
@@ -322,7 +326,7 @@ extension HubContext {
 }
 
 extension BufferedResponse {
-  /// As HTTP/1.1 sends it, in one piece.
+  /// Serializes the response as HTTP/1.1 into one buffer.
   fileprivate func bytes(isLast: Bool) -> ByteBuffer {
     var bytes = ByteBufferAllocator().buffer(capacity: 512 + (body?.readableBytes ?? 0))
     bytes.writeStaticString("HTTP/1.1 ")
@@ -333,7 +337,7 @@ extension BufferedResponse {
       bytes.writeString(field.value)
       bytes.writeStaticString("\r\n")
     }
-    // After 204 and 304 there is no length (RFC 9110, section 8.6).
+    // 204 and 304 have no `Content-Length` (RFC 9110, section 8.6).
     if status != .noContent, status != .notModified {
       bytes.writeString("Content-Length: \(body?.readableBytes ?? 0)\r\n")
     }

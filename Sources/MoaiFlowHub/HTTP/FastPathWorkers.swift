@@ -3,8 +3,8 @@ import Synchronization
 
 /// A pool of long-lived tasks that run fast-path requests from all connections.
 ///
-/// Creating and destroying a task for each request would add a fifth to the CPU time of a read. The pool never queues: if no
-/// worker is idle, it starts another. The hub must call ``shutdown()``, or the idle workers wait forever.
+/// Creating and destroying a task for each request would add a fifth to the CPU time of a read. The pool never queues:
+/// if no worker is idle, it starts another. The hub must call ``shutdown()``, or the idle workers wait forever.
 final class FastPathWorkers: Sendable {
   typealias Job = @Sendable () async -> Void
 

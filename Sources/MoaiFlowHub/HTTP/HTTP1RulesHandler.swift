@@ -2,13 +2,13 @@ import HTTPTypes
 import NIOCore
 import NIOHTTP1
 
-/// What HTTP/1 asks of a server as long as a request still has its version and its lines (RFC 9112): behind this handler
-/// requests of all versions look alike.
+/// Enforces the rules of RFC 9112 that need the HTTP version or the raw headers. It must directly follow the decoder,
+/// because both are lost further down the pipeline.
 ///
-/// * An HTTP/1.1 request has one `Host` (section 3.2); where its target is a whole URL, that names the host (section 3.2.2).
-/// * To HTTP/1.0 nothing is sent in chunks (section 6.1), and its `Expect` is ignored (RFC 9110, section 10.1.1). It gets one
-///   answer, which ends with the connection.
-/// * An answer to HEAD ends with its head, also where nobody knows how long the body would be (section 6.3).
+/// - An HTTP/1.1 request has exactly one `Host` (section 3.2). An absolute target overrides it (section 3.2.2).
+/// - An HTTP/1.0 request gets no chunked response (section 6.1), and its `Expect` is ignored (RFC 9110, section
+///   10.1.1). The connection closes after one response.
+/// - A response to HEAD has no body, even if its length is unknown (section 6.3).
 final class HTTP1RulesHandler: ChannelDuplexHandler, RemovableChannelHandler {
   typealias InboundIn = HTTPServerRequestPart
   typealias InboundOut = HTTPServerRequestPart
@@ -21,12 +21,12 @@ final class HTTP1RulesHandler: ChannelDuplexHandler, RemovableChannelHandler {
     let isLast: Bool
   }
 
-  /// Requests that were not answered yet, in their order.
+  /// The requests that have no response yet, oldest first.
   private var asked: CircularBuffer<Asked> = []
   private var isRefused = false
   private let refuse: (Problem) -> Void
 
-  /// - Parameter refuse: is told why, before the parser's error comes that ends the connection.
+  /// - Parameter refuse: receives the reason before the parser error that closes the connection is fired.
   init(refuse: @escaping (Problem) -> Void) {
     self.refuse = refuse
   }
@@ -66,13 +66,13 @@ final class HTTP1RulesHandler: ChannelDuplexHandler, RemovableChannelHandler {
     }
   }
 
-  /// Keeps the order in which promises are fulfilled.
+  /// Writes an empty buffer, so that promises complete in order.
   private func writeNothing(_ context: ChannelHandlerContext, _ promise: EventLoopPromise<Void>?) {
     guard let promise else { return }
     context.write(wrapOutboundOut(.body(.byteBuffer(ByteBuffer()))), promise: promise)
   }
 
-  /// The host in the absolute form of a target; nil: it is a path, or `*`.
+  /// The host of an absolute-form target. Nil for a path or `*`.
   private static func authority(of target: String) -> String? {
     guard target.utf8.first != UInt8(ascii: "/"), let scheme = target.firstRange(of: "://") else { return nil }
     return String(target[scheme.upperBound...].prefix { $0 != "/" && $0 != "?" })

@@ -1,8 +1,8 @@
 import Synchronization
 
-/// What one side gives, and the other takes one after the other. Nothing is given before the last was taken.
+/// A channel that holds one item for one consumer. The producer must not give an item until the last one was taken.
 ///
-/// An `AsyncStream` would do the same, for a tenth more of the processor's time that a short read takes.
+/// An `AsyncStream` would work too, but would add a tenth to the CPU time of a short read.
 final class HandoffSlot<Item: Sendable>: Sendable {
   private struct State {
     var item: Item?
@@ -20,7 +20,7 @@ final class HandoffSlot<Item: Sendable>: Sendable {
     taker?.resume(returning: item)
   }
 
-  /// Nothing is given any more. What was is still taken.
+  /// Closes the slot. An item that was already given is still delivered.
   func end() {
     let taker = state.withLock { state in
       state.isOver = true
@@ -29,7 +29,7 @@ final class HandoffSlot<Item: Sendable>: Sendable {
     taker?.resume(returning: nil)
   }
 
-  /// Waits for the next one; nil: nothing comes any more.
+  /// Waits for the next item. Returns nil after ``end()``.
   func next() async -> Item? {
     await withUnsafeContinuation { taker in
       let (mustWait, item) = state.withLock { state -> (Bool, Item?) in

@@ -4,12 +4,12 @@ import MoaiCRDT
 import MoaiFlow
 import NIOCore
 
-/// A request as a route sees it: everything that comes from outside is checked on the way out of here.
+/// A request as a route handler sees it. Its accessors validate the client's input and throw a ``Problem``.
 ///
-/// A class, as it is handed from function to function.
+/// It is a class, so that passing it between functions copies nothing.
 final class HubRequest: Sendable {
   let method: HTTPRequest.Method
-  /// As it came, percent-encoded.
+  /// Percent-encoded, as received.
   let path: String
   let segments: PathParameters
   let query: QueryItems
@@ -18,9 +18,8 @@ final class HubRequest: Sendable {
   let body: ByteBuffer
   /// The fields that the body may have.
   let fields: Set<UTF8String>
-  /// The connection it came by.
   let channel: any Channel
-  /// What a message of the Model Context Protocol says of itself whose body is too long.
+  /// The envelope of an MCP message whose body was too long.
   let tooLong: MCPMessage?
   /// Set if an MCP tool derived the body from the current state: a hash of the tool's own arguments.
   let derivedFrom: UInt64?
@@ -43,7 +42,7 @@ final class HubRequest: Sendable {
     self.derivedFrom = derivedFrom
   }
 
-  /// Reads deeper than any value may be, so that the limits of the swarm answer.
+  /// Deeper than any valid value, so that the swarm's own limit produces the error.
   private static let jsonDepth = 160
 
   func segment(_ name: String) throws(Problem) -> String {
@@ -93,7 +92,7 @@ final class HubRequest: Sendable {
     do { return try WireObject(json, at: .root, allowing: fields) } catch { throw Problem(error) }
   }
 
-  /// The object, or one without fields where there is no body.
+  /// The body as an object. A missing body counts as an empty object.
   func optionalObject() throws(Problem) -> WireObject {
     if body.readableBytes > 0 { return try object() }
     do { return try WireObject(.object(StateObject(ascending: [])), at: .root, allowing: []) } catch {
@@ -103,7 +102,7 @@ final class HubRequest: Sendable {
 
   // MARK: Author and retries
 
-  /// Who writes: `agent_id` in the body, else whom the token stands for.
+  /// The author of a write: the body's `agent_id`, or else the token's agent.
   func author(in body: WireObject) throws(Problem) -> Author {
     let named: AgentID?
     do {
@@ -115,7 +114,7 @@ final class HubRequest: Sendable {
     return author
   }
 
-  /// Who writes, where there is no body: the query's `agent_id`, else whom the token stands for.
+  /// The author of a write without a body: the query's `agent_id`, or else the token's agent.
   func authorInQuery() throws(Problem) -> Author {
     guard let author = try caller.author(named: try agentInQuery()) else {
       throw .invalid("/agent_id", "the query parameter is missing: a write needs an author")
@@ -123,14 +122,14 @@ final class HubRequest: Sendable {
     return author
   }
 
-  /// Who writes where nobody needs to be named: the operator, if nobody is.
+  /// Like ``authorInQuery()``, but defaults to the operator.
   func authorOrOperator() throws(Problem) -> Author { try caller.author(orOperator: try agentInQuery()) }
 
   private func agentInQuery() throws(Problem) -> AgentID? {
     try query.name("agent_id") { text throws(NameError) in try AgentID(text) }
   }
 
-  /// `Idempotency-Key`, which is a string of structured fields (RFC 9651, section 3.3.3): `"k1"`. Without quotes it is the same key.
+  /// `Idempotency-Key` is a structured-field string (RFC 9651, section 3.3.3), such as `"k1"`. The quotes are optional.
   func idempotencyKey() throws(Problem) -> String? {
     guard var key = headers[.idempotencyKey] else { return nil }
     let lines = Set(headers[values: .idempotencyKey])
@@ -147,7 +146,7 @@ final class HubRequest: Sendable {
     return key
   }
 
-  /// The text of a quoted string; parameters behind it mean nothing here. Nil: it does not end, or something else follows.
+  /// Parses a quoted string and ignores its parameters. Nil if it is unterminated or followed by anything else.
   private static func unquoted(_ field: String) -> String? {
     var text = ""
     var rest = field.dropFirst()
@@ -163,7 +162,7 @@ final class HubRequest: Sendable {
     return nil
   }
 
-  /// The command under which a retry finds the first answer again: from `Idempotency-Key`, in the scope of the agent.
+  /// Derives the command ID from `Idempotency-Key`. Keys are scoped to the agent.
   func commandID(of agent: AgentID) throws(Problem) -> CommandID? {
     guard let key = try idempotencyKey() else { return nil }
     var hash = SHA256()
@@ -175,7 +174,7 @@ final class HubRequest: Sendable {
     return CommandID(high: word(0), low: word(8))
   }
 
-  /// The method and path: the same key with another of them is another request.
+  /// The method and path. The same key with another method or path is a different request.
   var form: String { "\(method.rawValue) \(path)" }
 
   /// The command for this request. A retry with the same idempotency key gets the first outcome.
@@ -195,7 +194,7 @@ final class HubRequest: Sendable {
 
   static let freshness: Set<String> = ["at_least", "wait_ms"]
 
-  /// How long a read may wait for a revision at most, in milliseconds.
+  /// The longest that a read may wait for a revision, in milliseconds.
   private static let longestWait = 60_000
 
   @inline(never)  // Tools/async-frames
@@ -210,13 +209,13 @@ final class HubRequest: Sendable {
 
   private static let eventStream = "text/event-stream"
 
-  /// Whether the sender would rather have events than a page of JSON.
+  /// Whether the client prefers an event stream to a page of JSON.
   var wantsEventStream: Bool {
     guard let field = headers[.accept] else { return false }
     return Accept(field).prefers(HubRequest.eventStream, to: "application/json")
   }
 
-  /// Whether events are an answer, where there is no other.
+  /// Whether the client accepts an event stream at all.
   var takesEventStream: Bool { Accept(headers[.accept]).takes(HubRequest.eventStream) }
 }
 
@@ -224,14 +223,14 @@ extension HTTPField.Name {
   static let idempotencyKey = HTTPField.Name.known("Idempotency-Key")
   static let lastEventID = HTTPField.Name.known("Last-Event-ID")
   static let requestID = HTTPField.Name.known("X-Request-Id")
-  /// By which a client of a data folder says which hub it means.
+  /// The ID of the hub that a data folder's client expects.
   static let hubID = HTTPField.Name.known("Moai-Hub")
-  /// Of the Model Context Protocol, "Streamable HTTP".
+  /// The headers of MCP's Streamable HTTP transport.
   static let mcpSessionID = HTTPField.Name.known("Mcp-Session-Id")
   static let mcpProtocolVersion = HTTPField.Name.known("MCP-Protocol-Version")
   static let mcpMethod = HTTPField.Name.known("Mcp-Method")
   static let mcpName = HTTPField.Name.known("Mcp-Name")
-  /// By which nginx and others are told to pass on what comes when it comes.
+  /// Tells nginx and other proxies not to buffer the response.
   static let accelBuffering = HTTPField.Name.known("X-Accel-Buffering")
 
   private static func known(_ name: String) -> HTTPField.Name {

@@ -3,14 +3,14 @@ import Hummingbird
 import MoaiFlow
 import NIOCore
 
-/// The answer of a route.
+/// The response of a route handler.
 struct HubResponse: Sendable {
   enum Body: Sendable {
     case json(StateValue)
     case text(String, type: String)
-    /// Written as it comes, until the client leaves or the stream ends.
+    /// An event stream. It is written until it ends or the client disconnects.
     case stream(ResponseBody)
-    /// The bytes of a file, written as they are read.
+    /// A file, streamed as it is read.
     case file(ResponseBody, type: String)
     case none
   }
@@ -26,7 +26,7 @@ struct HubResponse: Sendable {
     return response
   }
 
-  /// With its body, if that is short; nil: it is written as it comes.
+  /// Serializes the body. Returns nil for a stream or a file.
   @inline(never)  // Tools/async-frames
   func whole() -> BufferedResponse? {
     var whole = BufferedResponse(status: status, headers: headers)
@@ -66,11 +66,10 @@ struct HubResponse: Sendable {
   }
 }
 
-/// An answer that is there from its head to its end.
+/// A response whose whole body is in memory.
 struct BufferedResponse: Sendable {
   var status: HTTPResponse.Status
   var headers: HTTPFields
-  /// Nil: it has none.
   var body: ByteBuffer?
 
   var response: Response {
@@ -91,6 +90,6 @@ extension Problem {
 
   var response: Response { whole.response }
 
-  /// The document, as it is sent.
+  /// The serialized problem document.
   var body: [UInt8] { JSONWriter.bytes(json, style: .spaced) + [UInt8(ascii: "\n")] }
 }

@@ -10,8 +10,8 @@ import NIOCore
 struct HubRouter: HTTPResponder {
   let hub: HubContext
 
-  /// Each request gets its own task. A task keeps the memory of its deepest call, and the connection's task may go on to
-  /// write a stream for hours.
+  /// Each request gets its own task. A task keeps the memory of its deepest call, and the connection's task may go on
+  /// to write a stream for hours.
   func respond(to request: Request, context: HubRequestContext) async throws -> Response {
     let task = Task {
       guard hub.configuration.traces else { return try await measure(request, context) }
@@ -61,7 +61,7 @@ struct HubRouter: HTTPResponder {
     return head.method == .head ? response.withoutContent : response
   }
 
-  /// The whole body. One that is too long is read on for a while, so that its sender gets the answer.
+  /// Reads the whole body. An oversized body is drained up to a limit, so that the client receives the error response.
   private func collect(_ body: RequestBody) async throws -> ByteBuffer {
     var collected = ByteBuffer()
     var count = 0
@@ -102,12 +102,12 @@ extension Problem {
 }
 
 extension Response {
-  /// What a path can be asked (RFC 9110, section 9.3.7).
+  /// The response to OPTIONS (RFC 9110, section 9.3.7).
   fileprivate static func options(_ methods: [HTTPRequest.Method]) -> Response {
     Response(status: .noContent, headers: [.allow: methods.map(\.rawValue).joined(separator: ", ")])
   }
 
-  /// The same head, the length of the body included where it is known (RFC 9110, section 9.3.2).
+  /// The response to HEAD. It keeps `Content-Length` if that is known (RFC 9110, section 9.3.2).
   fileprivate var withoutContent: Response {
     if body.contentLength != nil { return Response(status: status, headers: headers) }
     return Response(status: status, headers: headers, body: ResponseBody { writer in try await writer.finish(nil) })

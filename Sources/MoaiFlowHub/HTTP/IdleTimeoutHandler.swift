@@ -2,10 +2,10 @@ import HTTPTypes
 import NIOCore
 import NIOHTTPTypes
 
-/// Knows what goes on on a connection, whichever way its requests take, and closes it when for too long that was nothing. A request whose
-/// head has come gets an answer in any case: ``BodyTimeoutHandler`` bounds how long its body takes.
+/// Closes a connection that has been idle on both the router's path and the fast path. It never closes one with a
+/// request in progress. ``BodyTimeoutHandler`` limits the time for that request's body.
 ///
-/// It stands where the router's requests are whole messages, and brings the ``FastPathHandler`` along, which tells it of the others.
+/// Add it after the HTTP codec. It installs the ``FastPathHandler``, which must keep ``isFastPathBusy`` up to date.
 final class IdleTimeoutHandler: ChannelDuplexHandler, RemovableChannelHandler {
   typealias InboundIn = HTTPRequestPart
   typealias InboundOut = HTTPRequestPart
@@ -16,25 +16,24 @@ final class IdleTimeoutHandler: ChannelDuplexHandler, RemovableChannelHandler {
   private let fastPath: HubContext?
   private var timer: Scheduled<Void>?
   private var lastUsed = NIODeadline.now()
-  /// Requests that the router has not answered yet.
+  /// The number of requests that the router has not responded to yet.
   private(set) var routerRequestCount = 0
-  /// Answers that are given, and not yet sent: a client may read slowly.
+  /// The number of responses that were written but have not reached the socket. A client may read slowly.
   private var unsentResponseCount = 0
-  /// Whether a request is answered on the short way.
   var isFastPathBusy = false {
     didSet { lastUsed = .now() }
   }
-  /// Called whenever the router has answered all it had.
+  /// Called when ``routerRequestCount`` drops to zero.
   var onRouterIdle: (() -> Void)?
 
-  /// - Parameter fastPath: the hub that answers short requests; nil: the router gets all.
+  /// - Parameter fastPath: the hub that serves fast-path requests. Nil sends all requests to the router.
   init(idleTimeout: TimeAmount, fastPath: HubContext?) {
     self.idleTimeout = idleTimeout
     self.fastPath = fastPath
   }
 
   func handlerAdded(context: ChannelHandlerContext) {
-    // It fails for a connection only that is closed already.
+    // This fails only if the connection is already closed.
     if let fastPath {
       try? context.pipeline.syncOperations.addHandler(FastPathHandler(fastPath, self), position: .first)
     }
@@ -68,9 +67,7 @@ final class IdleTimeoutHandler: ChannelDuplexHandler, RemovableChannelHandler {
     if routerRequestCount == 0 { onRouterIdle?() }
   }
 
-  /// Keeps the connection while an answer is on its way.
-  ///
-  /// - Returns: what must be told when it is sent.
+  /// Keeps the connection open while a response is being sent. The caller must pass the returned promise to the write.
   func sending(_ promise: EventLoopPromise<Void>?, _ context: ChannelHandlerContext) -> EventLoopPromise<Void> {
     let sent = promise ?? context.eventLoop.makePromise()
     unsentResponseCount += 1

@@ -5,9 +5,9 @@ import NIOHTTP1
 import NIOHTTPTypes
 import Synchronization
 
-/// Gives a request that is no HTTP a problem document, like every other refusal; the server's own answer to it has no body.
+/// Adds a problem document to SwiftNIO's empty response to a malformed request, so that all errors have one format.
 ///
-/// Brings the rules of the wire along, whose refusals it words, too.
+/// It also installs the ``HTTP1RulesHandler`` and reports that handler's errors.
 final class ParserErrorHandler: ChannelDuplexHandler, RemovableChannelHandler {
   typealias InboundIn = HTTPRequestPart
   typealias InboundOut = HTTPRequestPart
@@ -25,7 +25,7 @@ final class ParserErrorHandler: ChannelDuplexHandler, RemovableChannelHandler {
       let parser = try pipeline.handler(type: ByteToMessageHandler<HTTPRequestDecoder>.self)
       try pipeline.addHandler(rules, position: .after(parser))
     } catch {
-      // No connection may do without them.
+      // Never serve a connection without these checks.
       context.close(promise: nil)
     }
   }
@@ -50,7 +50,7 @@ final class ParserErrorHandler: ChannelDuplexHandler, RemovableChannelHandler {
   }
 }
 
-/// A time as HTTP writes it (RFC 9110, section 5.6.7).
+/// Formats an HTTP date (RFC 9110, section 5.6.7).
 enum HTTPDate {
   static func text(_ date: Date) -> String {
     let formatter = DateFormatter()
@@ -61,7 +61,7 @@ enum HTTPDate {
   }
 }
 
-/// The present second as HTTP writes it. Writing it takes longer than answering a short request.
+/// Caches the `Date` header for the current second. Formatting it takes longer than serving a short request.
 final class HTTPDateCache: Sendable {
   private let last = Mutex((second: 0, text: ""))
 

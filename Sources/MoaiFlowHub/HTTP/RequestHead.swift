@@ -5,7 +5,10 @@ import MoaiFlow
 import NIOCore
 import NIOHTTP1
 
-/// A request as it came, whichever way it takes to its route.
+/// A request head as received, shared by the router and the fast path.
+///
+/// Both must call `admit`, `caller(of:for:)` and `answer` on ``HubContext`` in that order, so that they check the same
+/// things.
 final class RequestHead: Sendable {
   let method: HTTPRequest.Method
   /// Without the query, percent-encoded.
@@ -30,7 +33,7 @@ final class RequestHead: Sendable {
 }
 
 extension HubContext {
-  /// Refuses what no route should see.
+  /// Rejects a request with a foreign origin, another hub's ID or an empty path segment.
   func admit(_ request: RequestHead) throws(Problem) {
     if access.isOpen {
       try OriginGuard(configuration).check(request.headers, authority: request.authority)
@@ -43,12 +46,12 @@ extension HubContext {
     try HubContext.checkSegments(of: request.path)
   }
 
-  /// Who asks, if he may ask this; before anybody waits for a body.
+  /// Authenticates and authorizes the caller. The router calls this before it reads the body.
   func caller(of request: RequestHead, for route: Route) throws(Problem) -> Caller {
     noteRequest()
     let caller: Caller
     do throws(Problem) { caller = try access.caller(of: request.headers, now: now()) } catch {
-      // The page's cookie outlives its token, and whoever has one must be able to sign in again.
+      // The dashboard's cookie can outlive its token, and its user must still be able to sign in again.
       guard route.permission == .none, error.status == .unauthorized, request.headers[.authorization] == nil else {
         throw error
       }
@@ -56,7 +59,7 @@ extension HubContext {
     }
     try caller.require(route.permission)
     if route.method != .get, !route.isConditional {
-      // A condition that is not looked at would be taken for one that held.
+      // If the condition were ignored, the client would assume that it held.
       for name in [HTTPField.Name.ifMatch, .ifNoneMatch] where request.headers[name] != nil {
         throw Problem(.badRequest, "malformed", "this request cannot have the header \(name); leave it out")
       }
@@ -64,7 +67,7 @@ extension HubContext {
     return caller
   }
 
-  /// Has a route answer a request whose body has come.
+  /// Runs a route's handler once the body has arrived.
   func answer(
     _ request: RequestHead, of caller: Caller, by route: Route, _ segments: PathParameters, _ body: ByteBuffer,
     tooLong: MCPMessage? = nil
@@ -81,19 +84,19 @@ extension HubContext {
     if route.segments.contains("swarm") {
       let swarm = try parsed.name("swarm", SwarmName.init)
       try caller.require(swarm)
-      // What writes is a sign of life by itself.
+      // A write counts as a heartbeat by itself.
       if route.method == .get, let agent = caller.token?.agent { await swarms.open(swarm)?.hearReader(agent) }
     }
     var answer = try await route.handler(parsed, self)
     if route.method == .get {
       answer = try Preconditions(request.headers).judge(answer)
-      // A copy may be kept, and is asked about before it is shown: the swarm goes on.
+      // Caches may store the response but must revalidate it, because the state keeps changing.
       if !answer.headers.contains(.cacheControl) { answer.headers[.cacheControl] = "no-cache" }
     }
     return answer
   }
 
-  /// What the sender is told of an error.
+  /// Converts an error to a problem document, and logs internal errors.
   func problem(for error: any Error, at path: String) -> Problem {
     switch error {
     case is HTTPParserError: return Problem(.badRequest, "malformed", "the body does not match its headers")
@@ -111,7 +114,7 @@ extension HubContext {
     }
   }
 
-  /// The router takes `//` for `/`; here an empty segment is the name of nothing.
+  /// Rejects a path with `//` or a trailing slash.
   private static func checkSegments(of path: String) throws(Problem) {
     guard path.utf8.count > 1 else { return }
     let slash = UInt8(ascii: "/")

@@ -2,20 +2,20 @@ import HTTPTypes
 import NIOCore
 import NIOHTTPTypes
 
-/// Sends a short answer in one piece. Its head, body and end come one by one, each with a wish to be sent at once, which
-/// would be a system call and a packet for each.
+/// Suppresses the flushes within a short response. Its head, body and end are flushed separately, which would cost a
+/// system call and a packet each.
 ///
-/// Streams, and files that are long, go out part by part as they come. An answer that says that it is the connection's last
-/// one is.
+/// Streams and long bodies are flushed part by part. After a response with `Connection: close`, it closes the
+/// connection.
 final class ResponseCoalescer: ChannelOutboundHandler, RemovableChannelHandler {
   typealias OutboundIn = HTTPResponsePart
 
-  /// Bytes of a body that may wait for its end.
+  /// The largest body that is coalesced, in bytes.
   static let longest = 65_536
 
-  /// How long a client may still send after the last answer, so that it reads it before the connection breaks.
+  /// How long to linger after the last response, so that a client that is still sending can read it before the reset.
   private static let farewell = TimeAmount.seconds(1)
-  /// How long a slow client, or the proxy before it, may take to read an answer.
+  /// How long a slow client or proxy may take to read a response.
   static let patience = TimeAmount.minutes(10)
 
   private var isWaiting = false
@@ -47,7 +47,7 @@ final class ResponseCoalescer: ChannelOutboundHandler, RemovableChannelHandler {
     ResponseCoalescer.end(context)
   }
 
-  /// Ends a connection behind its last answer.
+  /// Half-closes the connection after its last response, lingers, and then closes it.
   static func end(_ context: ChannelHandlerContext) {
     let (loop, channel) = (context.eventLoop, context.channel)
     let limit = loop.scheduleTask(in: patience) { channel.close(promise: nil) }

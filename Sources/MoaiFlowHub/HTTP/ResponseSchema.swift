@@ -2,26 +2,25 @@ import HTTPTypes
 import MoaiCRDT
 import MoaiFlow
 
-/// What an operation answers when all goes well. Every test that asks a hub holds its answers against this.
+/// Describes a route's successful responses. Every test that calls a hub validates the responses against it.
 struct ResponseSchema: Sendable {
   var statuses = [200]
-  /// Of the JSON; nil: there is none.
+  /// The fields of the JSON body. Nil if there is no JSON body.
   var fields: [JSONSchema.Field]?
-  /// Those that have no body.
+  /// The statuses that have no body.
   var bareStatuses = [304]
-  /// Other types that the answer may have, by what was asked for.
+  /// Other media types that the client can ask for.
   var types: [String] = []
-  /// Whether it has an `ETag`.
+  /// Whether the response has an `ETag`.
   var isTagged = false
-  /// Whether 201 says where the new thing is.
+  /// Whether a 201 response has a `Location`.
   var locates = false
-  /// Whether it may be a stream that goes on after `Last-Event-ID`.
+  /// Whether the response can be a stream that resumes after `Last-Event-ID`.
   var isResumed = false
 
-  /// Of the JSON.
   var schema: StateValue { JSONSchema.open(fields ?? []) }
 
-  /// The `responses` of an operation, problems included.
+  /// The OpenAPI `responses` object, including errors.
   func responses(problem: StateValue) -> StateValue {
     var contents = WireFields()
     if let fields = fields { contents.add("application/json", ["schema": JSONSchema.open(fields)]) }
@@ -46,13 +45,13 @@ struct ResponseSchema: Sendable {
 }
 
 extension ResponseSchema: ExpressibleByArrayLiteral {
-  /// An answer with these fields and nothing unusual.
+  /// A plain JSON response with these fields.
   init(arrayLiteral fields: JSONSchema.Field...) { self.init(fields: fields) }
 }
 
-/// Fields that many operations have.
+/// Fields that many routes share.
 extension JSONSchema.Field {
-  /// The agent for which a request speaks. Without the field it is the agent of the token.
+  /// The agent on whose behalf a request is made. It defaults to the token's agent.
   static let author = text("agent_id")
   /// Where the next page begins.
   static let next = text("next").orNull.required

@@ -2,27 +2,27 @@ import HTTPTypes
 import MoaiCRDT
 import MoaiFlow
 
-/// One operation of the interface: what the router, the 405 answers and the OpenAPI document are made from.
+/// One endpoint of the HTTP API. Routing, the 405 responses and the OpenAPI document are all derived from ``all``.
 final class Route: Sendable {
   typealias Handler = @Sendable (HubRequest, HubContext) async throws -> HubResponse
 
   let method: HTTPRequest.Method
-  /// Segments in braces are taken by name: `/v1/swarms/{swarm}/state/{state_key}`.
+  /// Segments in braces are named parameters: `/v1/swarms/{swarm}/state/{state_key}`.
   let path: String
-  /// In a few words, for the document.
+  /// A few words for the OpenAPI document.
   let summary: String
   let permission: Permission
-  /// Query parameters that it takes.
+  /// The allowed query parameters.
   let query: Set<String>
-  /// Whether it heeds `If-Match` and `If-None-Match`.
+  /// Whether the route evaluates `If-Match` and `If-None-Match`.
   let isConditional: Bool
   let handler: Handler
-  /// The fields that its body may have; nil: it has no body.
+  /// The allowed fields of the body. Nil if the route takes no body.
   let takes: [JSONSchema.Field]?
   let answers: ResponseSchema
-  /// The names of those fields.
+  /// The names of the fields in ``takes``.
   let names: Set<UTF8String>
-  /// The names of the segments that the path takes, in order.
+  /// The names of the path parameters, in order.
   let segments: [String]
   /// Whether the fast path may serve it: it responds with JSON only, and its body cannot ask it to wait.
   let isFastPathEligible: Bool
@@ -50,13 +50,12 @@ final class Route: Sendable {
       && path != "/mcp"
   }
 
-  /// Everything that the hub answers.
   static let all: [Route] =
     pageRoutes + systemRoutes + tokenRoutes + operatorRoutes + swarmRoutes + stateRoutes + changesRoutes + historyRoutes
     + memoryRoutes + replicaRoutes + agentRoutes + taskRoutes + reservationRoutes + questionRoutes + messageRoutes
     + proposalRoutes
     + syncRoutes + resolveRoutes + mcpRoutes
 
-  /// Below one swarm.
+  /// The path prefix of a swarm's routes.
   static let swarm = "/v1/swarms/{swarm}"
 }

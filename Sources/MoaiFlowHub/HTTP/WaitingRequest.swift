@@ -1,7 +1,7 @@
 import MoaiFlow
 import ServiceLifecycle
 
-/// A request that waits, as the hub ends it.
+/// Lets the hub's registry of waits cancel a waiting request.
 private struct Wait: WakeableMailbox {
   let cancel: @Sendable () -> Void
 
@@ -10,10 +10,10 @@ private struct Wait: WakeableMailbox {
 }
 
 extension HubRequest {
-  /// Runs what may wait so long for something to happen in a swarm. It is cancelled when the hub is told to end, the client
-  /// leaves, or the caller's token is revoked or expires, and then takes nothing.
+  /// Runs an operation that may wait up to `limit` for an event. It is cancelled, and takes nothing, if the hub shuts
+  /// down, the client disconnects, or the caller's token is revoked or expires.
   ///
-  /// - Throws: 401 if the token ended meanwhile; 404 if the swarm was deleted.
+  /// - Throws: 401 if the token became invalid meanwhile, or 404 if the swarm was deleted.
   func waiting<Result: Sendable>(
     upTo limit: Duration, in swarm: SwarmName, of hub: HubContext, _ body: @escaping @Sendable () async throws -> Result
   ) async throws -> Result {
