@@ -6,8 +6,8 @@ import Synchronization
 
 /// Lets one tool call use the hub's routes in process, with the permissions of the request that carried it.
 ///
-/// Clients retry a whole tool call, so each write in it needs an idempotency key that is the same in every attempt. The key
-/// depends only on the client's key and on ``Request/step``. A tool must give each of its writes a different step.
+/// Clients retry a whole tool call, so each write in it needs an idempotency key that is the same in every attempt. The
+/// key depends only on the client's key and on ``Request/step``. A tool must give each of its writes a different step.
 final class MCPBackend: Sendable {
   /// A request to one of the hub's routes.
   struct Request: Sendable {
@@ -36,7 +36,7 @@ final class MCPBackend: Sendable {
     (self.agent, self.swarm, self.origin, self.hub, key) = (agent, swarm, origin, hub, idempotencyKey)
   }
 
-  /// A failure that a retry of the tool call may not meet.
+  /// The last failure that a retry of the tool call might avoid.
   var transientProblem: Problem? { lastTransient.withLock { $0 } }
 
   func send(_ request: Request) async throws(MCPFailure) -> StateObject {

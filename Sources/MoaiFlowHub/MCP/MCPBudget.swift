@@ -1,35 +1,35 @@
 import MoaiCRDT
 import MoaiFlow
 
-/// Makes answers fit into a model's context, and says what was left out.
+/// Truncates a response to fit into a model's context, and reports what was omitted.
 ///
-/// Of a value for which there is no room there are `NAME_preview`, how it begins, and `NAME_bytes`, and no `NAME`: so nobody takes
-/// a part of it for the whole.
+/// A field `NAME` that does not fit is replaced by `NAME_preview`, its beginning, and `NAME_bytes`, its size. So a
+/// model never mistakes a part for the whole value.
 struct MCPBudget {
-  /// Of the answer's JSON, as the model reads it.
+  /// The size limit of the JSON text that the model reads.
   var bytes: Int
-  /// The list that may be cut.
+  /// The list that may be truncated.
   var list: MCPTool.List?
-  /// The field whose object has the list; nil: the answer itself has it.
+  /// The field that contains the list's object. Nil if the list is at the top level.
   var inside: UTF8String?
-  /// How to see what was made short.
+  /// The note that tells the model how to see the omitted data.
   var whole = MCPTool.askAgain
   /// False if the caller chose ``bytes``.
   var isDefault = true
 
-  /// Fields in which agents say what they like. Of the others only lists and objects are made short.
+  /// Fields with arbitrary content from agents. Other fields are truncated only if they are lists or objects.
   static let free: Set<UTF8String> = [
     "body", "detail", "lost", "payload", "preview", "progress", "reason", "result", "status", "value",
   ]
-  /// What one element needs that was taken, however short it is made.
+  /// The bytes to allow for each claimed or received element, even in its shortest form.
   static let takenBytes = 2_048
-  /// Room for saying that something was made short.
+  /// The bytes reserved for the truncation note.
   private static let noteBytes = 200
-  /// Below this nothing is won.
+  /// Truncating a field of this size or less gains nothing.
   private static let smallBytes = 100
 
-  /// What fits of an answer, and its JSON. Clients show a model one of the two, so that in both what other agents wrote does nothing but
-  /// be read.
+  /// Returns the truncated response and its JSON text. Clients may show a model either one, so both have the invisible
+  /// characters in other agents' text made visible.
   func fitting(_ answer: StateObject) -> (content: StateObject, text: String) {
     let readable = StateValue.object(answer).visible.objectValue ?? answer
     var budget = self
@@ -44,7 +44,7 @@ struct MCPBudget {
   private func fit(_ answer: StateObject) -> StateObject {
     guard StateValue.object(answer).encodedSize > bytes else { return answer }
     if let inside, let object = answer[inside]?.objectValue {
-      // What stands beside it is little, and has a quarter at most.
+      // The other fields are small, and get at most a quarter of the budget.
       let beside = MCPBudget(bytes: bytes / 4, whole: whole).fit(answer.removing(inside))
       let rest = bytes - StateValue.object(beside).encodedSize
       return beside.setting(inside, to: .object(MCPBudget(bytes: rest, list: list, whole: whole).fit(object)))
@@ -53,7 +53,7 @@ struct MCPBudget {
     guard let list, case .array(let elements)? = answer[list.field] else {
       return MCPBudget.shortened(answer, to: room).setting("shortened", to: StateValue(whole))
     }
-    // The list has half of the room, whatever stands beside it.
+    // The list gets at least half of the budget.
     let beside = answer.setting(list.field, to: [])
     let frame = MCPBudget.shortened(beside, to: room / 2)
     let rest = room - StateValue.object(frame).encodedSize
@@ -62,7 +62,7 @@ struct MCPBudget {
       let share = MCPBudget.share(of: rest, among: elements.map { $0.encodedSize + 1 })
       kept = elements.map { MCPBudget.shortened($0, to: share) }
     } else {
-      // A large one leaves room for others.
+      // One large element must not crowd out the others.
       let most = elements.count > 1 ? rest / 4 : rest
       var left = rest
       for element in elements {
@@ -86,7 +86,7 @@ struct MCPBudget {
     }
   }
 
-  /// What each of several may take, where small ones leave their room to large ones.
+  /// The size limit per element if small elements leave their unused share to large ones.
   private static func share(of bytes: Int, among sizes: [Int]) -> Int {
     var left = bytes
     for (index, size) in sizes.sorted().enumerated() {
@@ -101,7 +101,7 @@ struct MCPBudget {
     element.objectValue.map { .object(shortened($0, to: limit)) } ?? element
   }
 
-  /// Makes the largest fields short until the object fits.
+  /// Truncates the largest fields until the object fits.
   private static func shortened(_ object: StateObject, to limit: Int) -> StateObject {
     var object = object
     while true {
@@ -123,7 +123,7 @@ struct MCPBudget {
     }
   }
 
-  /// As much of a text, or of a value's JSON, as has so many bytes as JSON.
+  /// The longest prefix of a string, or of a value's JSON text, that encodes to at most `bytes`.
   private static func beginning(of value: StateValue, bytes: Int) -> StateValue {
     let text = value.stringValue ?? JSONWriter.text(value)
     var count = bytes

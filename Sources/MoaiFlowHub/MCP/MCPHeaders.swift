@@ -4,14 +4,14 @@ import MoaiCRDT
 import MoaiFlow
 
 extension MCPServer {
-  /// What is wrong with the headers of a message over HTTP. Those of a request without a handshake must say what its body says,
-  /// since whoever passes it on looks at them alone. Source: revision 2026-07-28, "Streamable HTTP".
+  /// Returns the error for invalid HTTP headers, or nil. The headers of a stateless request must match its body,
+  /// because intermediaries see only the headers. Source: MCP revision 2026-07-28, "Streamable HTTP".
   static func refusal(of headers: HTTPFields, with message: StateValue) -> StateValue? {
     let stated = headers[.mcpProtocolVersion].map { StateValue($0) }
     let id = message["id"].flatMap { MCPRawID.isID($0) ? $0 : nil }
     guard let version = MCPRequest.version(in: message) else {
       guard let stated, !MCPRequest.handshakes.contains(stated.stringValue ?? "") else { return nil }
-      // Notifications have no such field.
+      // Notifications do not carry the version in their body.
       if MCPRequest.stateless.arrayValue?.contains(stated) ?? false {
         return message["id"] == nil ? nil : error(id, .invalidParams, "params._meta does not name the revision")
       }
@@ -33,7 +33,7 @@ extension MCPServer {
     return nil
   }
 
-  /// A header's value, which is in base 64 where it is not plain text.
+  /// Decodes a header value, which uses Base64 if it is not plain text.
   private static func decoded(_ header: String) -> StateValue {
     let (start, end) = ("=?base64?", "?=")
     guard header.hasPrefix(start), header.hasSuffix(end), header.count >= start.count + end.count,

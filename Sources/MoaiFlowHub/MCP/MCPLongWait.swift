@@ -2,16 +2,16 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 
-/// A wait after which its client looks by itself, for up to a day, and whose end wakes an idle model: a task of the protocol's extension
+/// A wait of up to a day that the client polls, and whose end wakes an idle model. It is a task of the MCP extension
 /// `io.modelcontextprotocol/tasks`, revision 2026-07-28.
 ///
-/// Nothing is kept for it. Its id says since when and for what it waits, and each look asks the swarm. So it outlives this process, and
-/// every hub can answer.
+/// The server stores nothing. The task ID encodes the cursor, key and start time, and each poll queries the swarm. So
+/// the wait survives a restart, and any hub can serve it.
 struct MCPLongWait {
   static let capability = "io.modelcontextprotocol/tasks"
   /// In milliseconds.
   private static let limit: Int64 = 86_400_000
-  /// How often a client should look, in milliseconds. Lowering it wakes models sooner, and costs more requests.
+  /// The poll interval in milliseconds. Lowering it wakes models sooner and costs more requests.
   private static let interval: Int64 = 2_000
 
   let since: String
@@ -23,7 +23,7 @@ struct MCPLongWait {
     (self.since, self.key, self.begunAt) = (since, key, begunAt)
   }
 
-  /// - Throws: for an id that no server of ours can have given.
+  /// - Throws: if no MoaiFlow server can have issued the ID.
   init(id: StateValue?) throws(MCPError) {
     guard let id = id?.stringValue, let data = Data(base64Encoded: id), let json = try? JSONParser().parse(Array(data)),
       let since = json["since"]?.stringValue, let begunAt = json["begun"]?.intValue, begunAt >= 0
@@ -41,13 +41,13 @@ struct MCPLongWait {
 
   func isOver(at now: Int64) -> Bool { now - begunAt >= MCPLongWait.limit }
 
-  /// The arguments of a call that only looks.
+  /// The arguments of a `wait` call that returns at once.
   var look: StateObject {
     let since = StateObject.empty.setting("since", to: StateValue(since)).setting("wait_ms", to: 0)
     return key.map { since.setting("key", to: StateValue($0)) } ?? since
   }
 
-  /// As the protocol has a task.
+  /// The MCP task object.
   func state(_ status: String, at now: Int64) -> StateObject {
     func time(_ milliseconds: Int64) -> StateValue {
       StateValue(Date(timeIntervalSince1970: Double(milliseconds) / 1_000).formatted(.iso8601))
@@ -59,8 +59,8 @@ struct MCPLongWait {
 }
 
 extension MCPServer {
-  /// Answers a call of the tool `wait` that says no time with a task, if the client takes such and nothing waits for the agent already;
-  /// nil: it is a call as any other.
+  /// Handles a `wait` call without `wait_ms` from a client that supports tasks. It returns a task unless something
+  /// already concerns the agent. For any other call it returns nil.
   func waitingLong(_ request: MCPRequest) async throws -> StateObject? {
     let arguments = request.params["arguments"]?.objectValue ?? .empty
     guard request.takesTasks, request.params["name"] == "wait", arguments["wait_ms"] == nil else { return nil }
@@ -74,11 +74,11 @@ extension MCPServer {
       .setting("resultType", to: "task")
   }
 
-  /// Answers the requests about such tasks.
+  /// Handles `tasks/get`, `tasks/update` and `tasks/cancel`.
   func answerAboutTask(_ request: MCPRequest) async throws -> StateObject {
     guard request.takesTasks else { throw MCPError.missing(MCPLongWait.capability) }
     let wait = try MCPLongWait(id: request.params["taskId"])
-    // There is nothing to end, and nothing that a client could add.
+    // There is no state to cancel or update.
     guard request.method == "tasks/get" else { return .empty }
     let now = Int64(Date.now.timeIntervalSince1970 * 1_000)
     let result = try await call(request.calling("wait", wait.look)).setting("resultType", to: "complete")

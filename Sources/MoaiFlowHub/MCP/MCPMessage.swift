@@ -1,10 +1,10 @@
 import MoaiCRDT
 package import MoaiFlow
 
-/// What a client sent, as far as it can be read: whatever has an id is answered under that id.
+/// A client's message, parsed as far as possible, so that even an invalid request gets a response with its ID.
 package enum MCPMessage: Sendable {
   case message(StateValue)
-  /// It cannot be taken as it is: what it says of itself, and what is wrong with it.
+  /// An invalid message: its envelope, and what is wrong with it.
   case refused(StateValue, MCPRefusal)
   case batch([MCPMessage])
 
@@ -12,9 +12,9 @@ package enum MCPMessage: Sendable {
     self = json.arrayValue.map { .batch($0.map { .message($0) }) } ?? .message(json)
   }
 
-  /// Never fails: of what no parser takes, the strict one least of all, the outline is left.
+  /// Never fails. If the strict JSON parser rejects the bytes, a lenient scanner recovers the envelope.
   package init(reading bytes: [UInt8], limits: JSONLimits = .default) {
-    // A byte-order mark is no part of a text (RFC 8259, section 8.1).
+    // Ignore a byte order mark (RFC 8259, section 8.1).
     let text = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? Array(bytes.dropFirst(3)) : bytes
     let parser = JSONParser(limits: limits)
     do { self = MCPMessage(try parser.parse(text)) } catch {
@@ -29,7 +29,7 @@ package enum MCPMessage: Sendable {
     }
   }
 
-  /// Of a text that is too long to be kept.
+  /// Builds the refusal for a message that was too long to buffer.
   package init(tooLong scanner: MessageScanner, limit: Int) {
     var scanner = scanner
     let outlines = scanner.finish().messages(inBatch: scanner.isBatch)
@@ -37,11 +37,11 @@ package enum MCPMessage: Sendable {
     self = scanner.isBatch || messages.count > 1 ? .batch(messages) : messages.first ?? .refused(.null, .tooLong(limit))
   }
 
-  /// - Parameter from: where the text begins, as the outline counts.
+  /// - Parameter from: the offset of `text` in the outline's coordinates.
   private init(_ text: [UInt8], _ outline: MessageOutline, _ parser: JSONParser, from start: Int? = nil) {
     let start = start ?? outline.range.lowerBound
     var text = text
-    // What is the protocol's, and not the model's, the client has made: it is taken however it is written.
+    // IDs and progress tokens come from the client and not the model, so accept any that JSON allows.
     let tokens = [.id, .requestID, .progressToken].compactMap { outline.tokens[$0] }
     for token in tokens.sorted(by: { $0.range.lowerBound > $1.range.lowerBound }) {
       guard (try? parser.parse(token.json)) == nil, let id = MCPRawID.value(of: token.json) else { continue }
@@ -50,7 +50,7 @@ package enum MCPMessage: Sendable {
     do { self = .message(try parser.parse(text)) } catch { self = .refused(outline.envelope, MCPRefusal(error)) }
   }
 
-  /// Who sent what, without what was refused.
+  /// The message, or only its envelope if it was refused.
   package var envelope: StateValue {
     switch self {
     case .message(let message), .refused(let message, _): message
@@ -59,7 +59,7 @@ package enum MCPMessage: Sendable {
   }
 }
 
-/// Why a message cannot be taken, with what to send instead.
+/// Why a message was refused, and what to send instead.
 package struct MCPRefusal: Error, Sendable {
   let detail: String
 
@@ -73,11 +73,11 @@ package struct MCPRefusal: Error, Sendable {
   }
 
   init(_ error: JSONError) {
-    // A model knows its arguments, and nothing of what is around them.
+    // A model knows only its arguments, not the message around them.
     let arguments = "/params/arguments"
     let place = error.pointer.text
     let whole = place.hasPrefix(arguments) ? place.dropFirst(arguments.count) : place[...]
-    // Where a value is too deep, the way there is too long.
+    // The path to a value that is nested too deeply can be very long.
     let name = whole.count > 100 ? whole.prefix(100) + "…" : whole
     detail = (name.isEmpty ? "" : name + ": ") + MCPRefusal.advice(error)
   }
@@ -99,7 +99,7 @@ package struct MCPRefusal: Error, Sendable {
 }
 
 extension [MessageOutline] {
-  /// Two messages on one line are two; anything else that follows a message, or is none, is no message of its own.
+  /// Two messages on one line count as two. Other text around a message is ignored.
   fileprivate func messages(inBatch isBatch: Bool) -> [MessageOutline] {
     if isBatch { return self }
     let messages = filter { !$0.tokens.isEmpty }
@@ -108,7 +108,7 @@ extension [MessageOutline] {
 }
 
 extension MessageOutline {
-  /// The message that would say the same of itself.
+  /// A message with only the outline's protocol fields.
   fileprivate var envelope: StateValue {
     func value(_ field: Field) -> StateValue? { tokens[field].flatMap { MCPRawID.value(of: $0.json) } }
     var meta = WireFields()

@@ -1,18 +1,18 @@
 package import MoaiFlow
 import Synchronization
 
-/// What is being answered to one client, by the ids that it gave. It may cancel any of it, and then expects no answer.
+/// One client's requests in flight, by their JSON-RPC IDs. A request that the client cancels gets no response.
 package final class MCPPendingRequests: Sendable {
   package enum Kind: Sendable {
     case plain
-    /// It may take something for which nobody is there when it comes.
+    /// It waits, and could take a task or message after the client has disconnected.
     case waits
-    /// It stays until the client goes.
+    /// A subscription that lasts until the client disconnects.
     case listens
   }
 
   private struct Open {
-    /// Nil: of a notification, or of several messages at once.
+    /// Nil for a notification or a batch.
     let id: StateValue?
     let answer: Task<StateValue?, Never>
     let kind: Kind
@@ -30,9 +30,9 @@ package final class MCPPendingRequests: Sendable {
   package var isEmpty: Bool { state.withLock { $0.open.isEmpty } }
   package var listeners: Int { state.withLock { $0.open.values.count { $0.kind == .listens } } }
 
-  /// Begins to answer a message. A client that gives one id to two requests has two answers, as it has over two connections.
+  /// Starts handling a message. Two requests with the same ID get two responses, as they would on two connections.
   ///
-  /// - Returns: the answer, which is nil if it was cancelled.
+  /// - Returns: a task for the response, which is nil if the client cancelled the request.
   package func begin(
     _ id: StateValue?, _ kind: Kind, _ body: @escaping @Sendable () async -> StateValue?
   ) -> Task<StateValue?, Never> {
@@ -57,12 +57,12 @@ package final class MCPPendingRequests: Sendable {
     }
   }
 
-  /// The client has gone: nothing more is taken for it.
+  /// Call it when the client disconnects, so that nothing more is taken on its behalf.
   package func cancelWaits() { cancel { $0 != .plain } }
 
   package func cancelAll() { cancel { _ in true } }
 
-  /// They are answered still, as far as they have come.
+  /// Unlike requests that the client cancels, these still get a response.
   private func cancel(_ isMeant: (Kind) -> Bool) {
     state.withLock { state in
       for request in state.open.values where isMeant(request.kind) { request.answer.cancel() }
@@ -71,7 +71,7 @@ package final class MCPPendingRequests: Sendable {
 }
 
 extension StateValue {
-  /// How long a message of the Model Context Protocol, or the longest of several, may stay.
+  /// How long an MCP message, or the longest in a batch, may stay in flight.
   package var requestKind: MCPPendingRequests.Kind {
     if let batch = arrayValue { return batch.contains { $0.requestKind != .plain } ? .waits : .plain }
     if self["method"] == "subscriptions/listen" { return .listens }

@@ -1,19 +1,19 @@
 import MoaiCRDT
 package import MoaiFlow
 
-/// Ids and tokens of progress that JSON allows and a ``StateValue`` cannot hold: integers of more than 64 bits, strings with half a
-/// character. They go back as they came.
+/// Preserves request IDs and progress tokens that are valid JSON but do not fit into a ``StateValue``: integers over 64
+/// bits and strings with a lone surrogate.
 ///
-/// Meanwhile a list stands for them, which no id can be.
+/// They are held as a marked array, which cannot be a real ID. Serialize messages with ``line(_:)`` to restore them.
 package enum MCPRawID {
   private static let mark: StateValue = "\u{0}as written"
 
-  /// - Returns: nil: it can be no id.
+  /// - Returns: nil if the JSON is not a valid ID.
   static func value(of json: [UInt8]) -> StateValue? {
     if let value = try? JSONParser().parse(json) { return isID(value) ? value : nil }
     var text = ""
     for scalar in String(decoding: json, as: UTF8.self).unicodeScalars {
-      // In a string they must be escaped, which clients forget.
+      // Some clients forget to escape control characters.
       if scalar.value < 0x20 {
         text += "\\u00\(scalar.value / 16)" + String(scalar.value % 16, radix: 16)
       } else {
@@ -23,7 +23,7 @@ package enum MCPRawID {
     return isWritten(text) ? [mark, StateValue(text)] : nil
   }
 
-  /// Whether it is one that a request may have.
+  /// Whether the value is a valid request ID.
   static func isID(_ value: StateValue) -> Bool {
     switch value {
     case .string, .int, .double: true
@@ -31,7 +31,7 @@ package enum MCPRawID {
     }
   }
 
-  /// As it is sent; nil: it is an id like others.
+  /// The original JSON text. Nil for an ordinary ID.
   private static func text(of value: StateValue) -> String? {
     guard let parts = value.arrayValue, parts.count == 2, parts[0] == mark, let text = parts[1].stringValue,
       isWritten(text)
@@ -39,7 +39,7 @@ package enum MCPRawID {
     return text
   }
 
-  /// Whether JSON has such a number or string.
+  /// Whether the text is a valid JSON number or string.
   private static func isWritten(_ text: String) -> Bool {
     guard text.utf8.first == UInt8(ascii: "\"") else {
       return text.wholeMatch(of: /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?/) != nil
@@ -60,7 +60,7 @@ package enum MCPRawID {
     return false
   }
 
-  /// A message as it is sent: JSON on one line, for every reader there is.
+  /// Serializes a message as JSON that every reader sees as one line.
   package static func line(_ message: StateValue) -> String {
     var line = JSONWriter.text(message)
     for message in message.arrayValue ?? [message] {

@@ -3,9 +3,9 @@ package import MoaiFlow
 
 /// How the stdio server forwards a tool call: as one `tools/call` message to the hub's `/mcp`, with a mark in `_meta`.
 ///
-/// The mark changes two things. The hub leaves the agent's heartbeats and leases to the stdio server. It also responds with 503
-/// after a transient failure, so that the HTTP client retries or fails over. A hub that does not know the mark still executes
-/// the call.
+/// The mark changes two things. The hub leaves the agent's heartbeats and leases to the stdio server. It also responds
+/// with 503 after a transient failure, so that the HTTP client retries or fails over. A hub that does not know the mark
+/// still executes the call.
 package enum MCPRelay {
   private static let mark = "moai-flow/relayed"
 

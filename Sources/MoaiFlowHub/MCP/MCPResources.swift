@@ -11,9 +11,10 @@ package struct MCPResource: Sendable, Hashable {
     self.key = key
   }
 
-  /// What an address may mean, the likeliest first; nothing if it names something else, or is of another swarm.
+  /// The resources that a URI may mean, most likely first. Empty if it is not a resource of this swarm.
   ///
-  /// Clients that show resources as files (VS Code) decode an address and write it anew, with slashes and percent signs as they are.
+  /// Clients that show resources as files (VS Code) decode a URI and rewrite it with unescaped slashes and percent
+  /// signs.
   static func all(at uri: String, in swarm: SwarmName) -> [MCPResource] {
     let prefix = prefix(of: swarm)
     guard uri.hasPrefix(prefix) else { return [] }
@@ -33,7 +34,7 @@ package struct MCPResource: Sendable, Hashable {
 extension MCPServer {
   private static let type: StateValue = "application/json"
 
-  /// Bytes of one value as a resource. Longer ones are read by `state_get`, or not by a model.
+  /// The size limit of a value as a resource. Longer values are truncated.
   private static let resourceBytes = MCPTool.byteRange.upperBound
 
   func resources(_ params: StateValue) async throws -> StateObject {
@@ -76,7 +77,7 @@ extension MCPServer {
     return StateObject.empty.setting("contents", to: [content])
   }
 
-  /// The resource that a client names, and its address as the client has it: by that it knows the answer.
+  /// The requested resource, and its URI in the client's spelling, by which the client matches the response.
   func resource(in params: StateValue) async throws(WireError) -> (resource: MCPResource, uri: String) {
     let uri = params["uri"]?.stringValue ?? ""
     let resources = MCPResource.all(at: uri, in: swarm)
@@ -91,8 +92,8 @@ extension MCPServer {
     return (likeliest, uri)
   }
 
-  /// Tells of changes of the resources that a request names until it is cancelled, or the swarm closes; then it is answered.
-  /// Source: revision 2026-07-28, "Subscriptions".
+  /// Sends change notifications for the requested resources, and responds when it is cancelled or the swarm closes.
+  /// Source: MCP revision 2026-07-28, "Subscriptions".
   func listen(_ request: MCPRequest) async throws -> StateObject {
     let asked = request.params["notifications"]?["resourceSubscriptions"] ?? []
     guard let uris = asked.arrayValue else {
@@ -105,7 +106,7 @@ extension MCPServer {
       let (resource, uri) = try await resource(in: ["uri": uri])
       try subscriptions.add(resource, as: uri, at: head)
     }
-    // Of the kinds that there are, those that nothing comes of are left out.
+    // Acknowledge only the kinds of notification that will be sent.
     let kinds: StateValue = uris.isEmpty ? [:] : ["resourceSubscriptions": asked]
     request.tell([
       "jsonrpc": "2.0", "method": "notifications/subscriptions/acknowledged",

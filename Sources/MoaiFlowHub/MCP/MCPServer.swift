@@ -1,10 +1,10 @@
 import MoaiCRDT
 package import MoaiFlow
 
-/// Answers the messages of one client of the Model Context Protocol, whatever they come over.
+/// Handles the messages of one MCP client, independently of the transport.
 ///
-/// It speaks both eras: revisions with a handshake, and the one in which each request says what it is.
-/// Source: modelcontextprotocol.io, revisions 2024-11-05 to 2026-07-28.
+/// It supports the revisions with an `initialize` handshake and the stateless one, in which each request names its
+/// version. Source: modelcontextprotocol.io, revisions 2024-11-05 to 2026-07-28.
 package struct MCPServer: Sendable {
   /// Executes a tool with normalized arguments, and returns the result of `tools/call`.
   ///
@@ -14,17 +14,17 @@ package struct MCPServer: Sendable {
   /// Resolves a path or pattern to the patterns that cover it. With `isPattern` false, resolves it to one file's name.
   package typealias Naming = @Sendable (_ path: String, _ isPattern: Bool) throws -> [String]
 
-  /// Takes a message for the client that is no answer.
+  /// Sends a notification to the client.
   package typealias Tell = @Sendable (StateValue) -> Void
 
-  /// Messages that are taken at once at most (revision 2025-03-26).
+  /// The maximum number of messages in a batch (revision 2025-03-26).
   private static let batch = 64
 
   let agent: AgentID
   let swarm: SwarmName
   let connection: any SwarmConnection
   private let subscriptions: MCPSubscriptions?
-  /// Where the swarm is kept, if that is a folder.
+  /// The swarm's data folder, if it has one.
   private let place: String?
   let naming: Naming?
   private let callTool: CallTool
@@ -32,9 +32,9 @@ package struct MCPServer: Sendable {
   package var announcesAgent = true
 
   /// - Parameters:
-  ///   - connection: to the swarm of that name, for what changes in it.
-  ///   - subscriptions: of the client's session; nil: it has none.
-  ///   - naming: nil: nobody here knows the project's folder.
+  ///   - connection: used to read and follow the swarm's resources.
+  ///   - subscriptions: nil if the client has no session.
+  ///   - naming: nil if this server does not know the project's folder.
   package init(
     agent: AgentID, in swarm: SwarmName, of connection: any SwarmConnection, subscriptions: MCPSubscriptions?,
     place: String? = nil, naming: Naming? = nil, callTool: @escaping CallTool
@@ -48,8 +48,8 @@ package struct MCPServer: Sendable {
     self.callTool = callTool
   }
 
-  /// - Parameter tell: takes what the client is told before it has its answer.
-  /// - Returns: nil: nothing is to be answered.
+  /// - Parameter tell: receives the notifications that precede the response.
+  /// - Returns: nil if the message needs no response.
   package func answer(_ message: MCPMessage, tell: @escaping Tell = { _ in }) async -> StateValue? {
     switch message {
     case .message(let message): return await answer(one: message, tell)
@@ -75,11 +75,11 @@ package struct MCPServer: Sendable {
     }
   }
 
-  /// A request that cannot be taken has its answer all the same. That to a tool's is one of the tool: then the model reads what is wrong.
+  /// Responds to an invalid message. A tool call gets a tool error, so that the model can read what is wrong.
   private func answer(refused message: StateValue, _ code: Code, _ problem: String) -> StateValue? {
     let method = message["method"]?.stringValue
     guard let id = message["id"].flatMap({ MCPRawID.isID($0) ? $0 : nil }) else {
-      // Notifications, and answers to something that was never asked.
+      // Notifications and unsolicited responses get no response.
       let isSilent = method?.hasPrefix("notifications/") ?? (message["result"] != nil || message["error"] != nil)
       return isSilent ? nil : MCPServer.error(nil, code, problem)
     }
@@ -98,7 +98,7 @@ package struct MCPServer: Sendable {
       return MCPServer.error(id, .invalidRequest, "a message must be an object with jsonrpc \"2.0\"")
     }
     guard let method = fields["method"] else {
-      // An answer to something that was never asked.
+      // Ignore an unsolicited response.
       if fields["result"] != nil || fields["error"] != nil { return nil }
       return MCPServer.error(id, .invalidRequest, "the field method is missing")
     }
@@ -107,7 +107,7 @@ package struct MCPServer: Sendable {
     guard let method = method.stringValue else {
       return MCPServer.error(id, .invalidRequest, "a method must be a string")
     }
-    // Some clients write null for what they leave out.
+    // Some clients send null for omitted parameters.
     var params = fields["params"].flatMap { $0.isNull ? nil : $0 } ?? [:]
     if case .object(let given) = params {
       params = .object(StateObject(ascending: given.fields.filter { !$0.value.isNull }))
@@ -125,7 +125,7 @@ package struct MCPServer: Sendable {
     }
   }
 
-  /// The revision without a handshake has in each result what it needs to be understood alone.
+  /// Builds the response. In the stateless revision, every result also carries its type and the server info.
   private func answer(to request: MCPRequest, _ result: StateObject) -> StateValue {
     guard request.isStateless else { return ["jsonrpc": "2.0", "id": request.id, "result": .object(result)] }
     let meta = (result["_meta"]?.objectValue ?? .empty).setting(
@@ -225,35 +225,35 @@ package struct MCPServer: Sendable {
     "name": "moai-flow", "title": "MoaiFlow", "version": StateValue(Release.version),
   ]
 
-  /// What the stateless revision wants to know: for how long, and for whom, an answer may be kept.
+  /// Adds the stateless revision's cache hints for a result that must not be cached.
   private static func uncached(_ result: StateObject) -> StateObject {
     result.setting("ttlMs", to: 0).setting("cacheScope", to: "private")
   }
 
-  /// The same of what changes with the program alone.
+  /// Adds the cache hints for a result that changes only with the program's version.
   private static func lasting(_ result: StateObject) -> StateObject {
     result.setting("ttlMs", to: 3_600_000).setting("cacheScope", to: "public")
   }
 
   // MARK: Errors
 
-  /// Of JSON-RPC 2.0, and one of the protocol.
+  /// The error codes of JSON-RPC 2.0 and MCP.
   package enum Code: Int64, Sendable {
     case parseError = -32700
     case invalidRequest = -32600
     case methodNotFound = -32601
     case invalidParams = -32602
     case internalError = -32603
-    /// With a handshake; without one it is an invalid parameter.
+    /// The stateless revision uses `invalidParams` instead.
     case resourceNotFound = -32002
-    /// A header says something else than the body.
+    /// An HTTP header does not match the body.
     case headerMismatch = -32020
-    /// The request needs something that the client did not say it can do.
+    /// The request needs a capability that the client did not declare.
     case missingCapability = -32021
     case unsupportedVersion = -32022
   }
 
-  /// - Parameter id: nil: the message has none that could be read; then there is no field, as the protocol's schema has it.
+  /// - Parameter id: nil if the message has no readable ID. The field is then omitted, as the MCP schema requires.
   package static func error(
     _ id: StateValue?, _ code: Code, _ message: String, _ data: StateValue? = nil
   ) -> StateValue {
@@ -269,7 +269,7 @@ package struct MCPServer: Sendable {
   }
 }
 
-/// Why a request has no result.
+/// A JSON-RPC error.
 package struct MCPError: Error {
   let code: MCPServer.Code
   let message: String
@@ -281,7 +281,7 @@ package struct MCPError: Error {
     self.data = data
   }
 
-  /// - Parameter name: of the protocol's extension that a client must declare for such a request.
+  /// - Parameter name: the MCP extension that the client must declare.
   static func missing(_ name: String) -> MCPError {
     let wanted: StateValue = .object(StateObject.empty.setting(UTF8String(name), to: [:]))
     return MCPError(

@@ -1,9 +1,12 @@
 import MoaiFlow
 import Synchronization
 
-/// Clients with a handshake over HTTP: what they have subscribed to, and what they may cancel. It is gone with the hub.
+/// The sessions of MCP clients that use the handshake over HTTP, with their subscriptions and pending requests.
+///
+/// Sessions live in memory. An ID from another hub process is adopted as an empty session, so clients survive a
+/// restart.
 final class MCPSessions: Sendable {
-  /// Whose a session is: nobody else can use it.
+  /// Only its owner can use a session.
   struct Owner: Hashable {
     let agent: AgentID
     let swarm: SwarmName
@@ -13,7 +16,7 @@ final class MCPSessions: Sendable {
   final class Session: Sendable {
     let subscriptions = MCPSubscriptions()
     let requests = MCPPendingRequests()
-    /// An earlier process of the hub began it: what it had subscribed to is forgotten.
+    /// True if another hub process began the session, so that its subscriptions are lost.
     let isAdopted: Bool
 
     fileprivate init(isAdopted: Bool) { self.isAdopted = isAdopted }
@@ -26,15 +29,15 @@ final class MCPSessions: Sendable {
     }
   }
 
-  /// Sessions of one owner at most; beyond that the oldest goes that does nothing. Raising it costs memory only.
+  /// The maximum number of sessions per owner. Beyond it, the oldest idle one is evicted. Raising it only costs memory.
   private static let limit = 100
 
-  /// By which this hub knows its own.
+  /// Marks the session IDs that this process issued.
   private let prefix: String
   private struct State {
     /// Oldest first.
     var open: [Owner: [(name: String, session: Session)]] = [:]
-    /// Those of earlier processes of the hub that ended here, the oldest first: they would else begin again.
+    /// Adopted sessions that have ended, oldest first. They would otherwise be adopted again.
     var ended: [(owner: Owner, name: String)] = []
   }
 
@@ -44,7 +47,7 @@ final class MCPSessions: Sendable {
     prefix = hub + "-"
   }
 
-  /// - Returns: the session's name.
+  /// - Returns: the session ID.
   func begin(_ id: CommandID, of owner: Owner) -> String {
     let name = prefix + id.description
     _ = add(name, Session(isAdopted: false), of: owner)
@@ -63,7 +66,7 @@ final class MCPSessions: Sendable {
     return session
   }
 
-  /// - Returns: nil: it has ended, or is somebody else's.
+  /// - Returns: nil if the session has ended, or if this process issued it to another owner.
   func find(_ name: String, of owner: Owner) -> Session? {
     let (known, isOver) = sessions.withLock { sessions in
       (
@@ -74,7 +77,7 @@ final class MCPSessions: Sendable {
     return known ?? (isOver ? nil : add(name, Session(isAdopted: true), of: owner))
   }
 
-  /// Ends a session, its stream and what it waits for.
+  /// Ends a session, its stream and its pending requests.
   func end(_ name: String, of owner: Owner) -> Bool {
     let session = sessions.withLock { sessions -> Session? in
       guard let index = sessions.open[owner]?.firstIndex(where: { $0.name == name }) else { return nil }

@@ -1,26 +1,26 @@
 import MoaiCRDT
 package import MoaiFlow
 
-/// Arguments as clients send them: some keep every number as a double, some write as text what is none.
+/// Lenient handling of arguments. Some clients send every number as a double, and some send other types as strings.
 extension MCPTool {
-  /// Longer than this no call waits, whatever it asks for: clients give up after 60 seconds.
+  /// The cap on any wait, in milliseconds, because clients time out after 60 seconds.
   static let longestWait: Int64 = 55_000
 
-  /// All that the tool takes, as one schema.
+  /// The full schema of all arguments.
   private var taken: StateValue {
     let arguments = arguments + [MCPTool.maxBytes]
     return JSONSchema.closed(
       arguments.map { .init(name: $0.name.string, schema: $0.whole ?? $0.schema, isRequired: $0.isRequired) })
   }
 
-  /// The arguments as their schemas have them, where it is clear what was meant. Anything else is left to be refused.
+  /// Coerces arguments to their schemas where the intent is clear. Validation rejects the rest later.
   func normalized(_ given: StateValue) -> StateValue { given.isNull ? [:] : MCPTool.meant(given, by: taken) }
 
-  /// A value as a schema has it, to the last field. Where the schema takes anything, agents have what is their own: there 5.0 stays what
-  /// it is, and a text a text.
+  /// Coerces a value recursively. Where the schema allows any type, the value is the agent's own data and is left
+  /// unchanged, so 5.0 stays a double and a string stays a string.
   private static func meant(_ value: StateValue, by schema: StateValue) -> StateValue {
     let type = schema["type"]
-    // Beside a revision, texts are cursors.
+    // Where a revision is allowed, a string that is not a number is a cursor.
     if type == "integer" || type?.arrayValue?.contains("integer") == true {
       return integer(value).map { .int($0) } ?? value
     }
@@ -45,13 +45,14 @@ extension MCPTool {
     let needed = [schema, form].flatMap { $0?["required"]?.arrayValue ?? [] }
     return StateObject(
       ascending: fields.filter { field in
-        // Some clients write null for what was left out. Where anything may stand it is a value, if the object's form has the field.
+        // Some clients send null for omitted fields. Keep it if the field is required, or takes any value and no form
+        // matched.
         guard field.value.isNull, let property = properties?[field.name.string] else { return true }
         return needed.contains(.string(field.name)) || form == nil && property["type"] == nil
       })
   }
 
-  /// Whether an object is of a form: it has the words of it, and what it needs.
+  /// Whether an object matches a form: it has the form's enum values and required fields.
   private static func fits(_ object: StateObject, _ form: StateValue, _ properties: StateValue?) -> Bool {
     let words = form["properties"]?.objectValue?.fields ?? []
     let needed = form["required"]?.arrayValue?.compactMap(\.stringValue) ?? []
@@ -63,7 +64,7 @@ extension MCPTool {
       }
   }
 
-  /// An integer by JSON Schema, for which 5.0 is one, or the text of one.
+  /// Accepts an integer as JSON Schema defines it, which includes 5.0, or a string that contains one.
   static func integer(_ value: StateValue?) -> Int64? {
     switch value {
     case .int(let number): number
@@ -92,16 +93,16 @@ extension MCPTool {
     return min(max(0, asked), MCPTool.longestWait)
   }
 
-  // MARK: Texts that look like something else
+  // MARK: Suspicious strings
 
-  /// What a model should know of texts that are something else without their quotation marks: some clients add those. They are kept as
-  /// texts, since nobody can know what was meant.
+  /// A warning about an absolute path, or about a string that contains JSON, since some clients add the quotes. The
+  /// string is kept as it is, because the intent is unknown.
   func warning(of arguments: StateObject) -> String? { MCPTool.warning(of: .object(arguments), by: taken, at: []) }
 
   private static func warning(of value: StateValue, by schema: StateValue, at place: [String]) -> String? {
     switch (schema["type"], value) {
     case (nil, _):
-      // Further in, only what nobody writes by chance.
+      // In nested values, warn only about lists and objects, which are unlikely to be meant as strings.
       guard let kind = disguised(value), place.count == 1 || ["a list", "an object"].contains(kind) else { return nil }
       return """
         \(place.joined(separator: "/")) is kept as text, since it came as a string; if \(kind) was meant, send that, without \
@@ -129,7 +130,7 @@ extension MCPTool {
     }
   }
 
-  /// What a text is without its quotation marks; nil: a text.
+  /// Describes the JSON value in a string. Nil if it is plain text.
   private static func disguised(_ value: StateValue) -> String? {
     guard let text = value.stringValue, let first = text.utf8.first(where: { !" \t\r\n".utf8.contains($0) }),
       "{[-0123456789tfn".utf8.contains(first)

@@ -9,13 +9,12 @@ import MoaiFlow
 package struct MCPTool: Sendable {
   struct Argument: Sendable {
     let name: UTF8String
-    /// As models see it, which is short.
+    /// The short schema that models see.
     let schema: StateValue
-    /// What it takes, to the last field, where the schema does not say it.
+    /// The full schema, if ``schema`` omits details.
     var whole: StateValue?
     var isRequired = false
 
-    /// The same, and it must be given.
     var required: Argument { Argument(name: name, schema: schema, whole: whole, isRequired: true) }
     var optional: Argument { Argument(name: name, schema: schema, whole: whole) }
   }
@@ -23,55 +22,56 @@ package struct MCPTool: Sendable {
   static let maxBytes = Argument(
     name: "max_bytes", schema: ["type": "integer", "minimum": .int(Int64(MCPTool.byteRange.lowerBound))])
 
-  /// What a call may do.
+  /// The tool's side effects, for its MCP annotations.
   enum Effect: Sendable {
     case reads, adds
-    /// Done twice it is as done once.
+    /// Idempotent.
     case replaces
-    /// What was there may be gone.
+    /// It may overwrite or delete data.
     case destroys
   }
 
-  /// The list of an answer.
+  /// The list in a response that may be truncated.
   struct List: Sendable {
     let field: UTF8String
     let rest: Rest
-    /// What each element has, if it has a short form, too; nil: what the request's has.
+    /// The fields that every element has, if elements also have a brief form. Nil uses the route's schema.
     var always: Set<UTF8String>?
 
-    /// What becomes of elements for which there is no room.
+    /// What happens to elements that do not fit.
     enum Rest: Sendable {
-      /// They are left out; this field of the last one says where to go on.
+      /// They are omitted. This field of the last element shown is the continuation token.
       case after(UTF8String)
-      /// They are left out; for each one there is the place to go on after it.
+      /// They are omitted. The array has a continuation token for each element.
       case at([StateValue])
-      /// They are left out, and ``MCPTool/whole`` says what shows them.
+      /// They are omitted, and ``MCPTool/whole`` says how to see them.
       case elsewhere
-      /// They are left out.
+      /// They are omitted.
       case none
-      /// Whoever calls has taken them, or gone past them, so that he must see each. The argument, if there is one, says how many.
+      /// The call has consumed them, so each is shortened and none is omitted. The named argument limits their number.
       case taken(UTF8String?)
     }
   }
 
   package let name: String
-  /// When to use it, what it changes, what comes back.
+  /// Tells a model when to use the tool, what it changes and what it returns.
   let description: String
   let method: HTTPRequest.Method
-  /// Below the swarm, unless it begins with a slash; segments in braces are arguments, the agent itself, or the task of a token.
+  /// Relative to the swarm unless it starts with a slash. Braces mark an argument, the agent or a token's task.
   let path: String
   let effect: Effect
   let arguments: [Argument]
   var list: List?
-  /// What the request has where the call says nothing.
+  /// The values of omitted arguments.
   var defaults = StateObject.empty
-  /// Whether the request says who asks.
+  /// Whether a write includes the caller's `agent_id`.
   var isSigned = true
-  /// Bytes of the answer's JSON, if the call does not say. Who writes knows what; he needs little of it back.
+  /// The default for `max_bytes`. A write gets less, because the caller knows what it wrote.
   var defaultBytes: Int { effect == .reads || list != nil ? MCPTool.defaultBytes : MCPTool.echoBytes }
-  /// What shows that for which the answer had no room. Of a call that has done something it says so, since a second one would do it again.
+  /// The note in a truncated response. For a write it must say that the write succeeded, or the model may repeat it.
   var whole: String?
-  /// Whether every agent needs the tool. Claude Code loads these at once, and their responses do not echo their arguments.
+  /// Whether every agent needs the tool. Claude Code loads these at once, and their responses do not echo their
+  /// arguments.
   var isCore = false
   /// Whether responses count the agent's unread messages and open votes.
   var reportsUnread = true
@@ -97,18 +97,18 @@ package struct MCPTool: Sendable {
   static let askAgain = "the same call with a larger max_bytes shows more"
   private static let isDone = "all of it is done; only this answer is cut"
 
-  /// Bytes of an answer's JSON, if the call does not say.
+  /// The default size limit of a response's JSON, in bytes.
   package static let defaultBytes = CatchUpPage.defaultBytes
   private static let echoBytes = 2_048
   /// Milliseconds. A model may think for minutes between two calls.
   static let defaultLease: StateValue = 600_000
   static let byteRange = CatchUpPage.byteRange
 
-  /// As `tools/list` has it.
+  /// The tool's entry in `tools/list`.
   var json: StateValue {
     var properties = WireFields()
     for argument in arguments + [MCPTool.maxBytes] { properties.add(argument.name, argument.schema) }
-    // Only what differs from what a client takes for granted.
+    // Only the hints that differ from MCP's defaults.
     var annotations = WireFields()
     annotations.add("openWorldHint", false)
     switch effect {
@@ -132,19 +132,19 @@ package struct MCPTool: Sendable {
         "additionalProperties": false,
       ])
     tool.add("outputSchema", outputSchema)
-    // Claude Code shows of the others only their names, until it looks for them.
+    // Claude Code shows only the names of other tools until the model searches for them.
     if isCore { tool.add("_meta", ["anthropic/alwaysLoad": true]) }
     return tool.json
   }
 
-  /// A name for people: `task_claim` is "Task claim".
+  /// The display name: `task_claim` becomes "Task claim".
   static func title(of name: String) -> String {
     name.prefix(1).uppercased() + name.dropFirst().replacing("_", with: " ")
   }
 }
 
 extension MCPTool {
-  /// That of the request's answer; of what is nested in it only the names that must be there, for a list of tools is to be short.
+  /// The route's response schema. Nested objects list only their required names, to keep the tool list small.
   private var outputSchema: StateValue {
     let schema = MCPTool.requiringNames(in: route?.answers.schema ?? [:])
     guard case .object(let properties)? = schema["properties"] else { return .object(schema) }
@@ -154,7 +154,7 @@ extension MCPTool {
 
   private func outline(of schema: StateValue) -> StateValue {
     var fields = MCPTool.requiringNames(in: schema) { name in
-      // Nobody is shown another agent's token.
+      // Other agents' tokens are hidden.
       name != "token" && list?.always?.contains(name) ?? true
     }.removing("properties").removing("additionalProperties")
     if let items = fields["items"] { fields = fields.setting("items", to: outline(of: items)) }
@@ -164,7 +164,7 @@ extension MCPTool {
     return .object(fields)
   }
 
-  /// Without those fields among the required ones that may be made short (``MCPBudget``).
+  /// Removes the fields that ``MCPBudget`` may truncate from `required`.
   private static func requiringNames(
     in schema: StateValue, where isThere: (UTF8String) -> Bool = { _ in true }
   ) -> StateObject {

@@ -10,8 +10,8 @@ extension MCPToolCall {
   /// Sends a request that may wait, and ends the wait early if something urgent concerns the agent (rule §5.8).
   ///
   /// The request waits in the swarm's own queue, like that of any other client. It is sent up to three times under one
-  /// idempotency key, so it takes effect once. The response's `heard` lists the urgent events, even if the request found
-  /// something too, because a freed reservation is reported only once.
+  /// idempotency key, so it takes effect once. The response's `heard` lists the urgent events, even if the request
+  /// found something too, because a freed reservation is reported only once.
   ///
   /// - Parameters:
   ///   - awaited: the kind of event that ends the wait normally.

@@ -4,9 +4,9 @@ import MoaiFlow
 
 /// One call of a tool, executed in the hub.
 ///
-/// ``run(_:with:on:)`` does what all tools share: it checks the arguments, runs the tool's handler, hides other agents' tokens,
-/// adds the unread counts and fits the result into the byte budget. Anything specific to a tool belongs in its handler. The
-/// default handler calls ``send()``.
+/// ``run(_:with:on:)`` does what all tools share: it checks the arguments, runs the tool's handler, hides other agents'
+/// tokens, adds the unread counts and fits the result into the byte budget. Anything specific to a tool belongs in its
+/// handler. The default handler calls ``send()``.
 struct MCPToolCall: Sendable {
   let tool: MCPTool
   let backend: MCPBackend
@@ -67,7 +67,8 @@ struct MCPToolCall: Sendable {
     return arguments[name]
   }
 
-  /// Replaces the arguments with some that depend on the current state. A retry is still recognized by the original ones.
+  /// Replaces the arguments with some that depend on the current state. A retry is still recognized by the original
+  /// ones.
   mutating func derive(_ derived: StateObject) {
     derivedFrom = JSONWriter.bytes(.object(arguments)).stableHash
     arguments = derived

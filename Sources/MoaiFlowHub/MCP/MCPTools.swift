@@ -3,7 +3,7 @@ import MoaiCRDT
 import MoaiFlow
 
 extension MCPTool {
-  /// All tools, those first that an agent needs first.
+  /// All tools, in the order in which an agent needs them.
   package static let all = coordination + reservations + questions + state + votes + mail
 
   private static let coordination = [
@@ -352,7 +352,8 @@ extension MCPTool {
       handler: { try await $0.readInbox() }),
   ]
 
-  /// A signed vote needs fields that the tool does not take. Without this check, the model would learn that field by field.
+  /// A signed vote needs fields that the tool does not take. Without this check, the model would learn that field by
+  /// field.
   @Sendable private static func rejectSignedVotes(_ arguments: StateValue) throws(WireError) {
     guard arguments["algorithm"] == "byzantine" else { return }
     throw WireError(
@@ -364,7 +365,7 @@ extension MCPTool {
 
   /// The fields of a task, as the HTTP API defines them.
   ///
-  /// - Parameter omitted: fields that models rarely need. Each argument takes room in every model's context.
+  /// - Parameter omitted: fields that models rarely need. Each argument uses up every model's context.
   private static func taskFields(omitting omitted: Set<String>) -> [Argument] {
     TaskSpecification.form.asked.filter { !omitted.contains($0.name) }.map { field in
       let name = UTF8String(field.name)
@@ -391,18 +392,18 @@ extension MCPTool {
   private static func flag(_ name: UTF8String) -> Argument { field(name, "boolean", nil) }
   private static func texts(_ name: UTF8String) -> Argument { list(name, ["type": "string"]) }
 
-  /// A revision. A cursor is taken, too; that is not said, since clients with Gemini refuse a list of types.
+  /// A revision. A cursor is accepted too, but the schema omits that, because Gemini clients reject a list of types.
   private static func revision(_ name: UTF8String, _ about: String? = nil) -> Argument {
     field(name, "integer", about)
   }
 
-  /// What an answer gave as its cursor. A revision is taken, too, which is not said either.
+  /// A cursor from a response. A revision is accepted too, which the schema also omits.
   private static func cursor(_ name: UTF8String) -> Argument {
     Argument(name: name, schema: ["type": "string"], whole: JSONSchema.Field.reference(name.string).schema)
   }
 
-  /// Whatever JSON has. Its types are named, since some clients send as text what has none; and so that Gemini and what converts schemas
-  /// for it take them: these know a choice only as something or null, with nothing beside it.
+  /// Any JSON value. The types are listed, because some clients send untyped arguments as strings. They are nested,
+  /// because Gemini and its schema converters accept `anyOf` only as one schema or null, with no sibling keywords.
   private static func any(_ name: UTF8String) -> Argument {
     func orNull(_ types: [StateValue]) -> StateValue { [["anyOf": .array(types)], ["type": "null"]] }
     let plain: [StateValue] = [["type": "object"], ["type": "string"], ["type": "number"], ["type": "boolean"]]
@@ -410,7 +411,7 @@ extension MCPTool {
     return Argument(name: name, schema: ["anyOf": orNull(plain + [list])])
   }
 
-  /// - Parameter whole: all that an element may have, of which a model is shown less.
+  /// - Parameter whole: the element's full schema. Models see only `element`.
   private static func list(_ name: UTF8String, _ element: StateValue, _ whole: StateValue? = nil) -> Argument {
     Argument(
       name: name, schema: ["type": "array", "items": element], whole: whole.map { ["type": "array", "items": $0] })

@@ -4,24 +4,28 @@ import MoaiFlowClient
 import MoaiFlowWorkspace
 import Synchronization
 
-/// Gives signs of life for an agent that thinks for minutes, and holds its leases for it.
+/// Sends heartbeats and renews leases for an agent whose model may think for minutes between tool calls.
+///
+/// Leases are renewed only while the agent was active within `thinkLimit`, so a stalled agent loses its tasks. Call
+/// ``begin()``, run ``goOn()`` in a task, report each tool call to ``noteCall(_:)``, and finish with ``end()``.
 final class AgentKeepAlive: Sendable {
-  /// Silence after which others begin to doubt, in milliseconds. One that holds a task and calls no tool is stuck after 20 of them.
+  /// The declared heartbeat interval in milliseconds. A task holder that calls no tool for 20 intervals counts as
+  /// stuck.
   private static let interval: Int64 = 30_000
-  /// How often somebody looks whether it is time, in milliseconds. Shorter leases than three of these cannot be held.
+  /// How often the loop runs, in milliseconds. Leases shorter than three ticks cannot be kept.
   private static let tick: Int64 = 500
-  /// How long leaving may take: some clients kill a server that has not ended two seconds after them.
+  /// The timeout for unregistering. Some clients kill their MCP server two seconds after they disconnect.
   private static let farewell = Duration.seconds(1)
   /// How long a running shell command counts as activity. No hook reports the end of a command that the user declined.
   private static let commandLimit = Duration.seconds(3_600)
 
   private struct State {
     var calledAt = ContinuousClock.now
-    /// Milliseconds of the shortest lease that is held.
+    /// The duration of the shortest lease that the agent holds, in milliseconds.
     var shortestLease = Int64.max
-    /// How many calls there were: what the hub said before one of them may not know its lease.
+    /// The number of calls so far. A status from before the latest call may lack that call's lease.
     var calls: Int64 = 0
-    /// Whether it holds tasks, as the hub said last: then its calls are its progress.
+    /// Whether the last status listed a lease. If so, heartbeats report `calls` as progress.
     var holdsTasks = false
   }
 
@@ -46,7 +50,7 @@ final class AgentKeepAlive: Sendable {
     self.activity = activity
   }
 
-  /// Registers the agent: its next incarnation begins.
+  /// Registers the agent, which starts its next incarnation.
   func begin() async throws(SwarmError) {
     var profile = AgentProfile.Change(heartbeatInterval: AgentKeepAlive.interval)
     if !capabilities.isEmpty { profile.capabilities = capabilities }
@@ -54,16 +58,16 @@ final class AgentKeepAlive: Sendable {
     try await presence.register(profile)
   }
 
-  /// Takes the agent out of the swarm if it holds no task: those who come back for theirs find them.
+  /// Unregisters the agent unless it holds tasks, which it can resume when it reconnects.
   ///
-  /// - Returns: false: it stays.
+  /// - Returns: false if the agent stays registered.
   func end() async -> Bool {
     let leaving = Task { [presence] in
       guard (try? await presence.heartbeat().leases.isEmpty) == true else { return false }
       return (try? await presence.unregister()) != nil
     }
     let limit = Task {
-      // Nobody starts another hub for this.
+      // Give up quickly, because no new hub is started just for this.
       try? await Task.sleep(for: AgentKeepAlive.farewell)
       leaving.cancel()
     }
@@ -71,7 +75,7 @@ final class AgentKeepAlive: Sendable {
     return await leaving.value
   }
 
-  /// Notes that the agent works, and what it may hold from now on.
+  /// Records a tool call as activity, along with the lease duration that it asks for.
   func noteCall(_ arguments: StateValue) {
     let lease = arguments["lease_ms"]?.intValue
     state.withLock { state in
@@ -81,7 +85,7 @@ final class AgentKeepAlive: Sendable {
     }
   }
 
-  /// Until the calling task is cancelled. What fails is tried again.
+  /// Runs until the calling task is cancelled. Failures are retried.
   func goOn() async {
     async let staying: Void = swarm.stay(as: agent)
     await giveSigns()
@@ -109,7 +113,7 @@ final class AgentKeepAlive: Sendable {
       do throws(SwarmError) {
         try await beat(pause: pause)
       } catch {
-        // Somebody has let it go: it is here.
+        // The agent was unregistered while it is still running.
         if case .refused = error { try? await begin() }
       }
     }
