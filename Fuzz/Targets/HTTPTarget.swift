@@ -21,7 +21,7 @@ enum HTTPTarget: FuzzTarget {
     [
       "GET /healthz HTTP/1.1\r\nHost: localhost:8420\r\n\r\n",
       "GET /v1/swarms/s/state/a%2Fb?at=3&x= HTTP/1.1\r\nHost: [::1]\r\nAccept: */*\r\nConnection: close\r\n\r\n",
-      "PUT /v1/swarms/s/state/k HTTP/1.1\r\nhost:a\r\nContent-Length: 2\r\nX-A: \t1 \r\nX-A:\r\n\r\n{}GET / HTTP/1.1\r\n",
+      "PUT /v1/swarms/s/state/k HTTP/1.1\r\nhost:a\r\nContent-Length: 2\r\nX-A: \t1\r\nX-A:\r\n\r\n{}GET / HTTP/1.1\r\n",
       "POST /mcp HTTP/1.1\r\nHost: a\r\nConnection: Keep-Alive\r\nContent-Length: 007\r\n\r\n1234567",
       "DELETE /a HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer moai_1\r\nIdempotency-Key: \"k\"\r\n\r\n",
     ].map { Array($0.utf8) }

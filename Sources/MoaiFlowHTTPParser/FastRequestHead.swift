@@ -71,7 +71,7 @@ private struct Reader {
       case .contentLength:
         guard length == nil, 1...9 ~= value.count, value.allSatisfy({ 0x30...0x39 ~= $0 }) else { throw .unsupported }
         length = value.reduce(0) { $0 * 10 + Int($1 - 0x30) }
-      case .transferEncoding, .upgrade: throw .unsupported
+      case .transferEncoding, .upgrade, .proxyConnection: throw .unsupported
       case .connection:
         switch Reader.text(value).lowercased() {
         case "close": isLast = true
@@ -148,9 +148,10 @@ private struct Reader {
     while Reader.isBlank(try byte()) { place += 1 }
     let start = place
     while Reader.isInValue(try byte()) { place += 1 }
-    var end = place
+    let end = place
     try expect("\r\n")
-    while end > start, Reader.isBlank(bytes[end - 1]) { end -= 1 }
+    // SwiftNIO keeps trailing whitespace, and rejects a tab after a length.
+    guard end == start || !Reader.isBlank(bytes[end - 1]) else { throw .unsupported }
     return UnsafeRawBufferPointer(rebasing: bytes[start..<end])
   }
 
@@ -189,4 +190,6 @@ private struct Reader {
 
 extension HTTPField.Name {
   fileprivate static let host = HTTPField.Name("Host")!
+  /// SwiftNIO's parser treats it like `Connection`.
+  fileprivate static let proxyConnection = HTTPField.Name("Proxy-Connection")!
 }
