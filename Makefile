@@ -73,9 +73,11 @@ test: setup ## all that continuous integration checks: form, build, agents, page
 	@Tools/test
 
 .PHONY: test-all
-test-all: test ## make test, then every scenario with the real Claude Code and Codex, and the longer suites
+test-all: test ## make test, then all slow suites: real clients, cluster faults, the sanitizer, fuzzing and packages
 	@$(PYTHON_TESTS) discover -v -s Tests/Clients/CodingAgents
-	@$(MAKE) --no-print-directory test-clients cluster model crash
+	@$(MAKE) --no-print-directory test-clients cluster model crash sanitize docs
+	@$(MAKE) --no-print-directory fuzz FUZZ_SECONDS=10
+	@$(MAKE) --no-print-directory dist
 
 .PHONY: format
 format: ## rewrite the Swift sources in the repository's format

@@ -12,7 +12,7 @@ extension Trait where Self == Processes {
 /// All tests share as many threads as the machine has cores. Two that wait for a program would hold up every other one, which then
 /// misses the time that it gives a server to answer; and a hundred hubs at once are slower than a few after each other.
 struct Processes: SuiteTrait, TestTrait, TestScoping {
-  private static let gate = Gate(places: 3 * ProcessInfo.processInfo.activeProcessorCount)
+  private static let gate = Gate(places: 4 * ProcessInfo.processInfo.activeProcessorCount)
 
   var isRecursive: Bool { true }
 
