@@ -105,45 +105,57 @@ struct HelpTests {
       --version               Show the version.
       -h, --help              Show help information.
 
-    SUBCOMMANDS:
+    SETUP SUBCOMMANDS:
       init                    Set up MoaiFlow for a project's coding agents.
       doctor                  Diagnose setup problems and suggest fixes.
-      demo                    Run a demo of agents sharing state through failures.
-      serve                   Serve the swarms of a data folder over HTTP.
       open                    Open the dashboard and print its address.
-      token                   Manage access tokens for a hub.
-      resolve                 Resolve conflicting versions of a key.
-      state                   Read, write and watch shared state.
-      memory                  Store and retrieve named values in namespaces.
-      swarms                  Create, list, configure, trim and delete swarms.
+      demo                    Run a demo of agents sharing state through failures.
+      where                   Show which data folder or hub is in use, and why.
+      mcp                     Run an MCP server over standard input and output.
+
+    TASK AND AGENT SUBCOMMANDS:
+      tasks                   Add, claim, complete and list tasks.
       agents                  List, register and remove agents.
       catch-up                Show what an agent has missed, most urgent first.
       wait                    Wait until something needs an agent's attention.
       topology                Show or change the links between agents.
-      tasks                   Add, claim, complete and list tasks.
-      send                    Send a message and print its ID.
-      inbox                   Show, receive or acknowledge an agent's messages.
+
+    RESERVATION SUBCOMMANDS:
       reserve                 Reserve files or names and print the token.
       release                 Release a reservation.
       reservations            List reservations with their holders and purposes.
       guard                   Refuse edits of files that another agent has reserved.
+
+    SHARED STATE SUBCOMMANDS:
+      state                   Read, write and watch shared state.
+      memory                  Store and retrieve named values in namespaces.
+      log                     Print journal entries and their outcomes.
+      replicas                Manage offline replicas and their rejected writes.
+      resolve                 Resolve conflicting versions of a key.
+
+    MESSAGE AND VOTE SUBCOMMANDS:
+      send                    Send a message and print its ID.
+      inbox                   Show, receive or acknowledge an agent's messages.
       ask                     Ask a person a question and print its ID.
       questions               List the questions that agents have asked.
       answer                  Answer an agent's question.
       propose                 Start a vote and print the proposal ID.
       vote                    Vote on a proposal, or change a vote.
       proposals               List and inspect proposals.
-      replicas                Manage offline replicas and their rejected writes.
-      mcp                     Run an MCP server over standard input and output.
-      where                   Show which data folder or hub is in use, and why.
-      log                     Print journal entries and their outcomes.
-      check                   Check a data folder for damage.
-      skip                    Skip a journal entry that cannot be read.
+
+    HUB SUBCOMMANDS:
+      serve                   Serve the swarms of a data folder over HTTP.
+      token                   Manage access tokens for a hub.
+      swarms                  Create, list, configure, trim and delete swarms.
+
+    MAINTENANCE SUBCOMMANDS:
       backup                  Back up all swarms in a data folder to one file.
       restore                 Restore a data folder from a backup.
-      move                    Move swarms between data folders and NATS servers.
       export                  Export a swarm's journal as JSON Lines.
       import                  Create a swarm from an export.
+      move                    Move swarms between data folders and NATS servers.
+      check                   Check a data folder for damage.
+      skip                    Skip a journal entry that cannot be read.
 
       See 'moai-flow help <subcommand>' for detailed help.
 

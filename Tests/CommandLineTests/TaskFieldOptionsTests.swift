@@ -13,7 +13,7 @@ import Testing
     func id(_ arguments: [String]) throws -> String {
       try #require(try moai.run(arguments + ["--json"]).json()["id"]?.stringValue)
     }
-    try moai("agents", "register").expectSuccess()
+    try moai("agents", "register", "ann").expectSuccess()
     let (first, proposal) = (try id(["tasks", "add", "first"]), try id(["propose", "ship"]))
     let options = [
       "--priority": "high", "--capability": "swift", "--after": first, "--not-before": "2100-01-01T00:00:00Z",
@@ -26,7 +26,9 @@ import Testing
     let added = try moai.run(["tasks", "add", "work", "--json"] + all).json()
     let changed = try moai.run(["tasks", "change", plainID, "--json"] + all).json()
     let empty = options.keys.filter { !["--priority", "--attempts"].contains($0) }.flatMap { [$0, ""] }
-    let cleared = try moai.run(["tasks", "change", plainID, "--json", "--priority", "medium", "--attempts", "3"] + empty).json()
+    let cleared = try moai.run(
+      ["tasks", "change", plainID, "--json", "--priority", "medium", "--attempts", "3"] + empty
+    ).json()
     for name in TaskSpecification.form.asked.map(\.name) where name != "payload" {
       #expect(added[name] != plain[name], "tasks add has no option for \(name)")
       #expect(changed[name] == added[name], "tasks change has no option for \(name)")

@@ -7,9 +7,18 @@ import Testing
 /// Keeps the tools' arguments and their routes' fields from drifting apart.
 @Suite struct MCPToolFieldsTests {
   /// Fields of a route that its tool deliberately does not offer.
-  private static let omitted: [String: Set<String>] = [:]
+  private static let omitted: [String: Set<String>] = [
+    "task_add": ["not_before"], "task_change": ["if_revision", "max_attempts", "not_before"], "release": ["force"],
+    "state_set": ["replace", "share", "strategy"], "state_update": ["base", "crdt_type", "strategy"],
+    "state_delete": ["base"], "state_changes": ["limit", "origins"], "state_explain": ["element", "field", "limit"],
+    "state_sync": ["quorum"], "memory_store": ["persistent"], "propose": ["f", "fallback", "participation"],
+    "vote": ["signature"], "send_message": ["reply_within_ms", "routed"], "read_inbox": ["reply_to"],
+  ]
   /// Arguments that a tool's handler uses itself.
-  private static let handled: [String: Set<String>] = [:]
+  private static let handled: [String: Set<String>] = [
+    "task_claim": ["task"], "task_complete": ["next"], "task_list": ["brief", "task"], "state_get": ["field"],
+    "read_inbox": ["ack", "after", "show"],
+  ]
 
   @Test("a tool has every field of its route, and no other")
   func fieldsMatch() throws {

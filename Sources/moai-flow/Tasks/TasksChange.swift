@@ -9,7 +9,7 @@ struct TasksChange: SwarmCommand {
     abstract: "Edit a task that no agent holds.",
     discussion: """
       Only the fields that you pass are changed. A repeated option replaces the whole list. Pass an empty string to \
-      clear a field.
+      clear a text, a time or a list.
 
       Example:
         moai-flow tasks change 87ed4784f2c9795d-3 \\

@@ -278,7 +278,7 @@ import Testing
     try hub("PUT", "agents/there", #"{"heartbeat_interval_ms": 60000}"#)
     try hub("PUT", "agents/gone", #"{"heartbeat_interval_ms": 400}"#)
     try await eventually { try hub("GET", "agents/gone").json()["health"] == "failed" }
-    #expect(try context(hook("SessionStart", #"{"session_id": "8f14e45f"}"#)).contains(" 1 other agent is there"))
+    #expect(try context(hook("SessionStart", #"{"session_id": "8f14e45f"}"#)).contains(" 1 other agent is active"))
     withExtendedLifetime(hub) {}
   }
 
