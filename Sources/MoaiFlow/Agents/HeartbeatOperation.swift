@@ -24,13 +24,13 @@ struct HeartbeatOperation: LocalOperation {
     (self.heartbeat, sender) = (heartbeat, agent)
   }
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
     AgentStatus
   > {
     if let stopped = swarm.stopped { throw stopped }
-    if case .failed(let error) = news { throw error }
+    if case .failed(let error) = event { throw error }
     guard swarm.core.roster[sender] != nil else { throw .refused(.agent(.unknown(sender))) }
-    if case .begun = news {
+    if case .begun = event {
       swarm.note(sender, heartbeat)
       if let recovery = swarm.greet(sender) { return .append(recovery) }
     }

@@ -56,14 +56,14 @@ private struct ConcernsOperation: LocalOperation {
   let keys: [UTF8String]
 
   mutating func step(
-    _ news: OperationEvent, in swarm: inout SwarmMachine
+    _ event: OperationEvent, in swarm: inout SwarmMachine
   ) throws(SwarmError) -> OperationStep<AgentConcerns> {
     if let stopped = swarm.stopped { throw stopped }
     guard let agent else { return .read }
     guard swarm.core.roster[agent] != nil else { throw .refused(.agent(.unknown(agent))) }
     let kinds = swarm.concerns(of: agent, since: since, keys: keys)
     var isOver = !kinds.isEmpty
-    if case .timedOut = news { isOver = true }
+    if case .timedOut = event { isOver = true }
     guard !isOver else {
       let known = since.flatMap { $0.epoch == swarm.epoch ? $0.revision : nil }
       let lost = swarm.core.tasks.lost.losses(

@@ -24,10 +24,10 @@ struct CatchUpOperation: LocalOperation {
     if case .invalid = error { cursor?.belongs(to: reader) ?? false } else { error.mayBeCausedByLag }
   }
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
     CatchUpPage
   > {
-    switch news {
+    switch event {
     case .failed(let error): throw error
     case .applied(let aftermath): if case .refused(let refusal) = aftermath.outcome.result { throw .refused(refusal) }
     case .begun, .read, .woken, .timedOut, .abandoned:

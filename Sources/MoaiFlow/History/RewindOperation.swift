@@ -30,10 +30,10 @@ struct RewindOperation: LocalOperation {
     self.id = id ?? newID()
   }
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
     RewindReport
   > {
-    switch news {
+    switch event {
     case .failed(let error): throw error
     case .read: if let entry = try entry(in: swarm) { return entry }
     case .applied(let aftermath):

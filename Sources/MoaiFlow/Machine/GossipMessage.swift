@@ -24,9 +24,9 @@ enum GossipMessage: Sendable, Hashable {
 
   case signs([ForwardedHeartbeat])
   /// Asks whether another hub serves the swarm.
-  case isAnybodyThere
+  case ping
   /// Replies that this hub serves the swarm, so leases can be renewed here.
-  case here
+  case pong
   /// Reports the sender's applied revision.
   case place(HubProgress)
   /// Extends a full sync to the agents of all hubs.
@@ -52,8 +52,8 @@ enum GossipMessage: Sendable, Hashable {
           value?.encode(into: &writer)
         }
       }
-    case .isAnybodyThere: writer.byte(2)
-    case .here: writer.byte(3)
+    case .ping: writer.byte(2)
+    case .pong: writer.byte(3)
     case .place(let place):
       writer.byte(4)
       place.encode(into: &writer)
@@ -85,8 +85,8 @@ enum GossipMessage: Sendable, Hashable {
         signs.append(try ForwardedHeartbeat(from: &reader))
       }
       self = .signs(signs)
-    case 2: self = .isAnybodyThere
-    case 3: self = .here
+    case 2: self = .ping
+    case 3: self = .pong
     case 4: self = .place(try HubProgress(from: &reader))
     case 5: self = .sync(try SyncMessage(from: &reader))
     case 6:
@@ -126,8 +126,8 @@ extension SwarmMachine {
       let reports = signs.compactMap { health.hear($0, at: instant.monotonic) }
       if !reports.isEmpty { tell(.health(reports)) }
     // A hub that cannot write cannot renew leases, and a process that only inspects the swarm serves no agents.
-    case .isAnybodyThere: return stopped == nil && writesFailSince == nil && options.resumesLeases ? .here : nil
-    case .here:
+    case .ping: return stopped == nil && writesFailSince == nil && options.resumesLeases ? .pong : nil
+    case .pong:
       peerSeenAt = instant.monotonic
       waitQueues.wake(at: .peers)
     case .place(let place): otherHubs.hear(place, at: instant.monotonic)
@@ -157,9 +157,9 @@ extension SwarmMachine {
 struct PeerDiscovery: LocalOperation {
   let since: Int64
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Bool> {
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Bool> {
     if let heard = swarm.peerSeenAt, heard >= since { return .done(true) }
-    if case .timedOut = news { return .done(false) }
+    if case .timedOut = event { return .done(false) }
     return .wait(.init(key: .peers))
   }
 }

@@ -15,7 +15,7 @@ package protocol LocalOperation: Sendable {
   /// True if it never writes. Its journal reads then do not delay writers.
   var isQuestion: Bool { get }
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
 
   /// Reads from the journal after a step has returned `.read`.
   mutating func read(_ journal: ReplayableJournal) async throws(SwarmError)

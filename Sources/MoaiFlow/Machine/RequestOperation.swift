@@ -30,10 +30,10 @@ struct RequestOperation: LocalOperation {
 
   var agent: AgentID? { request.author }
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
     Aftermath
   > {
-    switch news {
+    switch event {
     // Only a retry gets here. `answer(after:)` handles everything else.
     case .applied(let aftermath): return look(at: aftermath.outcome, in: swarm)
     case .failed(let error): throw error

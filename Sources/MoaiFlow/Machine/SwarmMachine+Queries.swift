@@ -81,7 +81,7 @@ extension SwarmMachine {
 struct FreshnessOperation: LocalOperation {
   let reference: RevisionReference
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Void> {
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Void> {
     let revision: Revision
     switch reference {
     case .cursor(let cursor) where cursor.epoch != swarm.epoch:
@@ -92,7 +92,7 @@ struct FreshnessOperation: LocalOperation {
     guard revision >= 0 else { throw .invalid(field: "/at_least", "must be 0 or more, not \(revision)") }
     if swarm.core.revision >= revision { return .done(()) }
     if let stopped = swarm.stopped { throw stopped }
-    if case .timedOut = news { throw .notReached(revision, head: swarm.core.revision) }
+    if case .timedOut = event { throw .notReached(revision, head: swarm.core.revision) }
     return .wait(.init(key: .revision(revision)))
   }
 }

@@ -120,11 +120,11 @@ package struct SwarmMachine: Sendable {
   mutating func stop(_ error: SwarmError) {
     stopped = error
     for command in queue.removeAll() { command.reply(.failure(error)) }
-    dismissEverybody(error)
+    endAllWaits(error)
   }
 
   /// Ends every feed and every wait. A nil error means that the swarm was closed normally.
-  mutating func dismissEverybody(_ error: SwarmError?) {
+  mutating func endAllWaits(_ error: SwarmError?) {
     for subscriber in subscribers { subscriber.sink.end(error) }
     for watcher in agentWatchers { watcher.end(error) }
     (subscribers, agentWatchers, mailListeners, consensusListeners) = ([], [], [:], [:])

@@ -28,9 +28,9 @@ struct ClearMemoryOperation: LocalOperation {
     base = request
   }
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Cleared>
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Cleared>
   {
-    switch news {
+    switch event {
     case .failed(let error): throw error
     case .applied(let aftermath): if try isOver(after: aftermath.outcome) { return .done(cleared) }
     case .begun, .read, .woken, .timedOut, .abandoned: break

@@ -24,11 +24,11 @@ struct ReceiveOperation: LocalOperation {
     (self.command, self.replyTo, self.request, self.id, hash) = (command, replyTo, request, id, request.hash())
   }
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
     [Message]
   > {
     let agent = request.author
-    switch news {
+    switch event {
     case .begun, .read: break
     case .woken: hasWaited = true
     case .applied(let aftermath):

@@ -27,11 +27,11 @@ struct AskOperation: LocalOperation {
     hash = writer.bytes.stableHash
   }
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
     QuestionStatus
   > {
-    if let step = try waiting?.step(news, in: &swarm) { return step }
-    switch news {
+    if let step = try waiting?.step(event, in: &swarm) { return step }
+    switch event {
     case .applied(let aftermath): return try wait(for: aftermath.outcome, in: &swarm)
     case .failed(let error): throw error
     case .begun, .read, .woken, .timedOut, .abandoned: break

@@ -26,10 +26,10 @@ struct ReserveOperation: LocalOperation {
     hash = writer.bytes.stableHash
   }
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
     Reservation
   > {
-    switch news {
+    switch event {
     case .begun:
       try request.check()
       guard request.milliseconds != nil || request.lease != nil || swarm.core.roster[author] != nil else {

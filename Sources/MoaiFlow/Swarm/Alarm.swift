@@ -3,7 +3,7 @@
 /// When it rings, the swarm must call ``hear()``, handle what is due, call ``finish()`` and set it again.
 struct Alarm {
   var clock: any Clock<Duration>
-  private var next: (instant: Int64, patience: Timeout)?
+  private var next: (instant: Int64, timeout: Timeout)?
   /// True while the swarm handles a ring. The deadline is still due then, so the alarm cannot be set.
   private(set) var isHeard = false
 
@@ -34,7 +34,7 @@ struct Alarm {
   mutating func finish() { isHeard = false }
 
   private mutating func stop() {
-    next?.patience.end()
+    next?.timeout.end()
     next = nil
   }
 }

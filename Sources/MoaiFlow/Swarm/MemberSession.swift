@@ -6,7 +6,7 @@ actor MemberSession {
   private weak var swarm: Swarm?
   private let handler: SwarmCoordinator.Handler
   /// Taken while the handler runs.
-  private let turn = InFlightGate()
+  private let handling = InFlightGate()
   private nonisolated let hasEnded = Atomic(false)
 
   init(of agent: AgentID, in swarm: Swarm, _ handler: @escaping SwarmCoordinator.Handler) {
@@ -19,10 +19,10 @@ actor MemberSession {
   nonisolated func end() { hasEnded.store(true, ordering: .releasing) }
 
   func hear(_ message: AgentMessage) async throws -> AgentReply? {
-    while turn.isTaken { await turn.over() }
+    while handling.isTaken { await handling.over() }
     try Task.checkCancellation()
-    turn.begin()
-    defer { turn.end() }
+    handling.begin()
+    defer { handling.end() }
     return try await handler(message)
   }
 

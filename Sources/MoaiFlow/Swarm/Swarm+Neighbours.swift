@@ -48,7 +48,7 @@ extension Swarm {
         // Close the coordinator first, so that agents learn that the swarm has ended, and not only their sessions.
         await coordinator.close()
         step { machine in
-          machine.dismissEverybody(nil)
+          machine.endAllWaits(nil)
           machine.stop(SwarmError(error))
         }
         try? await close()
@@ -104,7 +104,7 @@ extension Swarm {
   func hasPeer() async -> Bool {
     guard let neighbours = journal.neighbours else { return false }
     let discovery = PeerDiscovery(since: options.monotonicMilliseconds())
-    neighbours.send(GossipMessage.isAnybodyThere.encoded())
+    neighbours.send(GossipMessage.ping.encoded())
     return (try? await drive(discovery, waiting: Swarm.peerTimeout, clock: options.clock)) ?? false
   }
 }

@@ -62,10 +62,10 @@ extension Swarm {
   private func expectWriters(_ answered: Int) async {
     let count = (machine.queue.pending.count + answered) * 3 / 4
     guard machine.queue.pending.count < count else { return }
-    let (waiter, patience) = (Waiter(), Timeout(options.writersPatience, options.clock))
+    let (waiter, timeout) = (Waiter(), Timeout(options.writersPatience, options.clock))
     expected = (count, waiter)
-    _ = await patience.ending(of: waiter)
-    patience.end()
+    _ = await timeout.ending(of: waiter)
+    timeout.end()
     expected = nil
   }
 

@@ -107,7 +107,7 @@ public actor Swarm {
     step { if $0.stopped == nil { $0.stopped = .closed } }
     await writing.over()
     await saving.over()
-    step { $0.dismissEverybody(nil) }
+    step { $0.endAllWaits(nil) }
     for task in following { task.cancel() }
     await coordinator.close()
     await elsewhere?.close()

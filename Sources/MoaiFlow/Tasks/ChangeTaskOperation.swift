@@ -55,10 +55,10 @@ struct ChangeTaskOperation: LocalOperation {
     hash = writer.bytes.stableHash
   }
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
     TaskStatus
   > {
-    switch news {
+    switch event {
     case .applied(let aftermath): if let done = try status(after: aftermath.outcome, in: swarm) { return .done(done) }
     case .failed(let error): throw error
     case .begun, .read, .woken, .timedOut, .abandoned: break

@@ -29,10 +29,10 @@ struct ClaimOperation: LocalOperation {
     self.id = id
   }
 
-  mutating func step(_ news: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<[Lease]>
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<[Lease]>
   {
     let agent = request.author
-    switch news {
+    switch event {
     case .begun, .read: break
     case .woken: (hasWaited, mayTick) = (true, true)
     case .applied(let aftermath):

@@ -4,20 +4,20 @@
 /// The policy does no I/O. Create one per request, and report each failure to it.
 struct FailoverPolicy {
   private let hubs: [String]
-  private let patience: Duration
-  private var pauses: ExponentialBackoff
+  private let retryTimeout: Duration
+  private var backoff: ExponentialBackoff
   private var failures = 0
   /// When the retry timeout expires. It starts at the first failure.
   private var end: ContinuousClock.Instant?
   /// The end of each hub's `Retry-After` delay.
-  private var rests: [String: ContinuousClock.Instant] = [:]
+  private var retryAfter: [String: ContinuousClock.Instant] = [:]
   /// The hubs whose own last `Retry-After` was at least as long as the retry timeout.
-  private var hopeless: Set<String> = []
+  private var unavailable: Set<String> = []
 
   init(_ hubs: [String], _ options: HubClientOptions) {
     self.hubs = hubs
-    patience = options.patience
-    pauses = ExponentialBackoff(options)
+    retryTimeout = options.patience
+    backoff = ExponentialBackoff(options)
   }
 
   /// The hubs after `hub` in cyclic order, ending with `hub`. A hub that has moved, and is not listed, is returned
@@ -34,17 +34,17 @@ struct FailoverPolicy {
   mutating func next(
     after failed: String, pause: Duration?, isOwnWord: Bool, now: ContinuousClock.Instant
   ) -> (hub: String, time: ContinuousClock.Instant)? {
-    let end = end ?? now + patience
+    let end = end ?? now + retryTimeout
     self.end = end
     failures += 1
-    rests[failed] = now + (pause ?? .zero)
-    if isOwnWord, pause ?? .zero >= patience { hopeless.insert(failed) } else { hopeless.remove(failed) }
+    retryAfter[failed] = now + (pause ?? .zero)
+    if isOwnWord, pause ?? .zero >= retryTimeout { unavailable.insert(failed) } else { unavailable.remove(failed) }
     let others = FailoverPolicy.others(than: failed, of: hubs)
     // Whatever one hub reports, the next may be less busy or able to reach its servers.
     if failures < hubs.count { return (others.first ?? failed, now) }
-    guard now < end, hopeless.count < hubs.count else { return nil }
-    let soon = now + pauses.next()
-    func time(_ hub: String) -> ContinuousClock.Instant { max(soon, rests[hub] ?? soon) }
+    guard now < end, unavailable.count < hubs.count else { return nil }
+    let soon = now + backoff.next()
+    func time(_ hub: String) -> ContinuousClock.Instant { max(soon, retryAfter[hub] ?? soon) }
     let hub = others.min { time($0) < time($1) } ?? failed
     // Cut the last delay short, so that the final attempt happens at the timeout.
     return (hub, min(time(hub), end))

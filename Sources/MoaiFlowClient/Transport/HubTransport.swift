@@ -146,7 +146,7 @@ final class HubTransport: Sendable {
   func perform(
     _ call: HubCall, headers: [(String, String)]
   ) async throws(SwarmError) -> Result<HubSuccess, HubProblem> {
-    var turns = FailoverPolicy(bases, options)
+    var failover = FailoverPolicy(bases, options)
     var wasCut = false
     /// Why an attempt may have taken effect. Nil if none can have.
     var doubt: String?
@@ -179,7 +179,7 @@ final class HubTransport: Sendable {
       }
       doubt = doubt ?? failure.doubt
       if Task.isCancelled { continue }
-      guard let next = turns.next(after: asked, pause: pause, isOwnWord: isOwnWord, now: .now) else {
+      guard let next = failover.next(after: asked, pause: pause, isOwnWord: isOwnWord, now: .now) else {
         throw failure.afterTrying(for: options.patience).after(doubt)
       }
       do { try await Task.sleep(until: next.time, clock: .continuous) } catch { continue }

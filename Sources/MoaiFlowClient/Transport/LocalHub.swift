@@ -17,7 +17,7 @@ package struct LocalHub: ForwardingConnection {
   /// The largest response that is read, in bytes.
   private static let longest = 4 << 20
   /// The timeout of each socket call, in seconds.
-  private static let patience = 1
+  private static let socketTimeout = 1
 
   private let port: UInt16
   private let id: String
@@ -59,7 +59,7 @@ package struct LocalHub: ForwardingConnection {
       return value
     case nil where isWrite:
       // The regular client would use another command id, and the hub might apply both.
-      throw .outcomeUnknown("the hub did not respond within \(LocalHub.patience) s")
+      throw .outcomeUnknown("the hub did not respond within \(LocalHub.socketTimeout) s")
     default: return try await base.run(operation)
     }
   }
@@ -98,7 +98,7 @@ package struct LocalHub: ForwardingConnection {
       var isQuiet: Int32 = 1
       setsockopt(descriptor, SOL_SOCKET, SO_NOSIGPIPE, &isQuiet, socklen_t(MemoryLayout<Int32>.size))
     #endif
-    var limit = timeval(tv_sec: LocalHub.patience, tv_usec: 0)
+    var limit = timeval(tv_sec: LocalHub.socketTimeout, tv_usec: 0)
     for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
       setsockopt(descriptor, SOL_SOCKET, option, &limit, socklen_t(MemoryLayout<timeval>.size))
     }

@@ -19,12 +19,12 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
   /// The largest body that the fast path buffers, in bytes.
   private static let longestBody = 65_536
   /// How often an incomplete head is parsed again before SwiftNIO's incremental parser takes over.
-  private static let mostLooks = 8
+  private static let maxParseAttempts = 8
   /// How long to wait for the rest of a request before handing it to the router, which enforces the real timeouts.
-  private static let patience = TimeAmount.seconds(1)
+  private static let partialRequestTimeout = TimeAmount.seconds(1)
 
   private let hub: HubContext
-  private let use: IdleTimeoutHandler
+  private let activity: IdleTimeoutHandler
   /// The largest head that the fast path parses, in bytes.
   private let longestHead: Int
   private var context: ChannelHandlerContext?
@@ -34,7 +34,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
   /// The head at the start of `unread`, once it is parsed.
   private var head: FastRequestHead?
   /// How often the next head was found incomplete.
-  private var looks = 0
+  private var parseAttempts = 0
   /// The bytes of the router's current request that have yet to be forwarded.
   private var owed = 0
   /// True once all further bytes go to the router, because only its parser can tell where a request ends.
@@ -52,15 +52,15 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
   private var taken = 0
   private var timer: Scheduled<Void>?
 
-  init(_ hub: HubContext, _ use: IdleTimeoutHandler) {
+  init(_ hub: HubContext, _ activity: IdleTimeoutHandler) {
     self.hub = hub
-    self.use = use
+    self.activity = activity
     longestHead = min(hub.configuration.headerBytes, 8_192)
   }
 
   func handlerAdded(context: ChannelHandlerContext) {
     self.context = context
-    use.onRouterIdle = { [weak self] in self?.resume() }
+    activity.onRouterIdle = { [weak self] in self?.resume() }
   }
 
   func handlerRemoved(context: ChannelHandlerContext) {
@@ -104,7 +104,9 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
   }
 
   /// Whether either path is serving a request, or more than 64 KiB of responses wait for the client to read them.
-  private var isBusy: Bool { use.isFastPathBusy || use.routerRequestCount > 0 || context?.channel.isWritable == false }
+  private var isBusy: Bool {
+    activity.isFastPathBusy || activity.routerRequestCount > 0 || context?.channel.isWritable == false
+  }
 
   private var isWaitingForMore: Bool { !isBusy && unread.readableBytes > 0 }
 
@@ -128,10 +130,10 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
         FastRequestHead.parse($0, maxBytes: longestHead, maxFields: hub.configuration.headers)
       }
       switch reading {
-      case .head(let read): (head, looks) = (read, 0)
+      case .head(let read): (head, parseAttempts) = (read, 0)
       // Each attempt starts over, so their number is limited.
-      case .incomplete where looks < FastPathHandler.mostLooks:
-        looks += 1
+      case .incomplete where parseAttempts < FastPathHandler.maxParseAttempts:
+        parseAttempts += 1
         return false
       case .incomplete, .unsupported:
         isPassThrough = true
@@ -164,7 +166,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     owed = length
     pass(min(length, unread.readableBytes), context)
     // SwiftNIO's parser did not see a request here, so the two parsers disagree.
-    if use.routerRequestCount == 0 { isPassThrough = true }
+    if activity.routerRequestCount == 0 { isPassThrough = true }
   }
 
   private func pass(_ count: Int, _ context: ChannelHandlerContext) {
@@ -197,7 +199,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
   }
 
   private func tellEvents(_ context: ChannelHandlerContext) {
-    guard !events.isEmpty, !use.isFastPathBusy else { return }
+    guard !events.isEmpty, !activity.isFastPathBusy else { return }
     // The rest of this request will not arrive.
     if isWaitingForMore { leaveToRouter(context) }
     guard unread.readableBytes == 0 else { return }
@@ -220,7 +222,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
   private func limitWait(_ context: ChannelHandlerContext) {
     guard timer == nil else { return }
     let number = taken
-    timer = context.eventLoop.assumeIsolatedUnsafeUnchecked().scheduleTask(in: FastPathHandler.patience) {
+    timer = context.eventLoop.assumeIsolatedUnsafeUnchecked().scheduleTask(in: FastPathHandler.partialRequestTimeout) {
       self.timer = nil
       guard self.isWaitingForMore else { return }
       guard number == self.taken else { return self.limitWait(context) }
@@ -242,7 +244,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     _ head: FastRequestHead, by route: Route, _ segments: PathParameters, _ body: ByteBuffer,
     _ context: ChannelHandlerContext
   ) {
-    use.isFastPathBusy = true
+    activity.isFastPathBusy = true
     let measurement = RequestMeasurement(under: hub.meters.active(head.method.rawValue))
     let (loop, handler, hub) = (context.eventLoop, NIOLoopBound(self, eventLoop: context.eventLoop), hub)
     let request = RequestHead(head, context.channel)
@@ -259,11 +261,11 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
   }
 
   private func send(_ answer: ByteBuffer, isLast: Bool) {
-    use.isFastPathBusy = false
+    activity.isFastPathBusy = false
     // The client may have disconnected.
     guard let context else { return }
     // A short response fits into the socket's buffer, so it needs no tracking.
-    let sent = answer.readableBytes > ResponseCoalescer.longest ? use.sending(nil, context) : nil
+    let sent = answer.readableBytes > ResponseCoalescer.longest ? activity.sending(nil, context) : nil
     if isLast { (isOver, unread) = (true, ByteBuffer()) }
     context.writeAndFlush(wrapOutboundOut(.byteBuffer(answer)), promise: sent)
     if isLast { ResponseCoalescer.end(context) }

@@ -87,7 +87,7 @@ final class IdleTimeoutHandler: ChannelDuplexHandler, RemovableChannelHandler {
   }
 
   private func closeIfIdle(_ context: ChannelHandlerContext) {
-    let isSlow = unsentResponseCount > 0 && lastUsed + ResponseCoalescer.patience > .now()
+    let isSlow = unsentResponseCount > 0 && lastUsed + ResponseCoalescer.sendTimeout > .now()
     let isWaitedFor = isFastPathBusy || isSlow || routerRequestCount > 0
     let left = isWaitedFor ? idleTimeout : lastUsed + idleTimeout - .now()
     if left > .zero { look(again: left, context) } else { context.close(promise: nil) }

@@ -14,9 +14,9 @@ final class ResponseCoalescer: ChannelOutboundHandler, RemovableChannelHandler {
   static let longest = 65_536
 
   /// How long to linger after the last response, so that a client that is still sending can read it before the reset.
-  private static let farewell = TimeAmount.seconds(1)
+  private static let lingerTime = TimeAmount.seconds(1)
   /// How long a slow client or proxy may take to read a response.
-  static let patience = TimeAmount.minutes(10)
+  static let sendTimeout = TimeAmount.minutes(10)
 
   private var isWaiting = false
   private var isLast = false
@@ -50,11 +50,11 @@ final class ResponseCoalescer: ChannelOutboundHandler, RemovableChannelHandler {
   /// Half-closes the connection after its last response, lingers, and then closes it.
   static func end(_ context: ChannelHandlerContext) {
     let (loop, channel) = (context.eventLoop, context.channel)
-    let limit = loop.scheduleTask(in: patience) { channel.close(promise: nil) }
+    let limit = loop.scheduleTask(in: sendTimeout) { channel.close(promise: nil) }
     let sent = loop.makePromise(of: Void.self)
     sent.futureResult.whenComplete { _ in
       limit.cancel()
-      loop.scheduleTask(in: farewell) { channel.close(promise: nil) }
+      loop.scheduleTask(in: lingerTime) { channel.close(promise: nil) }
     }
     context.close(mode: .output, promise: sent)
   }

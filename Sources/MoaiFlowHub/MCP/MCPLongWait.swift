@@ -84,8 +84,10 @@ extension MCPServer {
     let result = try await call(request.calling("wait", wait.look)).setting("resultType", to: "complete")
     let error = result["isError"] == true ? result["content"]?.arrayValue?.first?["text"]?.stringValue : nil
     // An unreachable hub may come back.
-    let code = error.flatMap { try? JSONParser().parse($0) }?["code"]
-    let isWaiting = result["structuredContent"]?["kinds"] == [] || ["unreachable", "busy", "starting"].contains(code)
+    let code = error.flatMap { try? JSONParser().parse($0) }?["code"]?.stringValue
+    let isWaiting =
+      result["structuredContent"]?["kinds"] == []
+      || MCPBackend.transientCodes.union(["unreachable", "starting"]).contains(code ?? "")
     if isWaiting, !wait.isOver(at: now) { return wait.state("working", at: now) }
     return wait.state("completed", at: now).setting("result", to: .object(result))
   }

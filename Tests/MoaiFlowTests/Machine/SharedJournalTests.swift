@@ -334,7 +334,7 @@ struct SharedJournalTests {
         .ask(SyncRequest(id: id, key: key, timeout: .seconds(5)), [agent]),
       ] + (answers + [.missing("why")]).map { .answer(id, agent, $0) }
     let vouchings = GossipMessage.vouchings([ForwardedGracePeriod(agent: agent, milliseconds: 600_000)])
-    for message in [GossipMessage.signs(signs), .signs([]), vouchings, .isAnybodyThere, .here]
+    for message in [GossipMessage.signs(signs), .signs([]), vouchings, .ping, .pong]
       + syncs.map({ .sync($0) })
     {
       let bytes = message.encoded()
