@@ -29,6 +29,12 @@ struct AnswerQueue: Sendable {
   /// Where the command stands that has so many before it.
   private func place(_ offset: Int) -> Int { head + offset < ring.count ? head + offset : head + offset - ring.count }
 
+  /// Whether one of the commands is the entry at `revision`. O(log n).
+  func contains(revision: Revision) -> Bool {
+    let offset = (0..<count).partitioningIndex { ring[place($0)].answer.revision >= revision }
+    return offset < count && ring[place(offset)].answer.revision == revision
+  }
+
   subscript(id: CommandID, mark mark: UInt32) -> RememberedAnswer? {
     numbers.offset(from: forgotten, mark: mark) { ring[place($0)].id == id }.map { ring[place($0)].answer }
   }

@@ -14,7 +14,9 @@ public struct Entry: Sendable, Hashable {
   public let command: Command
   /// By which of its rules the command applies: each kind counts its own. So an entry does at every replay what it did when it was
   /// written, whatever came later.
-  package let version: UInt64
+  package private(set) var version: UInt64
+  /// The writer's estimate of journal time when it accepted the command. Only hubs that share a journal set it.
+  package var sentAt: Int64?
 
   public init(author: AgentID, via: AgentID? = nil, id: CommandID, requestHash: UInt64, command: Command) {
     self.init(
@@ -38,7 +40,7 @@ public struct Entry: Sendable, Hashable {
   }
 
   /// Whether what an offline replica removes is gone as well where the journal gets it only later (rule §5.6).
-  package var removesAhead: Bool { version == 1 && command.removesAhead }
+  package var removesAhead: Bool { version >= 1 && command.removesAhead }
 
   /// Whether reservations go on, too, that nobody could renew (rule §9.5).
   package var prolongsReservations: Bool { version == 1 && command.resumes }
@@ -52,6 +54,17 @@ public struct Entry: Sendable, Hashable {
   /// The first version that release 80292beb reports as written by a newer program. It would report 1 or 2 as damage.
   package static let sessionRulesVersion: UInt64 = 3
 
+  /// Whether the entry applies the corrected rules for oversized values, replies and offline deletions (rules §4.8,
+  /// §4.12, §9.6). Earlier entries must replay with the original rules.
+  package var followsCorrectedRules: Bool { version == Entry.sessionRulesVersion }
+
+  /// The same entry under the corrected rules. Its command must write keys.
+  func followingCorrectedRules() -> Entry {
+    var entry = self
+    entry.version = Entry.sessionRulesVersion
+    return entry
+  }
+
   /// Whether a hub wrote the entry to retire an agent (rule §7.8).
   package var retiresAgent: Bool {
     if case .agent(.unregister) = command { followsSessionRules && author == .journal } else { false }
@@ -60,11 +73,17 @@ public struct Entry: Sendable, Hashable {
 
 extension Entry {
   /// What an entry has beside its command takes no more bytes than this.
-  static let frameBytes = 320
+  static let frameBytes = 336
+  /// The version that marks an entry with ``sentAt``. The time and the entry's own version follow it.
+  private static let stampedVersion: UInt64 = 4
 
   /// The bytes that the journal keeps (`docs/internals/Encoding.md`, "Entries").
   public func encoded() -> [UInt8] {
     var writer = ByteWriter(reservingCapacity: 96)
+    if let sentAt {
+      writer.varint(Entry.stampedVersion)
+      writer.signed(sentAt)
+    }
     writer.varint(version)
     writer.string(author.name.string)
     writer.bool(via != nil)
@@ -79,7 +98,12 @@ extension Entry {
   /// Reads what ``encoded()`` wrote; anything else is refused with the field and the byte where it is wrong.
   public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
     var reader = ByteReader(bytes)
-    let version = try reader.varint("entry.version")
+    var version = try reader.varint("entry.version")
+    var sentAt: Int64?
+    if version == Entry.stampedVersion {
+      sentAt = try reader.signed("entry.sent_at")
+      version = try reader.varint("entry.version")
+    }
     guard version <= Entry.sessionRulesVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
     let author = try reader.agent("entry.author")
     let via = try reader.bool("entry.via") ? try reader.agent("entry.via") : nil
@@ -91,6 +115,7 @@ extension Entry {
       throw reader.failure(.notCanonical("such an entry cannot have version \(version)"), "entry.version")
     }
     self.init(author: author, via: via, id: id, requestHash: hash, command: command, version: version)
+    self.sentAt = sentAt
   }
 }
 
@@ -107,15 +132,25 @@ extension Command {
     }
   }
 
+  /// Whether the corrected rules can matter regardless of the swarm's state.
+  fileprivate var needsCorrectedRules: Bool {
+    switch self {
+    case .replica(.delta): true
+    case .task(.complete(_, _, _, let messages), _), .message(.send(let messages), _):
+      messages.contains { $0.replyTo?.replyBy != nil }
+    default: false
+    }
+  }
+
   fileprivate func allows(_ version: UInt64) -> Bool {
-    if hasSessionRules { return version == 0 || version == Entry.sessionRulesVersion }
+    if version == Entry.sessionRulesVersion { return hasSessionRules || needsCorrectedRules || !facet.writes.isEmpty }
     return version <= (movesHorizon ? HorizonRelease.answers.rawValue : removesAhead || resumes ? 1 : 0)
   }
 
   /// The one that it gets unless somebody chooses: the oldest that says all, which hubs of before understand, too.
   fileprivate var version: UInt64 {
-    if hasSessionRules { return Entry.sessionRulesVersion }
-    return movesHorizon ? HorizonRelease.deletions.rawValue : removesAhead ? 1 : 0
+    if hasSessionRules || needsCorrectedRules { return Entry.sessionRulesVersion }
+    return movesHorizon ? HorizonRelease.deletions.rawValue : 0
   }
 }
 

@@ -42,6 +42,11 @@ struct RememberedCommands: Sendable {
     Int(key.agent) < memories.count ? memories[Int(key.agent)][key.id, mark: key.mark] : nil
   }
 
+  /// Whether the entry at `revision` is one of an agent's remembered commands.
+  func contains(revision: Revision, by agent: AgentIndex) -> Bool {
+    Int(agent) < memories.count && memories[Int(agent)].contains(revision: revision)
+  }
+
   var count: Int { memories.reduce(0) { $0 + $1.count } }
 
   /// Remembers an outcome and forgets the agent's oldest ones beyond the limits. Amortised O(1).

@@ -72,6 +72,9 @@ package struct SwarmState: Sendable {
     let outcome: Outcome
     if let known = self.outcome(of: key, requestHash: entry.requestHash) {
       outcome = known
+    } else if case .agent(.fail) = entry.command, entry.delay(appendedAt: appendedAt) != nil {
+      // The outage that delayed the verdict may also have kept the agent's heartbeats from its writer.
+      outcome = Outcome(revision: revision, result: .agent(.unchanged))
     } else if expired.slots.isEmpty, let write = PlainWrite(entry.command),
       let result = execute(write, author: author, timestamp: timestamp, changes: &changes)
     {
@@ -157,6 +160,7 @@ package struct SwarmState: Sendable {
       epoch: epoch, revision: revision, timestamp: timestamp, author: author, authorName: entry.author,
       horizon: horizon.revision, offline: offline(entry.command), reusing: takeBuffers())
     transaction.touchedBefore = expired
+    transaction.followsCorrectedRules = entry.followsCorrectedRules
     defer { buffers = transaction.releaseBuffers() }
     do {
       switch entry.command {

@@ -13,6 +13,8 @@ package struct TableLimits: Sendable {
 
   /// Messages that wait for one agent at most. Raising it costs memory for those that never read.
   package var mailbox = 10_000
+  /// The mailbox space that all failed agents share for broadcasts, in messages. Each message takes about 500 bytes.
+  package var failedAgentsMail = 50_000
   /// How often a message is delivered before it counts as dead. Raising it lets a message that kills its readers kill more.
   package var deliveries = 5
   /// Dead messages that stay in one mailbox, the newest.

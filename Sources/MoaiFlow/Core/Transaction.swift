@@ -18,6 +18,8 @@ struct Transaction {
   let offline: OfflineOrigin?
   /// Keys that this entry has touched before: journal time deleted them (rule §4.1), or an earlier one of several decisions wrote them.
   var touchedBefore: Set<Int> = []
+  /// See ``Entry/followsCorrectedRules``.
+  var followsCorrectedRules = false
 
   private var buffers: TransactionBuffers
   /// When so many inverses are noted, those that are not needed go.
@@ -70,6 +72,9 @@ struct Transaction {
     if let offline { return Dot(offline.replica, offline.firstNumber + operations) }
     return Dot(journal: epoch, revision: revision, operation: operations)
   }
+
+  /// The dot that ``nextDot()`` returned last. Nil in an online write.
+  var lastOfflineDot: Dot? { offline.map { Dot($0.replica, $0.firstNumber + operations - 1) } }
 
   /// Begins the write of a key. In a replica's delta its numbers stand fast, whether or not they are used.
   mutating func beginWrite(numbers: UInt64) {

@@ -94,6 +94,7 @@ struct Counterfactual {
             authorName: agents[fact.author], offline: offline(entry.command))
         // Held here too, it would be copied by the next write.
         transaction = nil
+        current.followsCorrectedRules = entry.followsCorrectedRules
         switch fact.kind {
         case .expiry: write(KeyWrite(key: key, content: .delete), of: key, fact, in: &current)
         case .write:

@@ -139,7 +139,17 @@ extension SwarmMachine {
     if let hopeless = core.permanentRefusal(of: command) {
       return .known(Outcome(revision: 0, result: .refused(hopeless)))
     }
-    return .new(Entry(author: request.author, via: request.via, id: id, requestHash: hash, command: command))
+    let entry = Entry(author: request.author, via: request.via, id: id, requestHash: hash, command: command)
+    return .new(writesOversizedValue(entry) ? entry.followingCorrectedRules() : entry)
+  }
+
+  /// Whether the entry writes to a value that exceeds the size limit, which happens after the limit was lowered.
+  private func writesOversizedValue(_ entry: Entry) -> Bool {
+    let limit = core.settings.settings.limits.valueBytes
+    guard limit < SwarmLimits.maximumValueBytes else { return false }
+    return entry.writes.contains { write in
+      core.state.keys.slot(of: write.key).map { core.state.keys[$0].record.viewSize > limit } ?? false
+    }
   }
 
   /// The outcome of a retry, or of a request that can never succeed.

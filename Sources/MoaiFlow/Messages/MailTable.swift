@@ -56,11 +56,16 @@ struct MailTable: Sendable {
   struct Plan {
     fileprivate var recipients: [[AgentID]] = []
     fileprivate var routes: [MessageRoute?] = []
+    /// For each message, the recipients that may be waiting for it as a reply. Nil means all recipients.
+    var requesters: [Set<AgentID>]?
+
+    func recipients(of index: Int) -> [AgentID] { recipients[index] }
   }
 
   /// - Parameters:
   ///   - links: where one of them is routed.
-  ///   - skippingFailedIfFull: whether a broadcast leaves out a failed agent that has no room for it.
+  ///   - skippingFailedIfFull: whether a broadcast leaves out a failed agent that has used its share of
+  ///     ``TableLimits/failedAgentsMail``.
   /// - Throws: if one of the recipients is unknown, cannot be reached, or has no room.
   mutating func plan(
     _ messages: [OutgoingMessage], by sender: AgentID, to roster: AgentTable, along links: Topology?, at time: Int64,
@@ -85,10 +90,11 @@ struct MailTable: Sendable {
       }
       let weight = message.body.encodedSize + 64
       if skippingFailedIfFull, message.recipient == .everyone, roster.failed > 0 {
+        let share = min(limits.mailbox, max(1, limits.failedAgentsMail / roster.failed))
         recipients.removeAll { agent in
           let before = added[agent] ?? (0, 0)
           return roster[agent]?.failure != nil
-            && !hasRoom(agent, for: (before.count + 1, before.bytes + weight), at: time)
+            && !hasRoom(agent, for: (before.count + 1, before.bytes + weight), limit: share, at: time)
         }
       }
       for agent in recipients {
@@ -100,15 +106,15 @@ struct MailTable: Sendable {
     }
     for agent in added.keys.sorted() {
       guard let new = added[agent] else { continue }
-      guard hasRoom(agent, for: new, at: time) else { throw .mailboxFull(agent) }
+      guard hasRoom(agent, for: new, limit: limits.mailbox, at: time) else { throw .mailboxFull(agent) }
     }
     return plan
   }
 
-  private mutating func hasRoom(_ agent: AgentID, for new: (count: Int, bytes: Int), at time: Int64) -> Bool {
+  private mutating func hasRoom(_ agent: AgentID, for new: (count: Int, bytes: Int), limit: Int, at time: Int64) -> Bool {
     settle(agent, at: time)
     let box = boxes[agent]
-    return (box?.openCount ?? 0) + new.count <= limits.mailbox
+    return (box?.openCount ?? 0) + new.count <= limit
       && (box?.openBytes ?? 0) + new.bytes <= MailTable.mailboxBytes
   }
 
@@ -129,12 +135,13 @@ struct MailTable: Sendable {
         copies: recipients.count)
       letters[id] = letter
       dirty.letters.insert(id)
-      // Whoever waits for this reply gets it; if he does not come in time it is mail like any other.
+      // A reply is reserved for the requester's waiting call until the request expires.
       let awaited = message.replyTo?.replyBy.map {
         min($0, Deadlines.after(time, OutgoingMessage.replyRange.upperBound))
       }
-      let place = MailPlace(hiddenUntil: awaited.flatMap { $0 > time ? $0 : nil })
       for agent in recipients {
+        let isRequester = plan.requesters?[index].contains(agent) ?? true
+        let place = MailPlace(hiddenUntil: awaited.flatMap { isRequester && $0 > time ? $0 : nil })
         boxes[agent, default: Inbox(limits)].insert(id, place, replyTo: message.replyTo, weight: letter.weight)
         dirty.places.insert(Address(agent: agent, message: id))
       }

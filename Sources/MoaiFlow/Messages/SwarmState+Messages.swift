@@ -18,8 +18,19 @@ extension SwarmState {
   /// - Throws: if one of the recipients is unknown, cannot be reached, or has no room.
   mutating func plan(_ messages: [OutgoingMessage], by entry: Entry) throws(MessageRefusal) -> MailTable.Plan {
     let links = messages.contains { $0.isRouted } ? topology() : nil
-    return try mail.plan(
+    var plan = try mail.plan(
       messages, by: entry.author, to: roster, along: links, at: time, skippingFailedIfFull: entry.followsSessionRules)
+    guard entry.followsCorrectedRules else { return plan }
+    plan.requesters = messages.enumerated().map { index, message in
+      guard let request = message.replyTo else { return [] }
+      return Set(plan.recipients(of: index).filter { hasSent(request, $0) })
+    }
+    return plan
+  }
+
+  /// Whether an agent sent a message. The message may be gone, so this looks at the agent's remembered commands.
+  private func hasSent(_ message: MessageID, _ agent: AgentID) -> Bool {
+    agents.number(of: agent).map { remembered.contains(revision: message.revision, by: $0) } ?? false
   }
 
   @discardableResult

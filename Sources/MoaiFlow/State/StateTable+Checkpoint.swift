@@ -112,11 +112,17 @@ extension KeyRecord.Contents {
         writer.signed(right.down)
         writer.signed(right.up)
       }
-      writer.bool(counter.touch != nil)
+      writer.byte((counter.touch == nil ? 0 : 1) | (counter.offlineIncrements.isEmpty ? 0 : 2))
       if let touch = counter.touch {
         writer.varint(UInt64(touch.agent))
         writer.varint(UInt64(touch.at))
         writer.varint(UInt64(touch.byOthers))
+      }
+      if !counter.offlineIncrements.isEmpty { writer.count(counter.offlineIncrements.count) }
+      for increment in counter.offlineIncrements {
+        writer.dot(increment.dot)
+        writer.varint(UInt64(increment.agent))
+        writer.varint(UInt64(increment.revision))
       }
     case .register(let writes):
       writer.byte(2)
@@ -147,14 +153,17 @@ extension KeyRecord.Contents {
         rights[replica] = CounterRight(down: down, up: try reader.signed("counter.right.up"))
       }
       var touch: CounterShares.Touch?
-      if try reader.bool("counter.touch") {
+      let flags = try reader.byte("counter.touch")
+      guard flags < 4 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "counter.touch") }
+      if flags & 1 != 0 {
         let agent = try reader.agentIndex("counter.touch", agents)
         let at = try reader.revision("counter.touch")
         touch = .init(agent: agent, at: at, byOthers: try reader.revision("counter.touch"))
       }
-      guard let counter = CounterShares(shares, rights: rights, touch: touch) else {
+      guard var counter = CounterShares(shares, rights: rights, touch: touch) else {
         throw reader.failure(.malformed("the sum does not fit in 64 bits"), "counter.share")
       }
+      if flags & 2 != 0 { counter.offlineIncrements = try reader.offlineIncrements(agents) }
       self = .counter(counter)
     case 2: self = .register(try reader.writes(agents))
     case 3:
@@ -170,6 +179,20 @@ extension KeyRecord.Contents {
       self = .parts(parts)
     case let tag: throw reader.failure(.malformed("\(tag) is not a kind of contents"), "key.contents")
     }
+  }
+}
+
+extension ByteReader {
+  fileprivate mutating func offlineIncrements(
+    _ agents: Agents
+  ) throws(DecodingFailure) -> [CounterShares.OfflineIncrement] {
+    let field = "counter.offline"
+    var increments: [CounterShares.OfflineIncrement] = []
+    for _ in 0..<(try count(field, bytesPerElement: 11, limit: CounterShares.offlineIncrementLimit)) {
+      increments.append(.init(dot: try dot(field), agent: try agentIndex(field, agents), revision: try revision(field)))
+    }
+    guard !increments.isEmpty else { throw failure(.notCanonical("the list is empty"), field) }
+    return increments
   }
 }
 

@@ -32,7 +32,7 @@ extension StateTable {
       guard case .counter(var shares) = keys[slot].record.contents else { return }
       keys[slot].record.contents = .deleted
       if let old { _ = shares.set(old, of: agent) } else { shares.remove(agent) }
-      shares.touch = before.touch
+      (shares.touch, shares.offlineIncrements) = (before.touch, before.offlineIncrements)
       keys[slot].record.contents = .counter(shares)
     case .right(let slot, let replica, let old):
       guard case .counter(var shares) = keys[slot].record.contents else { return }

@@ -72,6 +72,8 @@ struct StateTable: Sendable {
     }
     begin(slot, in: &transaction)
     let sum = keys[slot].record.counterSum
+    // A value that exceeds a lowered limit may shrink step by step (rule §4.12).
+    let allowedSize = live != nil && transaction.followsCorrectedRules ? keys[slot].record.viewSize : 0
     var overwrote: [Overwritten] = []
     for operation in write.operations {
       try apply(
@@ -79,7 +81,7 @@ struct StateTable: Sendable {
     }
     try spend(slot, from: sum, policy?.bounds, in: &transaction)
     let limit = settings.limits.valueBytes
-    guard keys[slot].record.viewSize <= limit else { throw .valueTooLarge(write.key, limit: limit) }
+    guard keys[slot].record.viewSize <= max(limit, allowedSize) else { throw .valueTooLarge(write.key, limit: limit) }
     return AppliedWrite(slot: slot, overwrote: overwrote)
   }
 
@@ -190,7 +192,11 @@ struct StateTable: Sendable {
     let before = shares.standing
     keys[slot].record.contents = .deleted
     let fits = !overflowed && shares.set(new, of: transaction.author)
-    if fits { shares.noteTouch(by: transaction.author, at: transaction.revision) }
+    if fits, transaction.followsCorrectedRules, let dot = transaction.lastOfflineDot {
+      shares.noteOfflineIncrement(dot, by: transaction.author, at: transaction.revision)
+    } else if fits {
+      shares.noteTouch(by: transaction.author, at: transaction.revision)
+    }
     keys[slot].record.contents = .counter(shares)
     guard fits else { throw .counterOverflow(keys.id(of: slot)) }
     transaction.record(.share(slot: slot, agent: transaction.author, old: old, before))

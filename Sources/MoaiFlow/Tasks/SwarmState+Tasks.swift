@@ -165,12 +165,21 @@ extension SwarmState {
 
   // MARK: After an outage
 
-  /// Before anything falls due: nobody could renew, so running leases end as much later (rule §9.5).
+  /// Extends leases by an outage, during which agents could not renew them (rule §9.5). Call it before deadlines fire.
   mutating func prolongLeases(by entry: Entry, appendedAt: Int64) {
-    guard case .journal(.resumed(let after)) = entry.command, isFirst(after: after) else { return }
-    let milliseconds = max(0, appendedAt - time)
-    tasks.prolongLeases(by: milliseconds, at: revision, &deadlines)
-    if entry.prolongsReservations { reservations.prolong(by: milliseconds, &deadlines) }
+    let idle = max(0, appendedAt - time)
+    var outage: Int64
+    if case .journal(.resumed(let after)) = entry.command, isFirst(after: after) {
+      outage = idle
+    } else if let delay = entry.delay(appendedAt: appendedAt), idle > 0 {
+      outage = min(idle, Deadlines.after(delay, Entry.outageMargin))
+    } else {
+      return
+    }
+    // The hubs of a cluster do not all reconnect at the same moment.
+    if entry.sentAt != nil, outage > Entry.delayLimit { outage += Entry.outageMargin }
+    tasks.prolongLeases(by: outage, at: revision, &deadlines)
+    if entry.prolongsReservations || entry.sentAt != nil { reservations.prolong(by: outage, &deadlines) }
   }
 
   /// Whether anything is held that ends unless it is renewed.

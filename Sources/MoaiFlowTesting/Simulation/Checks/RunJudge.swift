@@ -227,7 +227,7 @@ extension RunJudge {
     let verdict = chronicle.model.apply(entry, appendedAt: stored.appendedAt)
     chronicle.entries.append((entry, verdict, applied.outcome))
     let broken = chronicle.ledger.take(
-      entry, applied.outcome, time: chronicle.model.time, before: before.time, members: before.members)
+      entry, applied.outcome, time: chronicle.model.time, outage: chronicle.model.outage, members: before.members)
     for (rule, text) in broken { violation(rule, "entry \(revision): \(text)") }
     RunJudge.record(entry, verdict, at: revision, before, in: &chronicle)
     let model = chronicle.model

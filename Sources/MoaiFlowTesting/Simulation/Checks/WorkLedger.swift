@@ -36,16 +36,16 @@ struct WorkLedger {
 
   /// - Parameters:
   ///   - time: journal time of the entry.
+  ///   - outage: the milliseconds by which the entry extends leases.
   ///   - members: who is registered, with their capacities, before the entry.
   /// - Returns: rules that the entry broke.
   mutating func take(
-    _ entry: Entry, _ outcome: Outcome, time: Int64, before: Int64, members: [AgentID: PlainAgent]
+    _ entry: Entry, _ outcome: Outcome, time: Int64, outage: Int64?, members: [AgentID: PlainAgent]
   ) -> [(rule: String, text: String)] {
     var broken: [(rule: String, text: String)] = []
-    if case .journal(.resumed) = entry.command, case .journal = outcome.result {
-      let milliseconds = max(0, time - before)
+    if let milliseconds = outage {
       for task in holdings.keys { holdings[task]?.expiresAt += milliseconds }
-      for (token, one) in reserved where entry.prolongsReservations {
+      for (token, one) in reserved where entry.prolongsReservations || entry.sentAt != nil {
         reserved[token]?.expiresAt = one.expiresAt.map { $0 + milliseconds }
       }
     }

@@ -96,9 +96,10 @@ extension PlainModel {
       // A reply that is waited for is kept for whoever waits, an hour at most.
       let keptUntil = message.replyTo?.replyBy.map { min($0, time + 3_600_000) } ?? 0
       for recipient in recipients(of: message, by: sender) {
+        let isRequester = message.replyTo.map { remembers($0.revision, by: recipient) } ?? false
         let copy = PlainMail(
           id: id, recipient: recipient, body: message.body, replyTo: message.replyTo,
-          hiddenUntil: keptUntil > time ? keptUntil : nil)
+          hiddenUntil: keptUntil > time && (isRequester || !followsCorrectedRules) ? keptUntil : nil)
         guard deliverable[index].contains(recipient) else {
           lostMail.append(copy)
           continue

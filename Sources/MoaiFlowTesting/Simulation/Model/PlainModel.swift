@@ -33,7 +33,7 @@ struct PlainModel {
     var standing: [Standing] = []
     var shares: [AgentID: Int64] = [:]
     /// Who counted, in which entry.
-    var counted: [(agent: AgentID, revision: Revision)] = []
+    var counted: [(agent: AgentID, revision: Revision, offline: Dot?)] = []
     let created: Revision
     /// The number that created it, if a replica did offline.
     var creator: Dot?
@@ -57,6 +57,7 @@ struct PlainModel {
   }
 
   struct Remembered {
+    let author: AgentID
     let time: Int64
     let hash: UInt64
     let verdict: PlainVerdict
@@ -98,6 +99,9 @@ struct PlainModel {
   /// Keys that the last entry changed without naming them.
   var unnamed: [StateKey] { expired + decided }
   var settings = SwarmSettings()
+  /// The milliseconds by which the last entry extended leases.
+  private(set) var outage: Int64?
+  private(set) var followsCorrectedRules = false
   private(set) var revision: Revision = 0
   private(set) var time: Int64 = 0
   /// Bases before this revision are refused.
@@ -137,10 +141,15 @@ struct PlainModel {
       }
     }
     if entry.release == .answers, case .journal(.trim(let to)) = entry.command, to < revision { spend(upTo: to) }
-    if isResumption(entry) {
-      let milliseconds = max(0, appendedAt - time)
+    followsCorrectedRules = entry.followsCorrectedRules
+    let delay = entry.sentAt.map { appendedAt - $0 } ?? 0
+    outage = nil
+    if isResumption(entry) || delay > 1_000 && appendedAt > time {
+      var milliseconds = max(0, isResumption(entry) ? appendedAt - time : min(appendedAt - time, delay + 3_000))
+      if entry.sentAt != nil, milliseconds > 1_000 { milliseconds += 3_000 }
+      outage = milliseconds
       prolong(by: milliseconds, in: &tasks)
-      for index in reservations.indices where entry.prolongsReservations {
+      for index in reservations.indices where entry.prolongsReservations || entry.sentAt != nil {
         reservations[index].expiresAt = reservations[index].expiresAt.map { $0 + milliseconds }
       }
     }
@@ -156,10 +165,11 @@ struct PlainModel {
     } else if let first = remembered[name], first.time + PlainModel.window > time {
       return first.hash == entry.requestHash ? .repeated(first.verdict) : .mismatch
     }
+    if case .agent(.fail) = entry.command, delay > 1_000 { return .agent(.unchanged) }
     let verdict = decide(entry)
     if verdict != .refused(.replica) {
       remembered[name] = Remembered(
-        time: time, hash: entry.requestHash, verdict: verdict, revision: revision)
+        author: entry.author, time: time, hash: entry.requestHash, verdict: verdict, revision: revision)
     }
     return verdict
   }
@@ -173,6 +183,13 @@ struct PlainModel {
     }
     let until = gone.values.map { $0.time + PlainModel.window }.max()
     for name in gone.keys { remembered[name]?.spentUntil = until }
+  }
+
+  /// Whether the entry at a revision is one of an agent's remembered commands.
+  func remembers(_ revision: Revision, by agent: AgentID) -> Bool {
+    remembered.values.contains {
+      $0.author == agent && $0.revision == revision && $0.spentUntil == nil && $0.time + PlainModel.window > time
+    }
   }
 
   /// §9.5: the first entry after another one.
@@ -367,6 +384,8 @@ extension PlainModel {
     if let strategy = write.strategy, let fixed = keys[write.key]?.strategy ?? policy?.strategy, strategy != fixed {
       if keys[write.key] != nil || policy?.strategy != nil { throw .strategyMismatch }
     }
+    func size(of key: Key) -> Int { key.type == .counter ? 20 : key.value.encodedSize }
+    let allowedSize = followsCorrectedRules ? keys[write.key].map(size) ?? 0 : 0
     if keys[write.key] == nil {
       let comesIntoBeing = valueType != nil || operations.contains { $0.bringsIntoBeing }
       guard comesIntoBeing else { return }
@@ -381,13 +400,7 @@ extension PlainModel {
     }
     writer.number = first + 1 + UInt64(operations.count)
     try spend(write.key, from: sum, by: writer, policy)
-    if let key = keys[write.key],
-      key.type == .counter
-        ? 20 > settings.limits.valueBytes
-        : key.value.encodedSize > settings.limits.valueBytes
-    {
-      throw .valueTooLarge
-    }
+    if let key = keys[write.key], size(of: key) > max(settings.limits.valueBytes, allowedSize) { throw .valueTooLarge }
   }
 
   private mutating func apply(
@@ -421,7 +434,9 @@ extension PlainModel {
     case .assign(let value): try replace(.whole, with: value)
     }
     if Int64(exactly: key.exactSum) == nil { throw .counterOverflow }
-    if key.type == .counter { key.counted.append((author, revision)) }
+    if key.type == .counter {
+      key.counted.append((author, revision, writer.delta.map { Dot($0.replica, writer.number) }))
+    }
     keys[name] = key
   }
 
@@ -433,16 +448,18 @@ extension PlainModel {
       return
     }
     let revision = revision
-    guard key.created <= base || key.created == revision || writer.hasSeen(key.creator) else { return }
+    let isKnown = key.created <= base || key.created == revision || writer.hasSeen(key.creator)
+    guard isKnown || writer.delta != nil && followsCorrectedRules else { return }
     if key.type == .counter {
       let isUnseen = key.counted.contains {
         $0.agent != writer.agent && $0.revision > base && $0.revision != revision
+          && !(followsCorrectedRules && writer.hasSeen($0.offline))
       }
-      if !isUnseen { keys[name] = nil }
+      if isKnown, !isUnseen { keys[name] = nil }
       return
     }
     key.standing.removeAll { $0.entered <= base || $0.entered == revision || writer.hasSeen($0.offline) }
-    keys[name] = key.standing.isEmpty ? nil : key
+    keys[name] = key.standing.isEmpty && (isKnown || key.type == .register) ? nil : key
   }
 
   /// A counter must not have moved across a bound, nor into what is reserved; a replica first uses up its own rights.
