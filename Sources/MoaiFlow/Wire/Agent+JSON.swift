@@ -61,7 +61,8 @@ extension AgentProfile {
 extension AgentProfile.Change {
   /// What a registration gives; a `capacity` of null is none.
   package static let form = JSONRecord<AgentProfile.Change>(
-    .optional("capabilities", \.capabilities, .list(.string)), .optional("weight", \.weight, .integer),
+    .optional("capabilities", \.capabilities, .list(.string, atMost: ListLimit.names)),
+    .optional("weight", \.weight, .integer),
     .optional("capacity", \.capacity, .orNull(.integer)),
     .optional("heartbeat_interval_ms", \.heartbeatInterval, .integer),
     .optional("public_key", \.publicKey, .base64), .optional("metadata", \.metadata, .object)

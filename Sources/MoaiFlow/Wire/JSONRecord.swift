@@ -393,13 +393,15 @@ extension JSONForm {
       read: { json, place throws(WireError) in json.isNull ? nil : try form.read(json, place) }, hasNull: true)
   }
 
-  static func list<Element>(_ element: JSONForm<Element>) -> JSONForm where Value == [Element] {
+  static func list<Element>(_ element: JSONForm<Element>, atMost limit: Int = .max) -> JSONForm
+  where Value == [Element] {
     JSONForm(
       schema: ["type": "array", "items": element.schema], write: { .array($0.map { element.write($0) }) },
       read: { json, place throws(WireError) in
         guard case .array(let elements) = json else {
           throw WireError(place, "must be an array, not \(json.kindName)")
         }
+        try ListLimit.check(elements, atMost: limit, at: place)
         var values: [Element] = []
         values.reserveCapacity(elements.count)
         for (index, json) in elements.enumerated() { values.append(try element.read(json, place.appending(index))) }

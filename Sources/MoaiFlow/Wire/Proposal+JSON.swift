@@ -49,7 +49,7 @@ extension ProposalSpecification {
 
   /// With the names of those who are to vote. An answer says more of them.
   package static let form = JSONRecord<ProposalSpecification>(
-    .all(shared), .optional("electorate", \.electorate, .list(.member))
+    .all(shared), .optional("electorate", \.electorate, .list(.member, atMost: ListLimit.names))
   ) { specification, electorate in
     var specification = specification
     specification.electorate = electorate

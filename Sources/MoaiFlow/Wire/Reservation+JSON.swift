@@ -3,17 +3,21 @@ import MoaiCRDT
 extension JSONForm where Value == [FilePattern] {
   /// A list of strings, each of which may expand to several patterns.
   static var filePatterns: JSONForm {
-    let texts = JSONForm<[String]>.list(.string)
+    let texts = JSONForm<[String]>.list(.string, atMost: ListLimit.names)
     return JSONForm(schema: texts.schema, write: { .array($0.map { .string($0.text) }) }) {
       json, place throws(WireError) in
       var patterns: [FilePattern] = []
-      for (index, text) in try texts.read(json, place).enumerated() {
+      var seen: Set<UTF8String> = []
+      for (index, text) in try texts.read(json, place).enumerated() where seen.insert(UTF8String(text)).inserted {
         let expanded: [FilePattern]
         do throws(NameError) { expanded = try FilePattern.expanding(text) } catch {
           throw WireError(place.appending(index), error.problem)
         }
-        // A list that is too long is refused later, so comparing with its beginning is enough.
-        patterns += expanded.filter { !patterns.prefix(ReservationRequest.thingLimit).contains($0) }
+        patterns += expanded.filter { !patterns.contains($0) }
+        // Parsing a pattern is slow, so the rest of a list that is too long is not parsed.
+        guard patterns.count <= ReservationRequest.thingLimit else {
+          throw WireError(place, "must have at most \(ReservationRequest.thingLimit) files or patterns")
+        }
       }
       return patterns
     }
@@ -35,7 +39,8 @@ extension ReservationRequest {
 
   fileprivate static func makeForm(files: JSONForm<[FilePattern]>) -> JSONRecord<ReservationRequest> {
     JSONRecord<ReservationRequest>(
-      .field("names", \.names, .list(.string), else: []), .field("files", \.files, files, else: []),
+      .field("names", \.names, .list(.string, atMost: ListLimit.names), else: []),
+      .field("files", \.files, files, else: []),
       .field("shared", \.isShared, .flag, else: false), .field("purpose", \.purpose, .string, else: ""),
       .optional("lease_ms", \.milliseconds, .integer(in: TaskCommand.leaseRange)), .optional("lease", \.lease, .lease)
     ) {

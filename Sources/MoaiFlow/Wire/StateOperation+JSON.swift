@@ -80,6 +80,7 @@ extension StateOperation {
     guard case .array(let elements) = json else {
       throw WireError(place, "must be an array, not \(json.kindName)")
     }
+    if !allowsShares { try ListLimit.check(elements, atMost: StatePlanner.operationLimit, at: place) }
     var operations: [StateOperation] = []
     operations.reserveCapacity(elements.count)
     for (index, element) in elements.enumerated() {

@@ -47,7 +47,7 @@ extension SwarmSettings {
   init(inForce json: StateValue) throws(WireError) {
     let fields = try WireObject(json, at: .root, allowing: SwarmSettings.fieldNames, planned: ["quorum"])
     var policies: [KeyPolicy] = []
-    let given = try fields.elements("policies") ?? []
+    let given = try fields.elements("policies", atMost: ListLimit.names) ?? []
     guard given.count <= SettingsTable.policyLimit else {
       throw WireError(
         JSONPointer("policies"), "must have at most \(SettingsTable.policyLimit) policies, not \(given.count)")
@@ -96,7 +96,7 @@ extension KeyPolicy {
     let fields = try WireObject(
       json, at: place, allowing: ["pattern", "crdt_type", "strategy", "writers", "min", "max", "retention"])
     var writers: [GlobPattern]?
-    if let given = try fields.elements("writers") {
+    if let given = try fields.elements("writers", atMost: ListLimit.names) {
       guard given.count <= KeyPolicy.writerLimit else {
         throw WireError(
           place.appending("writers"), "must have at most \(KeyPolicy.writerLimit) patterns, not \(given.count)")

@@ -46,8 +46,10 @@ extension TaskSpecification {
   fileprivate static func makeForm(files: JSONForm<[FilePattern]>) -> JSONRecord<TaskSpecification> {
     JSONRecord<TaskSpecification>(.field("payload", \.payload, .anything)) { TaskSpecification(payload: $0) }
       .adding(\.priority) { .field("priority", $0, .word, else: .medium) }
-      .adding(\.requiredCapabilities) { .field("required_capabilities", $0, .list(.string), else: []) }
-      .adding(\.dependencies) { .field("depends_on", $0, .list(.task), else: []) }
+      .adding(\.requiredCapabilities) {
+        .field("required_capabilities", $0, .list(.string, atMost: ListLimit.names), else: [])
+      }
+      .adding(\.dependencies) { .field("depends_on", $0, .list(.task, atMost: ListLimit.names), else: []) }
       .adding(\.notBefore) { .optional("not_before", $0, .instant) }
       .adding(\.deadline) { .optional("deadline", $0, .instant) }
       .adding(\.attempts) { .field("max_attempts", $0, .integer(in: attemptRange), else: 3) }

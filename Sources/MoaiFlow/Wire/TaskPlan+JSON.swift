@@ -36,7 +36,7 @@ extension TaskPlan {
     for (fields, _) in tasks {
       var others: [StateValue] = []
       var needs: [Int] = []
-      for (value, place) in try fields.elements("depends_on") ?? [] {
+      for (value, place) in try fields.elements("depends_on", atMost: ListLimit.names) ?? [] {
         let text = try WireObject.text(value, place)
         if let need = places[text] {
           needs.append(need)

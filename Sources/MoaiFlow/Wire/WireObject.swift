@@ -111,12 +111,17 @@ package struct WireObject {
   }
 
   /// The elements of an array with the place of each; nil if the field is absent or null.
-  package func elements(_ name: String) throws(WireError) -> [(value: StateValue, place: JSONPointer)]? {
+  ///
+  /// - Parameter limit: checked before the caller parses any element.
+  package func elements(
+    _ name: String, atMost limit: Int = .max
+  ) throws(WireError) -> [(value: StateValue, place: JSONPointer)]? {
     guard let value = optional(name) else { return nil }
     guard case .array(let elements) = value else {
       throw WireError(place.appending(name), "must be an array, not \(value.kindName)")
     }
     let parent = place.appending(name)
+    try ListLimit.check(elements, atMost: limit, at: parent)
     return elements.enumerated().map { ($1, parent.appending($0)) }
   }
 

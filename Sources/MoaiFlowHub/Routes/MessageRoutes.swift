@@ -71,7 +71,9 @@ extension Route {
       let author = try request.author(as: try request.agent())
       let body = try request.object()
       _ = try request.agent(in: body)
-      guard let elements = try body.elements("ids") else { throw Problem.invalid("/ids", "the field is missing") }
+      guard let elements = try body.elements("ids", atMost: ListLimit.acknowledgements) else {
+        throw Problem.invalid("/ids", "the field is missing")
+      }
       var ids: [MessageID] = []
       for (value, place) in elements {
         guard let id = MessageID(try WireObject.text(value, place).string) else {

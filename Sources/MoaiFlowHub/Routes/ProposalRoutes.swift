@@ -33,7 +33,7 @@ extension Route {
       let command = ConsensusCommand.propose(
         try ProposalSpecification.form.read(body), writes: [], proposed: nil)
       var writes: [WriteRequest] = []
-      for (json, place) in try body.elements("on_approval") ?? [] {
+      for (json, place) in try body.elements("on_approval", atMost: ListLimit.writes) ?? [] {
         writes.append(try WriteRequest(json: json, at: place))
       }
       let swarm = try await hub.swarm(of: request)

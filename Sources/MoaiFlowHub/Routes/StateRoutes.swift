@@ -156,7 +156,9 @@ struct StateWrite {
       throw Problem(.badRequest, "malformed", "a batch cannot have a tag; give each write its if_revision")
     }
     var writes: [WriteRequest] = []
-    for (json, place) in try body.elements("writes") ?? [] { writes.append(try WriteRequest(json: json, at: place)) }
+    for (json, place) in try body.elements("writes", atMost: ListLimit.writes) ?? [] {
+      writes.append(try WriteRequest(json: json, at: place))
+    }
     let swarm = try await hub.swarm(of: request)
     let command = try await command(writes, of: author, in: swarm, under: try body.optionalLease("lease"))
     let outcome: Outcome

@@ -69,7 +69,7 @@ extension Route {
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
-      let (plan, names) = try TaskPlan.read(try body.elements("tasks") ?? [])
+      let (plan, names) = try TaskPlan.read(try body.elements("tasks", atMost: ListLimit.tasks) ?? [])
       let tasks = TaskAllocator(connection: try await hub.swarm(of: request), agent: author.agent, via: author.via)
       let ids = try await tasks.add(plan, id: try request.commandID(of: author.agent))
       let made = zip(ids, names).map { id, name in
@@ -153,7 +153,9 @@ extension Route {
       _, body in
       .complete(
         try body.lease("token"), result: body.object["result"], writes: [],
-        messages: try (body.elements("messages") ?? []).map { try OutgoingMessage(json: $0.value, at: $0.place) })
+        messages: try (body.elements("messages", atMost: ListLimit.messages) ?? []).map {
+          try OutgoingMessage(json: $0.value, at: $0.place)
+        })
     },
     move(
       "fail", "Say that an attempt failed",
@@ -209,7 +211,9 @@ extension Route {
         throw Problem.invalid("/token", "must be a token for task \(id)")
       }
       var writes: [WriteRequest] = []
-      for (json, place) in try body.elements("writes") ?? [] { writes.append(try WriteRequest(json: json, at: place)) }
+      for (json, place) in try body.elements("writes", atMost: ListLimit.writes) ?? [] {
+        writes.append(try WriteRequest(json: json, at: place))
+      }
       let swarm = try await hub.swarm(of: request)
       let (outcome, revision) = try await Problem.naming(command.messages, at: .root.appending("messages")) {
         try await swarm.perform(command, writes, as: author, of: request)
@@ -233,7 +237,7 @@ extension Route {
 }
 
 extension HubRequest {
-  fileprivate func task() throws(Problem) -> TaskID {
+  func task() throws(Problem) -> TaskID {
     let text = try segment("task")
     guard let task = TaskID(text) else {
       throw Problem(.notFound, "unknown_task", "there is no task \(text.prefix(64))")
