@@ -91,10 +91,23 @@ public final class ClusterJournal: Journal {
   }
 
   public func head() async throws(JournalError) -> Revision {
+    try await head { () async throws(JournalError) in try await tail.reach(nil) }
+  }
+
+  public func confirmedHead() async throws(JournalError) -> Revision {
+    try await head { () async throws(JournalError) in try await tail.reachConfirmedEnd() }
+  }
+
+  public func linearizableHead() async throws(JournalError) -> Revision {
+    try await head { () async throws(JournalError) in try await tail.reach(try await writer.barrier()) }
+  }
+
+  /// Returns the revision that the tail has reached after `advance`.
+  private func head(after advance: () async throws(JournalError) -> Void) async throws(JournalError) -> Revision {
     try check()
-    do { try await tail.reach(nil) } catch .trimmed {
+    do { try await advance() } catch .trimmed {
       _ = try await resume()
-      try await tail.reach(nil)
+      try await advance()
     }
     return tail.place.revision
   }

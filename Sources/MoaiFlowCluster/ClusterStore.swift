@@ -158,6 +158,11 @@ public final class ClusterStore: JournalStore, SharedNotes {
     }
   }
 
+  public func confirmContact() async throws(JournalError) {
+    try check()
+    do { try await store.confirmRecords() } catch { throw JournalError(error, .default) }
+  }
+
   private func check() throws(JournalError) {
     if isClosed.withLock({ $0 }) { throw .closed }
   }

@@ -66,7 +66,9 @@ final class NATSBlobs: BlobStore {
       try Self.checkVersion(with: try await Self.api(connection, "STREAM.INFO.\(Self.records)", [:]))
     } catch {
       connection.close()
-      throw .failed("JetStream cannot be used at \(options.shownServers): \(error)")
+      let message = "JetStream cannot be used at \(options.shownServers): \(error)"
+      if case .unreachable = error { throw .natsUnavailable(message) }
+      throw .failed(message)
     }
     await look(atAll: false)
     Task { [weak self] in
@@ -232,6 +234,25 @@ final class NATSBlobs: BlobStore {
 
   func end(of epoch: Epoch) async throws(BlobError) -> UInt64 {
     UInt64(try await api("STREAM.INFO.\(Self.stream(epoch))", [:])["state"]?["last_seq"]?.intValue ?? 0)
+  }
+
+  func confirmedEnd(of epoch: Epoch) async throws(BlobError) -> UInt64 {
+    UInt64(try await confirmedInfo(of: Self.stream(epoch))["state"]?["last_seq"]?.intValue ?? 0)
+  }
+
+  func confirmRecords() async throws(BlobError) {
+    do throws(BlobError) { _ = try await confirmedInfo(of: Self.records) } catch .absent {
+      throw .unreachable("the NATS servers do not have the stream \(Self.records), which holds the swarm records")
+    }
+  }
+
+  private func confirmedInfo(of stream: String) async throws(BlobError) -> StateValue {
+    let info = try await api("STREAM.INFO.\(stream)", [:])
+    guard NATSQuorum.isConfirmed(by: info) else {
+      connection.note(isServed: false)
+      throw .unreachable("the NATS stream \(stream) has no leader that a majority of the servers can reach")
+    }
+    return info
   }
 
   func read(_ epoch: Epoch, after sequence: UInt64, byteLimit: Int) async throws(BlobError) -> [StoredBlob] {

@@ -16,6 +16,8 @@ final class NATSLine: @unchecked Sendable {
 
   /// `NATS_CONNECTION_AUTH_FAILED`
   private static let refused: natsStatus = 11
+  /// I/O error, connection closed, no server, stale connection, disconnected and timeout.
+  private static let unreachable: Set<natsStatus> = [3, 5, 6, 7, 10, 26]
 
   let library: UnsafePointer<moai_nats>
   /// Nobody else has it: whoever calls a method holds the line meanwhile, and a pointer holds nothing.
@@ -42,7 +44,8 @@ final class NATSLine: @unchecked Sendable {
       let words = detail.firstRange(of: "): ").map { String(detail[$0.upperBound...]) } ?? detail
       if status == NATSLine.refused { throw .failed(options.refusal(words)) }
       let text = library.pointee.status_text(status).map { String(cString: $0) } ?? "status \(status)"
-      throw .failed("\(what): \(text)\(words.isEmpty || words == text ? "" : " (\(words))")")
+      let message = "\(what): \(text)\(words.isEmpty || words == text ? "" : " (\(words))")"
+      throw NATSLine.unreachable.contains(status) ? .natsUnavailable(message) : .failed(message)
     }
     let servers = (options.servers[(first ?? 0)...] + options.servers[..<(first ?? 0)]).map { server in
       let text = UnsafeMutableBufferPointer<CChar>.allocate(capacity: server.utf8.count + 1)
@@ -101,7 +104,7 @@ final class NATSLine: @unchecked Sendable {
       }
       if let result = attempts.firstResult(waiting: seconds) { return try result.get() }
     }
-    throw .failed("no NATS server at \(options.shownServers) completed the handshake")
+    throw .natsUnavailable("no NATS server at \(options.shownServers) completed the handshake")
   }
 
   /// Like ``open(_:)``, without blocking the caller's thread.

@@ -18,13 +18,30 @@ public enum NATSStore {
     _ options: NATSOptions, warn: @escaping @Sendable (String) -> Void = { _ in }
   ) async throws(JournalError) -> any JournalStore {
     let store = ClusterStore(try await NATSBlobs(options, warn: warn))
-    // As a new data folder does, a new account begins with one swarm. Servers that begin may take it and not say so.
-    for attempt in 1...3 where options.makesSwarms {
-      guard try await store.swarms().isEmpty else { break }
-      do { _ = try await store.create(.default) } catch .alreadyExists {} catch .uncertain where attempt < 3 {}
+    do throws(JournalError) {
+      // As a new data folder does, a new account begins with one swarm. Servers that begin may take it and not say so.
+      for attempt in 1...3 where options.makesSwarms {
+        guard try await store.swarms().isEmpty else { break }
+        do { _ = try await store.create(.default) } catch .alreadyExists {} catch .uncertain where attempt < 3 {}
+      }
+    } catch {
+      let isReachable = (try? await store.confirmContact()) != nil
+      try? await store.close()
+      throw isReachable ? error : .natsUnavailable("\(error)")
     }
     // Nobody waits for it; what is left is found by the next opening.
     Task { try? await store.finishDeletions() }
     return store
+  }
+}
+
+extension JournalError {
+  private static let unavailablePrefix = "NATS is unavailable: "
+
+  static func natsUnavailable(_ reason: String) -> JournalError { .failed(unavailablePrefix + reason) }
+
+  /// Whether ``NATSStore/open(_:warn:)`` failed only because too few servers are running, and may succeed later.
+  package var isNATSUnavailable: Bool {
+    if case .failed(let reason) = self { reason.hasPrefix(JournalError.unavailablePrefix) } else { false }
   }
 }

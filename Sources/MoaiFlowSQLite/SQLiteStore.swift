@@ -117,6 +117,7 @@ public final class SQLiteStore: JournalStore {
       try SwarmRows.discard(row, in: transaction.db)
       transaction.forget(row)
     }
+    await historyIndex(of: swarm).remove()
     // The swarm is gone; what cannot be removed now is removed later.
     try? await file.removeDiscarded()
   }

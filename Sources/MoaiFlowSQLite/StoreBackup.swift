@@ -26,7 +26,10 @@ extension SQLiteStore {
     do {
       // A new folder has one.
       for name in try await collection.swarms() { try await collection.delete(name) }
-      for name in try await store.swarms() {
+      let names = try await store.swarms()
+      // A server that is cut off may not know the newest swarms.
+      try await (store as? any SharedNotes)?.confirmContact()
+      for name in names {
         do { _ = try await collection.copy(name, from: store) } catch .noSuchSwarm { continue }
       }
       let backup = try await collection.backup(to: path)

@@ -330,7 +330,8 @@ package struct HealthTracker: Sendable {
     return (reports, suspects)
   }
 
-  private mutating func restart(at now: Int64) {
+  /// Starts every silence again, because no heartbeat could be received for a while.
+  mutating func restart(at now: Int64) {
     for index in agents.values.indices {
       agents.values[index].detector.restart(at: now)
       agents.values[index].suspectedAt = nil

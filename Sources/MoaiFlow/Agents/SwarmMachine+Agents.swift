@@ -99,9 +99,9 @@ extension SwarmMachine {
   ///   - now: milliseconds since 1970.
   ///   - isWriting: whether the journal has a batch in hand.
   mutating func superviseAgents(now: Int64, isWriting: Bool) {
-    guard stopped == nil else { return }
+    guard stopped == nil, !isStale else { return }
     if !hasPaused {
-      supervisedAt = instant
+      (supervisedAt, contact.owesResumption) = (instant, false)
       retireAgents()
     } else if !isWriting {
       // The writer sees it, too, and resumes the leases first.

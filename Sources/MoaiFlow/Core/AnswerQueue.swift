@@ -1,3 +1,5 @@
+import MoaiCRDT
+
 /// The answers to one agent's commands, oldest first, and by their ids.
 ///
 /// They lie in a ring, and the newest takes the place of the oldest: for an agent who has as many as are remembered nothing is allocated or

@@ -60,6 +60,8 @@ package struct SwarmState: Sendable {
     time = max(time, appendedAt)
     tasks.lost.beginEntry()
     (tasks.feedsClaims, tasks.hasNewEnd) = (false, false)
+    if !tasks.touched.isEmpty { tasks.touched = [] }
+    if !state.replacedKeys.isEmpty { state.replacedKeys = [] }
     mail.arrivals = []
     (consensusNews, decidedWrites) = ([], nil)
     reservations.hasFreed = false

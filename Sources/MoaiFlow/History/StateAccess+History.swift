@@ -1,4 +1,4 @@
-/// The past of shared state, as anybody may read it. All of it reaches back to the horizon and costs a replay.
+/// The past of shared state, as anybody may read it. All of it reaches back to the horizon.
 extension StateAccess {
   /// Who changed a key, when and how: one page, newest first (rule §6.1).
   public func history(

@@ -34,6 +34,15 @@ public protocol EntryLog: Sendable {
   /// The revision of the last durable entry; 0 for an empty journal.
   func head() async throws(JournalError) -> Revision
 
+  /// Like ``head()``, but fails unless the storage server that responds is in contact with a majority of the servers.
+  ///
+  /// It writes nothing, and may rely on timing, such as a leader's lease.
+  func confirmedHead() async throws(JournalError) -> Revision
+
+  /// A revision that includes every entry that was acknowledged to any process before the call. It does not rely on
+  /// timing, and may cost a write.
+  func linearizableHead() async throws(JournalError) -> Revision
+
   /// The revision behind which entries are no longer kept: entries with greater revisions can be read. It is the floor:
   /// 0, or the revision of the oldest kept checkpoint.
   func horizon() async throws(JournalError) -> Revision
@@ -73,6 +82,12 @@ extension EntryLog {
   public func wait(after revision: Revision) async throws(JournalError) {
     while !Task.isCancelled, try await head() <= revision { try? await Task.sleep(for: .milliseconds(100)) }
   }
+
+  /// For engines without replicas that can fall behind.
+  public func confirmedHead() async throws(JournalError) -> Revision { try await head() }
+
+  /// For engines without replicas that can fall behind.
+  public func linearizableHead() async throws(JournalError) -> Revision { try await head() }
 
   public var neighbours: (any Neighbours)? { nil }
 

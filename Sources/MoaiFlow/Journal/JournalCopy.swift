@@ -27,7 +27,7 @@ extension JournalStore {
   private func copy(
     _ swarm: SwarmName, from journal: any Journal, behind floor: Revision
   ) async throws(JournalError) -> any Journal {
-    let head = try await journal.head()
+    let head = try await journal.linearizableHead()
     let header = try await journal.checkpoints().first { $0.revision == floor && floor > 0 }
     let position = Mutex<CheckpointRecord.Position?>(nil)
     let records = Pages<CheckpointRecord> { () async throws(JournalError) in

@@ -7,6 +7,14 @@ public protocol SharedNotes: Sendable {
   ///
   /// - Returns: false if another process was faster.
   func replaceNote(_ name: String, at version: UInt64, by bytes: [UInt8]) async throws(JournalError) -> Bool
+
+  /// Fails unless notes and the list of swarms come from a server that is in contact with a majority of the servers.
+  func confirmContact() async throws(JournalError)
+}
+
+extension SharedNotes {
+  /// For engines without replicas that can fall behind.
+  public func confirmContact() async throws(JournalError) {}
 }
 
 public struct SharedNote: Sendable, Hashable {

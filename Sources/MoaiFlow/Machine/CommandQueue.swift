@@ -110,6 +110,13 @@ struct CommandQueue: Sendable {
     return written.removeFirst()
   }
 
+  /// Takes over the replies of the current batch, which continues without them.
+  mutating func abandonWritten() -> [Item] {
+    let abandoned = Array(written)
+    written = abandoned.map { Item(entry: $0.entry, payload: $0.payload, readsBack: $0.readsBack) { _ in } }[...]
+    return abandoned
+  }
+
   /// Ends the batch and returns the commands that were not applied.
   mutating func takeRest() -> ArraySlice<Item> {
     defer { written = [] }

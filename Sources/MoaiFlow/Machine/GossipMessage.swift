@@ -33,6 +33,8 @@ enum GossipMessage: Sendable, Hashable {
   case sync(SyncMessage)
   /// Names agents that must not be declared failed for being silent.
   case vouchings([ForwardedGracePeriod])
+  /// Reports that the sender has deleted the swarm. The receiver checks that with the journal.
+  case deleted
 
   private static let version: UInt8 = 1
 
@@ -54,6 +56,7 @@ enum GossipMessage: Sendable, Hashable {
       }
     case .ping: writer.byte(2)
     case .pong: writer.byte(3)
+    case .deleted: writer.byte(7)
     case .place(let place):
       writer.byte(4)
       place.encode(into: &writer)
@@ -87,6 +90,7 @@ enum GossipMessage: Sendable, Hashable {
       self = .signs(signs)
     case 2: self = .ping
     case 3: self = .pong
+    case 7: self = .deleted
     case 4: self = .place(try HubProgress(from: &reader))
     case 5: self = .sync(try SyncMessage(from: &reader))
     case 6:
@@ -126,7 +130,9 @@ extension SwarmMachine {
       let reports = signs.compactMap { health.hear($0, at: instant.monotonic) }
       if !reports.isEmpty { tell(.health(reports)) }
     // A hub that cannot write cannot renew leases, and a process that only inspects the swarm serves no agents.
-    case .ping: return stopped == nil && writesFailSince == nil && options.resumesLeases ? .pong : nil
+    case .ping:
+      let isServing = stopped == nil && writesFailSince == nil && overdue <= Entry.delayLimit && !contact.owesResumption
+      return isServing && options.resumesLeases ? .pong : nil
     case .pong:
       peerSeenAt = instant.monotonic
       waitQueues.wake(at: .peers)
@@ -135,8 +141,8 @@ extension SwarmMachine {
       for vouching in vouchings {
         health.take(vouching, at: instant.monotonic)
       }
-    // ``AgentsElsewhere`` handles it, because agents reply asynchronously.
-    case .sync: break
+    // The swarm handles these, because they need I/O.
+    case .sync, .deleted: break
     }
     return nil
   }

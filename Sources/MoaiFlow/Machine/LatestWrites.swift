@@ -48,10 +48,14 @@ struct LatestWrites: Sendable {
 
 extension LatestWrites {
   /// Applies what the journal has behind a state, and keeps what its writes left.
-  init(replaying journal: any Journal, in core: inout SwarmState) async throws(SwarmError) {
+  init(replaying journal: any Journal, in core: inout SwarmState, indexer: HistoryIndexer?) async throws(SwarmError) {
+    indexer?.begin(after: core)
     while case let page = try await journal.page(after: core.revision), !page.isEmpty {
-      for entry in page {
-        let applied = try core.apply(entry)
+      for stored in page {
+        let entry = try stored.entry(after: core.revision)
+        let applied = core.apply(
+          entry, revision: stored.revision, appendedAt: stored.appendedAt, payloadHash: stored.payload.stableHash)
+        indexer?.note(entry, applied, in: core, mayFlush: false)
         guard let key = applied.outcome.keyLeftSmall(in: core.state) else { continue }
         let cursor = Cursor(epoch: core.epoch, revision: core.revision)
         let reading = core.state.reading(of: key, agents: core.agents, cursor: cursor)

@@ -25,6 +25,9 @@ package protocol LocalOperation: Sendable {
 
   /// Whether the error may only mean that this process has not yet applied another hub's entries.
   func mayBeCausedByLag(at error: SwarmError) -> Bool
+
+  /// The same for a result that is a refusal.
+  func mayBeCausedByLag(_ answer: Answer) -> Bool
 }
 
 extension LocalOperation {
@@ -35,6 +38,7 @@ extension LocalOperation {
   package mutating func read(_ journal: ReplayableJournal) async throws(SwarmError) {}
   package func answer(after aftermath: Aftermath) -> Answer? { nil }
   package func mayBeCausedByLag(at error: SwarmError) -> Bool { error.mayBeCausedByLag }
+  package func mayBeCausedByLag(_ answer: Answer) -> Bool { false }
 }
 
 /// What has happened since the previous step.

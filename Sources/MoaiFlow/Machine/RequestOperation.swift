@@ -56,6 +56,13 @@ struct RequestOperation: LocalOperation {
     aftermath.outcome.isRepeat && readsBack ? nil : aftermath
   }
 
+  /// A refusal without an entry reflects only this process's state. A failed condition is the exception, because
+  /// revisions never go back.
+  func mayBeCausedByLag(_ answer: Aftermath) -> Bool {
+    guard answer.outcome.revision == 0, case .refused(let refusal) = answer.outcome.result else { return false }
+    return refusal.status != .conditionFailed
+  }
+
   mutating func read(_ journal: ReplayableJournal) async throws(SwarmError) {
     if let first {
       self.first = First(first.outcome, try await SwarmState.kept(by: journal, at: first.outcome.revision))

@@ -2,7 +2,7 @@ import MoaiCRDT
 
 // The life cycle of an entry: it is queued, appended in a batch, and applied in journal order.
 extension SwarmMachine {
-  /// Queues a command, or fails it at once if it is too large or the queue is full.
+  /// Queues a command, or fails it at once if it is too large, the queue is full or the state is stale.
   ///
   /// - Parameters:
   ///   - readsBack: whether the reply includes the state that the entry produced.
@@ -12,7 +12,8 @@ extension SwarmMachine {
     _ entry: Entry, readsBack: Bool = false,
     _ reply: @escaping @Sendable (Result<Aftermath, SwarmError>) -> Void = { _ in }
   ) {
-    let item = CommandQueue.Item(entry: entry, payload: entry.encoded(), readsBack: readsBack, reply: reply)
+    guard !isStale else { return reply(.failure(answer(to: entry.id, by: entry.author, after: .notCurrent))) }
+    let item = queueItem(for: entry, readsBack: readsBack, reply)
     let bytes = item.payload.count
     // In a batch, an oversized entry would hold up the other commands, or never be written itself.
     if let error = options.refusal(ofBytes: bytes) { return reply(.failure(error)) }
@@ -22,8 +23,27 @@ extension SwarmMachine {
     queue.append(item)
   }
 
+  /// Encodes an entry. In a cluster, the entry also says when it was sent, or when an outage may have begun.
+  func queueItem(
+    for entry: Entry, readsBack: Bool = false,
+    _ reply: @escaping @Sendable (Result<Aftermath, SwarmError>) -> Void = { _ in }
+  ) -> CommandQueue.Item {
+    var entry = entry
+    if stalenessLimit != nil { entry.sentAt = instant.wall - lead + lag - overdue }
+    return CommandQueue.Item(entry: entry, payload: entry.encoded(), readsBack: readsBack, reply: reply)
+  }
+
+  /// Compares this process's clock with the journal's, using an append that began at `began`.
+  mutating func noteClocks(began: Instant, appendedAt: Int64) {
+    lead = max(0, began.wall - appendedAt)
+    // A slow append would make a delay look like a difference between the clocks.
+    if instant.monotonic - began.monotonic <= Entry.delayLimit { lag = max(0, appendedAt - began.wall) }
+  }
+
+  /// Starts the next batch. It is empty if the state is stale.
   mutating func takeBatch() -> [CommandQueue.Item] {
-    resumeLeasesAfterPause()
+    cutOffIfStale()
+    if !queue.pending.isEmpty { resumeLeasesAfterPause() }
     return queue.takeBatch(entryLimit: options.batchEntries, byteLimit: options.batchBytes)
   }
 
@@ -35,7 +55,9 @@ extension SwarmMachine {
   ) -> CommandQueue.Answer? {
     let applied = core.apply(entry, revision: revision, appendedAt: appendedAt, payloadHash: payload.stableHash)
     bytesSinceCheckpoint += payload.count
-    if case .journal(.resumed) = entry.command { supervisedAt = instant }
+    options.historyIndexer?.note(entry, applied, in: core)
+    if case .journal(.resumed) = entry.command { (supervisedAt, contact.owesResumption) = (instant, false) }
+    if core.remembered.isShared { volatileMemory.forget(keysWrittenBy: entry, applied) }
     if case .journal(.trim) = entry.command { latestWrites.forget(upTo: core.horizon.revision) }
     publish(applied)
     let item = queue.takeWritten(entry)

@@ -30,7 +30,7 @@ extension SwarmMachine {
     }
     core.remembered.isShared = journal.neighbours != nil
     let checkpoint = core.revision
-    let writes = try await LatestWrites(replaying: journal, in: &core)
+    let writes = try await LatestWrites(replaying: journal, in: &core, indexer: options.historyIndexer)
     self.init(name: name, core: core, checkpointRevision: checkpoint, floor: floor, options: options)
     latestWrites = writes
   }

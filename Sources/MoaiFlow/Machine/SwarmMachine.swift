@@ -36,6 +36,13 @@ package struct SwarmMachine: Sendable {
   var writesFailSince: Int64?
   /// A lower bound on how far this process's clock is ahead of the journal's, in milliseconds.
   var lead: Int64 = 0
+  /// An upper bound on how far this process's clock is behind the journal's, in milliseconds.
+  var lag: Int64 = 0
+  var contact = LogContact()
+  /// ``SwarmOptions/stalenessLimit`` in milliseconds. Nil unless the journal is shared.
+  let stalenessLimit: Int64?
+  /// The memory entries of this process that are not in the journal.
+  let volatileMemory: VolatileMemory
   /// The monotonic time of the last tick.
   var tickedAt: Int64?
 
@@ -89,6 +96,8 @@ package struct SwarmMachine: Sendable {
     self.floor = floor
     self.options = options
     epoch = core.epoch
+    stalenessLimit = core.remembered.isShared ? options.stalenessLimit?.milliseconds : nil
+    volatileMemory = VolatileMemory(limits: options.volatileMemory)
     lastClaimableAt = core.revision
     health = HealthTracker(options.failureDetection, pauseLimit: options.pauseLimit)
   }

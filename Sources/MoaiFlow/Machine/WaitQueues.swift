@@ -24,12 +24,14 @@ struct WaitQueues: Sendable {
     case reservations
     /// Another hub reported that it serves the swarm.
     case peers
+    /// The journal has confirmed its head. The caller is woken by its own task, and waits here to be ended early.
+    case confirmation
 
     /// Whether a deadline that callers do not know can cause the event.
     fileprivate var dependsOnTime: Bool {
       switch self {
       case .tasks, .end, .decision, .question, .concerns, .reservations: true
-      case .mail, .replies, .revision, .peers: false
+      case .mail, .replies, .revision, .peers, .confirmation: false
       }
     }
   }

@@ -65,6 +65,12 @@ public final class VolatileMemory: Sendable {
     }
   }
 
+  /// Deletes the entries that a journal entry has overwritten or deleted. They would hide another hub's newer write.
+  func forget(keysWrittenBy entry: MoaiFlow.Entry, _ applied: SwarmState.Applied) {
+    guard contents.withLock({ !$0.entries.isEmpty }), applied.hasWritten else { return }
+    for name in (entry.stateKeys + applied.changes.map(\.key)).compactMap(MemoryName.init) { delete(name) }
+  }
+
   /// Deletes every entry of a namespace; returns their names.
   func clear(_ namespace: String) -> [MemoryName] {
     entries(of: UTF8String(namespace)).map(\.name).filter { delete($0) }

@@ -15,6 +15,8 @@ struct ReserveOperation: LocalOperation {
   /// The reservations of departed agents that this operation has released, so that it releases each only once.
   private var cleared: Set<LeaseToken> = []
   private var isClearing = false
+  /// False once the caller may have gone. A restart would count as its heartbeat.
+  private var mayRestart = true
 
   static let isCancellable = true
   var agent: AgentID? { author }
@@ -43,6 +45,7 @@ struct ReserveOperation: LocalOperation {
       guard !hasGone(in: swarm) else {
         let refusal = refusal(in: swarm)
         pause(&swarm)
+        mayRestart = false
         throw refusal
       }
       mayTick = true
@@ -54,6 +57,7 @@ struct ReserveOperation: LocalOperation {
       // A tick only advances journal time.
       if case .journal = aftermath.outcome.result { break }
       if let made = try reservation(of: aftermath.outcome, in: &swarm) {
+        mayRestart = false
         try releaseIfGone(made.token, in: &swarm)
         return .done(made)
       }
@@ -87,6 +91,8 @@ struct ReserveOperation: LocalOperation {
     if let release = releaseOfAbandoned(in: swarm) { return .append(release) }
     return .wait(.init(key: .reservations))
   }
+
+  func mayBeCausedByLag(at error: SwarmError) -> Bool { mayRestart && error.mayBeCausedByLag }
 
   /// Whether the caller has failed or unregistered since the call began.
   private func hasGone(in swarm: SwarmMachine) -> Bool {

@@ -160,7 +160,7 @@ extension RewindTarget {
     }
   }
 
-  fileprivate init(from reader: inout ByteReader) throws(DecodingFailure) {
+  init(from reader: inout ByteReader) throws(DecodingFailure) {
     switch try reader.byte("rewind.target") {
     case 1:
       let agent = try reader.agent("rewind.agent")

@@ -74,6 +74,7 @@ extension StateTable {
     if isAbsent { return publish(slot, .deleted, in: transaction, agents: agents) }
     if wasAbsent || steps.contains(where: { $0.isReplacement }) {
       order.insert(slot)
+      if !wasAbsent { replacedKeys.insert(keys.id(of: slot)) }
       return publish(slot, .value(keys[slot].record.view(agents)), in: transaction, agents: agents)
     }
     let changes = visibleChanges(of: slot, steps: steps, at: transaction.revision, agents: agents)

@@ -12,6 +12,8 @@ struct StateTable: Sendable {
   var liveKeys = 0
   /// The last deletion that is forgotten. Checkpoints do not tell: in a state that was loaded it is the last that may be.
   var lastForgotten: Revision = 0
+  /// The keys that the current entry replaced with a new incarnation, without a deletion that readers see.
+  var replacedKeys: Set<StateKey> = []
 
   /// Applies the writes of one entry. On a refusal the caller takes back what the transaction noted.
   mutating func apply(

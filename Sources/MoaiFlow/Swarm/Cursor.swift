@@ -37,6 +37,14 @@ public enum RevisionReference: Sendable, Hashable {
 }
 
 extension RevisionReference {
+  /// The text that ``init(_:)`` reads.
+  var queryText: String {
+    switch self {
+    case .revision(let revision): "\(revision)"
+    case .cursor(let cursor): cursor.description
+    }
+  }
+
   /// Reads a cursor or a decimal number; nil for any other text.
   public init?(_ text: String) {
     if let revision = Revision(digits: text.utf8[...]) {

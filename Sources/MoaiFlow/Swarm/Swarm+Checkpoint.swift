@@ -53,6 +53,8 @@ extension Swarm {
     }
     var (checkpoint, bytes) = step { $0.takeCheckpoint(keepingPrevious: keepingPrevious) }
     if journal.neighbours != nil { checkpoint.update.follows = machine.checkpointRevision }
+    // The next open replays only the entries after this checkpoint.
+    await options.historyIndexer?.flush()
     do {
       try await journal.save(checkpoint.update)
       step { $0.noteSaved(checkpoint) }
@@ -104,6 +106,7 @@ extension Swarm {
     } catch {
       throw SwarmError(error)
     }
+    await options.historyIndexer?.flush()
     return machine.horizon
   }
 

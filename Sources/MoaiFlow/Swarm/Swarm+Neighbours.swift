@@ -25,6 +25,8 @@ extension Swarm {
             Task { await self?.tellResult(of: key, at: revision ?? 0, excluding: excluded) }
           } else if case .sync(let sync) = message {
             await elsewhere?.take(sync)
+          } else if case .deleted = message {
+            Task { _ = await self?.hasGone() }
           } else if let answer = await self?.take(message) {
             neighbours.send(answer.encoded())
           }
@@ -42,49 +44,62 @@ extension Swarm {
     // The new entry may be this hub's own and already applied. Reading anyway would cost one engine request per write.
     guard machine.core.revision == revision else { return }
     do throws(JournalError) { _ = try await readOn() } catch {
-      if case .corrupt = error { step { $0.stop(SwarmError(error)) } }
-      if case .noSuchSwarm = error {
-        gone.store(true, ordering: .releasing)
-        // Close the coordinator first, so that agents learn that the swarm has ended, and not only their sessions.
-        await coordinator.close()
-        step { machine in
-          machine.endAllWaits(nil)
-          machine.stop(SwarmError(error))
-        }
-        try? await close()
-        return
-      }
       // Writers will report any other error. Retry soon.
-      try? await options.clock.sleep(for: .milliseconds(100))
+      if await !stops(after: error) { try? await options.clock.sleep(for: .milliseconds(100)) }
     }
   }
 
-  /// Reads to the end of the journal if other hubs may have written to it.
+  /// Stops the swarm if an error from reading the journal is permanent, and returns whether it was.
+  func stops(after error: JournalError) async -> Bool {
+    switch error {
+    case .corrupt: step { $0.stop(SwarmError(error)) }
+    case .noSuchSwarm:
+      guard !gone.exchange(true, ordering: .acquiringAndReleasing) else { break }
+      // Close the coordinator first, so that agents learn that the swarm has ended, and not only their sessions.
+      await coordinator.close()
+      step { machine in
+        machine.endAllWaits(nil)
+        machine.stop(SwarmError(error))
+      }
+      await options.historyIndexer?.remove()
+      Task { try? await close() }
+    default: return false
+    }
+    return true
+  }
+
+  /// Applies every entry that other hubs have written, before the caller reports a refusal.
   ///
   /// - Parameter known: the revision at which the caller failed. The follower task may have advanced since.
   /// - Returns: whether there are entries after `known`.
+  /// - Throws: `.notCurrent` if the journal cannot confirm its head, because the refusal may then be wrong.
   @inline(never)  // Tools/async-frames
-  func catchesUp(after known: Revision) async -> Bool {
-    guard journal.neighbours != nil, machine.stopped == nil else { return false }
-    do throws(JournalError) { while try await readOn() {} } catch { return false }
+  func catchesUp(after known: Revision) async throws(SwarmError) -> Bool {
+    guard isShared, machine.stopped == nil else { return false }
+    do throws(SwarmError) { try await catchUp(isLinearizable: false) } catch .cancelled { return false }
     return machine.core.revision > known
   }
 
   /// Asks the journal whether another hub has deleted the swarm, because the notification may lag.
   package func hasGone() async -> Bool {
-    guard journal.neighbours != nil, !isGone else { return isGone }
-    do throws(JournalError) { _ = try await journal.checkpoint() } catch {
-      if case .noSuchSwarm = error { gone.store(true, ordering: .releasing) }
-    }
+    guard isShared, !isGone else { return isGone }
+    do throws(JournalError) { _ = try await journal.checkpoint() } catch { _ = await stops(after: error) }
     return isGone
+  }
+
+  /// Tells the other hubs that this hub has deleted the swarm.
+  package func announceDeletion() async {
+    journal.neighbours?.send(GossipMessage.deleted.encoded())
+    await options.historyIndexer?.remove()
   }
 
   /// Runs a step. If its error may be caused by replication lag, catches up and runs it once more (rule §5.3).
   func retryingAfterCatchUp<Result>(
     _ body: (inout SwarmMachine) throws(SwarmError) -> Result
   ) async throws(SwarmError) -> Result {
+    try requireCurrent()
     do throws(SwarmError) { return try step(body) } catch {
-      guard error.mayBeCausedByLag, await catchesUp(after: machine.core.revision) else { throw error }
+      guard error.mayBeCausedByLag, try await catchesUp(after: machine.core.revision) else { throw error }
       if let stopped = machine.stopped { throw stopped }
     }
     return try step(body)
@@ -113,8 +128,7 @@ extension SwarmError {
   /// Whether the error may only mean that this process has not yet applied another hub's entries.
   var mayBeCausedByLag: Bool {
     switch self {
-    case .futureRevision: true
-    case .refused(let refusal): refusal.status == .notFound
+    case .futureRevision, .refused: true
     default: false
     }
   }

@@ -30,7 +30,11 @@ extension Swarm {
     while true {
       do throws(SwarmError) {
         switch try await proceed(with: &operation, event, timeout, clock, since: &known) {
-        case .done(let answer): return answer
+        case .done(let answer):
+          guard mayBeCausedByLag, operation.mayBeCausedByLag(answer) else { return answer }
+          mayBeCausedByLag = false
+          guard try await catchesUp(after: known) else { return answer }
+          (operation, event) = (initial, .begun)
         case .writing(let result):
           switch await result.value {
           case .success(let aftermath):
@@ -41,7 +45,7 @@ extension Swarm {
         }
       } catch {
         // Another hub may have written what is missing. Retry only once, because a busy swarm always has new entries.
-        guard mayBeCausedByLag, operation.mayBeCausedByLag(at: error), await catchesUp(after: known) else {
+        guard mayBeCausedByLag, operation.mayBeCausedByLag(at: error), try await catchesUp(after: known) else {
           throw error
         }
         (operation, event, mayBeCausedByLag) = (initial, .begun, false)
@@ -57,7 +61,10 @@ extension Swarm {
     with operation: inout Local, _ latest: OperationEvent, _ timeout: Timeout?, _ clock: any Clock<Duration>,
     since known: inout Revision
   ) async throws(SwarmError) -> Progress<Local.Answer> {
-    if case .begun = latest, let agent = operation.agent { await hearReader(agent) }
+    if case .begun = latest {
+      try requireCurrent()
+      if let agent = operation.agent { await hearReader(agent) }
+    }
     known = machine.core.revision
     var event = latest
     while true {
@@ -84,6 +91,8 @@ extension Swarm {
           event = try await self.wait(wait, for: operation.agent, timeout, clock)
         } catch .cancelled where Swarm.treatsCancellationAsTimeout || Local.hasWritten {
           event = .timedOut
+        } catch .notCurrent where Local.hasWritten {
+          throw abandon(&operation, .outcomeUnknown("\(SwarmError.notCurrent)"))
         } catch {
           throw abandon(&operation, error)
         }

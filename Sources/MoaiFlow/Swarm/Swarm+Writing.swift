@@ -34,15 +34,16 @@ extension Swarm {
       do throws(JournalError) { try await endDoubt() } catch { obstacle = error }
       // Reading `machine` outside a step would copy it.
       if step({ $0.hasPaused }), await hasPeer() { step { $0.noteService() } }
-      let (batch, began) = step { ($0.takeBatch(), $0.instant.wall) }
+      let (batch, began) = step { ($0.takeBatch(), $0.instant) }
+      guard !batch.isEmpty else { break }
       do throws(JournalError) {
         if let obstacle { throw obstacle }
         let appended = try await journal.append(batch.map(\.payload))
         step { machine in
           machine.noteWriting(nil, of: batch.prefix(appended.count))
-          machine.lead = max(0, began - appended.appendedAt)
+          machine.noteClocks(began: began, appendedAt: appended.appendedAt)
         }
-        try await finish(batch, appended)
+        try await finish(batch, appended, began: began.monotonic)
       } catch {
         step { $0.noteWriting(error, of: batch) }
         if case .uncertain(let what) = error { await settleByReading(what) } else { step { $0.settle(after: error) } }
@@ -70,7 +71,7 @@ extension Swarm {
   }
 
   /// Applies other hubs' earlier entries, then the stored part of the batch. The rest goes to the front of the queue.
-  private func finish(_ batch: [CommandQueue.Item], _ appended: Appended) async throws(JournalError) {
+  private func finish(_ batch: [CommandQueue.Item], _ appended: Appended, began: Int64) async throws(JournalError) {
     do throws(JournalError) {
       while machine.core.revision + 1 < appended.firstRevision {
         guard try await readOn() else {
@@ -82,7 +83,10 @@ extension Swarm {
       // The batch is in the journal despite this error.
       throw .uncertain("\(error)")
     }
-    try step { (machine) throws(JournalError) in try machine.take(batch, appended) }
+    try step { (machine) throws(JournalError) in
+      try machine.take(batch, appended)
+      machine.noteConfirmed(at: began)
+    }
   }
 
   /// Reads the journal to learn the outcome of an uncertain append. If that fails, callers get `.outcomeUnknown`, and
@@ -168,7 +172,7 @@ extension Swarm {
   ///
   /// - Parameter now: this process's wall clock, in milliseconds since 1970.
   package func tickIfDue(now: Int64) async throws(SwarmError) {
-    guard machine.stopped == nil else { return }
+    guard machine.stopped == nil, !step({ $0.isStale }) else { return }
     await endDoubtIfIdle()
     try await settleDue(now: now)
     guard let tick = step({ $0.tick(at: now) }) else { return }
@@ -200,7 +204,7 @@ extension Swarm {
     guard options.resumesLeases, machine.core.hasLeases, await !hasPeer() else { return }
     do throws(SwarmError) {
       _ = try await submit(machine.resumption).get()
-    } catch .engine, .outcomeUnknown {
+    } catch .engine, .outcomeUnknown, .notCurrent {
       // The swarm stays readable. Another resumption will precede the first entry that can be written.
       step { $0.writesFailSince = .min / 2 }
     }

@@ -11,6 +11,8 @@ public actor Swarm {
   public nonisolated let coordinator: SwarmCoordinator
   /// The agents of other hubs, if several serve the swarm.
   nonisolated let elsewhere: AgentsElsewhere?
+  /// Whether other processes may write the journal too.
+  package nonisolated var isShared: Bool { elsewhere != nil }
   /// Whether another hub has deleted the swarm.
   nonisolated let gone = Atomic(false)
   package nonisolated var isGone: Bool { gone.load(ordering: .acquiring) }
@@ -35,7 +37,7 @@ public actor Swarm {
   /// Set while a waiting caller depends on a deadline.
   var alarm: Alarm
   /// The tasks that follow other hubs' entries and gossip.
-  private var following: [Task<Void, Never>] = []
+  private(set) var following: [Task<Void, Never>] = []
 
   private init(_ machine: SwarmMachine, _ journal: any Journal) {
     self.machine = machine
@@ -45,7 +47,7 @@ public actor Swarm {
     let coordinator = SwarmCoordinator()
     self.coordinator = coordinator
     elsewhere = journal.neighbours.map { [options] in AgentsElsewhere($0, here: coordinator, options: options) }
-    volatileMemory = VolatileMemory(limits: machine.options.volatileMemory)
+    volatileMemory = machine.volatileMemory
   }
 
   /// Opens a swarm by loading its newest checkpoint and replaying the later entries.
@@ -70,6 +72,8 @@ public actor Swarm {
     }
     var options = options
     options.entryRefusal = { [journal] in journal.refusal(ofBytes: $0) }
+    let indexes = options.historyIndexes ?? store as? any HistoryIndexStore
+    options.historyIndexer = indexes.map { HistoryIndexer($0.historyIndex(of: name), isReadOnly: journal.isReadOnly) }
     let swarm = Swarm(try await SwarmMachine(name, from: journal, options: options), journal)
     try await swarm.begin()
     return swarm
@@ -88,6 +92,11 @@ public actor Swarm {
     if let neighbours = journal.neighbours {
       step { $0.health.grace = HealthTracker.neighbourGrace }
       following = follow(neighbours)
+    }
+    if let limit = machine.stalenessLimit {
+      // If this fails, the swarm starts serving after a later attempt.
+      _ = await renewConfirmation()
+      following += monitorContact(limit: limit)
     }
     step { $0.admitAgents() }
     try await resumeLeases()
@@ -113,6 +122,7 @@ public actor Swarm {
     await elsewhere?.close()
     let saved: Result<Void, SwarmError>
     do throws(SwarmError) { saved = .success(try await saveCheckpoint()) } catch { saved = .failure(error) }
+    await options.historyIndexer?.flush()
     // Trimming resumes after the next open.
     trimming?.cancel()
     await trimming?.value

@@ -31,6 +31,8 @@ public enum SwarmError: Error, Sendable, Hashable {
   case unreachable(String)
   /// Too few agents answered a full sync; nothing changed. The report says who did not answer and why.
   case quorumNotReached(SyncReport)
+  /// This process shares its journal, and cannot confirm that its state is current. Nothing was done. Try another hub.
+  case notCurrent
 }
 
 extension SwarmError: CustomStringConvertible {
@@ -50,6 +52,8 @@ extension SwarmError: CustomStringConvertible {
     case .corrupt(let revision, let how): "the swarm stopped at revision \(revision): \(how)"
     case .engine(let error): error.description
     case .closed: "the swarm is closed"
+    case .notCurrent:
+      "the hub cannot confirm that its state is current; check that it can reach a majority of the NATS servers"
     case .denied(let why), .unreachable(let why): why
     case .quorumNotReached(let report):
       "quorum not reached: \(report.responders.count) of \(report.asked) answered, \(report.quorum) needed"

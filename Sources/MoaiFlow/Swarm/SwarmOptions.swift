@@ -47,6 +47,13 @@ public struct SwarmOptions: Sendable {
   /// How long, in milliseconds, nobody may have looked after the agents before their silence begins anew: this process itself
   /// was away. Twice as long as it is between two looks.
   public var pauseLimit: Int64 = 2_000
+  /// How long a swarm that shares its journal keeps serving without confirmation that it is current (rule §10.2). After
+  /// that, calls throw ``SwarmError/notCurrent``. With nil, the swarm serves its last state indefinitely.
+  public var stalenessLimit: Duration?
+  /// Where the history index is kept. Nil uses the journal's store, if that has one.
+  package var historyIndexes: (any HistoryIndexStore)?
+  /// The swarm's own indexer, which ``Swarm/open(_:in:createIfMissing:options:)`` sets.
+  var historyIndexer: HistoryIndexer?
   /// After a batch of many commands: how long the next one waits at most for their callers to write again; zero: it does not. For engines
   /// on which an append costs as much as many entries. Raising it makes whoever comes alone after a crowd wait longer.
   package var writersPatience = Duration.zero

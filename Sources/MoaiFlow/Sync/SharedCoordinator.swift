@@ -52,7 +52,7 @@ extension Swarm {
   /// Tells the agents here what a full sync at another hub came to.
   func tellResult(of key: StateKey, at revision: Revision, excluding excluded: [AgentID]) async {
     guard await !coordinator.agents().isEmpty else { return }
-    _ = await catchesUp(after: machine.core.revision)
+    _ = try? await catchesUp(after: machine.core.revision)
     guard machine.core.revision >= revision else { return }
     do throws(SwarmError) {
       let reading = try await reading(of: key)

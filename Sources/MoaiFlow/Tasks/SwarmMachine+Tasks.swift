@@ -30,9 +30,7 @@ extension SwarmMachine {
   /// Lets leases go on that nobody could renew while this process had stood still, suspended or waiting for its disk: before
   /// anything else is stored, because any entry would end the leases that have run out meanwhile.
   mutating func resumeLeasesAfterPause() {
-    guard hasPaused else { return }
-    let entry = resumption
-    queue.prepend([CommandQueue.Item(entry: entry, payload: entry.encoded(), readsBack: false, reply: { _ in })])
+    if hasPaused { queue.prepend([queueItem(for: resumption)]) }
   }
 
   /// Whether leases are held that nobody could renew for a while.
@@ -43,11 +41,11 @@ extension SwarmMachine {
       .contains { $0.map { instant.monotonic - $0 > options.pauseLimit } ?? false }
     // Leases follow the wall clock. If it jumps forward, they lose time in which their holders could not renew.
     let hasJumped = supervisedAt.map { instant.wall - $0.wall > options.pauseLimit } ?? false
-    return (mayHave || hasJumped) && core.hasLeases
+    return (mayHave || hasJumped || contact.owesResumption) && core.hasLeases
   }
 
   /// Notes that leases could be renewed all the time, here or at another hub.
-  mutating func noteService() { (supervisedAt, writesFailSince) = (instant, nil) }
+  mutating func noteService() { (supervisedAt, writesFailSince, contact.owesResumption) = (instant, nil, false) }
 
   var resumption: Entry {
     entry(.journal(.resumed(after: core.revision)), version: core.reservations.hasTimed ? 1 : 0)

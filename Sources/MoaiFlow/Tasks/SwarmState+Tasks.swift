@@ -167,7 +167,7 @@ extension SwarmState {
 
   /// Extends leases by an outage, during which agents could not renew them (rule §9.5). Call it before deadlines fire.
   mutating func prolongLeases(by entry: Entry, appendedAt: Int64) {
-    let idle = max(0, appendedAt - time)
+    let idle = Int64(clamping: max(0, Int128(appendedAt) - Int128(time)))
     var outage: Int64
     if case .journal(.resumed(let after)) = entry.command, isFirst(after: after) {
       outage = idle
@@ -177,7 +177,7 @@ extension SwarmState {
       return
     }
     // The hubs of a cluster do not all reconnect at the same moment.
-    if entry.sentAt != nil, outage > Entry.delayLimit { outage += Entry.outageMargin }
+    if entry.sentAt != nil, outage > Entry.delayLimit { outage = Deadlines.after(outage, Entry.outageMargin) }
     tasks.prolongLeases(by: outage, at: revision, &deadlines)
     if entry.prolongsReservations || entry.sentAt != nil { reservations.prolong(by: outage, &deadlines) }
   }

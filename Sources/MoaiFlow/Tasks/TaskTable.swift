@@ -36,6 +36,8 @@ struct TaskTable: Sendable {
   var feedsClaims = false
   /// Whether the entry ended a task.
   var hasNewEnd = false
+  /// The tasks that the entry added or changed, possibly with repetitions.
+  var touched: [TaskID] = []
 
   var dirty: Set<TaskID> = []
 
@@ -449,6 +451,7 @@ struct TaskTable: Sendable {
       tally(after, 1)
     }
     dirty.insert(task)
+    touched.append(task)
   }
 
   mutating func tally(_ state: TaskState, _ sign: Int) { counts[state, default: 0] += sign }
@@ -459,6 +462,7 @@ struct TaskTable: Sendable {
     tally(record.state, 1)
     order.append(id)
     dirty.insert(id)
+    touched.append(id)
   }
 
   /// Forgets for what a task waited.

@@ -25,6 +25,30 @@ extension HistoryPage.Change {
   }
 }
 
+extension TaskHistoryPage {
+  private static let event = JSONRecord<Event>(
+    .field("revision", \.revision, .integer), .field("time", \.time, .instant), .field("agent_id", \.agent, .author),
+    .field("state", \.state, .word), .field("attempt", \.attempt, .count), .optional("holder", \.holder, .author)
+  ) { Event(revision: $0, time: $1, agent: $2, state: $3, attempt: $4, holder: $5) }
+
+  package static let form = JSONRecord<TaskHistoryPage>(
+    .field("events", \.events, .list(event.form)), .nullable("next", \.next, .page),
+    .field("horizon", \.horizon, .integer), .field("revision", \.revision, .integer)
+  ) { TaskHistoryPage(events: $0, next: $1, horizon: $2, revision: $3) }
+}
+
+extension AgentHistoryPage {
+  private static let event = JSONRecord<Event>(
+    .field("revision", \.revision, .integer), .field("time", \.time, .instant), .field("agent_id", \.agent, .author),
+    .field("summary", \.summary, .string), .field("became", \.became, .string)
+  ) { Event(revision: $0, time: $1, agent: $2, summary: $3, became: $4) }
+
+  package static let form = JSONRecord<AgentHistoryPage>(
+    .field("events", \.events, .list(event.form)), .nullable("next", \.next, .page),
+    .field("horizon", \.horizon, .integer), .field("revision", \.revision, .integer)
+  ) { AgentHistoryPage(events: $0, next: $1, horizon: $2, revision: $3) }
+}
+
 extension JSONForm where Value == Revision {
   /// Where a page begins, as a text.
   fileprivate static var page: JSONForm { .name("must be a revision") { Revision($0) } }

@@ -35,6 +35,12 @@ public protocol BlobStore: Sendable {
   /// The sequence of a log's last blob.
   func end(of epoch: Epoch) async throws(BlobError) -> UInt64
 
+  /// Like ``end(of:)``, but fails unless the server that responds is in contact with a majority of the servers.
+  func confirmedEnd(of epoch: Epoch) async throws(BlobError) -> UInt64
+
+  /// Fails unless records come from a server that is in contact with a majority of the servers.
+  func confirmRecords() async throws(BlobError)
+
   /// Lets go of a log's blobs up to and with one. Nothing happens if that is done already.
   func trim(_ epoch: Epoch, through sequence: UInt64) async throws(BlobError)
 
@@ -52,6 +58,13 @@ public protocol BlobStore: Sendable {
   func neighbours(of epoch: Epoch) -> any Neighbours
 
   func close() async
+}
+
+/// Defaults for engines without replicas that can fall behind.
+extension BlobStore {
+  public func confirmedEnd(of epoch: Epoch) async throws(BlobError) -> UInt64 { try await end(of: epoch) }
+
+  public func confirmRecords() async throws(BlobError) {}
 }
 
 /// A swarm's record as it is stored.

@@ -209,6 +209,13 @@ actor FrameTail {
     } catch {}
   }
 
+  /// Takes every frame up to the end that a server in contact with the majority reports.
+  func reachConfirmedEnd() async throws(JournalError) {
+    // This replaces the poll of a silent log.
+    hasHeard = true
+    try await reach(try await asking { () async throws(BlobError) in try await store.confirmedEnd(of: epoch) })
+  }
+
   /// Takes all that is there, up to `sequence` at least; nil: up to the end as the engine says it now.
   func reach(_ sequence: UInt64?) async throws(JournalError) {
     let end =

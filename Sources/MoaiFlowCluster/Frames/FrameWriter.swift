@@ -31,6 +31,8 @@ actor FrameWriter {
   /// Where its last frame stands; 0: there is none, or it was trimmed.
   private var last: UInt64 = 0
   private var count: UInt64 = 0
+  /// The number of frames that were begun, and the number that the last stored frame had among them.
+  private var (attempts, lastStored) = (0, 0)
   /// Since when the engine says that there is no such log.
   private var missingSince: ContinuousClock.Instant?
   private var isClosed = false
@@ -66,6 +68,20 @@ actor FrameWriter {
   func append(_ entries: [Frame.Entry]) async throws(JournalError) -> Appended {
     guard !entries.isEmpty else { throw .invalid("an append must contain at least one entry") }
     try await enter()
+    return try await write(entries)
+  }
+
+  /// Returns the sequence of a frame that was stored after this call began, so everything acknowledged earlier precedes
+  /// it. It appends an empty frame, unless another caller's frame will do.
+  func barrier() async throws(JournalError) -> UInt64 {
+    let before = attempts
+    try await enter()
+    if lastStored > before { leave() } else { _ = try await write([]) }
+    return last
+  }
+
+  /// Appends one frame. The caller must have entered, and this method leaves.
+  private func write(_ entries: [Frame.Entry]) async throws(JournalError) -> Appended {
     guard !isClosed else {
       leave()
       throw .closed
@@ -73,10 +89,13 @@ actor FrameWriter {
     var isSettled = true
     defer { if isSettled { leave() } }
     if let failure { throw failure }
-    let frame = Frame(number: count + 1, known: tail.place, entries: try fitting(entries))
+    let frame = Frame(number: count + 1, known: tail.place, entries: entries.isEmpty ? [] : try fitting(entries))
     let bytes = frame.bytes
+    attempts += 1
     switch await send(bytes) {
-    case .success(let place): return try await taken(place, frame, size: bytes.count)
+    case .success(let place):
+      lastStored = attempts
+      return try await taken(place, frame, size: bytes.count)
     case .failure(.uncertain(let reason)):
       // Nobody appends or reads to the end before it is known.
       isSettled = false

@@ -94,6 +94,9 @@ extension Problem {
     case .busy:
       self.init(.serviceUnavailable, "busy", error.description)
       retryAfter = 1
+    case .notCurrent:
+      self.init(.serviceUnavailable, "not_ready", error.description)
+      retryAfter = 1
     case .outcomeUnknown:
       self.init(.serviceUnavailable, "outcome_unknown", error.description)
       retryAfter = 1

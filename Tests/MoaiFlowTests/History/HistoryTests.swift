@@ -72,15 +72,13 @@ import Testing
       bench.time.now = entry.appendedAt
       _ = try await journal.append([entry.payload])
     }
-    var (seen, end): ([Revision], Revision) = ([], harness.core.revision)
-    while true {
-      var reader = HistoryReader(key: try StateKey("k"), limit: limit)
-      try await reader.read(ReplayableJournal(entries: journal), from: 0, through: end)
-      let page = reader.page(horizon: 0, head: end)
+    let replayed = try await bench.open()
+    var (seen, before): ([Revision], RevisionReference?) = ([], nil)
+    repeat {
+      let page = try await replayed.state.history(of: "k", limit: limit, before: before)
       seen += page.changes.map(\.revision)
-      guard let next = page.next else { break }
-      end = next - 1
-    }
+      before = page.next.map { .revision($0) }
+    } while before != nil
     #expect(seen == [4, 4, 3, 3, 2])
   }
 
@@ -96,6 +94,35 @@ import Testing
       before = page.next.map { .revision($0) }
     } while before != nil
     #expect(sizes == [8, 4])
+  }
+
+  @Test("§6.1 a task's history has each change, including the expiry of a lease by another agent's entry")
+  func taskHistory() async throws {
+    let task = try await alice.tasks.add(TaskSpecification(payload: 1))
+    _ = try await alice.tasks.add(TaskSpecification(payload: 2))
+    _ = try await bob.tasks.claim(task, lease: .seconds(1))
+    bench.time.now += 2_000
+    try await alice.state.increment("unrelated")
+    let events = try await swarm.tasks.history(of: task).events
+    #expect(events.map(\.revision) == [4, 3, 1])
+    #expect(events.map(\.state) == [.ready, .leased, .ready])
+    #expect(events.map { "\($0.agent)" } == ["journal", "bob", "alice"])
+    #expect(events.map(\.holder) == [nil, bob.agent, nil])
+    let page = try await swarm.tasks.history(of: task, limit: 2)
+    #expect(page.next == 3)
+    #expect(try await swarm.tasks.history(of: task, before: .revision(3)).events == [events[2]])
+  }
+
+  @Test("§6.1 an agent's history has its own entries with their outcomes, including refusals")
+  func agentHistory() async throws {
+    try await alice.state.add(1, to: "k")
+    try await bob.state.increment("n")
+    _ = await swarmError { _ = try await alice.messages.send(to: "nobody", 1) }
+    let events = try await swarm.agents.history(of: "alice").events
+    #expect(events.map(\.revision) == [3, 1])
+    #expect(events[0].became.contains("nobody"))
+    #expect(events[1].summary.contains("k"))
+    #expect(try await swarm.agents.history(of: "carol").events.isEmpty)
   }
 
   @Test("§6.1 a key that never was has no history")
@@ -116,10 +143,11 @@ import Testing
       if step % 9 == 8 { _ = try await run.rewind(try run.randomRequest()) } else { try await run.write() }
     }
     for key in RewindRun.keys {
-      var reader = HistoryReader(key: key, limit: 1_000)
-      try await reader.read(ReplayableJournal(entries: run.journal), from: 0, through: run.core.revision)
+      let search = HistorySearch(subject: .key(key), revisions: 1...run.core.revision, limit: 1_000)
+      let records = try await search.replay(ReplayableJournal(entries: run.journal))
       var value: StateValue?
-      for change in reader.page(horizon: 0, head: 0).changes.reversed() {
+      for change in try records.reversed().flatMap({ try $0.changes() }) {
+        try #require(change.isCreation == (value == nil), "seed \(seed), key \(key), revision \(change.revision)")
         switch change.content {
         case .deleted: value = nil
         case .value(let new): value = new

@@ -45,6 +45,42 @@ struct SharedJournalTests {
     try await other.close()
   }
 
+  @Test("a volatile memory entry does not hide a later write or deletion at another hub")
+  func volatileMemory() async throws {
+    let (one, other) = (try await open(1), try await open(2))
+    let (here, there) = (try await one.join(as: "ann").memory, try await other.join(as: "bob").memory)
+    for key in ["stored", "deleted", "untouched"] {
+      try await here.store("draft", as: key, in: "n", isPersistent: false)
+    }
+    try await there.store("final", as: "stored", in: "n")
+    try await there.delete("deleted", from: "n", id: CommandID(high: 9, low: 9))
+    try await one.catchUpWithJournal()
+    #expect(try await here.retrieve("stored", from: "n")?.value == "final")
+    #expect(try await here.retrieve("deleted", from: "n") == nil)
+    #expect(try await here.retrieve("untouched", from: "n")?.value == "draft")
+  }
+
+  @Test("§10.2 a stale hub refuses calls, serves stale reads on request, and resumes after a confirmation")
+  func staleHub() async throws {
+    let clock = ManualClock()
+    let swarm = try await open(1) { ($0.stalenessLimit, $0.clock) = (.seconds(3), clock) }
+    let alice = try await swarm.join(as: "alice")
+    try await alice.state.set("k", to: 1)
+    // The clock that renews the confirmation stands still.
+    await clock.untilSleeping(2)
+    monotonic.now += 3_000
+    #expect(try await swarm.state.read("k")?.value == 1)
+    monotonic.now += 1
+    #expect(await swarmError { _ = try await swarm.state.read("k") } == .notCurrent)
+    #expect(await swarmError { try await alice.state.set("k", to: 2) } == .notCurrent)
+    #expect(try await Swarm.$allowsStaleReads.withValue(true) { try await swarm.state.read("k") }?.value == 1)
+    #expect(await swarm.excessiveStaleness == 3_001)
+    clock.advance(by: .seconds(1))
+    try await eventually("the hub is current") { await swarm.excessiveStaleness == nil }
+    #expect(try await swarm.state.read("k")?.value == 1)
+    try await swarm.close()
+  }
+
   @Test("a hub that was started again takes the place of the one before; one that has ended stays listed for a while")
   func restartedHub() {
     var places = PeerProgress()
@@ -77,8 +113,8 @@ struct SharedJournalTests {
     let (one, other) = (try await open(1), try await open(2))
     try await one.join(as: "alice").state.increment("c")
     try await eventually { await other.machine.core.revision >= 1 }
-    #expect(await other.catchesUp(after: 0))
-    #expect(await !other.catchesUp(after: 1))
+    #expect(try await other.catchesUp(after: 0))
+    #expect(try await !other.catchesUp(after: 1))
     try await one.close()
     try await other.close()
   }

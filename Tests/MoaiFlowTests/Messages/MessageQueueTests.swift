@@ -26,6 +26,34 @@ import Testing
     return refusal
   }
 
+  @Test("§9.6 a message that refers to another agent's request is delivered at once")
+  func forwardedRequest() async throws {
+    let request = try await alice.messages.send(
+      OutgoingMessage(to: .agent(bob.agent), "question", replyWithinMilliseconds: 60_000))
+    try await bob.messages.acknowledge(try await bob.messages.receive().map(\.id))
+    try await bob.messages.send(to: "carol", "please look at this", replyTo: request)
+    #expect(try await carol.messages.receive().map(\.body) == ["please look at this"])
+    // The requester's reply is still reserved for its waiting call.
+    try await carol.messages.send(to: "alice", "reply", replyTo: request)
+    #expect(try await alice.messages.receive().isEmpty)
+    #expect(try await alice.messages.receive(replyTo: request).map(\.body) == ["reply"])
+  }
+
+  @Test("§9.6 failed agents share a fixed amount of mailbox space for broadcasts")
+  func failedAgentsShareSpace() throws {
+    var limits = TableLimits()
+    limits.failedAgentsMail = 6
+    var harness = CoreHarness(SwarmState(epoch: Epoch(1), limits: limits))
+    let agents = try ["live", "dead1", "dead2"].map { try AgentID($0) }
+    for agent in agents { harness.apply(.agent(.register(agent, .init())), by: "\(agent)") }
+    for index in 1...2 {
+      harness.apply(.agent(.fail(agents[index], incarnation: Revision(index + 1), lastSign: nil)), by: "journal")
+    }
+    for _ in 0..<10 { harness.apply(.message(.send([OutgoingMessage(to: .everyone, 1)]), Epoch(1)), by: "boss") }
+    #expect(agents.map { harness.core.mail.boxes[$0]?.count } == [10, 3, 3])
+    #expect(harness.core.mail.letters.count == 10)
+  }
+
   private func bodies(_ member: SwarmMember, _ limit: Int = 100, dead: Bool = false) async throws -> [StateValue] {
     try await member.messages.peek(dead: dead, limit: limit).messages.map(\.body)
   }

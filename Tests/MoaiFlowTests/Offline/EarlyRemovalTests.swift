@@ -35,6 +35,47 @@ import Testing
     for replica in [alice, bob] { #expect(try await replica.values == swarm.values()) }
   }
 
+  @Test("§4.8 a counter that was received from a peer and deleted is gone, also if the peer reconnects first")
+  func counterFromPeer() async throws {
+    let bench = try await ReplicaBench()
+    var swarm = try await bench.swarmBench.open()
+    let (alice, bob) = try await meeting(bench)
+    try await bob.delete("n")
+    try await alice.exchange(with: swarm)
+    // The checkpoint must remember whose increment it was.
+    try await swarm.close()
+    swarm = try await bench.swarmBench.open()
+    try await bob.exchange(with: swarm)
+    #expect(try await swarm.state.read("n") == nil)
+  }
+
+  @Test("§4.8 a counter survives its deletion if the peer incremented it again after they had met")
+  func counterIncrementedLater() async throws {
+    let bench = try await ReplicaBench()
+    let swarm = try await bench.swarmBench.open()
+    let (alice, bob) = try await meeting(bench)
+    try await bob.delete("n")
+    try await alice.increment("n")
+    for replica in [alice, bob] { try await replica.exchange(with: swarm) }
+    #expect(try await swarm.state.read("n")?.value == 6)
+  }
+
+  @Test("§4.8 a replica's deletion removes its own writes from a key that another agent created meanwhile")
+  func ownWritesInAnotherIncarnation() async throws {
+    let bench = try await ReplicaBench()
+    let swarm = try await bench.swarmBench.open()
+    let (alice, carol) = (try await bench.replica("alice"), try await swarm.join(as: "carol"))
+    try await carol.state.add("carol's", to: "tags")
+    try await carol.state.set("note", to: "carol's")
+    bench.time.now += 10
+    try await alice.add("alice's", to: "tags")
+    try await alice.set("note", to: "alice's")
+    for key in ["tags", "note"] { try await alice.delete(key) }
+    try await alice.exchange(with: swarm)
+    #expect(try await swarm.values() == [StateKey("tags"): ["carol's"], StateKey("note"): "carol's"])
+    #expect(try await alice.values == swarm.values())
+  }
+
   @Test("§5.6 what its writer wrote after they had met is not concerned, and neither is what others write")
   func laterWrites() async throws {
     let bench = try await ReplicaBench()

@@ -105,8 +105,7 @@ import Testing
     try await alice.exchange(with: carol)
     for replica in [alice, carol] { #expect(try await replica.value("s") == ["y"]) }
     try await alice.exchange(with: swarm)
-    // Also what alice added: to the journal her deletion is of another key of that name.
-    #expect(try await swarm.value("s") == ["x", "y"])
+    #expect(try await swarm.value("s") == ["y"])
   }
 
   @Test("§5.6 a removal of what another replica wrote hides it, also when the swarm has it first")

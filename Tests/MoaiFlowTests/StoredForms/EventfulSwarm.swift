@@ -46,7 +46,7 @@ struct EventfulSwarm {
   ) -> Outcome {
     harness.now += wait
     let isNew = Entry(author: ann, id: CommandID(high: 0, low: 0), requestHash: 0, command: command).followsSessionRules
-    let version = writesReleasedVersions && isNew ? 0 : version
+    let version = writesReleasedVersions && isNew ? version ?? (command.removesAhead ? 1 : 0) : version
     let outcome = harness.apply(command, by: agent, hash: UInt64(next), version: version)
     steps.append(
       Step(

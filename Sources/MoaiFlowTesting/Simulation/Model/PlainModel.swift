@@ -150,7 +150,7 @@ struct PlainModel {
       outage = milliseconds
       prolong(by: milliseconds, in: &tasks)
       for index in reservations.indices where entry.prolongsReservations || entry.sentAt != nil {
-        reservations[index].expiresAt = reservations[index].expiresAt.map { $0 + milliseconds }
+        reservations[index].expiresAt = reservations[index].expiresAt.map { $0 > time ? $0 + milliseconds : $0 }
       }
     }
     time = max(time, appendedAt)

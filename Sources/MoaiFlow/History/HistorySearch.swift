@@ -1,0 +1,113 @@
+import MoaiCRDT
+
+/// A search for the newest records of one key, agent or task (rule §6.1).
+struct HistorySearch: Sendable {
+  /// The most items in a page.
+  static let pageLimit = 1_000
+  /// The approximate size of a page. The newest entry is always included.
+  static let byteLimit = 4 << 20
+
+  let subject: HistorySubject
+  let revisions: ClosedRange<Revision>
+  /// The number of records to find. It is one more than the page holds, to tell whether there is a next page.
+  let limit: Int
+
+  /// Whether older records are not needed.
+  func isSatisfied(by records: [HistoryRecord]) -> Bool {
+    records.count >= limit
+      || records.count > 1 && records.reduce(0) { $0 + $1.detail.count } > HistorySearch.byteLimit
+  }
+
+  /// Finds the records without an index, newest first. It costs a replay and the memory of another copy of the swarm.
+  func replay(_ journal: ReplayableJournal) async throws(SwarmError) -> [HistoryRecord] {
+    let start = try await SwarmState.past(of: journal, at: revisions.lowerBound - 1)
+    var walk = JournalWalk(journal, from: start, through: revisions.upperBound)
+    var (found, bytes): (ArraySlice<HistoryRecord>, Int) = ([], 0)
+    while let step = try await walk.next() {
+      let applied = walk.apply(step)
+      for record in EntryEffects(step.entry, applied, in: walk.state).records(about: subject) {
+        found.append(record)
+        bytes += record.detail.count
+      }
+      while let oldest = found.first,
+        found.count > limit || found.count > 2 && bytes - oldest.detail.count > HistorySearch.byteLimit
+      {
+        bytes -= oldest.detail.count
+        found.removeFirst()
+      }
+    }
+    return found.reversed()
+  }
+}
+
+/// One page of a subject's history, newest first.
+struct HistorySlice<Item: Sendable>: Sendable {
+  var items: [Item] = []
+  /// The `before` of the next page, or nil if this page is the last.
+  var next: Revision?
+  let horizon: Revision
+  let head: Revision
+}
+
+/// Runs the step that ``SwarmMachine/history(of:limit:before:decode:finish:)`` returns.
+struct HistoryOperation<Answer: Sendable>: LocalOperation {
+  let begin: @Sendable (SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
+
+  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
+  {
+    if let error = swarm.stopped, error != .closed { throw error }
+    return try begin(swarm)
+  }
+}
+
+extension SwarmMachine {
+  /// The step that reads one page of a subject's history. The items of one entry stay together.
+  ///
+  /// - Parameters:
+  ///   - decode: returns a record's items, oldest first.
+  ///   - finish: builds the result from the page.
+  func history<Item, Page>(
+    of subject: HistorySubject, limit: Int, before: RevisionReference?,
+    decode: @escaping @Sendable (HistoryRecord) throws(DecodingFailure) -> [Item],
+    finish: @escaping @Sendable (HistorySlice<Item>, ReplayableJournal) async throws(SwarmError) -> Page
+  ) throws(SwarmError) -> OperationStep<Page> {
+    guard limit > 0 else { throw .invalid(field: "/limit", "must be at least 1, not \(limit)") }
+    let limit = min(limit, HistorySearch.pageLimit)
+    let empty = HistorySlice<Item>(horizon: horizon, head: core.revision)
+    let end = if let before { try resolve(before, field: "/before") - 1 } else { empty.head }
+    return .find { [indexer = options.historyIndexer] journal async throws(SwarmError) in
+      guard end > empty.horizon else { return try await finish(empty, journal) }
+      let search = HistorySearch(subject: subject, revisions: (empty.horizon + 1)...end, limit: limit + 1)
+      if let records = try await indexer?.find(search, in: journal) {
+        if let page = try? empty.filled(with: records, limit: limit, decode) { return try await finish(page, journal) }
+        await indexer?.discard()
+      }
+      let records = try await search.replay(journal)
+      let page: HistorySlice<Item>
+      do throws(DecodingFailure) { page = try empty.filled(with: records, limit: limit, decode) } catch {
+        throw .engine(.failed("a history record cannot be read: \(error)"))
+      }
+      return try await finish(page, journal)
+    }
+  }
+}
+
+extension HistorySlice {
+  fileprivate func filled(
+    with records: [HistoryRecord], limit: Int, _ decode: (HistoryRecord) throws(DecodingFailure) -> [Item]
+  ) throws(DecodingFailure) -> HistorySlice {
+    var page = self
+    var (bytes, oldest): (Int, Revision?) = (0, nil)
+    for record in records {
+      let items = try decode(record)
+      bytes += record.detail.count
+      if let oldest, page.items.count + items.count > limit || bytes > HistorySearch.byteLimit {
+        page.next = oldest
+        break
+      }
+      page.items += items.reversed()
+      oldest = record.revision
+    }
+    return page
+  }
+}
