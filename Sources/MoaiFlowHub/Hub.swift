@@ -5,7 +5,6 @@ public import Logging
 public import MoaiFlow
 import NIOCore
 import ServiceLifecycle
-import Synchronization
 import UnixSignals
 
 /// A hub: where agents of other processes and languages meet, over HTTP and server-sent events.
@@ -166,77 +165,5 @@ public struct HubConfigurationError: Error, Sendable, CustomStringConvertible {
 
   init(_ description: String) {
     self.description = description
-  }
-}
-
-/// What happens in a hub without anybody asking: journals are replayed at the start, deadlines pass, streams say that they
-/// live.
-private struct HubClock: Service {
-  let context: HubContext
-
-  func run() async throws {
-    await withTaskGroup(of: Void.self) { group in
-      group.addTask {
-        await context.swarms.openAll()
-        context.becomeReady()
-      }
-      group.addTask { await forever(every: context.configuration.heartbeat) { context.streams.pokeAll() } }
-      if context.sharedSettings != nil {
-        group.addTask { await forever(every: SharedSettings.interval) { await context.shareSettings() } }
-      }
-      if let tokens = context.sharedTokens {
-        group.addTask {
-          let told = Mutex<String?>(nil)
-          await forever(every: .milliseconds(250)) {
-            let askedAt = context.now()
-            do {
-              let hasChanged = try await tokens.synchronise()
-              told.withLock { $0 = nil }
-              context.swarms.storage.noteAnswer(nil, askedAt: askedAt, at: context.now())
-              guard hasChanged else { return }
-              context.access.refresh()
-              context.endRevoked()
-            } catch {
-              context.swarms.storage.noteAnswer(error, askedAt: askedAt, at: context.now())
-              // What the servers do not say, the log has from whoever writes there.
-              let isNews =
-                !(error is JournalError)
-                && told.withLock { told in
-                  defer { told = "\(error)" }
-                  return told != "\(error)"
-                }
-              guard isNews else { return }
-              context.logger.error(
-                "tokens that were revoked at other hubs may still work here", metadata: ["error": "\(error)"])
-            }
-          }
-        }
-      }
-      group.addTask {
-        await forever(every: context.configuration.tickInterval) {
-          let now = context.now()
-          context.access.refresh()
-          context.endRevoked()
-          await context.swarms.retryFailed()
-          context.swarms.storage.look(at: now)
-          await context.swarms.warnOfTimes()
-          for swarm in await context.swarms.running {
-            try? await swarm.tickIfDue(now: now)
-            await swarm.superviseAgents(now: now)
-            await swarm.tellPlace(as: context.id, context.name)
-          }
-        }
-      }
-      await group.waitForAll()
-    }
-  }
-
-  private func forever(every interval: Duration, _ body: @escaping @Sendable () async -> Void) async {
-    try? await cancelWhenGracefulShutdown {
-      while true {
-        try await Task.sleep(for: interval)
-        await body()
-      }
-    }
   }
 }

@@ -8,6 +8,8 @@ public struct HubConfiguration: Sendable {
   public var port = 8420
   /// Bytes of a request's body at most; more is 413. Raising it lets one request take more memory.
   public var bodyBytes = 4 << 20
+  /// The total size of the large request bodies that the hub holds at once, in bytes. Beyond it, they get 503.
+  public var bufferedBodyBytes = 128 << 20
   /// Bytes of a body that is too long that are read and thrown away, so that its sender gets the answer; beyond that the
   /// connection is closed.
   public var discardedBytes = 8 << 20
@@ -40,6 +42,10 @@ public struct HubConfiguration: Sendable {
   public var name: String?
   /// How often somebody looks whether a deadline has passed though nobody writes.
   public var tickInterval = Duration.seconds(1)
+  /// How long a hub in a cluster keeps serving without confirmation from the log that it is current.
+  public var stalenessLimit = Duration.seconds(3)
+  /// Where history indexes are kept, for a store that has no place for them.
+  package var historyIndexes: (any HistoryIndexStore)?
   /// Where tokens stand; they are needed once the file is there. Nil: there are none.
   public var tokens: TokenFile?
   /// Where a copy of the store stands while it is handed out; nil: the system's folder for temporary files.

@@ -16,6 +16,8 @@ final class HubContext: Sendable {
   /// Nil: no other hub serves these swarms.
   let sharedTokens: SharedTokens?
   let sharedSettings: SharedSettings?
+  let contact: ClusterContact?
+  let bodies: BodyBudget
   let streams: StreamRegistry
   /// Requests that wait.
   let waits = StreamRegistry(limit: .max)
@@ -45,6 +47,10 @@ final class HubContext: Sendable {
       configuration.tokens.map { SharedTokens($0, notes) }
     }
     sharedSettings = (store as? any SharedNotes).map { SharedSettings($0, configuration, logger: logger) }
+    contact = (store as? any SharedNotes).map {
+      ClusterContact($0, limit: configuration.stalenessLimit, logger: logger)
+    }
+    bodies = BodyBudget(limit: max(configuration.bufferedBodyBytes, configuration.bodyBytes))
     streams = StreamRegistry(limit: configuration.streams)
     noteRequest()
   }

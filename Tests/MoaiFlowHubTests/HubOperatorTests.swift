@@ -124,8 +124,8 @@ struct HubOperatorTests {
     let hub = try HubProcess(moai)
     let streams = [try hub.stream("changes?since=head"), try hub.stream("agents/alice/events")]
     #expect(try hub("PUT", "/v1/swarms/lab/state/k", #"{"value": 1, "agent_id": "a"}"#).status == 201)
-    // The checkpoint behind the entry has what it did, so the swarm opens; its history does not.
-    #expect(try hub("GET", "state/k/history").status == 500)
+    // The checkpoint behind the entry has what it did, so the swarm opens. A replay fails.
+    #expect(try hub("GET", "state/k/explain").status == 500)
     let dry = try hub("POST", "skip", #"{"revision": 2, "dry_run": true}"#).json()
     #expect(dry["skipped"] == false && dry["problem"] != nil)
     #expect(try hub("POST", "skip", #"{"revision": 2}"#).field == "/reason")
@@ -134,7 +134,8 @@ struct HubOperatorTests {
     // Whoever watched comes back: the swarm was not deleted.
     for stream in streams { #expect(try stream.next() == .init(name: "end", data: #"{"reason": "shutdown"}"#)) }
     #expect(try hub("GET", "state/k").json()["value"] == 3)
-    #expect(try hub("GET", "state/k/history").status == 200)
+    // The index no longer has the skipped entry.
+    #expect(try hub("GET", "state/k/history").json()["changes"]?.arrayValue?.map { $0["revision"] } == [3, 1])
     #expect(try hub("PUT", "state/k", #"{"value": 4, "agent_id": "a"}"#).status == 200)
     #expect(hub.terminate() == 0)
     try moai("check").expectSuccess()

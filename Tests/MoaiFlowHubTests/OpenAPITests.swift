@@ -39,7 +39,8 @@ import Testing
   func headers(method: String, path: String, names: [String]) throws {
     let operation = OpenAPI.document["paths"]?["/v1/swarms/{swarm}/\(path)"]?[method]
     let parameters = try #require(operation?["parameters"]?.arrayValue)
-    #expect(parameters.filter { $0["in"] == "header" }.map { $0["name"] } == names.map { StateValue($0) })
+    let expected = names + (method == "get" ? ["Moai-Cursor", "Moai-Consistency"] : ["Moai-Cursor"])
+    #expect(parameters.filter { $0["in"] == "header" }.map { $0["name"] } == expected.map { StateValue($0) })
   }
 
   @Test("null, which takes a field of a task away, is in the schema of each")

@@ -225,6 +225,12 @@ extension HTTPField.Name {
   static let requestID = HTTPField.Name.known("X-Request-Id")
   /// The ID of the hub that a data folder's client expects.
   static let hubID = HTTPField.Name.known("Moai-Hub")
+  /// In a request, the latest position that the client has seen. In a response, the swarm's position.
+  static let cursor = HTTPField.Name.known("Moai-Cursor")
+  /// The consistency that a read asks for.
+  static let consistency = HTTPField.Name.known("Moai-Consistency")
+  /// In a stale response, the milliseconds since the hub last knew that it was current.
+  static let stale = HTTPField.Name.known("Moai-Stale")
   /// The headers of MCP's Streamable HTTP transport.
   static let mcpSessionID = HTTPField.Name.known("Mcp-Session-Id")
   static let mcpProtocolVersion = HTTPField.Name.known("MCP-Protocol-Version")

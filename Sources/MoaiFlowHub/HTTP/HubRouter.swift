@@ -54,20 +54,33 @@ struct HubRouter: HTTPResponder {
       throw Problem.methodNotAllowed(head.method, on: resource)
     }
     let caller = try hub.caller(of: head, for: route)
+    // An MCP client gets its error as a JSON-RPC response, which needs the ID from the body.
+    let isMCP = route.path == "/mcp"
+    if let length = head.headers[.contentLength].flatMap({ Int($0) }),
+      length > max(hub.configuration.bodyBytes, isMCP ? MCPMessage.longestBody : 0)
+    {
+      let isHuge = length > hub.configuration.discardedBytes
+      // Nothing is read after the response to `Connection: close`, and most clients fail if they cannot finish sending.
+      if isHuge || head.headers[.connection]?.lowercased() != "close" { throw self.tooLong(closing: isHuge) }
+    }
+    var share = BodyBudget.Share(of: hub.bodies)
+    defer { share.release() }
     let (body, tooLong) =
-      route.path == "/mcp"
-      ? try await MCPMessage.collect(request.body, hub.configuration) : (try await collect(request.body), nil)
+      isMCP
+      ? try await MCPMessage.collect(request.body, hub.configuration, &share)
+      : (try await collect(request.body, &share), nil)
     let response = try await hub.answer(head, of: caller, by: route, parameters, body, tooLong: tooLong).response
     return head.method == .head ? response.withoutContent : response
   }
 
   /// Reads the whole body. An oversized body is drained up to a limit, so that the client receives the error response.
-  private func collect(_ body: RequestBody) async throws -> ByteBuffer {
+  private func collect(_ body: RequestBody, _ share: inout BodyBudget.Share) async throws -> ByteBuffer {
     var collected = ByteBuffer()
     var count = 0
     for try await part in body {
       count += part.readableBytes
       if count <= hub.configuration.bodyBytes {
+        try share.grow(to: count)
         if collected.readableBytes == 0 { collected = part } else { collected.writeImmutableBuffer(part) }
       } else if count > hub.configuration.discardedBytes {
         throw tooLong(closing: true)

@@ -53,7 +53,8 @@ extension HubContext {
     do throws(Problem) { caller = try access.caller(of: request.headers, now: now()) } catch {
       // The dashboard's cookie can outlive its token, and its user must still be able to sign in again.
       guard route.permission == .none, error.status == .unauthorized, request.headers[.authorization] == nil else {
-        throw error
+        // The token may have been created at another hub since this hub was cut off.
+        throw error.status == .unauthorized && contact?.isCurrent == false ? Problem(SwarmError.notCurrent) : error
       }
       caller = .stranger
     }
@@ -87,7 +88,10 @@ extension HubContext {
       // A write counts as a heartbeat by itself.
       if route.method == .get, let agent = caller.token?.agent { await swarms.open(swarm)?.hearReader(agent) }
     }
-    var answer = try await route.handler(parsed, self)
+    var answer =
+      if let contact { try await answerInCluster(parsed, by: route, contact) } else {
+        try await route.handler(parsed, self)
+      }
     if route.method == .get {
       answer = try Preconditions(request.headers).judge(answer)
       // Caches may store the response but must revalidate it, because the state keeps changing.

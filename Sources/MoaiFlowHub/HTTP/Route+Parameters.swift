@@ -21,6 +21,7 @@ extension Route {
       headers += [.ifMatch, .ifNoneMatch]
     }
     if answers.isResumed { headers.append(.lastEventID) }
+    if segments.contains("swarm") { headers += method == .get ? [.cursor, .consistency] : [.cursor] }
     return headers
   }
 

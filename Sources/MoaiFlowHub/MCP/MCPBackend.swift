@@ -23,7 +23,7 @@ final class MCPBackend: Sendable {
   }
 
   /// The codes after which a client should retry, possibly at another hub.
-  static let transientCodes: Set = ["busy", "shutting_down", "outcome_unknown", "engine_failed"]
+  static let transientCodes: Set = ["busy", "shutting_down", "outcome_unknown", "engine_failed", "not_ready"]
 
   let agent: AgentID
   let swarm: Swarm

@@ -5,17 +5,18 @@ import NIOCore
 
 extension MCPMessage {
   /// Bytes of a body that are read at most, so that its sender gets an answer. Raising it lets one request take longer, not more memory.
-  private static let longestBody = 64 << 20
+  static let longestBody = 64 << 20
 
   /// The body of a request; of one that is too long there is only what it says of itself.
   static func collect(
-    _ body: RequestBody, _ configuration: HubConfiguration
+    _ body: RequestBody, _ configuration: HubConfiguration, _ share: inout BodyBudget.Share
   ) async throws -> (body: ByteBuffer, tooLong: MCPMessage?) {
     var collected = ByteBuffer()
     var scanner = MessageScanner()
     var isTooLong = false
     for try await part in body {
       if !isTooLong, collected.readableBytes + part.readableBytes <= configuration.bodyBytes {
+        try share.grow(to: collected.readableBytes + part.readableBytes)
         if collected.readableBytes == 0 { collected = part } else { collected.writeImmutableBuffer(part) }
         continue
       }

@@ -5,7 +5,7 @@ extension HubContext {
   func metrics(for caller: Caller) async throws -> String {
     var text = PrometheusText()
     configuration.metrics?.write(to: &text)
-    text.add(Series("moai_flow_ready", []), .gauge, isReady ? 1 : 0)
+    text.add(Series("moai_flow_ready", []), .gauge, await isServing() && isReady ? 1 : 0)
     text.add(Series("moai_flow_writes_fail", []), .gauge, swarms.storage.trouble == nil ? 0 : 1)
     text.add(Series("moai_flow_streams", []), .gauge, Double(streams.count))
     text.add(Series("moai_flow_waits", []), .gauge, Double(waits.count))

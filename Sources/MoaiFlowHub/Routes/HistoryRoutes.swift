@@ -16,6 +16,23 @@ extension Route {
       return .json(page.json)
     },
     Route(
+      .get, "\(swarm)/tasks/{task}/history", "List the changes of a task, newest first", needs: .read,
+      query: ["limit", "before"], answers: ResponseSchema(fields: TaskHistoryPage.form.answered)
+    ) { request, hub in
+      let page = try await hub.swarm(of: request).tasks.history(
+        of: try request.task(), limit: try request.query.limit(), before: try request.query.reference("before"))
+      return .json(TaskHistoryPage.form.json(of: page))
+    },
+    Route(
+      .get, "\(swarm)/agents/{agent}/history", "List the journal entries of an agent, newest first",
+      needs: .administer, query: ["limit", "before"], answers: ResponseSchema(fields: AgentHistoryPage.form.answered)
+    ) { request, hub in
+      let page = try await hub.swarm(of: request).agents.history(
+        of: try request.segment("agent"), limit: try request.query.limit(),
+        before: try request.query.reference("before"))
+      return .json(AgentHistoryPage.form.json(of: page))
+    },
+    Route(
       .get, "\(swarm)/state/{state_key}/explain", "Explain why a value is what it is", needs: .read,
       query: HubRequest.freshness.union(["limit", "field", "element"]),
       answers: ResponseSchema(fields: KeyExplanation.answered)

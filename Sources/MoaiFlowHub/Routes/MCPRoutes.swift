@@ -123,8 +123,7 @@ extension Route {
   private static func mcpClient(
     of request: HubRequest, _ hub: HubContext
   ) async throws -> (owner: MCPSessions.Owner, swarm: Swarm) {
-    let name = try request.query.name("swarm", SwarmName.init) ?? request.caller.token?.swarm ?? .default
-    try request.caller.require(name)
+    let name = try request.mcpSwarmName()
     // Who only looks needs no name.
     let author = request.caller.mayWrite ? try request.authorInQuery() : .operator
     return (

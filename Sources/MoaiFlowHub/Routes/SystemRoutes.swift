@@ -11,7 +11,7 @@ extension Route {
       .json(["status": "ok", "id": StateValue(hub.id), "version": StateValue(Release.version)])
     },
     Route(
-      .get, "/readyz", "Whether every swarm has replayed its journal", needs: .none,
+      .get, "/readyz", "Whether every swarm has replayed its journal, and the hub is current", needs: .none,
       answers: [
         .text("status").required, .text("durability").required, .text("durability_reason"), .number("lag").required,
         .number("streams").required,
@@ -25,10 +25,15 @@ extension Route {
         problem.retryAfter = 1
         throw problem
       }
+      guard await hub.isServing() else {
+        var problem = Problem(SwarmError.notCurrent)
+        if let trouble = hub.swarms.storage.trouble { problem.members = [("writes_fail", trouble.json)] }
+        throw problem
+      }
       var swarms: [StateValue] = []
       var failed = await hub.swarms.failed
       for swarm in await hub.swarms.running {
-        // One whose journal is corrupt has stopped; the others go on.
+        // A swarm whose journal is corrupt or unreachable does not affect the others.
         guard let status = try? await swarm.status() else {
           failed.append(swarm.name)
           continue

@@ -63,6 +63,8 @@ actor HubSwarms {
     var options = SwarmOptions()
     // Whoever opens a hub's swarm ends the time in which nobody could renew a lease.
     options.resumesLeases = true
+    options.stalenessLimit = configuration.stalenessLimit
+    options.historyIndexes = configuration.historyIndexes
     options.signatureVerifier = Ed25519Verifier()
     // Of a hub's 64 clients a hundredth waits a third longer with four times as many entries. While somebody loads many keys, others wait as
     // long as it takes to gather what they changed: 4 ms for so many, three times that for half a MiB of small ones.
@@ -148,7 +150,7 @@ actor HubSwarms {
         let swarm = try await Swarm.open(name, in: store, createIfMissing: false, options: options)
         do throws(SwarmError) {
           try await bound(swarm)
-        } catch .engine, .outcomeUnknown {
+        } catch .engine, .outcomeUnknown, .notCurrent {
           // What cannot be written now can be read. Its history is bounded when it is opened next.
         }
         result = .success(swarm)
@@ -325,7 +327,12 @@ actor HubSwarms {
     let task = Task {
       await visit?.value
       try? await swarm.close()
-      do throws(JournalError) { try await store.delete(name) } catch { failure = error }
+      do throws(JournalError) {
+        try await store.delete(name)
+        await swarm.announceDeletion()
+      } catch {
+        failure = error
+      }
       places[name] = nil
     }
     places[name] = .leaving(task)

@@ -108,7 +108,7 @@ struct StorageHealth {
       isOnServers
         ? """
         the NATS servers are not accepting writes: a majority must be running, accept this hub's credentials and \
-        have free disk space; current state is still readable; see the hub's log for the cause
+        have free disk space; see the hub's log for the cause
         """
         : "writes to disk are failing, but reads still work; see the hub's log for the cause"
     }
@@ -142,7 +142,7 @@ final class StorageWatch: Sendable {
     switch news {
     case .began(let error):
       logger.error(
-        "writes are failing; current state is still readable, and the hub keeps trying to write",
+        "writes are failing, and the hub keeps trying to write",
         metadata: ["error": "\(error)"])
     case .ended(let milliseconds):
       logger.notice("writes succeed again", metadata: ["after_ms": "\(milliseconds)"])

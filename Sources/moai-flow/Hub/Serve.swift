@@ -130,6 +130,7 @@ struct Serve: AsyncParsableCommand {
     var logger = Logger(label: "moai-flow", factory: { StreamLogHandler.standardError(label: $0) })
     logger.logLevel = settings.logLevel
     logger.notice("starting", metadata: settings.metadata)
+    OpenFileLimit.raise()
     let lock = try await settings.nats == nil ? nil : lock(settings.data)
     defer { lock?.release() }
     let store = try await openStore(settings, logger)
@@ -140,9 +141,8 @@ struct Serve: AsyncParsableCommand {
       _ = try await SQLiteStore.backup(of: store, to: path)
     }
     if let store = store as? SQLiteStore { configuration.storedBytes = { store.storedBytes } }
-    // Before anybody is let in.
-    if let notes = store as? any SharedNotes {
-      try await SharedTokens(settings.tokens, notes).synchronise()
+    if settings.nats != nil {
+      configuration.historyIndexes = HistoryFolder(in: settings.data)
       logger.notice("synchronized tokens with the NATS servers", metadata: ["auth": "\(settings.shownAuth)"])
     }
     let hub: Hub
@@ -198,10 +198,35 @@ struct Serve: AsyncParsableCommand {
     }
   }
 
+  /// Opens the store and synchronizes the tokens. Waits for servers that are not running yet.
+  private func connect(_ nats: NATSOptions, _ tokens: TokenFile, _ logger: Logger) async throws -> any JournalStore {
+    var loggedAt: ContinuousClock.Instant?
+    while true {
+      let failure: JournalError
+      do {
+        let store = try await NATSStore.open(nats) { logger.warning("\($0)") }
+        do {
+          if let notes = store as? any SharedNotes { try await SharedTokens(tokens, notes).synchronise() }
+          return store
+        } catch let error as JournalError {
+          try? await store.close()
+          failure = error
+        }
+      } catch let error as JournalError where error.isNATSUnavailable {
+        failure = error
+      }
+      if loggedAt.map({ .now - $0 >= .seconds(30) }) ?? true {
+        logger.warning("waiting for the NATS servers", metadata: ["error": "\(failure)"])
+        loggedAt = .now
+      }
+      try await Task.sleep(for: .milliseconds(500))
+    }
+  }
+
   private func openStore(_ settings: ServeSettings, _ logger: Logger) async throws -> any JournalStore {
     let note = ServersNote(folder: settings.data)
     if let nats = settings.nats {
-      let store = try await NATSStore.open(nats) { logger.warning("\($0)") }
+      let store = try await connect(nats, settings.tokens, logger)
       // Swarms that a user has of his own are no older ones of these.
       if settings.isOwnFolder, SQLiteStore.isThere(in: settings.data) { return store }
       do { try note.write(nats.servers) } catch {

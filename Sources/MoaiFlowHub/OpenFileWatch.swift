@@ -1,0 +1,44 @@
+import Foundation
+import Logging
+import Synchronization
+
+/// Logs when the process runs out of file descriptors. New connections then wait without any other sign.
+final class OpenFileWatch: Sendable {
+  private let logger: Logger
+  private let wasExhausted = Atomic(false)
+
+  init(logger: Logger) { self.logger = logger }
+
+  func check() {
+    let descriptor = open("/dev/null", O_RDONLY | O_CLOEXEC)
+    let isExhausted = descriptor < 0 && (errno == EMFILE || errno == ENFILE)
+    if descriptor >= 0 { close(descriptor) }
+    guard wasExhausted.exchange(isExhausted, ordering: .relaxed) != isExhausted else { return }
+    guard isExhausted else { return logger.notice("the hub can accept connections again") }
+    logger.error(
+      "the hub has too many open files, and cannot accept connections; raise the hard limit (ulimit -Hn)",
+      metadata: ["limit": "\(OpenFileLimit.current)"])
+  }
+}
+
+/// The process's limit on open files, which bounds its connections.
+package enum OpenFileLimit {
+  #if canImport(Glibc)
+    private static let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+  #else
+    private static let resource = RLIMIT_NOFILE
+  #endif
+
+  static var current: UInt64 {
+    var limit = rlimit()
+    return getrlimit(resource, &limit) == 0 ? UInt64(limit.rlim_cur) : 0
+  }
+
+  /// Raises the soft limit to the hard limit, up to 65,536. The usual soft limit is only 1,024.
+  package static func raise() {
+    var limit = rlimit()
+    guard getrlimit(resource, &limit) == 0 else { return }
+    limit.rlim_cur = max(limit.rlim_cur, min(limit.rlim_max, 65_536))
+    _ = setrlimit(resource, &limit)
+  }
+}
