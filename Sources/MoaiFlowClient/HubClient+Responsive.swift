@@ -1,38 +1,42 @@
+import AsyncHTTPClient
 package import MoaiFlow
 
 extension HubClient {
   /// How long a hub may take to respond before the next one in the list is probed too.
   private static let probeDelay = Duration.milliseconds(250)
-  /// The request timeout if there is another hub to fail over to.
-  private static let failoverTimeout = Duration.seconds(10)
 
-  /// Creates a client that starts at the first of several hubs that responds.
+  /// Creates a client for a short-lived process. It starts at the first of several hubs that is ready, beginning with
+  /// the hub that the previous process used, and it reads at least what earlier processes have seen.
   ///
-  /// A short-lived process cannot learn from its own timeouts. Without the probe, every command would first wait for a hub
-  /// that hangs.
-  package init(startingAtResponsive url: String, token: String?, options: HubClientOptions) async throws(SwarmError) {
+  /// - Parameters:
+  ///   - cacheFolder: where processes share what they have seen. Nil shares nothing.
+  ///   - failoverTimeout: the request timeout if there is another hub to fail over to.
+  package init(
+    startingAtResponsive url: String, token: String?, options: HubClientOptions, cacheFolder: String? = nil,
+    failoverTimeout: Duration? = nil
+  ) async throws(SwarmError) {
     var bases = try HubClient.bases(in: url)
     var options = options
+    let name = String(Array(bases.sorted().joined(separator: ",").utf8).stableHash, radix: 16)
+    let positions = SeenPositions(file: cacheFolder.map { "\($0)/hubs-\(name)" })
+    options.positions = positions
+    func start(at index: Int?) { if let index { bases = Array(bases[index...] + bases[..<index]) } }
     if bases.count > 1 {
-      options.timeout = min(options.timeout, HubClient.failoverTimeout)
-      if let first = await HubClient.indexOfResponsiveHub(among: bases) {
-        bases = Array(bases[first...] + bases[..<first])
-      }
+      options.timeout = min(options.timeout, failoverTimeout ?? options.timeout)
+      start(at: positions.lastHub.flatMap(bases.firstIndex))
+      start(at: await HubClient.indexOfReadyHub(among: bases))
     }
     try self.init(bases.joined(separator: ","), token: token, options: options)
   }
 
-  private static func indexOfResponsiveHub(among bases: [String]) async -> Int? {
-    var probing = HubClientOptions()
-    probing.patience = .zero
-    probing.timeout = .seconds(2)
-    return await withTaskGroup(of: Int?.self) { [probing] group in
+  private static func indexOfReadyHub(among bases: [String]) async -> Int? {
+    let client = HubTransport.client(silence: .seconds(2))
+    defer { client.shutdown { _ in } }
+    return await withTaskGroup(of: Int?.self) { group in
       for (index, base) in bases.enumerated() {
         group.addTask {
-          guard (try? await Task.sleep(for: probeDelay * min(index, 4))) != nil,
-            (try? await HubClient(base, options: probing).transport.read(HubCall(.get, ["healthz"]))) != nil
-          else { return nil }
-          return index
+          guard (try? await Task.sleep(for: probeDelay * min(index, 4))) != nil else { return nil }
+          return await HubWatchdog.probe(base, with: client) ? index : nil
         }
       }
       defer { group.cancelAll() }

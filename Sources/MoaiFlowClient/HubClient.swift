@@ -63,6 +63,9 @@ public struct HubClient: Sendable {
   /// What went to the hub and came back in requests so far; streams are not counted.
   public var traffic: HubTraffic { transport.traffic }
 
+  /// The maximum age of the latest response, if the hub marked it as stale. See ``ReadConsistency/stale``.
+  public var staleness: Duration? { transport.staleness }
+
   /// A swarm of the hub. Nothing is asked yet: one that is not there is refused at the first use.
   public func swarm(_ name: SwarmName) -> HubSwarm { HubSwarm(name: name, transport: transport) }
 
@@ -117,6 +120,17 @@ public struct HubTraffic: Sendable, Hashable {
   public let received: Int
 }
 
+/// What a read from a cluster must reflect. Reads from a single hub are always linearizable.
+@nonexhaustive
+public enum ReadConsistency: String, Sendable, Hashable {
+  /// Everything that this client has written or read, and all writes that are more than about 3 s old.
+  case session
+  /// Every write that was acknowledged to any client before the read began. It costs about as much as a write.
+  case linearizable
+  /// Whatever the hub has, even if it is cut off. ``HubClient/staleness`` then says how old that may be.
+  case stale
+}
+
 /// How patient a client is.
 public struct HubClientOptions: Sendable {
   /// How long a request is tried again that does not get through, from its first failure on. Raising it rides out longer restarts of a hub; a caller
@@ -131,6 +145,14 @@ public struct HubClientOptions: Sendable {
   /// A stream on which nothing comes for so long is dead, and is opened again. A hub says every 15 s that it lives; one with
   /// a longer `--heartbeat-ms` needs a longer silence here.
   public var silence = Duration.seconds(50)
+  /// What reads from a cluster must reflect.
+  public var consistency = ReadConsistency.session
+  /// Replaces a shorter ``patience`` once a hub reports that it is not current, as it does while NATS elects a leader.
+  package var patienceDuringElection = Duration.zero
+  /// Called for each response that is marked as stale.
+  package var whenStale: (@Sendable () -> Void)?
+  /// Positions that earlier processes have seen. Nil starts without any.
+  var positions: SeenPositions?
   /// What one request waits for a revision at most, below the minute that a hub allows; a longer wait takes several.
   package var longestWait = Duration.seconds(30)
 

@@ -122,7 +122,11 @@ class Servers:
 
     def leader(self, stream: str) -> int:
         """Which server leads a stream, as the first one knows it; -1 while they choose one."""
-        name = self.ask(f"$JS.API.STREAM.INFO.{stream}")["cluster"].get("leader")
+        try:
+            name = self.ask(f"$JS.API.STREAM.INFO.{stream}")["cluster"].get("leader")
+        except TimeoutError:
+            # No server responds to a request that arrives during a change of leader.
+            return -1
         return int(name[-1]) if name else -1
 
     def lead(self, stream: str, index: int) -> None:

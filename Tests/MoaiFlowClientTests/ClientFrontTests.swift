@@ -204,7 +204,7 @@ struct ClientFrontTests {
     defer { withExtendedLifetime(hubs) {} }
     let client = try client(hubs.map(\.url).joined(separator: ","), patience: .seconds(30))
     let text = await failure { try await client.swarms() }?.description ?? ""
-    #expect(text.contains("the disk is full") && hubs.allSatisfy { $0.received.count == 1 }, "\(text)")
+    #expect(text.contains("the disk is full") && hubs.allSatisfy { $0.calls == 1 }, "\(text)")
   }
 
   @Test("a hub that restarts is waited for, though another one says that it takes longer than the client waits")
@@ -217,7 +217,7 @@ struct ClientFrontTests {
     let other = try hopelessHub()
     defer { withExtendedLifetime((restarting, other)) {} }
     #expect(try await client("\(restarting.url),\(other.url)").swarms().count == 1)
-    #expect(restarting.received.count == 6 && other.received.count == 1)
+    #expect(restarting.received.count >= 6 && other.calls == 1)
   }
 
   @Test("a line that dies in the middle of an answer is given up; a slow answer is read whole")
@@ -459,4 +459,9 @@ struct ClientFrontTests {
     let head = try await swarm.status().revision
     #expect(entry?.value == "mine" && entry?.record?.revision == head)
   }
+}
+
+extension PlayedServer {
+  /// The number of requests, not counting the probes that a client sends while a busy machine delays a response.
+  fileprivate var calls: Int { received.count { !$0.contains("/readyz") } }
 }

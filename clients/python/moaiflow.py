@@ -40,6 +40,7 @@ import email.utils
 import functools
 import hashlib
 import http.client
+import io
 import json
 import logging
 import math
@@ -90,6 +91,13 @@ _LAST_WAIT = 1.0
 _REASON_BYTES = 1024
 # Bytes that are read at once.
 _PART = 1 << 16
+# With several hubs: the seconds of silence after which a hub is probed, and the seconds that it has to respond.
+_PROBE_AFTER = 1.5
+_PROBE_TIMEOUT = 2.0
+# One lock per process, because a fork can copy a lock that another thread holds.
+_POSITION_LOCKS: dict[int, threading.RLock] = {}
+_SWARM_PATH = re.compile(r"/v1/swarms/([^/?]+)")
+_CURSOR = re.compile(r"([0-9a-f]{16})-([0-9]{1,19})")
 
 
 class HubError(Exception):
@@ -277,13 +285,22 @@ class Hub:
 
     Of several hubs that serve one swarm name all, with commas between them: if one does not answer, the next is asked.
 
+    `consistency` says what a read from a cluster reflects. With "session", that is everything that this client has
+    written or read, and all writes more than about 3 s old. With "linearizable", it is every acknowledged write, at the
+    cost of a write. With "stale", a hub responds even while it is cut off, and `staleness` says so.
+
     May be used by several threads and processes: each has a connection of its own.
     """
 
     def __init__(
         self, url: str = "http://127.0.0.1:8420", *, token: str | None = None, timeout: float = 30.0,
-        patience: float = 30.0,
+        patience: float = 30.0, consistency: str = "session",
     ) -> None:
+        if consistency not in ("session", "linearizable", "stale"):
+            raise ValueError(f"consistency must be session, linearizable or stale, not {consistency!r}")
+        self._consistency = consistency
+        # The latest position that this client has seen in each swarm of a cluster: the epoch and the revision.
+        self._seen: dict[str, tuple[str, int]] = {}
         self._places = [_Place(place) for place in re.split(r",\s*(?=https?://)", url)]
         self._place = self._places[0]
         self._token = _secret(token)
@@ -302,6 +319,11 @@ class Hub:
         vars(self).update(state)
         self._local = threading.local()
         self._waits = _Waits()
+
+    @property
+    def staleness(self) -> float | None:
+        """The maximum age in seconds of this thread's latest response, if the hub marked it as stale."""
+        return getattr(self._local, "staleness", None)
 
     def swarm(self, name: str = "default") -> Swarm:
         return Swarm(self, name)
@@ -426,10 +448,13 @@ class Hub:
 
     def _connected(self, place: _Place, timeout: float) -> http.client.HTTPConnection:
         """A new connection, that is there as soon as any answer must be."""
-        connection = self._connect(place, min(timeout, self.timeout))
+        has_others = len(self._places) > 1
+        connection = self._connect(place, min(timeout, self.timeout, _PROBE_TIMEOUT if has_others else math.inf))
         try:
             connection.connect()
             connection.sock.settimeout(timeout)
+            if has_others:
+                _Watchdog(connection.sock, functools.partial(_is_ready, place)).attach(connection)
         except OSError as error:
             connection.close()
             raise _Fault(error, is_undone=True, is_lasting=getattr(error, "reason", None) in _TLS_FAULTS) from error
@@ -455,6 +480,30 @@ class Hub:
         if self._token:
             headers["Authorization"] = f"Bearer {self._token}"
         return headers
+
+    def _session_headers(self, method: str, path: str) -> dict[str, str]:
+        """Asks a hub in a cluster to wait until it has everything that this client has seen."""
+        headers = {}
+        if method == "GET" and self._consistency != "session":
+            headers["Moai-Consistency"] = self._consistency
+        if self._seen and (swarm := _SWARM_PATH.match(path)) and (seen := self._seen.get(swarm[1])):
+            headers["Moai-Cursor"] = f"{seen[0]}-{seen[1]}"
+        return headers
+
+    def _note_response(self, path: str, response: http.client.HTTPResponse) -> None:
+        stale = response.getheader("Moai-Stale", "")
+        self._local.staleness = int(stale) / 1000 if stale.isdecimal() else None
+        self._note_position(path, response.getheader("Moai-Cursor"))
+
+    def _note_position(self, path: str, cursor: str | None) -> None:
+        if cursor is None or not (swarm := _SWARM_PATH.match(path)) or not (parts := _CURSOR.fullmatch(cursor)):
+            return
+        epoch, revision = parts[1], int(parts[2])
+        with _POSITION_LOCKS.setdefault(os.getpid(), threading.RLock()):
+            known = self._seen.get(swarm[1])
+            # Another epoch means that the swarm has been replaced.
+            if known is None or known[0] != epoch or known[1] < revision:
+                self._seen[swarm[1]] = (epoch, revision)
 
     def _call(
         self, method: str, path: str, body: JSON = None, *, query: dict[str, Any] | None = None,
@@ -551,7 +600,7 @@ class Hub:
         is_clean = False
         try:
             try:
-                connection.request(method, place.prefix + path, data, headers)
+                connection.request(method, place.prefix + path, data, headers | self._session_headers(method, path))
                 is_sent = True
             except (BrokenPipeError, ConnectionResetError):
                 # Who refuses a large body may close before all of it was sent; the answer says why.
@@ -561,6 +610,7 @@ class Hub:
             with self._waits.over(connection.sock) if waits else contextlib.nullcontext():
                 response = connection.getresponse()
                 answer = _content(response, response.read())
+            self._note_response(path, response)
             is_shut = waits and self._waits.are_over
             is_clean = is_sent and not response.will_close and not is_shut
             return response.status, answer, _pause(response)
@@ -586,7 +636,8 @@ class Hub:
                 code = answer["code"]
                 refusal = (LeaseLost if code == "lease_lost" else HubError)(status, answer, request)
                 if status in (408, 429, 503) and code != "not_reached":
-                    raise _Fault(refusal, pause=pause, is_undone=code in ("busy", "rate_limited", "shutting_down"))
+                    is_undone = code in ("busy", "not_ready", "rate_limited", "shutting_down")
+                    raise _Fault(refusal, pause=pause, is_undone=is_undone)
                 raise refusal
             answer = _Page("JSON that has " + (", ".join(map(str, list(answer)[:5])) or "no fields"))
         # A hub answers with JSON, whatever it says. This is from a proxy before it, or from anything else.
@@ -643,8 +694,10 @@ class Hub:
         sock = connection.sock
         with contextlib.closing(connection), self._waits.over(sock, is_stream=True):
             try:
-                connection.request(method, place.prefix + path, headers=self._headers(headers))
+                headers = self._headers(headers) | self._session_headers(method, path)
+                connection.request(method, place.prefix + path, headers=headers)
                 response = connection.getresponse()
+                self._note_response(path, response)
                 if response.status != 200 or _type(response) != type or _encoding(response) not in _PACKINGS:
                     body = response.read(1 << 20)
                     # Nothing but a body of that type says that it was done.
@@ -709,6 +762,8 @@ class Hub:
                         if is_behind:
                             break
                         last = identifier or last
+                        if self._seen:
+                            self._note_position(path, identifier)
                         yield name, identifier, data
                         if os.getpid() != process:
                             # Forked since: the other process reads this connection, and here another one goes on.
@@ -844,6 +899,16 @@ class Swarm:
             if error.code == "unknown_agent":
                 return None
             raise
+
+    def agent_history(self, name: str, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+        """One page of an agent's journal entries, newest first. With tokens, it needs an admin token."""
+        query = {"limit": limit, "before": before}
+        return self._call("GET", f"/agents/{_segment(name)}/history", query=query, has="events")
+
+    def task_history(self, id: str, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+        """One page of a task's changes, newest first."""
+        query = {"limit": limit, "before": before}
+        return self._call("GET", f"/tasks/{_segment(id)}/history", query=query, has="events")
 
     def tasks(
         self, state: str | None = None, *, after: str | None = None, limit: int | None = None
@@ -2019,6 +2084,88 @@ class _Response(http.client.HTTPResponse):
             http.client.parse_headers(self.fp)
 
 
+class _Watchdog:
+    """Ends the wait for a hub that is frozen or not ready, so that the client can fail over.
+
+    A timeout cannot tell such a hub from a long wait or a slow request. So reads and writes are cut into short waits,
+    with a probe between them. The socket's own timeout still limits the total silence.
+    """
+
+    def __init__(self, sock: socket.socket, is_ready: Callable[[], bool]) -> None:
+        self._sock = sock
+        self._is_ready = is_ready
+
+    def attach(self, connection: http.client.HTTPConnection) -> None:
+        def respond(sock: socket.socket, *arguments: Any, **options: Any) -> _Response:
+            response = _Response(sock, *arguments, **options)
+            response.fp = io.BufferedReader(_WatchedReader(response.fp, self))
+            return response
+
+        connection.response_class = respond  # type: ignore[assignment]
+        connection.send = self.send  # type: ignore[assignment,method-assign]
+
+    def send(self, data: bytes) -> None:
+        rest = memoryview(data)
+        while rest:
+            rest = rest[self._watching(functools.partial(self._sock.send, rest)):]
+
+    def receive(self, buffer: Any) -> int:
+        return self._watching(functools.partial(self._sock.recv_into, buffer))
+
+    def _watching(self, transfer: Callable[[], int]) -> int:
+        timeout = self._sock.gettimeout()
+        end = time.monotonic() + (math.inf if timeout is None else timeout)
+        try:
+            while True:
+                self._sock.settimeout(max(0.001, min(_PROBE_AFTER, end - time.monotonic())))
+                try:
+                    return transfer()
+                except TimeoutError as error:
+                    if _is_from_handler(error) or time.monotonic() >= end:
+                        raise
+                if not self._is_ready():
+                    raise ConnectionAbortedError("the hub stopped responding, or is not ready")
+        finally:
+            with contextlib.suppress(OSError):
+                self._sock.settimeout(timeout)
+
+
+class _WatchedReader(io.RawIOBase):
+    """Reads a response through a watchdog. It owns the response's original file, which keeps the socket open."""
+
+    def __init__(self, file: IO[bytes], watchdog: _Watchdog) -> None:
+        self._file = file
+        self._watchdog = watchdog
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        return self._watchdog.receive(buffer)
+
+    def close(self) -> None:
+        self._file.close()
+        super().close()
+
+
+def _is_ready(place: _Place) -> bool:
+    """Whether a hub responds in time. A proxy that does not forward /readyz counts as a ready hub."""
+    if time.monotonic() - place.ready_at < _PROBE_AFTER / 3:
+        return True
+    make = http.client.HTTPSConnection if place.scheme == "https" else http.client.HTTPConnection
+    with contextlib.closing(make(place.host, place.port, timeout=_PROBE_TIMEOUT)) as connection:
+        try:
+            connection.request("GET", place.prefix + "/readyz")
+            if 502 <= connection.getresponse().status <= 504:
+                return False
+        except (OSError, http.client.HTTPException) as error:
+            if _is_from_handler(error):
+                raise
+            return False
+    place.ready_at = time.monotonic()
+    return True
+
+
 @dataclass(frozen=True)
 class _Page:
     """What answered and is none of a hub's: from a proxy, a log-in, another server."""
@@ -2181,6 +2328,8 @@ class _Place:
     def __init__(self, url: str) -> None:
         self.scheme, self.host, self.port, self.prefix = _address(url)
         self.url = url.strip().rstrip("/")
+        # When it last passed a probe.
+        self.ready_at = -math.inf
 
 
 def _address(url: str) -> tuple[str, str, int, str]:

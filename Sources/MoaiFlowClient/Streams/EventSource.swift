@@ -39,10 +39,11 @@ struct EventSource {
   private mutating func connect(
     _ pauses: inout ExponentialBackoff, _ body: (EventParser.Event) async -> Bool
   ) async throws(SwarmError) -> Ending? {
-    let bytes = try await transport.open(call, lastEventID: lastID)
+    let stream = try await transport.open(call, lastEventID: lastID)
+    defer { stream.close() }
     var parser = EventParser()
     do {
-      for try await part in bytes {
+      for try await part in stream.body {
         let events = try parser.take(part)
         // A comment: a consumer that has left notices.
         if events.isEmpty, await !body(EventParser.Event(name: EventSource.alive)) { return .left }
@@ -53,7 +54,10 @@ struct EventSource {
             if reason == "deleted" || reason == "revoked" { return .said(reason) }
             return nil
           }
-          if let id = event.id { lastID = id }
+          if let id = event.id {
+            lastID = id
+            transport.noteEvent(id, of: call)
+          }
           guard await body(event) else { return .left }
         }
       }

@@ -4,7 +4,7 @@
 /// The policy does no I/O. Create one per request, and report each failure to it.
 struct FailoverPolicy {
   private let hubs: [String]
-  private let retryTimeout: Duration
+  private var retryTimeout: Duration
   private var backoff: ExponentialBackoff
   private var failures = 0
   /// When the retry timeout expires. It starts at the first failure.
@@ -24,6 +24,13 @@ struct FailoverPolicy {
   /// alone.
   static func others(than hub: String, of hubs: [String]) -> [String] {
     hubs.firstIndex(of: hub).map { Array(hubs[($0 + 1)...] + hubs[...$0]) } ?? [hub]
+  }
+
+  /// Raises the retry timeout.
+  mutating func extend(to timeout: Duration) {
+    guard timeout > retryTimeout else { return }
+    end = end.map { $0 + (timeout - retryTimeout) }
+    retryTimeout = timeout
   }
 
   /// Records a failure. Returns the next attempt, or nil if the request should give up.

@@ -30,6 +30,12 @@ struct HubCall: Sendable {
     self.marks = marks
   }
 
+  /// The name of the swarm that the request is about.
+  var swarm: String? {
+    if path.count > 2, path[0] == "v1", path[1] == "swarms" { return path[2] }
+    return path == ["mcp"] ? query.first { $0.name == "swarm" }?.value : nil
+  }
+
   /// The error for a request without a response. A GET changes nothing, so its outcome is never unknown.
   func unanswered(_ why: String) -> SwarmError { method == .get ? .unreachable(why) : .outcomeUnknown(why) }
 

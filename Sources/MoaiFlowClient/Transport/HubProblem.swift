@@ -50,6 +50,7 @@ struct HubProblem: Error, Sendable {
     case "unknown_swarm":
       return .engine(.noSuchSwarm((try? SwarmName(HubProblem.quoted(in: detail))) ?? .default))
     case "disk_full": return error(because: detail) { .engine(.full($0)) }
+    case "not_ready" where detail == SwarmError.notCurrent.description: return .notCurrent
     case "busy", "rate_limited", "not_ready": return .busy
     case "shutting_down": return .closed
     case "outcome_unknown": return error(because: detail) { .outcomeUnknown($0) }

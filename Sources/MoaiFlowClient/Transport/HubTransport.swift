@@ -33,17 +33,23 @@ final class HubTransport: Sendable {
   /// For streams, which have only a read timeout, and for requests that are never retried. It does not reuse
   /// connections, because the server may just have closed an idle one.
   private let streams: HTTPClient
+  /// Nil if there is no other hub to fail over to.
+  private let watchdog: HubWatchdog?
+  private let seen: SeenPositions
+  private let lastStaleness = Mutex<Duration?>(nil)
   private let sent = Atomic(0)
   private let received = Atomic(0)
 
   init(bases: [String], token: String?, options: HubClientOptions, folder: (path: String, hub: String)?) {
     self.bases = bases
+    seen = options.positions ?? SeenPositions()
     place = Mutex(Place(url: bases[0], hub: folder?.hub))
     self.folder = folder?.path
     self.token = token
     self.options = options
     requests = HubTransport.client(silence: nil)
     streams = HubTransport.client(silence: options.silence)
+    watchdog = bases.count > 1 ? HubWatchdog(streams) : nil
   }
 
   deinit {
@@ -51,7 +57,7 @@ final class HubTransport: Sendable {
     streams.shutdown { _ in }
   }
 
-  private static func client(silence: Duration?) -> HTTPClient {
+  static func client(silence: Duration?) -> HTTPClient {
     var configuration = HTTPClient.Configuration(
       timeout: .init(connect: .seconds(5), read: silence?.amount), decompression: .disabled)
     configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = connections
@@ -75,6 +81,8 @@ final class HubTransport: Sendable {
   var traffic: HubTraffic {
     HubTraffic(sent: sent.load(ordering: .relaxed), received: received.load(ordering: .relaxed))
   }
+
+  var staleness: Duration? { lastStaleness.withLock { $0 } }
 
   func newID() -> CommandID { .random() }
 
@@ -161,6 +169,7 @@ final class HubTransport: Sendable {
       case .reply(.problem(let problem)) where problem.isPassing:
         failure = problem.error
         (pause, isOwnWord) = (problem.retryAfter, true)
+        if failure == .notCurrent { failover.extend(to: options.patienceDuringElection) }
       case .reply(.problem(var problem)):
         if doubt != nil, problem.isOfThisAttempt { throw problem.error.after(doubt) }
         problem.isOfRepetition = doubt != nil
@@ -200,6 +209,23 @@ final class HubTransport: Sendable {
   }
 
   private func attempt(_ call: HubCall, _ headers: [(String, String)], by client: HTTPClient) async -> Attempt {
+    let hub = base
+    guard let watchdog else { return await exchange(call, headers, with: hub, by: client) }
+    let exchange = Task { await self.exchange(call, headers, with: hub, by: client) }
+    let watch = watchdog.watch(hub) { exchange.cancel() }
+    defer { watch.cancel() }
+    let attempt = await withTaskCancellationHandler {
+      await exchange.value
+    } onCancel: {
+      exchange.cancel()
+    }
+    if case .lost = attempt, exchange.isCancelled, !Task.isCancelled { return .lost("\(hub) stopped responding") }
+    return attempt
+  }
+
+  private func exchange(
+    _ call: HubCall, _ headers: [(String, String)], with base: String, by client: HTTPClient
+  ) async -> Attempt {
     var request = request(call, headers)
     if let body = call.body {
       request.headers.add(name: "Content-Type", value: "application/json")
@@ -212,6 +238,10 @@ final class HubTransport: Sendable {
       let response = try await client.execute(request, timeout: limit)
       let body = try await collect(response.body)
       received.wrappingAdd(body.readableBytes, ordering: .relaxed)
+      note(response.headers.first(name: "Moai-Cursor"), of: call, from: base)
+      let staleness = response.headers.first(name: "Moai-Stale").flatMap { Int64($0) }
+      lastStaleness.withLock { $0 = staleness.map { .milliseconds($0) } }
+      if staleness != nil { options.whenStale?() }
       let reply = HubReply(response.hubHead, body, at: base, call)
       if case .problem(let problem) = reply, problem.code == HubTransport.misdirected {
         return .unreached("another hub listens at \(base)")
@@ -276,19 +306,56 @@ final class HubTransport: Sendable {
     if let hub = place.hub { request.headers.add(name: "Moai-Hub", value: hub) }
     request.method = HTTPMethod(rawValue: call.method.rawValue)
     if let token { request.headers.add(name: "Authorization", value: "Bearer \(token)") }
+    if let cursor = call.swarm.flatMap(seen.cursor) { request.headers.add(name: "Moai-Cursor", value: "\(cursor)") }
+    if options.consistency != .session, call.method == .get {
+      request.headers.add(name: "Moai-Consistency", value: options.consistency.rawValue)
+    }
     for (name, value) in headers { request.headers.add(name: name, value: value) }
     return request
   }
 
+  private func note(_ cursor: String?, of call: HubCall, from hub: String) {
+    if let cursor = cursor.flatMap({ Cursor($0) }), let swarm = call.swarm { seen.note(cursor, in: swarm, from: hub) }
+  }
+
   // MARK: Streams
+
+  /// An open event stream. Its reader must call `close` when it is done.
+  struct Stream {
+    let body: HTTPClientResponse.Body
+    let close: @Sendable () -> Void
+  }
+
+  /// Records an event's ID, if it is a position in a swarm of a cluster.
+  func noteEvent(_ id: String, of call: HubCall) {
+    if call.swarm.flatMap(seen.cursor) != nil { note(id, of: call, from: base) }
+  }
 
   /// Makes one attempt to open an event stream.
   ///
   /// - Throws: `.unreachable` or another transient error if the caller may retry, and otherwise a permanent error.
-  func open(_ call: HubCall, lastEventID: String?) async throws(SwarmError) -> HTTPClientResponse.Body {
+  func open(_ call: HubCall, lastEventID: String?) async throws(SwarmError) -> Stream {
     var headers = [("Accept", "text/event-stream")]
     if let lastEventID { headers.append(("Last-Event-ID", lastEventID)) }
-    return try await open(call, headers, of: "text/event-stream", by: streams)
+    guard let watchdog else {
+      return Stream(body: try await open(call, headers, of: "text/event-stream", by: streams)) {}
+    }
+    // Only shutting down its client interrupts a stream without cancelling its reader.
+    let (client, hub) = (HubTransport.client(silence: options.silence), base)
+    let watch = watchdog.watch(hub) {
+      await self.relocate(from: hub)
+      client.shutdown { _ in }
+    }
+    let close: @Sendable () -> Void = {
+      watch.cancel()
+      client.shutdown { _ in }
+    }
+    do throws(SwarmError) {
+      return Stream(body: try await open(call, headers, of: "text/event-stream", by: client), close: close)
+    } catch {
+      close()
+      throw error
+    }
   }
 
   /// Opens a streaming response of a media type. If the hub is unreachable, the next call goes to the next hub.
@@ -299,6 +366,7 @@ final class HubTransport: Sendable {
     do {
       let response = try await client.execute(request(call, headers), deadline: .distantFuture)
       try await HubTransport.requireOwn(response, of: type, at: base, call)
+      note(response.headers.first(name: "Moai-Cursor"), of: call, from: asked)
       return response.body
     } catch let error as SwarmError {
       if case .unreachable = error { await relocate(from: asked) }

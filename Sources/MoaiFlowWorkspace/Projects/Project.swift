@@ -71,6 +71,14 @@ package struct Project: Equatable, Sendable {
     return HomeFolder.absolutePath(in: "HOME", environment).map { PathName.of(".local/share/moai-flow", in: $0) }
   }
 
+  /// The per-user cache folder of the XDG Base Directory Specification. Nil without a home folder.
+  package static func userCacheFolder(_ environment: [String: String]) -> String? {
+    if let cache = HomeFolder.absolutePath(in: "XDG_CACHE_HOME", environment) {
+      return PathName.of("moai-flow", in: cache)
+    }
+    return HomeFolder.absolutePath(in: "HOME", environment).map { PathName.of(".cache/moai-flow", in: $0) }
+  }
+
   /// Whether a data folder serves all of a user's projects that have none of their own.
   ///
   /// - Parameter dataFolder: an absolute path without symbolic links.

@@ -8,7 +8,13 @@ import Synchronization
 enum HookChannel {
   /// The longest that a session waits for the swarm. Codex stops a session-end hook after 3 seconds.
   private static let timeout = DispatchTimeInterval.milliseconds(2_500)
+  /// How long a hook waits for one of several hubs. It leaves time to ask two others within ``timeout``.
+  static let failoverTimeout = Duration.milliseconds(750)
   private static let hasResponded = Mutex(false)
+  private static let hasTimeout = Atomic(false)
+
+  /// Whether this process is a hook whose time is limited.
+  static var isInUse: Bool { hasTimeout.load(ordering: .relaxed) }
 
   /// Reads the input, and makes the session's folder the start of the project search.
   static func readInput(declared client: ClientKind) throws -> HookInput {
@@ -30,6 +36,7 @@ enum HookChannel {
   ///
   /// - Parameter response: what to print in that case.
   static func startTimeout(response: @escaping @Sendable () -> StateValue?) {
+    hasTimeout.store(true, ordering: .relaxed)
     DispatchQueue.global().asyncAfter(deadline: .now() + timeout) {
       try? respond(response())
       _exit(0)

@@ -1,5 +1,7 @@
+import Foundation
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowWorkspace
 
 /// A swarm as commands use it: in a data folder, or behind a hub.
 protocol SwarmTarget: SwarmConnection {
@@ -43,13 +45,25 @@ extension TargetOptions {
   static var patience: HubClientOptions {
     var options = HubClientOptions()
     options.patience = .seconds(5)
+    options.patienceDuringElection = .seconds(15)
     return options
   }
 
   /// A client for a hub's address, or for the first hub that responds if there are several.
   func client(of url: String, _ options: HubClientOptions = TargetOptions.patience) async throws -> HubClient {
-    try await HubClient(
-      startingAtResponsive: url, token: TargetOptions.value(token, or: "MOAI_FLOW_TOKEN"), options: options)
+    var options = options
+    if let name = TargetOptions.value(nil, or: "MOAI_FLOW_CONSISTENCY") {
+      guard let consistency = ReadConsistency(rawValue: name) else {
+        throw Failure(.usage, "MOAI_FLOW_CONSISTENCY must be session, linearizable or stale, not \(name)")
+      }
+      // A guard that trusted a stale read would allow an edit of a reserved file.
+      options.consistency = consistency == .stale && HookChannel.isInUse ? .session : consistency
+      options.whenStale = { Terminal.note("this result is stale, because the hub cannot confirm that it is current") }
+    }
+    return try await HubClient(
+      startingAtResponsive: url, token: TargetOptions.value(token, or: "MOAI_FLOW_TOKEN"), options: options,
+      cacheFolder: Project.userCacheFolder(ProcessInfo.processInfo.environment),
+      failoverTimeout: HookChannel.isInUse ? HookChannel.failoverTimeout : nil)
   }
 
   /// The hub that is named, or the live one of the data folder, or the folder itself.
