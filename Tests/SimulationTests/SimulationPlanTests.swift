@@ -12,7 +12,7 @@ import Testing
   @Test("every kind of step comes up in some plan")
   func everyKind() {
     var kinds: Set<StepKind> = []
-    for seed in 1...300 { for step in SimulationPlan(seed: UInt64(seed)).steps { kinds.insert(step.kind) } }
+    for seed in 1...300 { for step in SimulationPlan(seed: UInt64(seed), hubs: 2).steps { kinds.insert(step.kind) } }
     #expect(kinds == Set(StepKind.allCases))
   }
 

@@ -21,7 +21,7 @@ package struct SimulationPlan: Sendable {
     self.seed = seed
     self.hubs = hubs
     var random = SplitMix64(seed: seed)
-    let character = RunCharacter(using: &random)
+    let character = RunCharacter(hubs: hubs, using: &random)
     let base = 30 + random.below(random.below(4) == 0 ? 200 : 80)
     // What comes with work comes on top.
     let count = character.hasWork ? base * 3 / 2 : base
@@ -100,6 +100,8 @@ package enum StepKind: Sendable, Hashable, CaseIterable {
   /// Agents put something to the vote, vote, and lie.
   case propose
   case vote
+  /// One of several hubs is cut off from the journal for some seconds.
+  case partition
 }
 
 /// What kind of trouble a run is about: every run has a few kinds, so that each also meets the quiet ones.
@@ -110,7 +112,7 @@ struct RunCharacter {
   private var weights: [(kind: StepKind, weight: Int)]
   private let sum: Int
 
-  init(using random: inout SplitMix64) {
+  init(hubs: Int, using random: inout SplitMix64) {
     longestGap = [2, 20, 100, 400][random.below(4)]
     func maybe(_ weight: Int) -> Int { random.below(3) == 0 ? weight : 0 }
     weights = [
@@ -141,6 +143,7 @@ struct RunCharacter {
     if hasVotes { weights += [(.propose, 16), (.vote, 34)] }
     if hasWork, aside.below(2) == 0 { weights += [(.reserve, 20)] }
     if hasWork, aside.below(2) == 0 { weights += [(.planTasks, 10), (.ask, 12)] }
+    if hubs > 1, aside.below(2) == 0 { weights += [(.partition, 3)] }
     sum = weights.reduce(0) { $0 + $1.weight }
   }
 

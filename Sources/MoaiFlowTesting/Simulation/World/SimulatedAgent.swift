@@ -123,7 +123,7 @@ final class SimulatedAgent: Sendable {
         case .invalid, .futureRevision, .trimmed:
           log.note(mayBeStored ? .unknown : .failed(error), of: id)
           return nil
-        case .busy, .engine: log.note(mayBeStored ? .unknown : .failed(error), of: id)
+        case .busy, .engine, .notCurrent: log.note(mayBeStored ? .unknown : .failed(error), of: id)
         default:
           mayBeStored = true
           log.note(.unknown, of: id)

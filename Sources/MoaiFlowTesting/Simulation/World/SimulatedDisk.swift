@@ -65,6 +65,8 @@ final class SimulatedDisk: Sendable {
   private let store: InMemoryStore
   private let eras = Mutex<[Era]>([])
   private let backup = Mutex<Backup?>(nil)
+  /// For each hub, the number of partitions that separate it from the journal and from the other hubs.
+  private let partitions = Mutex<[Int: Int]>([:])
 
   init(seed: UInt64, largestBatch: Int) {
     faults = Mutex(Faults(random: SplitMix64(seed: seed)))
@@ -79,6 +81,23 @@ final class SimulatedDisk: Sendable {
 
   /// The last entry that was stored.
   var head: Revision { eras.withLock { Revision($0.last?.entries.count ?? 0) } }
+
+  /// The last entry that had been stored at a time of the run.
+  func head(at milliseconds: Int64) -> Revision {
+    eras.withLock { Revision($0.last?.storedAt.count { $0 <= milliseconds } ?? 0) }
+  }
+
+  func isPartitioned(_ party: Int?) -> Bool {
+    party.map { party in partitions.withLock { $0[party] ?? 0 > 0 } } ?? false
+  }
+
+  /// Cuts hubs off while `body` runs. Their calls to the journal are delivered afterwards.
+  func partitioning(_ parties: [Int], during body: () async -> Void) async {
+    partitions.withLock { for party in parties { $0[party, default: 0] += 1 } }
+    await body()
+    partitions.withLock { for party in parties { $0[party, default: 0] -= 1 } }
+    bell.ring()
+  }
 
   /// Opens the disk for a process.
   ///

@@ -37,6 +37,8 @@ final class SimulatedHost: Sendable {
     contents.withLock { contents in contents.swarm.map { ($0, contents.generation) } }
   }
 
+  var isPartitioned: Bool { disk.isPartitioned(party) }
+
   func isRunning(_ generation: Int) -> Bool {
     contents.withLock { $0.swarm != nil && $0.generation == generation }
   }
@@ -59,7 +61,7 @@ final class SimulatedHost: Sendable {
           contents.generation += 1
           contents.isStarting = false
         }
-        if case .status(let status) = try await swarm.answer(.status) { log.note(status) }
+        if let status = try? await swarm.status() { log.note(status) }
         return
       } catch {
         log.note(failedStart: "\(error)")
@@ -111,6 +113,8 @@ final class SimulatedHost: Sendable {
     guard let swarm = running?.swarm else { return await start() }
     do {
       _ = try await swarm.answer(.status)
+    } catch .notCurrent {
+      // It resumes by itself.
     } catch {
       await crash()
       await start()

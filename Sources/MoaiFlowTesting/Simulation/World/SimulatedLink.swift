@@ -84,7 +84,7 @@ final class SimulatedLink: SwarmConnection {
     guard let arrival = request.arrival else { throw await silence() }
     await clock.pass(arrival)
     guard let (swarm, generation) = host.running else { throw await silence() }
-    if let agent { log.note(contact: agent) }
+    if let agent, !host.isPartitioned { log.note(contact: agent) }
     guard await catchUp(swarm) else { throw await silence() }
     let answer: Answer
     do {
@@ -99,7 +99,10 @@ final class SimulatedLink: SwarmConnection {
       throw error
     }
     guard host.isRunning(generation) else { throw await silence() }
-    if hosts.count > 1, let status = try? await swarm.status() { change { $0.seen = status.cursor } }
+    if hosts.count > 1 {
+      let cursor = await swarm.cursor
+      change { $0.seen = cursor }
+    }
     guard let back = fate(isAnswer: true).arrival else { throw await silence() }
     await clock.pass(back)
     return (answer, swarm.epoch)
@@ -108,8 +111,10 @@ final class SimulatedLink: SwarmConnection {
   /// Who goes on at another hub names what it has seen, so that it meets nothing older there (decision 0021).
   private func catchUp(_ swarm: Swarm) async -> Bool {
     guard hosts.count > 1, let seen = conditions.withLock({ $0.seen }), seen.epoch == swarm.epoch else { return true }
-    let freshness = Freshness(atLeast: .cursor(seen), within: .seconds(1), clock: clock)
-    return (try? await swarm.answer(.status, atLeast: freshness)) != nil
+    guard (try? await swarm.catchUp(to: seen.revision)) != nil else { return false }
+    let cursor = await swarm.cursor
+    if cursor.revision < seen.revision { log.violation("§10.3", "a hub at \(cursor) serves a client that saw \(seen)") }
+    return true
   }
 
   private func silence() async -> SwarmError {

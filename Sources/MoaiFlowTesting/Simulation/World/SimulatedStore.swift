@@ -61,6 +61,15 @@ final class SimulatedJournal: Journal {
     if isDead.withLock({ $0 }) { throw .closed }
   }
 
+  /// Holds a call or its response for as long as this hub is cut off.
+  private func crossNetwork() async throws(JournalError) {
+    while disk.isPartitioned(party), !Task.isCancelled {
+      try checkAlive()
+      await disk.bell.wait { isDead.withLock { $0 } || !disk.isPartitioned(party) }
+    }
+    try checkAlive()
+  }
+
   private func dice(_ bound: Int) -> Int {
     disk.faults.withLock { $0.random.below(bound) }
   }
@@ -79,6 +88,7 @@ final class SimulatedJournal: Journal {
     let fault = disk.faults.withLock { $0.appends.isEmpty ? nil : $0.appends.removeFirst() }
     underWay.withLock { $0 = entries }
     await clock.pass(fault == .slow ? 200 + dice(2_000) : dice(4))
+    try? await crossNetwork()
     underWay.withLock { $0 = [] }
     try checkAlive()
     let appended: Appended
@@ -96,7 +106,7 @@ final class SimulatedJournal: Journal {
     case .slow, nil: appended = try await store(entries)
     }
     await clock.pass(dice(3))
-    try checkAlive()
+    try await crossNetwork()
     return appended
   }
 
@@ -105,7 +115,7 @@ final class SimulatedJournal: Journal {
   ) async throws(JournalError) -> [JournalEntry] {
     try checkAlive()
     await clock.pass(dice(2))
-    try checkAlive()
+    try await crossNetwork()
     if takeReadFault() { throw .failed("the simulated disk cannot be read") }
     return try await journal.read(after: revision, entryLimit: entryLimit, byteLimit: byteLimit)
   }
@@ -123,7 +133,7 @@ final class SimulatedJournal: Journal {
       await disk.bell.wait { isDead.withLock { $0 } || disk.head > revision }
     }
     await clock.pass(dice(20))
-    try checkAlive()
+    try await crossNetwork()
   }
 
   var neighbours: (any Neighbours)? {
@@ -134,6 +144,16 @@ final class SimulatedJournal: Journal {
     try checkAlive()
     return try await journal.head()
   }
+
+  func confirmedHead() async throws(JournalError) -> Revision {
+    try await crossNetwork()
+    let head = try await journal.head()
+    await clock.pass(dice(3))
+    try await crossNetwork()
+    return head
+  }
+
+  func linearizableHead() async throws(JournalError) -> Revision { try await confirmedHead() }
 
   func horizon() async throws(JournalError) -> Revision {
     try checkAlive()

@@ -10,10 +10,11 @@ final class SimulatedTalk: Sendable {
 
     func send(_ message: [UInt8]) {
       let (delay, isLost) = disk.faults.withLock { ($0.random.below(50), $0.random.below(10) == 0) }
-      guard !isLost else { return }
+      guard !isLost, !disk.isPartitioned(number) else { return }
       Task {
         await SimulatedClock().pass(delay)
-        for listener in talk.listeners.withLock({ $0 }) where listener.party != number {
+        for listener in talk.listeners.withLock({ $0 })
+        where listener.party != number && !disk.isPartitioned(listener.party) {
           listener.stream.yield(message)
         }
       }

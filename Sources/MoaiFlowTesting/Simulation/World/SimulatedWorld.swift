@@ -36,6 +36,7 @@ final class SimulatedWorld: Sendable {
     options.resumesLeases = random.below(2) == 0
     options.signatureVerifier = SimulatedSignatures()
     options.clock = SimulatedClock()
+    options.stalenessLimit = .milliseconds(SimulatedWorld.stalenessLimit)
     // The dice for that are thrown aside, so that the others stay the runs that they were.
     var aside = random
     if aside.below(3) == 0 { options.tableLimits = .simulated(&aside) }
@@ -184,6 +185,7 @@ final class SimulatedWorld: Sendable {
     case .vote:
       if dice.below(3) == 0 { try? await host(&dice).running?.swarm.tickIfDue(now: disk.time.now) }
       await voters[dice.below(voters.count)].vote(dice)
+    case .partition: await partition(&dice)
     case .backUp: await attempt { try await self.disk.backUp() }
     case .restoreBackup: await restoreBackup(dice)
     }
@@ -250,6 +252,7 @@ final class SimulatedWorld: Sendable {
     disk.forgetFaults()
     for host in hosts { await host.restartIfStopped() }
     for agent in agents { await coordinator.unregister(agent.name) }
+    await holdLeaseThroughOutage()
     // A hub looks every second whether an append of unknown outcome came in.
     for host in hosts { try? await host.running?.swarm.tickIfDue(now: disk.time.now) }
     // Late answers to full syncs are writes too.
