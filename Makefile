@@ -180,7 +180,8 @@ cluster: setup ## cut hubs off from servers of NATS, fill their disks, kill them
 	@Tools/build --product moai-flow
 	@$(PYTHON_TESTS) Tests/Clients/test_cluster_faults.py Tests/Clients/test_cluster_servers.py \
 	  Tests/Clients/test_cluster_storage.py Tests/Clients/test_cluster_clients.py Tests/Clients/test_cluster_growth.py \
-	  Tests/Clients/test_cluster_newcomer.py Tests/Clients/test_cluster_partition.py
+	  Tests/Clients/test_cluster_newcomer.py Tests/Clients/test_cluster_partition.py \
+	  Tests/Clients/test_cluster_consistency.py Tests/Clients/test_cluster_guide.py
 
 .PHONY: fuzz
 fuzz: setup ## make up inputs for every decoder, FUZZ_SECONDS each; or for TARGET=name
