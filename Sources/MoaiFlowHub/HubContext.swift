@@ -35,20 +35,28 @@ final class HubContext: Sendable {
   /// When somebody last asked for something, in milliseconds since 1970.
   private let askedAt = Atomic<Int64>(0)
 
-  init(
+  convenience init(
     configuration: HubConfiguration, store: any JournalStore, logger: Logger
   ) throws(HubConfigurationError) {
-    access = try AccessControl(configuration, logger: logger)
+    self.init(configuration, store, try AccessControl(configuration, logger: logger), logger)
+  }
+
+  // This initializer must not throw. Swift 6.3's optimizer crashes on the code that would destroy the atomics.
+  private init(_ configuration: HubConfiguration, _ store: any JournalStore, _ access: AccessControl, _ logger: Logger)
+  {
+    self.access = access
     mcpSessions = MCPSessions(hub: id)
     self.configuration = configuration
     self.logger = logger
     swarms = HubSwarms(store: store, configuration, logger: logger)
-    sharedTokens = (store as? any SharedNotes).flatMap { notes in
-      configuration.tokens.map { SharedTokens($0, notes) }
-    }
-    sharedSettings = (store as? any SharedNotes).map { SharedSettings($0, configuration, logger: logger) }
-    contact = (store as? any SharedNotes).map {
-      ClusterContact($0, limit: configuration.stalenessLimit, logger: logger)
+    if let notes = store as? any SharedNotes {
+      sharedTokens = configuration.tokens.map { SharedTokens($0, notes) }
+      sharedSettings = SharedSettings(notes, configuration, logger: logger)
+      contact = ClusterContact(notes, limit: configuration.stalenessLimit, logger: logger)
+    } else {
+      sharedTokens = nil
+      sharedSettings = nil
+      contact = nil
     }
     bodies = BodyBudget(limit: max(configuration.bufferedBodyBytes, configuration.bodyBytes))
     streams = StreamRegistry(limit: configuration.streams)

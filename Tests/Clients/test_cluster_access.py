@@ -68,7 +68,7 @@ class ClusterAccess(unittest.TestCase):
                 os.environ.pop(name, None)
             file = str(self.folder / "hub.creds")
             self.assertEqual(self.durability(servers.url, MOAI_FLOW_NATS_CREDENTIALS=file), "fsync")
-            for name, reason in (("other.creds", "refuses MOAI_FLOW_NATS_CREDENTIALS"), ("none.creds", "none.creds")):
+            for name, reason in (("other.creds", "rejected MOAI_FLOW_NATS_CREDENTIALS"), ("none.creds", "none.creds")):
                 with self.subTest(name):
                     self.assertIn(
                         reason, self.refusal(servers.url, MOAI_FLOW_NATS_CREDENTIALS=str(self.folder / name)))
@@ -107,7 +107,7 @@ class ClusterAccess(unittest.TestCase):
         self.set_password(servers, "other", 0, 1)
         eventually(lambda: "MOAI_FLOW_NATS_PASSWORD" in hub.log)
         refusal = self.refusal(servers.url, **ENVIRONMENT)
-        self.assertIn("refuses MOAI_FLOW_NATS_USER and MOAI_FLOW_NATS_PASSWORD", refusal)
+        self.assertIn("rejected MOAI_FLOW_NATS_USER and MOAI_FLOW_NATS_PASSWORD", refusal)
         self.set_password(servers, "secret", 0, 1, 2)
         ann.state.increment("n")
         self.assertEqual(ann.state.read("n").value, 6)

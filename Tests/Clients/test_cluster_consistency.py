@@ -169,6 +169,11 @@ class CutOffHub(Cluster):
         ann.swarm.hub.patience = 30
         self.assertEqual(ann.state.value("deploy"), "forbidden")
 
+    def test_a_position_that_the_log_does_not_have_is_no_lockout(self):
+        cursor = self.ann.swarm.status()["epoch"] + "-999999"
+        status, headers, body = get(self.far, "/v1/swarms/default/state/deploy", {"Moai-Cursor": cursor})
+        self.assertEqual((status, body["value"], headers["Moai-Cursor"]), (200, "allowed", body["cursor"]))
+
     def test_a_command_reads_what_an_earlier_command_wrote(self):
         hubs = [self.near, self.far]
         self.assertEqual(self.command(hubs, "state", "get", "deploy").returncode, 0)

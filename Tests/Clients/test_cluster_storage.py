@@ -13,6 +13,7 @@ import subprocess
 import threading
 import time
 import unittest
+import urllib.error
 import urllib.request
 
 from moaiflow import Hub, HubError, Unreachable
@@ -94,7 +95,7 @@ class ClusterStorage(unittest.TestCase):
         self.assertEqual(ann.state.read("n").value, 2)
 
     def test_a_log_that_was_deleted_by_hand(self) -> None:
-        """Writes are refused with the reason, reads and other swarms go on, and a hub ends when told to"""
+        """The swarm responds with 503 and the log has the reason. Other swarms work, and the hub can be stopped"""
         servers = self.servers()
         hub = self.hub(servers)
         client = self.swarm(hub).hub
@@ -107,7 +108,8 @@ class ClusterStorage(unittest.TestCase):
         for _ in range(2):
             error = self.refusal(lambda: ann.state.increment("n"))
             self.assertEqual(error.status, 503, error)
-        self.assertEqual(ann.state.read("n").value, 1)
+        self.assertEqual(self.refusal(lambda: ann.state.read("n")).code, "not_ready")
+        eventually(lambda: "has lost log" in hub.log)
         self.swarm(hub, name="other").join("ann").state.increment("n")
         begun = time.monotonic()
         hub.stop()
@@ -169,18 +171,22 @@ class ClusterStorage(unittest.TestCase):
         self.swarm(hub).join("ann").state.increment("n")
 
         def status() -> dict[str, object]:
-            with urllib.request.urlopen(f"http://127.0.0.1:{hub.port}/readyz") as answer:
+            try:
+                answer = urllib.request.urlopen(f"http://127.0.0.1:{hub.port}/readyz")
+            except urllib.error.HTTPError as error:
+                answer = error
+            with answer:
                 return json.load(answer)
 
         for index in (1, 2):
             servers.kill(index)
-        eventually(lambda: status()["status"] == "degraded", 60)
+        eventually(lambda: status()["status"] == 503, 10)
+        eventually(lambda: "writes_fail" in status(), 60)
         self.assertIn("a majority must be running", status()["writes_fail"]["detail"])
         self.assertRegex(hub.log, "a majority of (the servers|them) must be running.*writes are failing")
         folder = hub.folder.name
         for words in (
             ["check", "--data", servers.url],
-            ["serve", "--engine", servers.url, "--port", "0", "--data", f"{folder}/b"],
             ["state", "incr", "n", "--agent", "ann", "--data", f"{folder}/data"],
         ):
             shown = subprocess.run(

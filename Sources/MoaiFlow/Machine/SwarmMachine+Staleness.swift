@@ -7,6 +7,8 @@ struct LogContact: Sendable {
   var confirmedAt = LogContact.never
   /// True from the moment that the process stops serving until the next confirmation.
   var isCutOff = false
+  /// Whether the cause of the current outage has been reported.
+  var hasReportedCause = false
   /// True after an outage until leases have been extended, or another hub has reported that it kept serving.
   var owesResumption = false
 }
@@ -30,7 +32,7 @@ extension SwarmMachine {
     if contact.confirmedAt != LogContact.never, overdue > Entry.delayLimit { contact.owesResumption = true }
     contact.confirmedAt = max(contact.confirmedAt, began)
     guard contact.isCutOff, !isStale else { return }
-    contact.isCutOff = false
+    (contact.isCutOff, contact.hasReportedCause) = (false, false)
     // Heartbeats were rejected meanwhile.
     health.restart(at: instant.monotonic)
   }

@@ -26,7 +26,7 @@ extension Swarm {
 
   /// Waits until the state includes a revision that a client has seen at another hub.
   ///
-  /// - Throws: `.notCurrent` if that takes longer than replication should.
+  /// - Throws: `.notCurrent` if the revision does not arrive, and the journal cannot be reached.
   package func catchUp(to revision: Revision) async throws(SwarmError) {
     try requireCurrent()
     guard revision > machine.core.revision else { return }
@@ -34,7 +34,8 @@ extension Swarm {
     do throws(SwarmError) {
       try await drive(operation, waiting: Swarm.replicationTimeout, clock: options.clock)
     } catch .notReached {
-      throw .notCurrent
+      // If the servers have lost acknowledged writes, the revision may never come. Failing would lock the client out.
+      try await catchUp(isLinearizable: true)
     }
   }
 
@@ -109,7 +110,11 @@ extension Swarm {
       for task in following { task.cancel() }
       return nil
     } catch {
-      return await stops(after: error) ? nil : Swarm.retryPause
+      if await stops(after: error) { return nil }
+      if step({ $0.isStale && !exchange(&$0.contact.hasReportedCause, with: true) }) {
+        options.stalenessWatcher?(name, error)
+      }
+      return Swarm.retryPause
     }
     return max(1, interval - step { $0.staleness })
   }

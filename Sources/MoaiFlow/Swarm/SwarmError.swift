@@ -53,7 +53,7 @@ extension SwarmError: CustomStringConvertible {
     case .engine(let error): error.description
     case .closed: "the swarm is closed"
     case .notCurrent:
-      "the hub cannot confirm that its state is current; check that it can reach a majority of the NATS servers"
+      "the hub cannot confirm that it is current; a majority of the servers must be running, and its log has the cause"
     case .denied(let why), .unreachable(let why): why
     case .quorumNotReached(let report):
       "quorum not reached: \(report.responders.count) of \(report.asked) answered, \(report.quorum) needed"

@@ -50,6 +50,8 @@ public struct SwarmOptions: Sendable {
   /// How long a swarm that shares its journal keeps serving without confirmation that it is current (rule §10.2). After
   /// that, calls throw ``SwarmError/notCurrent``. With nil, the swarm serves its last state indefinitely.
   public var stalenessLimit: Duration?
+  /// Called once per outage with the reason why a stale swarm cannot confirm its head.
+  package var stalenessWatcher: (@Sendable (SwarmName, JournalError) -> Void)?
   /// Where the history index is kept. Nil uses the journal's store, if that has one.
   package var historyIndexes: (any HistoryIndexStore)?
   /// The swarm's own indexer, which ``Swarm/open(_:in:createIfMissing:options:)`` sets.

@@ -64,6 +64,9 @@ actor HubSwarms {
     // Whoever opens a hub's swarm ends the time in which nobody could renew a lease.
     options.resumesLeases = true
     options.stalenessLimit = configuration.stalenessLimit
+    options.stalenessWatcher = { name, error in
+      logger.warning("a swarm is unavailable", metadata: ["swarm": "\(name)", "error": "\(error)"])
+    }
     options.historyIndexes = configuration.historyIndexes
     options.signatureVerifier = Ed25519Verifier()
     // Of a hub's 64 clients a hundredth waits a third longer with four times as many entries. While somebody loads many keys, others wait as
