@@ -22,6 +22,8 @@ import Testing
 
   @Test(
     "a path with an empty or extra segment matches nothing",
-    arguments: ["", "*", "//", "/healthz/", "/v1/swarms//tasks", "/v1/swarms/s/tasks/", String(repeating: "/a", count: 999)])
+    arguments: [
+      "", "*", "//", "/healthz/", "/v1/swarms//tasks", "/v1/swarms/s/tasks/", String(repeating: "/a", count: 999),
+    ])
   func noMatch(path: String) { #expect(RouteTable.hub.match(path) == nil) }
 }

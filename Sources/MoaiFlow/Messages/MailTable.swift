@@ -111,7 +111,8 @@ struct MailTable: Sendable {
     return plan
   }
 
-  private mutating func hasRoom(_ agent: AgentID, for new: (count: Int, bytes: Int), limit: Int, at time: Int64) -> Bool {
+  private mutating func hasRoom(_ agent: AgentID, for new: (count: Int, bytes: Int), limit: Int, at time: Int64) -> Bool
+  {
     settle(agent, at: time)
     let box = boxes[agent]
     return (box?.openCount ?? 0) + new.count <= limit

@@ -15,7 +15,9 @@ import Testing
       try await base.send(deltas, as: author, via: via)
     }
 
-    func answer(_ query: Query) async throws(SwarmError) -> Answer { try await base.answer(dropsOperations ? .status : query) }
+    func answer(_ query: Query) async throws(SwarmError) -> Answer {
+      try await base.answer(dropsOperations ? .status : query)
+    }
 
     func answer(_ query: Query, atLeast freshness: Freshness) async throws(SwarmError) -> Answer {
       try await base.answer(query, atLeast: freshness)
@@ -27,7 +29,9 @@ import Testing
       try await base.rewind(request, as: author, via: via, id: id, dryRun: dryRun)
     }
 
-    func follow(since: ChangesStart, matching filter: KeyFilter) -> ChangeFeed { base.follow(since: since, matching: filter) }
+    func follow(since: ChangesStart, matching filter: KeyFilter) -> ChangeFeed {
+      base.follow(since: since, matching: filter)
+    }
   }
 
   @Test("a connection that only forwards the older calls supports every subsystem")
