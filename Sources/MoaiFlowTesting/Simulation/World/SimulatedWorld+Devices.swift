@@ -104,6 +104,8 @@ extension SimulatedWorld {
     for device in devices { known.formUnion(await device.replica?.abandonedIDs ?? []) }
     for _ in 0..<6 {
       do {
+        // A hub that lags behind would not list the newest replicas.
+        for host in hosts where hosts.count > 1 { try await host.running?.swarm.catchUpWithJournal() }
         for status in try await agents[0].link.replicas() where !status.isClosed && !known.contains(status.replica) {
           try await agents[0].link.closeReplica(status.replica)
         }
