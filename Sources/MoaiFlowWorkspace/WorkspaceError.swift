@@ -20,7 +20,7 @@ package struct WorkspaceError: Error, CustomStringConvertible {
   }
 
   /// Appends the text of a system error number to `message`.
-  init(_ message: String, code: Int32) {
+  package init(_ message: String, code: Int32) {
     self.init(.system, "\(message): \(String(cString: strerror(code)))")
   }
 }

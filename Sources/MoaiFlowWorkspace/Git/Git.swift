@@ -3,8 +3,30 @@ import MoaiFlow
 
 /// Runs the `git` program in a folder.
 package struct Git: Sendable {
-  private let folder: String
-  private let environment: [String: String]
+  /// The exit status and the output of a command.
+  package struct Output: Sendable {
+    package let status: Int32
+    package let bytes: [UInt8]
+    /// Standard error. Empty unless ``Git/scratchFolder`` is set.
+    package let errors: String
+
+    /// Standard output without its final line feed.
+    package var text: String {
+      String(decoding: bytes.last == UInt8(ascii: "\n") ? bytes.dropLast() : bytes[...], as: UTF8.self)
+    }
+
+    /// The fields of NUL-separated output.
+    package var fields: [String] { bytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) } }
+  }
+
+  package var folder: String
+  package var environment: [String: String]
+  /// `name=value` settings that override the repository's configuration.
+  package var settings: [String] = []
+  /// A folder for temporary files. With it, errors include git's message and input may have any length.
+  package var scratchFolder: String?
+  /// A locked file that git keeps open. Git then also runs in its own session, so that Ctrl-C cannot interrupt an update.
+  package var lockDescriptor: CInt?
   private let timeout: Duration
 
   package init(
@@ -20,17 +42,40 @@ package struct Git: Sendable {
   ///
   /// - Throws: if git is missing, fails or times out.
   @discardableResult
-  package func run(_ arguments: [String]) throws(WorkspaceError) -> String {
+  package func run(_ arguments: [String], input: [UInt8] = []) throws(WorkspaceError) -> String {
+    try output(arguments, input: input).text
+  }
+
+  /// - Parameter statuses: the exit statuses that are not errors.
+  package func output(
+    _ arguments: [String], input: [UInt8] = [], allowing statuses: ClosedRange<Int32> = 0...0
+  ) throws(WorkspaceError) -> Output {
     var options = ChildProcess.Options()
     options.environment = environment
     // Reading the status must not take the index lock from an agent's own git command.
     options.environment["GIT_OPTIONAL_LOCKS"] = "0"
     options.environment["PATH"] = environment["PATH"] ?? "/usr/bin:/bin"
-    let (status, output) = try ChildProcess.run(["git", "-C", folder] + arguments, options, timeout: timeout)
-    guard status == 0 else {
-      throw WorkspaceError(.system, "'git \(arguments.joined(separator: " "))' failed in \(folder) (status \(status))")
+    (options.inheritedDescriptor, options.isDetached) = (lockDescriptor, lockDescriptor != nil)
+    let scratch = scratchFolder.map { PathName.of("git-\(UInt64.random(in: 0...UInt64.max))", in: $0) }
+    defer { if let scratch { for suffix in [".in", ".err"] { unlink(scratch + suffix) } } }
+    if let scratch { options.errors = .appended(toFile: scratch + ".err") }
+    if let scratch, input.count > ChildProcess.inputLimit {
+      SmallFile.replace(scratch + ".in", with: input)
+      options.inputFile = scratch + ".in"
+    } else {
+      options.input = input
     }
-    return String(decoding: output.last == UInt8(ascii: "\n") ? output.dropLast() : output[...], as: UTF8.self)
+    let command = ["git", "-C", folder] + settings.flatMap { ["-c", $0] } + arguments
+    let (status, bytes) = try ChildProcess.run(command, options, timeout: timeout)
+    let errors = (scratch.flatMap { SmallFile.text($0 + ".err") } ?? "").trimmingCharacters(in: .whitespacesAndNewlines)
+    guard statuses.contains(status) else {
+      let message =
+        errors.isEmpty
+        ? "'git \(arguments.joined(separator: " "))' failed in \(folder) (status \(status))"
+        : "'git \(arguments.first ?? "")' failed: \(errors.suffix(1_000))"
+      throw WorkspaceError(.system, message)
+    }
+    return Output(status: status, bytes: bytes, errors: errors)
   }
 
   /// Runs a command that prints NUL-separated paths relative to the top of the working tree, and makes them absolute.

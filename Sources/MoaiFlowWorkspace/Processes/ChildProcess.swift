@@ -3,7 +3,7 @@ import Synchronization
 
 /// A program that this process started.
 ///
-/// The child gets default signal handling and no file descriptors other than its three standard streams, so it cannot
+/// The child gets default signal handling and no file descriptors other than those in its options, so it cannot
 /// keep the parent's locks or sockets open. Releasing a `ChildProcess` does not stop the child.
 ///
 /// swift-subprocess is not used because it ties a child to a closure, and a hub must outlive the process that starts it.
@@ -11,7 +11,8 @@ package final class ChildProcess: Sendable {
   package enum Output: Sendable {
     case discarded
     case inherited
-    /// Readable with ``readLine(timeout:)`` and ``readToEnd(timeout:)``. Standard output only.
+    /// Readable with ``readLine(timeout:)`` and ``readToEnd(timeout:)``. Standard error can be captured only together
+    /// with standard output, in the same pipe.
     case captured
     case appended(toFile: String)
   }
@@ -21,6 +22,10 @@ package final class ChildProcess: Sendable {
     package var environment = ProcessInfo.processInfo.environment
     /// The child's standard input, at most ``inputLimit`` bytes.
     package var input: [UInt8] = []
+    /// A file to use as standard input instead of ``input``.
+    package var inputFile: String?
+    /// A descriptor that the child receives as number 3. Pass a locked file to keep it locked until the child exits.
+    package var inheritedDescriptor: CInt?
     package var output = Output.discarded
     package var errors = Output.discarded
     /// Starts the child in a new session, so that signals to the parent's terminal or process group do not reach it.
@@ -37,6 +42,9 @@ package final class ChildProcess: Sendable {
   /// The most output that is captured, in bytes.
   package static let outputLimit = 256 << 20
 
+  /// A new pipe is inheritable for a moment, so only one thread at a time may start a child.
+  private static let spawning = Mutex(())
+
   package let id: Int32
   private let name: String
   private let outputPipe: CInt?
@@ -50,17 +58,18 @@ package final class ChildProcess: Sendable {
     guard options.input.count <= ChildProcess.inputLimit else {
       throw WorkspaceError(.usage, "cannot run \(name): its input exceeds \(ChildProcess.inputLimit) bytes")
     }
-    var streams = ChildStreams()
-    defer { streams.closeChildEnds() }
-    try streams.open(options, for: name)
-    do {
-      id = try streams.spawn(program, command, options)
-    } catch {
-      if let pipe = streams.capturedOutput { close(pipe) }
-      throw error
+    (id, outputPipe) = try ChildProcess.spawning.withLock { _ throws(WorkspaceError) in
+      var streams = ChildStreams()
+      defer { streams.closeChildEnds() }
+      do throws(WorkspaceError) {
+        try streams.open(options, for: name)
+        return (try streams.spawn(program, command, options), streams.capturedOutput)
+      } catch {
+        if let pipe = streams.capturedOutput { close(pipe) }
+        throw error
+      }
     }
     self.name = name
-    outputPipe = streams.capturedOutput
   }
 
   deinit {
@@ -154,6 +163,15 @@ package final class ChildProcess: Sendable {
       output += part
     }
     throw WorkspaceError(.system, "\(name) printed more than \(ChildProcess.outputLimit >> 20) MB")
+  }
+
+  /// The output that arrives within `timeout`, which may be none. Nil at the end of the output.
+  package func readAvailable(waiting timeout: Duration) -> [UInt8]? {
+    guard let outputPipe else { return nil }
+    var request = pollfd(fd: outputPipe, events: Int16(POLLIN), revents: 0)
+    guard poll(&request, 1, Int32(timeout / .milliseconds(1))) > 0 else { return [] }
+    guard let part = try? read(upTo: 64 << 10, until: .now + .seconds(1)) else { return [] }
+    return part.isEmpty ? nil : part
   }
 
   /// Returns no bytes at the end of the output.

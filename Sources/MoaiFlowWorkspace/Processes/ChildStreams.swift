@@ -15,21 +15,36 @@ struct ChildStreams {
   private(set) var capturedOutput: CInt?
 
   mutating func open(_ options: ChildProcess.Options, for name: String) throws(WorkspaceError) {
+    try openInput(options, for: name)
+    try open(options.output, as: STDOUT_FILENO, for: name)
+    try open(options.errors, as: STDERR_FILENO, for: name)
+  }
+
+  private mutating func openInput(_ options: ChildProcess.Options, for name: String) throws(WorkspaceError) {
+    if let path = options.inputFile {
+      let descriptor = Foundation.open(path, O_RDONLY | O_CLOEXEC)
+      guard descriptor >= 0 else { throw WorkspaceError("cannot read \(path)", code: errno) }
+      childEnds[STDIN_FILENO] = descriptor
+      return
+    }
     let input = try ChildStreams.makePipe(for: name)
     childEnds[STDIN_FILENO] = input.read
     let written = write(input.write, options.input, options.input.count)
     close(input.write)
     guard written == options.input.count else { throw WorkspaceError("cannot pass input to \(name)", code: errno) }
-    try open(options.errors, as: STDERR_FILENO, for: name)
-    try open(options.output, as: STDOUT_FILENO, for: name)
   }
 
   private mutating func open(_ output: ChildProcess.Output, as number: CInt, for name: String) throws(WorkspaceError) {
     let path: String
     switch output {
     case .inherited: return
+    case .captured where number == STDERR_FILENO:
+      guard capturedOutput != nil, let pipe = childEnds[STDOUT_FILENO] else {
+        preconditionFailure("standard error can be captured only together with standard output")
+      }
+      childEnds[number] = fcntl(pipe, F_DUPFD_CLOEXEC, 3)
+      return
     case .captured:
-      precondition(number == STDOUT_FILENO, "only standard output can be captured")
       let pipe = try ChildStreams.makePipe(for: name)
       (capturedOutput, childEnds[number]) = (pipe.read, pipe.write)
       return
@@ -59,6 +74,7 @@ struct ChildStreams {
     }
     for (number, descriptor) in childEnds { posix_spawn_file_actions_adddup2(&actions, descriptor, number) }
     for descriptor in ChildStreams.inheritableDescriptors() { posix_spawn_file_actions_addclose(&actions, descriptor) }
+    if let descriptor = options.inheritedDescriptor { posix_spawn_file_actions_adddup2(&actions, descriptor, 3) }
 
     var (none, all) = (sigset_t(), sigset_t())
     sigemptyset(&none)
