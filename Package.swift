@@ -104,11 +104,15 @@ let package = Package(
       name: "MoaiFlowWorkspace",
       dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowSetup", .product(name: "Crypto", package: "swift-crypto")],
       swiftSettings: features),
+    .target(name: "CProcessControl"),
+    .target(
+      name: "MoaiFlowRunner", dependencies: ["CProcessControl", "MoaiCRDT", "MoaiFlow", "MoaiFlowWorkspace"],
+      swiftSettings: features),
     .executableTarget(
       name: "moai-flow",
       dependencies: [
-        "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowNATS", "MoaiFlowSetup", "MoaiFlowSQLite",
-        "MoaiFlowWorkspace", .product(name: "ArgumentParser", package: "swift-argument-parser"),
+        "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowNATS", "MoaiFlowRunner", "MoaiFlowSetup",
+        "MoaiFlowSQLite", "MoaiFlowWorkspace", .product(name: "ArgumentParser", package: "swift-argument-parser"),
         .product(name: "CoreMetrics", package: "swift-metrics"),
         .product(name: "Logging", package: "swift-log"),
       ],
@@ -131,7 +135,8 @@ let package = Package(
     .target(
       name: "FuzzTargets",
       dependencies: [
-        "MoaiCRDT", "MoaiFlow", "MoaiFlowCluster", "MoaiFlowHTTPParser", "MoaiFlowSetup", "MoaiFlowWorkspace",
+        "MoaiCRDT", "MoaiFlow", "MoaiFlowCluster", "MoaiFlowHTTPParser", "MoaiFlowRunner", "MoaiFlowSetup",
+        "MoaiFlowWorkspace",
         .product(name: "HTTPTypes", package: "swift-http-types"), .product(name: "NIOCore", package: "swift-nio"),
         .product(name: "NIOEmbedded", package: "swift-nio"), .product(name: "NIOHTTP1", package: "swift-nio"),
       ],
@@ -157,6 +162,9 @@ let package = Package(
       swiftSettings: features),
     .testTarget(
       name: "MoaiFlowWorkspaceTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting", "MoaiFlowWorkspace"],
+      swiftSettings: features),
+    .testTarget(
+      name: "MoaiFlowRunnerTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowRunner", "MoaiFlowTesting"],
       swiftSettings: features),
     .testTarget(
       name: "DocumentationTests",

@@ -1,0 +1,4 @@
+/// Thrown by a step that ends its attempt early.
+struct AttemptAborted: Error {
+  let outcome: AttemptOutcome
+}

@@ -1,0 +1,84 @@
+import Foundation
+import MoaiFlow
+import MoaiFlowWorkspace
+
+/// The checkout in which an agent works.
+///
+/// While the folder may contain unsaved work, the slot has a ``WorkRecord``. A reset is refused until the record is closed.
+struct WorkFolder: Sendable {
+  let checkout: Checkout
+  let slot: Slot
+  let project: RunnerProject
+
+  init(in slot: Slot, of project: RunnerProject) {
+    (checkout, self.slot, self.project) = (Checkout(named: "work", in: slot, of: project), slot, project)
+  }
+
+  private var recordFile: String { slot.path("attempt") }
+  var record: WorkRecord? { SmallFile.read(recordFile, limit: ChildProcess.outputLimit).flatMap(WorkRecord.init) }
+
+  /// Prepares the folder for a new attempt that starts at `record.base`.
+  func open(_ record: WorkRecord, with commands: CommandRunner) throws {
+    precondition(self.record == nil, "the folder has unsaved work")
+    try checkout.reset(to: record.base, head: record.base, deleting: .unignored)
+    if let failure = try checkout.setUp(record.base, with: commands) {
+      throw AttemptAborted(outcome: .halted(failure.text(about: "the agent")))
+    }
+    var record = record
+    (record.copiedPaths, record.secrets) = (Set(project.copied.paths), project.copied.secrets)
+    if project.settings.setup != nil { record.setupOutput = Set(try checkout.untrackedFiles()) }
+    record.ignored = Set(try checkout.untrackedFiles(["--ignored", "--directory"]))
+    try PrivateFiles.write([], to: slot.path("started"))
+    record.startTime = PrivateFiles.status(of: slot.path("started"))?.changeTime ?? 0
+    try PrivateFiles.write(record.bytes, to: recordFile)
+  }
+
+  /// Replaces the saved work with its merge. The agent sees its changes as staged, and conflicts as unmerged.
+  func update(to merge: Merge) throws {
+    guard var record else { throw WorkspaceError(.system, "\(recordFile) was deleted") }
+    try checkout.reset(to: merge.tree, head: merge.tip, deleting: .nothing)
+    record.base = merge.tip
+    try PrivateFiles.write(record.bytes, to: recordFile)
+    guard !merge.conflicts.isEmpty else { return }
+    let removals = merge.conflicts.map { "0 \(String(repeating: "0", count: merge.tip.count))\t\($0)" }
+    try checkout.innerGit.run(
+      ["update-index", "-z", "--index-info"], input: (removals + merge.conflictEntries).nulSeparated)
+  }
+
+  /// Stores the folder under the record's ref.
+  ///
+  /// - Parameter merge: the merge whose conflicts the agent was asked to resolve.
+  /// - Throws: ``AttemptAborted`` if git cannot store the work. The folder has then been moved to a safe place.
+  func save(note: String, resolving merge: Merge? = nil) throws -> Work? {
+    guard PrivateFiles.status(of: recordFile) != nil else { return nil }
+    let record = record
+    do {
+      guard let record else { throw WorkspaceError(.system, "\(recordFile) is damaged") }
+      let snapshot = WorkSnapshot(folder: self, record: record)
+      let tree = try snapshot.writeTree()
+      let commit = try snapshot.store(tree, note: note)
+      return Work(commit: commit, unresolved: try merge.map { try unresolvedFiles(of: $0, in: tree) } ?? [])
+    } catch {
+      let kept = try project.slots.keep(checkout.folder, as: record?.attempt ?? "slot-\(slot.number)")
+      close()
+      throw AttemptAborted(
+        outcome: .failed("cannot store the work in git (\(error)); it is in \(kept)", mayRetry: false))
+    }
+  }
+
+  /// Declares that the folder has no unsaved work.
+  func close() { unlink(recordFile) }
+
+  /// Conflicts without markers, such as in binary files, count as resolved once the agent changes or stages the file.
+  private func unresolvedFiles(of merge: Merge, in tree: ObjectID) throws(WorkspaceError) -> [String] {
+    guard !merge.conflicts.isEmpty else { return [] }
+    let changed = Set(try checkout.git.output(["diff-tree", "-r", "-z", "--name-only", merge.tree, tree]).fields)
+    let entries = (try? checkout.innerGit.output(["ls-files", "-z", "--unmerged"]).fields) ?? merge.conflictEntries
+    let unmerged = Set(entries.map(\.afterTab))
+    return merge.conflicts.filter { path in
+      let lines = SmallFile.read(PathName.of(path, in: checkout.folder))?.split(separator: UInt8(ascii: "\n")) ?? []
+      return lines.contains(where: CandidateBuilder.isConflictMarker)
+        || !changed.contains(path) && unmerged.contains(path)
+    }
+  }
+}

@@ -1,0 +1,91 @@
+import MoaiCRDT
+import MoaiFlow
+
+/// The text on an agent's standard input. Every round repeats the task, because the command may keep no state.
+struct AgentPrompt: Sendable {
+  let task: TaskStatus
+  let dependencies: [TaskStatus]
+  /// The saved work of the task's previous attempt.
+  let earlierWork: ObjectID?
+  let check: String
+
+  /// - Parameter landedTitles: the titles of the commits that caused a conflict.
+  func text(feedback: Feedback?, landedTitles: [String]) -> String {
+    let sections =
+      [description] + dependencies.map(AgentPrompt.result) + [history, instructions]
+      + [feedback.map { AgentPrompt.text(of: $0, landedTitles: landedTitles) }]
+    return sections.compactMap(\.self).joined(separator: "\n\n") + "\n"
+  }
+
+  private var description: String {
+    let specification = task.record.specification
+    var parts = ["# Task: \(specification.label)"]
+    let details = specification.payload.stringValue ?? JSONWriter.text(specification.payload, style: .spaced)
+    if details != specification.label, !specification.payload.isNull { parts.append(details) }
+    if !specification.files.isEmpty {
+      parts.append("Files: " + specification.files.map(\.description).joined(separator: ", "))
+    }
+    return parts.joined(separator: "\n\n")
+  }
+
+  private static func result(of dependency: TaskStatus) -> String {
+    let result = dependency.record.result.map { $0.stringValue ?? JSONWriter.text($0, style: .spaced) } ?? "none"
+    let excerpt = String(decoding: result.utf8.prefix(RunnerLimits.promptExcerpt), as: UTF8.self)
+    return "## Completed dependency: \(dependency.record.specification.label)\n\nResult: \(excerpt)"
+  }
+
+  private var history: String? {
+    let parts = [
+      task.record.failures.last.map { "An earlier attempt failed: \($0.reason.string)" },
+      earlierWork.map { "The work of an earlier attempt is saved. To see it, run: git diff \($0)^ \($0)" },
+    ].compactMap(\.self)
+    return parts.isEmpty ? nil : (["## Earlier attempts"] + parts).joined(separator: "\n\n")
+  }
+
+  private var instructions: String {
+    """
+    ## How to finish
+
+    Change the files in the current folder, and then exit. You do not need to commit. Your changes land if this command \
+    passes on a clean checkout:
+
+    \(AgentPrompt.indented(check))
+
+    If the task needs no change, write the reason to the file that $MOAI_FLOW_NO_CHANGE_FILE names.
+    """
+  }
+
+  private static func text(of feedback: Feedback, landedTitles: [String]) -> String {
+    func output(_ failure: CommandFailure) -> String {
+      "It \(failure.summary). Its output ends with:\n\n"
+        + indented(BoundedLog.excerpt(of: failure.log, bytes: RunnerLimits.promptExcerpt))
+    }
+    switch feedback {
+    case .conflict(let files):
+      let causes =
+        landedTitles.isEmpty
+        ? "" : "\n\nThese changes landed first:\n\n" + indented(landedTitles.joined(separator: "\n"))
+      return """
+        ## Resolve the merge conflicts
+
+        Your changes are in the folder, merged with the changes that landed in the meantime. Keep the intent of both. \
+        Remove the conflict markers from these files, or run 'git add' to keep a file that has none:
+
+        \(indented(files.prefix(100).joined(separator: "\n")))\(causes)
+        """
+    case .checkFailed(let failure):
+      return "## Fix the check\n\nYour changes are in the folder, merged with the target branch. The check failed. "
+        + output(failure)
+    case .hookFailed(let failure):
+      return "## Fix the commit\n\nYour changes are in the folder. A commit hook rejected them. " + output(failure)
+    case .noChanges:
+      return "## No files were changed\n\nMake the change, or explain in $MOAI_FLOW_NO_CHANGE_FILE why none is needed."
+    }
+  }
+
+  /// A Markdown code block that its contents cannot end.
+  private static func indented(_ text: String) -> String {
+    text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).map { "    \($0)" }.joined(
+      separator: "\n")
+  }
+}

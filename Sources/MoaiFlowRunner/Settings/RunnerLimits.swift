@@ -1,0 +1,29 @@
+/// The runner's fixed limits. docs/Runner.md lists them for users.
+package enum RunnerLimits {
+  /// `git merge-tree --write-tree` first appeared in this version.
+  package static let gitVersion = [2, 38]
+  /// No attempt starts, and running commands are stopped, with fewer free bytes than this.
+  package static let freeSpace: UInt64 = 200 << 20
+  /// The most bytes of new and changed files that one attempt stores in the project's repository.
+  package static let savedBytes = 500 << 20
+  /// The most bytes of untracked files that are copied into each checkout.
+  package static let copiedBytes = 64 << 20
+  /// A log keeps this many bytes from the start of a command's output, and ``logTail`` bytes from its end.
+  package static let logHead = 1 << 20
+  package static let logTail = 256 << 10
+  /// Older logs are deleted.
+  package static let logCount = 500
+  /// The most bytes of a check's output, or of one dependency's result, in a prompt.
+  package static let promptExcerpt = 16 << 10
+  package static let jobCount = 32
+  /// The number of slots of one project on one machine, for all runners together.
+  package static let slotCount = 64
+  /// How many attempts may wait for approval without occupying one of the jobs.
+  package static let waitingAttempts = 8
+  package static let approvalTimeout = Duration.seconds(86_400)
+  /// The time between SIGINT and SIGKILL when a command is stopped.
+  package static let stopGrace = Duration.seconds(5)
+  /// The run stops if the hub is unreachable for this long.
+  package static let hubOutage = Duration.seconds(300)
+  package static let gitTimeout = Duration.seconds(600)
+}
