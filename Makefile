@@ -11,7 +11,7 @@ DEMO_CONFIGURATION ?= debug
 PREFIX ?= $(HOME)/.local
 
 MODEL := python3 -B Tests/ResolverModel/check.py
-PYTHON_TESTS := MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:clients/python:Examples/Python \
+PYTHON_TESTS := MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:Tests/Repositories:clients/python:Examples/Python \
   .build-python/bin/python -W ignore -B -m unittest
 # Random cases and seed of `make model`.
 CASES ?= 100000
@@ -44,6 +44,8 @@ setup: ## check the compiler; install libsqlite3-dev if it is missing
 demo: setup ## build, then run the demonstration on a temporary folder
 	@Tools/build --configuration $(DEMO_CONFIGURATION) --product moai-flow
 	@.build/$(DEMO_CONFIGURATION)/moai-flow demo
+	@echo
+	@.build/$(DEMO_CONFIGURATION)/moai-flow demo run
 
 .PHONY: install
 install: setup ## build with optimisations, and put moai-flow into PREFIX/bin
@@ -75,7 +77,7 @@ test: setup ## all that continuous integration checks: form, build, agents, page
 .PHONY: test-all
 test-all: test ## make test, then all slow suites: real clients, cluster faults, the sanitizer, fuzzing and packages
 	@$(PYTHON_TESTS) discover -v -s Tests/Clients/CodingAgents
-	@$(MAKE) --no-print-directory test-clients cluster model crash sanitize docs
+	@$(MAKE) --no-print-directory test-clients cluster runner-chaos model crash sanitize docs
 	@$(MAKE) --no-print-directory fuzz FUZZ_SECONDS=10
 	@$(MAKE) --no-print-directory dist
 
@@ -156,6 +158,17 @@ power: setup ## cut the power of a virtual machine where agents write, at MOMENT
 bench-hooks: setup ## measure the time that the hooks add to a coding agent's tool call
 	@Tools/build --configuration release --product moai-flow
 	Tools/bench-hooks .build/release/moai-flow
+
+.PHONY: bench-runner
+bench-runner: setup ## measure the runner's overhead for each landed task
+	@Tools/build --configuration release --product moai-flow
+	Tools/bench-runner .build/release/moai-flow
+
+.PHONY: runner-chaos
+runner-chaos: setup ## land 50 tasks with real git while runners are killed 100 times (RUNNER_SEED=1)
+	@Tools/python.sh
+	@Tools/build --product moai-flow
+	@RUNNER_TASKS=50 RUNNER_KILLS=100 $(PYTHON_TESTS) discover -s Tests/Runner -k test_random_kills
 
 .PHONY: bench
 bench: setup ## measure this machine on the fixed work of SUITE=journal, hub, … (docs/Performance.md)

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import MoaiFlow
+import MoaiFlowRunner
 
 /// The command line. Each subcommand stands in a file of its own; a failure of any of them ends here, as one line on
 /// standard error and an exit code.
@@ -39,6 +40,7 @@ struct MoaiFlowCommand: AsyncParsableCommand {
       CommandGroup(
         name: "Task and agent",
         subcommands: [Tasks.self, Agents.self, CatchUpCommand.self, WaitCommand.self, TopologyCommand.self]),
+      CommandGroup(name: "Runner", subcommands: [RunCommand.self, LandCommand.self, AttemptsCommand.self]),
       CommandGroup(
         name: "Reservation",
         subcommands: [ReserveCommand.self, ReleaseCommand.self, ReservationsCommand.self, GuardCommand.self]),
@@ -65,6 +67,9 @@ struct MoaiFlowCommand: AsyncParsableCommand {
 
   static func main() async {
     do {
+      if CommandLine.arguments.dropFirst().first == Supervisor.commandName {
+        return try Terminal.write(try Supervisor.main(Array(CommandLine.arguments.dropFirst(2))))
+      }
       try requireReadableArguments()
       try requireKnownTopic()
       var command = try parseArguments()

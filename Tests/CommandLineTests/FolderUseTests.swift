@@ -52,7 +52,8 @@ import Testing
   /// Commands that make a folder, but are tried elsewhere, and those that take none.
   static let others: Set<String> = [
     "serve", "mcp", "import", "restore", "token create", "demo", "demo-agent", "resolve", "bench", "bench-hello",
-    "crash", "child-writer", "where", "init", "doctor", "hook", "guard", "open", "move",
+    "crash", "child-writer", "where", "init", "doctor", "hook", "guard", "open", "move", "run", "land",
+    "attempts list", "attempts show", "attempts restore", "attempts prune", "demo run",
   ]
 
   private let folder: TemporaryFolder
@@ -96,6 +97,7 @@ import Testing
     // These print a log, a page for people, a text for models or another protocol.
     let without: Set<String> = [
       "serve", "mcp", "init", "hook", "guard", "demo", "demo-agent", "bench", "bench-hello", "crash", "child-writer",
+      "demo run",
     ]
     for (command, options) in try commands() where !without.contains(command) && !command.contains("help") {
       #expect(options.contains("json"), "\(command)")

@@ -21,7 +21,7 @@ struct HelpTests {
     ["state", "delete"], ["state", "list"], ["state", "watch"], ["state", "changes"], ["state", "sync"],
     ["state", "history"], ["state", "explain"], ["state", "rewind"],
     ["swarms", "create"], ["swarms", "list"], ["swarms", "show"], ["swarms", "settings"], ["swarms", "trim"],
-    ["swarms", "delete"],
+    ["swarms", "delete"], ["run"], ["land"], ["attempts"],
   ]
 
   @Test("every command has help with an example, within 80 columns", arguments: commands)
@@ -119,6 +119,12 @@ struct HelpTests {
       catch-up                Show what an agent has missed, most urgent first.
       wait                    Wait until something needs an agent's attention.
       topology                Show or change the links between agents.
+
+    RUNNER SUBCOMMANDS:
+      run                     Run an agent for each task, and land the work that
+                              passes a check.
+      land                    Check a branch and land it as one commit.
+      attempts                List, show, restore and prune work that did not land.
 
     RESERVATION SUBCOMMANDS:
       reserve                 Reserve files or names and print the token.

@@ -24,7 +24,8 @@ struct Demo: AsyncParsableCommand {
 
       Example:
         moai-flow demo --agents 8 --seconds 5
-      """)
+      """,
+    subcommands: [DemoRun.self])
 
   @Option(help: "The number of agent processes that write concurrently.")
   var agents = 6

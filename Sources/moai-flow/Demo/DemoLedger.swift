@@ -31,7 +31,7 @@ final class DemoLedger: Sendable {
   }
 
   /// Shows every check and returns whether all are right.
-  func report(on stage: DemoStage, after duration: Duration) -> Bool {
+  func report(on stage: DemoStage, after duration: Duration, claim: String = "no acknowledged write was lost") -> Bool {
     stage.scene("Checked")
     let all = checks.withLock { $0 }
     for check in all {
@@ -41,7 +41,7 @@ final class DemoLedger: Sendable {
     let seconds = "\((duration.seconds * 10).rounded() / 10) s"
     stage.verdict(
       wrong == 0
-        ? "All \(all.count) checks passed: no acknowledged write was lost. (\(seconds))"
+        ? "All \(all.count) checks passed: \(claim). (\(seconds))"
         : "\(wrong) of \(all.count) checks failed.", isRight: wrong == 0)
     return wrong == 0
   }

@@ -77,7 +77,7 @@ struct GuardCommand: AsyncParsableCommand {
   }
 
   /// The named agent, and the agents of the sessions whose shell runs this command.
-  private static func identityOfShell(_ target: TargetOptions) throws(Failure) -> SessionIdentity {
+  static func identityOfShell(_ target: TargetOptions) throws(Failure) -> SessionIdentity {
     let name = try target.agentName()
     var identity = SessionIdentity(name)
     for session in target.agent == nil ? ClientSession.enclosing(ProcessInfo.processInfo.environment) : [] {

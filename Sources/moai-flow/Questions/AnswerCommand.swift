@@ -29,6 +29,10 @@ struct AnswerCommand: SwarmCommand {
   @OptionGroup(title: "Target") var target: TargetOptions
 
   func run() async throws {
+    // This stops an agent that would helpfully approve its own change. It is not a security boundary.
+    guard TargetOptions.value(nil, or: "MOAI_FLOW_RUN_ID") == nil else {
+      throw Failure(.no, "only a person can answer a question, and 'moai-flow run' started this command")
+    }
     guard let id = QuestionID(question) else {
       throw Failure(
         .usage, "\(question.debugDescription) is not the id of a question; 'moai-flow questions' shows the ids")

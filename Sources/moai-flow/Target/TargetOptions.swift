@@ -34,6 +34,8 @@ struct TargetOptions: ParsableArguments {
   var token: String?
 
   func validate() {
+    // The runner's commands also use --project to find the repository.
+    guard !["run", "land"].contains(CommandLine.arguments.dropFirst().first) else { return }
     if project != nil, let namedBy { Terminal.note("--project is ignored because \(namedBy) is set") }
   }
 

@@ -26,6 +26,13 @@ struct LiveTable {
     (drawn, self.width) = (lines.count, width)
   }
 
+  /// Erases the table, so that other lines can be printed in its place.
+  mutating func clear() throws(Failure) {
+    guard drawn > 0 else { return }
+    if Terminal.width == width { try Terminal.write(Array("\r\u{1B}[\(drawn)A\u{1B}[J".utf8)) }
+    drawn = 0
+  }
+
   /// The lines that were not there the last time.
   mutating func news(of table: TextTable, clock: Int?) -> [String] {
     let rows = table.rows.map { row in row.enumerated().filter { $0.offset != clock }.map(\.element) }

@@ -16,11 +16,11 @@ enum Terminal {
   }()
 
   /// Columns that a line may take: the terminal's, or 80.
-  static let width: Int = {
+  static var width: Int {
     var size = winsize()
     guard isInteractive, ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_col >= 20 else { return 80 }
     return Int(size.ws_col)
-  }()
+  }
 
   /// Lines of the screen as it is now, or 24.
   static var height: Int {

@@ -1,0 +1,71 @@
+import ArgumentParser
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowRunner
+import MoaiFlowWorkspace
+
+/// `moai-flow land`: puts an existing branch through the runner's queue.
+struct LandCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "land",
+    abstract: "Check a branch and land it as one commit.",
+    discussion: """
+      Merges the branch with the target, runs the check on a clean checkout of the result, and moves the target if the \
+      check passes. It waits in the same queue as 'moai-flow run'. Your branch and working tree are not changed.
+
+      Exits with 0 if the work landed, and with 1 after a conflict or a failed check. Options are also read from \
+      moai-run.json.
+
+      Example:
+        moai-flow land fix-login --check 'make test'
+      """)
+
+  @Argument(help: "The branch or commit to land (default: the current commit).")
+  var branch: String?
+
+  @Option(help: ArgumentHelp("The task that this work completes.", valueName: "id"))
+  var task: String?
+
+  @OptionGroup var output: OutputOptions
+  @OptionGroup(title: "Landing") var landing: LandingOptions
+  @OptionGroup(title: "Target") var target: TargetOptions
+
+  func run() async throws {
+    let repository = try ProjectRepository(project: target.project)
+    var settings = try RunnerSettings(try landing.merged(in: repository))
+    settings.namePrefix = "land"
+    let task = try task.map { text in
+      guard let task = TaskID(text) else {
+        throw Failure(.usage, "--task: '\(text)' is not a task ID; 'moai-flow tasks list' shows the IDs")
+      }
+      return task
+    }
+    guard let commit = try repository.commit(named: branch ?? "HEAD") else {
+      throw Failure(.usage, branch.map { "there is no branch or commit '\($0)'" } ?? "the repository has no commits")
+    }
+    let name = try branch ?? repository.git.run(["rev-parse", "--abbrev-ref", "HEAD"])
+    if task != nil { try RunnerHub.requireProjectSwarm(target) }
+    let project = try RunnerProject(repository, settings: settings, command: nil, work: commit)
+    let hub = try await RunnerHub(target)
+    defer { withExtendedLifetime(hub) {} }
+    let callers = try GuardCommand.identityOfShell(target).writers
+
+    let progress = RunProgress()
+    if branch == nil, try !repository.git.run(["status", "--porcelain", "--untracked-files=no"]).isEmpty {
+      progress.note("Uncommitted changes are not included.")
+    }
+    let lander = Lander(project: project, connection: hub.swarm, progress: progress)
+    let outcome = try await RunDisplay.showing(progress, output: output, interrupt: lander.interrupt) {
+      try await lander.land(commit, named: name, task: task, callers: callers)
+    }
+    switch outcome {
+    case .landed(let commit) where output.json, .alreadyLanded(let commit) where output.json:
+      try output.write(["commit": StateValue(commit), "branch": StateValue(settings.branch)])
+    case .landed, .alreadyLanded: try Terminal.write("\(name) \(outcome) on \(settings.branch)".harmless)
+    case .failed(let reason, _) where reason.hasPrefix("merge conflict"):
+      throw Failure(.no, "\(name) did not land: \(reason); run '\(settings.mergeCommand)', resolve it, and land again")
+    case .failed(let reason, _), .halted(let reason): throw Failure(.no, "\(name) did not land: \(reason)")
+    default: throw Failure(.no, "\(name) did not land: \(outcome)")
+    }
+  }
+}

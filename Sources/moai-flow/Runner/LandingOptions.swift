@@ -1,0 +1,119 @@
+import ArgumentParser
+import Foundation
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowRunner
+import MoaiFlowWorkspace
+
+/// The options that `run` and `land` share. They override those in `moai-run.json`.
+struct LandingOptions: ParsableArguments {
+  @Option(help: ArgumentHelp("The command that every commit must pass, such as 'make test'.", valueName: "command"))
+  var check: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "The branch to land on (default: moai/landed). It is created from HEAD if missing.", valueName: "branch"))
+  var into: String?
+
+  @Option(help: ArgumentHelp("Land in this git repository instead of the local one.", valueName: "url"))
+  var remote: String?
+
+  @Option(help: ArgumentHelp("A command that installs dependencies in each checkout.", valueName: "command"))
+  var setup: String?
+
+  @Option(
+    help: ArgumentHelp("Changes to these files need a person's approval. Can be repeated.", valueName: "pattern"))
+  var protect: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
+      "Untracked files to copy into each checkout, such as .env. They are never committed. Can be repeated.",
+      valueName: "pattern"))
+  var copy: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
+      "Untracked files to keep between checks, such as node_modules. Can be repeated.", valueName: "pattern"))
+  var cache: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
+      "Merge these files by keeping the lines of both sides, as for changelogs. Can be repeated.", valueName: "pattern")
+  )
+  var union: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
+      "Resolve conflicts in these files by running a command, as for lock files. Can be repeated.",
+      valueName: "pattern=command"))
+  var regenerate: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
+      "The time limit for each check, and for the agent in one attempt (default: 30m).", valueName: "duration"))
+  var timeout: String?
+
+  @Option(
+    help: ArgumentHelp("How long a crashed or frozen runner keeps its tasks (default: 60s).", valueName: "duration"))
+  var lease: String?
+
+  @Flag(inversion: .prefixedNo, help: "Run the project's commit hooks (default: on).")
+  var verify: Bool?
+
+  /// The project's saved options, overridden by the command line.
+  func merged(in repository: ProjectRepository) throws -> OptionsFile {
+    let path = PathName.of(OptionsFile.name, in: repository.checkout.root)
+    var options = OptionsFile()
+    if FileKind(at: path) != .none {
+      guard let bytes = SmallFile.read(path, limit: 1 << 20) else {
+        throw Failure(.usage, "cannot read \(path); it must be a file of at most 1 MiB")
+      }
+      options = try OptionsFile(parsing: bytes)
+    }
+    // Git runs in the repository's top folder, so a relative path would change its meaning.
+    let remote = remote.map { $0.hasPrefix(".") ? FileKind.real($0) ?? $0 : $0 }
+    let texts: [OptionsFile.Key: String?] = [
+      .check: check, .into: into, .remote: remote, .setup: setup, .timeout: timeout, .lease: lease,
+    ]
+    let lists: [OptionsFile.Key: [String]] = [
+      .protect: protect, .copy: copy, .cache: cache, .union: union, .regenerate: regenerate,
+    ]
+    for (key, text) in texts { options.override(key, with: text.map { StateValue($0) }) }
+    for (key, list) in lists { options.override(key, with: .array(list.map { StateValue($0) })) }
+    options.override(.verify, with: verify.map(StateValue.bool))
+    return options
+  }
+}
+
+extension RunnerSettings {
+  init(_ options: OptionsFile) throws {
+    guard let check = options[.check]?.stringValue else {
+      throw Failure(.usage, "--check is missing; give the command that tests the project, such as --check 'make test'")
+    }
+    func duration(_ key: OptionsFile.Key) throws -> Duration? {
+      try options[key]?.stringValue.map { try DurationText.duration($0, of: "--\(key.rawValue)") }
+    }
+    self.init(check: check)
+    branch = options[.into]?.stringValue ?? branch
+    (remote, setup) = (options[.remote]?.stringValue, options[.setup]?.stringValue)
+    jobs = options[.jobs]?.intValue.map { Int($0) } ?? jobs
+    rounds = options[.rounds]?.intValue.map { Int($0) } ?? rounds
+    lease = try duration(.lease) ?? lease
+    pause = try duration(.pause) ?? pause
+    timeout = try duration(.timeout) ?? timeout
+    protected = try options.list(.protect).flatMap { try FilePattern.expanding($0) }
+    (copied, cached, union) = (options.list(.copy), options.list(.cache), options.list(.union))
+    regenerations = try options.list(.regenerate).map(Regeneration.init)
+    capabilities = options.list(.capability)
+    runsHooks = options[.verify]?.boolValue ?? runsHooks
+  }
+}
+
+extension ProjectRepository {
+  /// - Parameter project: the value of `--project`.
+  init(project: String?) throws(WorkspaceError) {
+    try self.init(
+      containing: project.map(HomeFolder.expanding) ?? FileManager.default.currentDirectoryPath,
+      environment: ProcessInfo.processInfo.environment)
+  }
+}

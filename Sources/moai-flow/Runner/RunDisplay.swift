@@ -1,0 +1,86 @@
+import Dispatch
+import Foundation
+import MoaiFlow
+import MoaiFlowRunner
+import Synchronization
+
+/// Shows a run: a live table on a terminal, and one line for each change elsewhere.
+struct RunDisplay {
+  private let progress: RunProgress
+  /// With `--json`, standard output is reserved for the result, and the progress goes to standard error.
+  private let output: OutputOptions
+  private var table = LiveTable()
+
+  /// Shows the progress while `body` runs.
+  ///
+  /// The first SIGINT, SIGTERM or SIGHUP calls `interrupt`. The second one exits at once. The supervisors then kill the
+  /// agents, and the next run saves their work.
+  static func showing<Result: Sendable>(
+    _ progress: RunProgress, output: OutputOptions, interrupt: @escaping @Sendable () -> Void,
+    _ body: () async throws -> Result
+  ) async rethrows -> Result {
+    let isInterrupted = Mutex(false)
+    // A run continues if its output is closed.
+    signal(SIGPIPE, SIG_IGN)
+    // Under nohup, SIGHUP is already ignored and must stay so.
+    let numbers = [SIGINT, SIGTERM, SIGHUP].filter { number in
+      let wasIgnored = unsafeBitCast(signal(number, SIG_IGN), to: Int.self) == unsafeBitCast(SIG_IGN, to: Int.self)
+      return number != SIGHUP || !wasIgnored
+    }
+    let sources = numbers.map { number in
+      let source = DispatchSource.makeSignalSource(signal: number, queue: .global())
+      source.setEventHandler {
+        if isInterrupted.withLock({ exchange(&$0, with: true) }) { _exit(128 + number) }
+        progress.note("Stopping and saving the work. Press Ctrl-C again to exit immediately.")
+        interrupt()
+      }
+      source.resume()
+      return source
+    }
+    defer { for source in sources { source.cancel() } }
+
+    // Writing blocks while the terminal or the pipe is paused, so it needs its own thread.
+    let (finished, drawn) = (DispatchSemaphore(value: 0), AsyncStream<Never>.makeStream())
+    Thread.detachNewThread {
+      var display = RunDisplay(progress: progress, output: output)
+      while finished.wait(timeout: .now() + .milliseconds(100)) == .timedOut { try? display.draw() }
+      try? display.draw()
+      try? display.table.clear()
+      drawn.continuation.finish()
+    }
+    func finish() async {
+      finished.signal()
+      for await _ in drawn.stream {}
+    }
+    do {
+      let result = try await body()
+      await finish()
+      return result
+    } catch {
+      await finish()
+      throw error
+    }
+  }
+
+  private mutating func draw() throws {
+    if output.json {
+      for event in progress.takeEvents() { Terminal.writeError(event.text.harmless) }
+      return
+    }
+    let events = progress.takeEvents().filter { !($0.isPhase && Terminal.isInteractive) }
+    let rows = progress.rows
+    if !events.isEmpty || rows.isEmpty { try table.clear() }
+    for event in events { try Terminal.write(event.text.harmless) }
+    guard Terminal.isInteractive, !rows.isEmpty else { return }
+    var lines = TextTable("SLOT", "TASK", "PHASE", "ELAPSED")
+    // The slot, the elapsed time and the gaps take 18 columns.
+    let room = max(10, Terminal.width - 18 - rows.reduce(5) { max($0, $1.phase.count) })
+    for row in rows {
+      let (minutes, seconds) = (ContinuousClock.now - row.start).components.seconds.quotientAndRemainder(dividingBy: 60)
+      let elapsed = "\(minutes):\(seconds < 10 ? "0" : "")\(seconds)"
+      let title = row.title.count > room ? row.title.prefix(room - 1) + "…" : row.title
+      lines.add(["\(row.slot)", title, row.phase, elapsed])
+    }
+    try table.show(lines)
+  }
+}

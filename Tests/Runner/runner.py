@@ -1,0 +1,116 @@
+"""Support for tests of `moai-flow run` and `moai-flow land`, with real git, real processes and a real hub.
+
+MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Repositories python3 -B -m unittest discover -s Tests/Runner
+"""
+
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+from workspace import TIMEOUT, WorkspaceTest, poll, skip_loudly, write
+
+TARGET = "moai/landed"
+WRITE_FILE = 'echo "$MOAI_FLOW_TASK_TITLE" > "$MOAI_FLOW_TASK_TITLE.txt"'
+# Shell functions for agents and checks. $T is a folder that they share with the test.
+HELPERS = """
+await() { for _ in $(seq 600); do [ -e "$T/$1" ] && return; sleep 0.05; done; exit 9; }
+first() { mkdir "$T/$1" 2>/dev/null; }
+"""
+
+
+def is_alive(process):
+    try:
+        return Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except OSError:
+        return False
+
+
+class RunnerTest(WorkspaceTest):
+    def setUp(self):
+        super().setUp()
+        version = re.findall(r"\d+", self.git(self.root, "--version"))
+        if [int(part) for part in version[:2]] < [2, 38]:
+            raise skip_loudly("the runner needs git 2.38")
+        self.shared = self.root / "shared"
+        self.shared.mkdir()
+        self.hub, self.url = self.serve(self.root / "data")
+        self.environment |= {"T": str(self.shared), "MOAI_FLOW_HUB": self.url}
+        self.project = self.repository("a.txt", "b.txt", name="my shop")
+
+    def add(self, title, *options):
+        return self.moai(self.project, "tasks", "add", "--agent", "boss", *options, "--string", "--", title)
+
+    def task(self, id):
+        return json.loads(self.moai(self.project, "tasks", "show", id, "--json"))
+
+    def arguments(self, command, options, check):
+        return ["moai-flow", "run", "--command", HELPERS + command, "--check", check, *options]
+
+    def run_tasks(self, command=WRITE_FILE, *options, check="true", status=0):
+        result = self.attempt(self.project, *self.arguments(command, options, check))
+        self.assertEqual(result.status, status, result.text)
+        return result.text
+
+    def start_runner(self, command=WRITE_FILE, *options, check="true", folder=None):
+        """Starts a runner in its own process group. Its output goes to the file `log`."""
+        log = self.root / f"runner-{len(list(self.root.glob('runner-*')))}.log"
+        with log.open("w") as output:
+            runner = subprocess.Popen(
+                self.arguments(command, options, check),
+                cwd=folder or self.project,
+                env=self.environment,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                start_new_session=True,
+            )
+        runner.log = log
+        return runner
+
+    def finish(self, runner, status=0):
+        self.assertEqual(runner.wait(TIMEOUT), status, runner.log.read_text())
+        return runner.log.read_text()
+
+    def wait_for(self, name):
+        self.assertTrue(poll((self.shared / name).exists), f"{name} did not appear")
+
+    def landed(self, repository=None):
+        """The task IDs on the target's first-parent history, oldest first."""
+        trailers = "--format=%(trailers:key=Moai-Task,valueonly)"
+        return self.git(repository or self.project, "log", "--first-parent", "--reverse", trailers, TARGET).split()
+
+    def show(self, path, commit=TARGET):
+        return self.git(self.project, "show", f"{commit}:{path}")
+
+    def files(self, commit=TARGET):
+        return self.git(self.project, "ls-tree", "-r", "--name-only", commit).splitlines()
+
+    def saved(self):
+        return json.loads(self.moai(self.project, "attempts", "list", "--json"))["attempts"]
+
+    def commit_files(self, files):
+        for path, text in files.items():
+            write(self.project / path, text)
+        self.commit(self.project)
+
+    def question(self):
+        """Waits for an open question."""
+
+        def current():
+            questions = json.loads(self.moai(self.project, "questions", "--json"))["questions"]
+            return [question for question in questions if question["state"] == "open"]
+
+        (question,) = poll(current)
+        return question
+
+    def answer(self, question, choice):
+        self.moai(self.project, "answer", question["id"], choice, "--agent", "ana")
+
+    def wrap_git(self, before="", after=""):
+        """Runs shell code around each git command. There, $PPID is the runner and "$*" has the arguments."""
+        wrapper = self.program.parent / "git"
+        real = shutil.which("git", path="/usr/bin:/bin")
+        write(wrapper, f'#!/bin/sh\n{HELPERS}\n{before}\n{real} "$@"\nstatus=$?\n{after}\nexit $status\n')
+        wrapper.chmod(0o755)
