@@ -108,7 +108,9 @@ final class TargetBranch: Sendable {
   /// Sets the fence to a commit that has never existed before.
   func writeFence(using git: Git) throws(WorkspaceError) -> ObjectID {
     let message = "Landing fence \(UUID().uuidString)"
-    let fence = try git.run(["commit-tree", "--no-gpg-sign", "-m", message, try git.run(["mktree"])])
+    // A push looks for a common ancestor of the old and the new value. Without one, it would walk the whole history.
+    let parent = history.withLock { $0.tip }.map { ["-p", $0] } ?? []
+    let fence = try git.run(["commit-tree", "--no-gpg-sign", "-m", message] + parent + [try git.run(["mktree"])])
     try retrying(pushArguments(["--force"], ["\(fence):\(fenceRef)"]), using: git)
     return fence
   }

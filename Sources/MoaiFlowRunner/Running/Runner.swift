@@ -123,7 +123,7 @@ package final class Runner: Sendable {
       try await worker.tasks.claim(lease: project.settings.lease, waiting: limit, id: $0)
     }
     guard let lease = leases.first else { return nil }
-    guard try await retryingHub(stop, { _ in try await pause.admit(worker.agent) }) else {
+    guard !stop.isRaised, try await retryingHub(stop, { _ in try await pause.admit(worker.agent) }) else {
       _ = try? await worker.tasks.release(lease.token)
       return nil
     }
