@@ -35,7 +35,7 @@ struct CopiedFiles: Sendable {
         throw WorkspaceError(.usage, "the files to copy exceed \(limit) at \(path); install large files with --setup")
       }
       guard let bytes = SmallFile.read(PathName.of(path, in: root), limit: RunnerLimits.copiedBytes) else {
-        throw WorkspaceError(.usage, "cannot read \(path), which is to be copied")
+        throw WorkspaceError(.usage, "cannot read \(path) to copy it; check its permissions")
       }
       files.append(File(path: path, bytes: bytes, mode: status.st_mode & 0o700 | 0o600))
     }

@@ -31,7 +31,7 @@ struct AnswerCommand: SwarmCommand {
   func run() async throws {
     // This stops an agent that would helpfully approve its own change. It is not a security boundary.
     guard TargetOptions.value(nil, or: "MOAI_FLOW_RUN_ID") == nil else {
-      throw Failure(.no, "only a person can answer a question, and 'moai-flow run' started this command")
+      throw Failure(.no, "only a person can answer a question, not a command that 'moai-flow run' started")
     }
     guard let id = QuestionID(question) else {
       throw Failure(
