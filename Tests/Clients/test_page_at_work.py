@@ -622,6 +622,9 @@ class WorkOnPageTests(PageTestCase):
         self.open("tasks")
         self.sees("write the parser")
         self.browser.execute_script("addEventListener('pointerdown', (event) => { window.pressed = event.timeStamp; })")
+        # A load that ends just before the press would wait for the release, and no later request would follow.
+        quiet = "return performance.getEntriesByType('resource').every((e) => e.responseEnd < performance.now() - 500)"
+        eventually(lambda: self.browser.execute_script(quiet))
         mouse = ActionChains(self.browser)
         mouse.click_and_hold(self.browser.find_element(By.LINK_TEXT, "write the parser")).perform()
         self.ann.add_task("write the tests")

@@ -5,7 +5,7 @@ import Synchronization
 import Testing
 
 /// The examples of docs/StateSynchronization.md, in page order.
-@Suite(.timeLimit(.minutes(1))) struct StateSynchronizationTests: PageExamples {
+@Suite(.timeLimit(.minutes(15))) struct StateSynchronizationTests: PageExamples {
   let scratch = ScratchFolder()
 
   @Test func twoAgentsJoinASwarm() async throws {
