@@ -20,7 +20,7 @@ struct RunnerWorld {
     let rule: String
   }
 
-  /// What one run of an agent produced.
+  /// The result of one run of an agent.
   struct Edit: Hashable {
     let id: Int
     let task: Int

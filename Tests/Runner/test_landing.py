@@ -68,6 +68,9 @@ class Tasks(RunnerTest):
         runner.terminate()
         self.assertIn(f"held ({held}): held by bob", self.finish(runner, status=1))
 
+    def test_the_demo_passes_its_own_checks(self):
+        self.assertIn("All 6 checks passed", self.moai(self.root, "demo", "run"))
+
     def test_saved_options_apply(self):
         self.run_tasks(WRITE_FILE, "--into", "other", "--save")
         task = self.add("one")

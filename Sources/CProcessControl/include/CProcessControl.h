@@ -3,5 +3,5 @@
 /// Makes orphaned descendants children of this process instead of children of init.
 void moai_become_subreaper(void);
 
-/// Sets the name that `ps` and `pkill` see.
+/// Sets the name that `ps` shows.
 void moai_set_process_name(const char *name);

@@ -57,7 +57,7 @@ struct CloneTemplate: Sendable {
     attributes = union.joined() + "*.json !merge\n" + global
   }
 
-  /// Replaces a `.git` folder with one whose branch is at `head`.
+  /// Writes a new `.git` folder whose branch is at `head`.
   func write(to folder: String, head: ObjectID, indexFile: String) throws(WorkspaceError) {
     try PrivateFiles.remove(folder)
     for (name, bytes) in files { try PrivateFiles.write(bytes, to: PathName.of(name, in: folder)) }

@@ -42,7 +42,7 @@ package struct Supervisor {
 
   private func run() throws(WorkspaceError) -> CommandEnding {
     moai_become_subreaper()
-    // `pkill -9 moai-flow` must not kill the process that cleans up after it.
+    // With its own name, the supervisor survives a user who kills all `moai-flow` processes, and can clean up.
     moai_set_process_name("moai-supervisor")
     for number in [SIGTERM, SIGINT, SIGHUP] {
       signal(number) { _ in Supervisor.isAskedToStop.store(true, ordering: .relaxed) }
@@ -105,7 +105,7 @@ package struct Supervisor {
 
   private func killDescendants(of child: ChildProcess) {
     kill(-child.id, SIGKILL)
-    // A process in uninterruptible sleep, or one that became root, may never die.
+    // A process may never die if it is in uninterruptible sleep or has become root.
     let deadline = ContinuousClock.now + .seconds(10)
     while ContinuousClock.now < deadline {
       var reaped: pid_t
