@@ -55,6 +55,10 @@ install: setup ## build with optimisations, and put moai-flow into PREFIX/bin
 	@echo "$(PREFIX)/bin/moai-flow"
 	@case ":$$PATH:" in *":$(PREFIX)/bin:"*) ;; *) echo "add $(PREFIX)/bin to your PATH" ;; esac
 
+.PHONY: uninstall
+uninstall: ## remove moai-flow from PREFIX/bin; run 'moai-flow init --undo' in your projects first
+	rm -f "$(PREFIX)/bin/moai-flow" "$(PREFIX)/bin/moai-flow-dev"
+
 # A program that is there already, to try the packaging without a release build.
 PROGRAM ?=
 

@@ -8,9 +8,16 @@ extension HubClient {
   public func log(
     of swarm: SwarmName, since: RevisionReference? = nil, limit: Int = 100
   ) async throws(SwarmError) -> (entries: [StateValue], next: RevisionReference?) {
+    try await log(of: swarm, since: since, limit: limit, matching: LogFilter())
+  }
+
+  package func log(
+    of swarm: SwarmName, since: RevisionReference?, limit: Int, matching filter: LogFilter
+  ) async throws(SwarmError) -> (entries: [StateValue], next: RevisionReference?) {
     let answer = try await transport.read(
       HubCall(
-        .get, ["v1", "swarms", swarm.description, "log"], query: [("since", since?.text), ("limit", "\(limit)")]))
+        .get, ["v1", "swarms", swarm.description, "log"],
+        query: [("since", since?.text), ("limit", "\(limit)")] + filter.query))
     let entries = try answer.reading { try $0.required("entries").arrayValue ?? [] }
     return (entries, answer.fields.optional("next")?.stringValue.flatMap { RevisionReference($0) })
   }
@@ -19,9 +26,15 @@ extension HubClient {
   public func followLog(
     of swarm: SwarmName, since: RevisionReference? = nil, _ body: (StateValue) async -> Bool
   ) async throws(SwarmError) {
+    try await followLog(of: swarm, since: since, matching: LogFilter(), body)
+  }
+
+  package func followLog(
+    of swarm: SwarmName, since: RevisionReference?, matching filter: LogFilter, _ body: (StateValue) async -> Bool
+  ) async throws(SwarmError) {
     var source = EventSource(
       transport: transport,
-      call: HubCall(.get, ["v1", "swarms", swarm.description, "log"], query: [("since", since?.text)]))
+      call: HubCall(.get, ["v1", "swarms", swarm.description, "log"], query: [("since", since?.text)] + filter.query))
     _ = try await source.run { event in
       guard event.name == "entry", let entry = try? JSONParser().parse(event.data) else { return true }
       return await body(entry)

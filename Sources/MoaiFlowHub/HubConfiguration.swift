@@ -40,6 +40,8 @@ public struct HubConfiguration: Sendable {
   public var namedSettings: Set<HubSetting> = []
   /// By which those hubs know this one again after a restart, so that it can take back what it has named; nil: the name of the machine.
   public var name: String?
+  /// The name of the project, which the dashboard shows.
+  public var projectName: String?
   /// How often somebody looks whether a deadline has passed though nobody writes.
   public var tickInterval = Duration.seconds(1)
   /// How long a hub in a cluster keeps serving without confirmation from the log that it is current.

@@ -29,6 +29,7 @@ final class HubContext: Sendable {
   let date = HTTPDateCache()
   let fastPathWorkers = FastPathWorkers()
   let mcpSessions: MCPSessions
+  let catchUpHandles = CatchUpHandles()
   let logger: Logger
   private let ready = Atomic(false)
   private let requestNumber = Atomic(UInt64.random(in: .min ... .max))

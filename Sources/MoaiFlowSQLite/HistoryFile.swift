@@ -31,7 +31,7 @@ extension SQLiteStore: HistoryIndexStore {
 ///
 /// Each call opens the file, so that a hub with many swarms holds no descriptors for it. It is never flushed to disk.
 private struct HistoryFile: HistoryIndex {
-  private static let version = 1
+  private static let version = 2
   private static let bucketBits: Int64 = 12
 
   let folder: String
@@ -126,6 +126,27 @@ private struct HistoryFile: HistoryIndex {
             records.append(HistoryRecord(subject: subject, revision: row.int64(0), detail: row.bytes(1)))
             bytes += row.byteCount(1)
             return wantsMore()
+          }
+        }
+        return .commit
+      }
+      return records
+    }
+  }
+
+  func records(at keys: [HistoryKey]) async throws -> [HistoryRecord] {
+    try await open { db in
+      var records: [HistoryRecord] = []
+      let select = try RawStatement(db, "SELECT detail FROM record WHERE bucket = ? AND subject = ? AND revision = ?")
+      try db.inTransaction(.deferred) {
+        for key in keys {
+          try select.query { query in
+            try query.bind(key.revision >> HistoryFile.bucketBits, at: 1)
+            try query.bind(key.subject, at: 2)
+            try query.bind(key.revision, at: 3)
+          } row: { row in
+            records.append(HistoryRecord(subject: key.subject, revision: key.revision, detail: row.bytes(0)))
+            return false
           }
         }
         return .commit

@@ -9,19 +9,15 @@ import MoaiFlowRunner
 struct MoaiFlowCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "moai-flow",
-    abstract: "Coordinate agents through durable shared state.",
+    abstract: "Coordinate agents that work on the same project.",
     discussion: """
-      A data folder stores swarms. Each swarm has keys that many agents can write concurrently. A key holds a counter, \
-      set, map or register.
-
-      Run 'moai-flow where' to see which data folder is in use. To use another folder, pass --data or set \
-      MOAI_FLOW_DATA.
+      Agents in one project form a swarm. They share tasks, file reservations, messages, votes and state. Run \
+      'moai-flow where' to see where the swarm is stored, and use --data or MOAI_FLOW_DATA to choose another folder.
 
       Example:
-        export MOAI_FLOW_DATA=./swarm-data MOAI_FLOW_AGENT=alice
-        moai-flow state incr requests 3
-        moai-flow state add tasks task-7
-        moai-flow state list --values
+        moai-flow init
+        moai-flow tasks plan PLAN.md
+        moai-flow status
 
       Exit codes:
         0  Success.
@@ -32,34 +28,41 @@ struct MoaiFlowCommand: AsyncParsableCommand {
     version: Release.version,
     groupedSubcommands: [
       CommandGroup(
+        name: "Everyday",
+        subcommands: [
+          StatusCommand.self, Tasks.self, OpenCommand.self, QuestionsCommand.self, AnswerCommand.self,
+          SearchCommand.self, Log.self,
+        ]),
+      CommandGroup(
         name: "Setup",
         subcommands: [
-          InitCommand.self, DoctorCommand.self, OpenCommand.self, Demo.self, WhereCommand.self, MCPCommand.self,
+          InitCommand.self, DoctorCommand.self, NotifyCommand.self, Demo.self, WhereCommand.self, MCPCommand.self,
           HookCommand.self, DemoAgent.self,
         ]),
       CommandGroup(
-        name: "Task and agent",
-        subcommands: [Tasks.self, Agents.self, CatchUpCommand.self, WaitCommand.self, TopologyCommand.self]),
+        name: "Agent",
+        subcommands: [Agents.self, CatchUpCommand.self, WaitCommand.self, TopologyCommand.self]),
       CommandGroup(name: "Runner", subcommands: [RunCommand.self, LandCommand.self, AttemptsCommand.self]),
       CommandGroup(
         name: "Reservation",
         subcommands: [ReserveCommand.self, ReleaseCommand.self, ReservationsCommand.self, GuardCommand.self]),
       CommandGroup(
         name: "Shared state",
-        subcommands: [State.self, Memory.self, Log.self, Replicas.self, Resolve.self]),
+        subcommands: [State.self, Memory.self, Replicas.self, Resolve.self]),
       CommandGroup(
         name: "Message and vote",
         subcommands: [
-          Send.self, Inbox.self, AskCommand.self, QuestionsCommand.self, AnswerCommand.self, Propose.self,
+          Send.self, Inbox.self, AskCommand.self, Propose.self,
           VoteCommand.self, Proposals.self,
         ]),
       CommandGroup(
         name: "Hub",
-        subcommands: [Serve.self, Token.self, Swarms.self]),
+        subcommands: [Serve.self, StopCommand.self, Token.self, Swarms.self]),
       CommandGroup(
         name: "Maintenance",
         subcommands: [
-          BackupCommand.self, RestoreCommand.self, Export.self, Import.self, MoveCommand.self, Check.self, Skip.self,
+          PruneCommand.self, BackupCommand.self, RestoreCommand.self, Export.self, Import.self, MoveCommand.self,
+          Check.self, Skip.self,
           DeveloperTools.Bench.self, DeveloperTools.BenchHello.self, DeveloperTools.Crash.self,
           DeveloperTools.ChildWriter.self,
         ]),

@@ -18,6 +18,7 @@ extension AgentTable: SlotTable {
       writer.varint(UInt64(failure.revision))
       writer.signed(failure.time)
       writer.optional(failure.lastSign)
+      record.report?.encode(into: &writer)
     }
     return writer.bytes
   }
@@ -39,6 +40,7 @@ extension AgentTable: SlotTable {
       let entry = try reader.revision("agent.failed.revision")
       let time = try reader.signed("agent.failed.time")
       record.failure = AgentFailure(revision: entry, time: time, lastSign: try reader.optionalSigned("agent.last_sign"))
+      if !reader.isAtEnd { record.report = try FailureReport(from: &reader) }
     }
     guard load(record, of: agent, revision: revision) else {
       throw reader.failure(.malformed("agent \(agent) appears twice"), "agent")

@@ -9,6 +9,8 @@ struct AgentRecord: Sendable {
   var registeredAt: Int64
   /// Nil: nobody has declared it failed, or it has recovered.
   var failure: AgentFailure?
+  /// The details of ``failure``, if the entry that declared it has a cause.
+  var report: FailureReport?
   /// False: it has left. Its name stays, so that whoever lists what changed learns of it.
   var isRegistered = true
 }
@@ -84,7 +86,7 @@ struct AgentTable: Sendable {
       guard let slot = rows.slot(of: agent), var record = self[agent], record.incarnation == incarnation,
         record.failure != nil
       else { return (.unchanged, nil) }
-      record.failure = nil
+      (record.failure, record.report) = (nil, nil)
       put(record, of: agent, in: slot, at: revision)
       return (.recovered, AgentEvent(kind: .recovered, agent: agent, incarnation: incarnation))
     case .acknowledge(let agent, let position):

@@ -125,10 +125,12 @@ extension SwarmMachine {
       }
       let lastSign = suspect.silence.map { now - $0 }
       accused[suspect.agent] = instant.monotonic
-      accept(
-        entry(
-          .agent(.fail(suspect.agent, incarnation: suspect.incarnation, lastSign: lastSign)),
-          version: Entry.sessionRulesVersion))
+      var verdict = entry(
+        .agent(.fail(suspect.agent, incarnation: suspect.incarnation, lastSign: lastSign)),
+        version: Entry.sessionRulesVersion)
+      verdict.failureCause =
+        health.isDisconnected(suspect.agent) ? .disconnected : silent.contains(suspect) ? .silent : .unanswered
+      accept(verdict)
     }
   }
 

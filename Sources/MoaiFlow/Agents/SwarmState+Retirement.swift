@@ -31,6 +31,10 @@ extension SwarmState {
     (outcome, event) = try roster.apply(command, at: revision, time)
     guard event != nil else { return outcome }
     links = nil
+    if let cause = entry.failureCause, let slot = roster.rows.slot(of: agent) {
+      let report = FailureReport(of: agent, cause: cause, in: self)
+      roster.rows[slot].record.report = report
+    }
     returnLeases(after: event)
     if entry.retiresAgent || isEphemeral && entry.followsSessionRules { tasks.unassign(from: agent, at: revision) }
     mail.note(event)

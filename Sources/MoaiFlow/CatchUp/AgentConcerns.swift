@@ -28,6 +28,8 @@ public struct AgentConcerns: Sendable, Hashable {
   public let cursor: Cursor
   /// How many tasks the agent lost without releasing them. They are one cause of the kind `outcome`.
   public let lostLeases: Int
+  /// The events themselves, if the caller asked for them. They contain text from other agents.
+  public internal(set) var events: [CatchUpItem] = []
 
   package init(kinds: [Kind], notice: AgentNotice, cursor: Cursor, lostLeases: Int = 0) {
     (self.kinds, self.notice, self.cursor, self.lostLeases) = (kinds, notice, cursor, lostLeases)
@@ -42,9 +44,18 @@ extension AgentPresence {
   public func concerns(
     since: Cursor? = nil, key: String? = nil, waiting limit: Duration = .zero
   ) async throws(SwarmError) -> AgentConcerns {
+    try await concerns(since: since, key: key, includingEvents: false, waiting: limit)
+  }
+
+  /// The same, optionally with ``AgentConcerns/events``. Reading a message there does not acknowledge it.
+  public func concerns(
+    since: Cursor? = nil, key: String? = nil, includingEvents: Bool, waiting limit: Duration = .zero
+  ) async throws(SwarmError) -> AgentConcerns {
+    let query = [("since", since?.description), ("key", key), ("include", includingEvents ? "events" : nil)]
+    let keys = key.map { [UTF8String($0)] } ?? []
     let operation = SwarmOperation(
-      ConcernsOperation(agent: agent, since: since, keys: key.map { [UTF8String($0)] } ?? []), timeout: limit,
-      request: .get("agents", "\(agent)", "concerns", query: [("since", since?.description), ("key", key)])
+      ConcernsOperation(agent: agent, since: since, keys: keys, includesEvents: includingEvents), timeout: limit,
+      request: .get("agents", "\(agent)", "concerns", query: query)
     ) { try AgentConcerns.form.read($0) }
     return try await connection.run(operation.polling { $0.kinds.isEmpty })
   }
@@ -54,6 +65,7 @@ private struct ConcernsOperation: LocalOperation {
   let agent: AgentID?
   let since: Cursor?
   let keys: [UTF8String]
+  let includesEvents: Bool
 
   mutating func step(
     _ event: OperationEvent, in swarm: inout SwarmMachine
@@ -66,10 +78,16 @@ private struct ConcernsOperation: LocalOperation {
     if case .timedOut = event { isOver = true }
     guard !isOver else {
       let known = since.flatMap { $0.epoch == swarm.epoch ? $0.revision : nil }
-      let lost = swarm.core.tasks.lost.losses(
-        of: agent, after: known ?? swarm.core.roster.catchUps[agent].position[.outcomes].order)
-      return .done(
-        AgentConcerns(kinds: kinds, notice: swarm.notice(for: agent), cursor: swarm.cursor, lostLeases: lost.count))
+      let position = known.map { CatchUpPosition(after: $0) } ?? swarm.core.roster.catchUps[agent].position
+      let lost = swarm.core.tasks.lost.losses(of: agent, after: position[.outcomes].order)
+      var concerns = AgentConcerns(
+        kinds: kinds, notice: swarm.notice(for: agent), cursor: swarm.cursor, lostLeases: lost.count)
+      if includesEvents {
+        concerns.events = swarm.core.events(for: agent, after: position, keys: keys).filter {
+          $0.kind != .message || kinds.contains(.message)
+        }
+      }
+      return .done(concerns)
     }
     // Who holds a task may wait for an answer that it needs.
     let isIdle = swarm.core.tasks.held[agent]?.isEmpty != false

@@ -75,6 +75,31 @@ extension SwarmState {
     return found
   }
 
+  /// The items behind ``concerns(of:after:keys:)``, most urgent first, as far as they fit into 8 KiB.
+  func events(for agent: AgentID, after position: CatchUpPosition, keys prefixes: [UTF8String]) -> [CatchUpItem] {
+    var (items, room): ([CatchUpItem], Int) = ([], 8 << 10)
+    for kind in Kind.allCases where kind != .leases && (kind != .keys || !prefixes.isEmpty) && room > 0 {
+      forEach(kind, concerning: agent, after: position[kind], keys: prefixes) { _, item in
+        room -= item.json.encodedSize
+        if room > 0 { items.append(item) }
+        return room > 0
+      }
+    }
+    return items
+  }
+
+  /// The fields of a map that were written or removed after a revision. Empty if the whole map is newer than that.
+  private func changedFields(of slot: Int, since revision: Revision) -> [UTF8String] {
+    let change = state.change(of: slot, since: revision, asValue: false, agents: agents)
+    guard case .operations(let operations) = change.content else { return [] }
+    return operations.compactMap {
+      switch $0 {
+      case .put(let field, _), .removeField(let field): field
+      default: nil
+      }
+    }
+  }
+
   /// - Parameter prefixes: keys that begin otherwise are left out before their values are looked at; empty: all count.
   private func forEach(
     _ kind: Kind, concerning agent: AgentID, after place: Place, keys prefixes: [UTF8String] = [],
@@ -107,7 +132,7 @@ extension SwarmState {
         let row = roster.rows[slot]
         let peer = roster.rows.id(of: slot)
         guard peer != agent, row.record.failure != nil || !row.record.isRegistered else { return true }
-        return body(.end(of: row.revision), CatchUpItem(gone: peer, hasFailed: row.record.failure != nil, row.revision))
+        return body(.end(of: row.revision), CatchUpItem(gone: peer, row.record, row.revision, tasks))
       }
     case .keys:
       forEachKey(after: place) { changed, slot in
@@ -119,7 +144,8 @@ extension SwarmState {
         // What was deleted before the agent came, or written by itself since it came last, is no news.
         if reading == nil, changed.order <= roster.catchUps[agent].since { return true }
         if reading?.agent == agent, changed.order > roster[agent]?.incarnation ?? 0 { return true }
-        return body(changed, CatchUpItem(changed: key, reading, at: changed.order))
+        let fields = reading?.type == .map ? changedFields(of: slot, since: place.order) : []
+        return body(changed, CatchUpItem(changed: key, reading, fields: fields, at: changed.order))
       }
     }
   }

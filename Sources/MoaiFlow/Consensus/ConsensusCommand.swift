@@ -1,6 +1,7 @@
 import MoaiCRDT
 
 /// What may be asked about proposals (rules §8.1 to §8.5). Author: who proposes or votes; `journal` where nobody does.
+@nonexhaustive(warn)
 public enum ConsensusCommand: Sendable, Hashable {
   /// Opens a proposal with what is written on its approval. `proposed`: the value that it proposes for its subject, where it
   /// has a fallback.
@@ -11,6 +12,8 @@ public enum ConsensusCommand: Sendable, Hashable {
   case settle(ProposalID)
   /// What a custom rule has decided. Author: `journal`.
   case decide(ProposalID, Decision)
+  /// An unsigned vote with one of the proposal's options, a reason, or both.
+  case detailedVote(ProposalID, Choice, option: String?, reason: String?)
 }
 
 extension ConsensusCommand {
@@ -19,7 +22,9 @@ extension ConsensusCommand {
   package var proposal: ProposalID? {
     switch self {
     case .propose: nil
-    case .vote(let proposal, _, _), .settle(let proposal), .decide(let proposal, _): proposal
+    case .vote(let proposal, _, _), .settle(let proposal), .decide(let proposal, _),
+      .detailedVote(let proposal, _, _, _):
+      proposal
     }
   }
 
@@ -35,6 +40,9 @@ extension ConsensusCommand {
       throw .invalid(
         field: "/signature",
         "an Ed25519 signature must have \(ConsensusCommand.signatureBytes) bytes, not \(signature.count)")
+    case .detailedVote(_, _, _, let reason):
+      guard let bytes = reason?.utf8.count, !(1...Vote.reasonBytes ~= bytes) else { return }
+      throw .invalid(field: "/reason", "must have 1 to \(Vote.reasonBytes) bytes, not \(bytes)")
     case .decide(_, .timeout):
       throw .invalid(field: "/decision", "a proposal whose time is over is settled, not decided")
     case .settle, .decide: return
@@ -88,6 +96,11 @@ extension ConsensusCommand {
       writer.byte(4)
       writer.proposal(proposal)
       writer.byte(decision.tag)
+    case .detailedVote(let proposal, let choice, let option, let reason):
+      writer.byte(5)
+      writer.proposal(proposal)
+      writer.byte(choice.tag)
+      writer.voteDetails(option: option, reason: reason)
     }
   }
 
@@ -109,6 +122,10 @@ extension ConsensusCommand {
     case 4:
       let proposal = try reader.proposal("decide.proposal")
       self = .decide(proposal, try reader.decision("decide.decision"))
+    case 5:
+      let (proposal, choice) = (try reader.proposal("vote.proposal"), try reader.choice("vote.choice"))
+      let (option, reason) = try reader.voteDetails()
+      self = .detailedVote(proposal, choice, option: option, reason: reason)
     case let tag: throw reader.failure(.malformed("\(tag) is not a command about proposals"), "consensus")
     }
     do { try check() } catch { throw reader.failure(.malformed("\(error)"), "consensus") }

@@ -122,7 +122,7 @@ public struct ConsensusManager: Sendable {
     return try await vote(choice, on: proposal, signature: signature, id: id)
   }
 
-  private func perform(
+  func perform(
     _ command: ConsensusCommand, writes: [WriteRequest] = [], id: CommandID?
   ) async throws(SwarmError) -> ConsensusOutcome {
     let outcome = try await connection.run(.consensus(command, writes: writes, by: agent, via: via, id: id))

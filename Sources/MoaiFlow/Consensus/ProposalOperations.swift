@@ -32,6 +32,12 @@ extension SwarmOperation {
       case .vote(let proposal, let choice, let signature):
         let fields = WireFields(["vote": StateValue(choice.rawValue), "signature": signature.map { .base64($0) }])
         return .post("proposals", "\(proposal)", "votes", by: agent, fields)
+      case .detailedVote(let proposal, let choice, let option, let reason):
+        let fields = WireFields([
+          "vote": StateValue(choice.rawValue), "option": option.map { StateValue($0) },
+          "reason": reason.map { StateValue($0) },
+        ])
+        return .post("proposals", "\(proposal)", "votes", by: agent, fields)
       case .settle, .decide: throw .denied("a request cannot decide a proposal: time and rules decide it")
       }
     } decode: { fields in

@@ -17,6 +17,8 @@ public struct ProposalRecord: Sendable, Hashable {
   /// Agents that signed two different votes: these count as none.
   public internal(set) var equivocations: [Equivocation] = []
   public internal(set) var tally: Tally
+  /// The votes for each of the specification's options, counted as in ``tally``.
+  public internal(set) var optionVotes: [Int64]
   /// Nil: it is open.
   public internal(set) var end: ProposalEnd?
   /// The last entry that changed it.
@@ -33,7 +35,9 @@ public struct ProposalRecord: Sendable, Hashable {
   ) {
     // Who votes stands in the electorate.
     var specification = specification
+    if specification.electorate != nil { specification.admitsLateVoters = false }
     specification.electorate = nil
+    optionVotes = specification.options.map { _ in 0 }
     self.specification = specification
     self.writes = writes
     var writer = ByteWriter()
@@ -75,7 +79,9 @@ public struct ProposalRecord: Sendable, Hashable {
   mutating func take(_ vote: Vote, of elector: Elector) -> Bool {
     let agent = elector.agent
     let old = votes[agent]
-    if old?.choice == vote.choice || hasEquivocated(agent) { return false }
+    if old?.choice == vote.choice && old?.option == vote.option && old?.reason == vote.reason || hasEquivocated(agent) {
+      return false
+    }
     let weight = weight(of: elector)
     if case .byzantine = specification.rule, let old {
       votes[agent] = nil
@@ -85,13 +91,15 @@ public struct ProposalRecord: Sendable, Hashable {
       votes[agent] = vote
       tally.move(weight, from: old?.choice, to: vote.choice)
     }
+    count(-weight, for: old)
+    count(weight, for: vote)
     revision = vote.revision
     return true
   }
 
   /// Whether it waits for this agent's vote.
   func wantsVote(of agent: AgentID) -> Bool {
-    end == nil && votes[agent] == nil && elector(agent) != nil && !hasEquivocated(agent)
+    end == nil && votes[agent] == nil && (elector(agent) != nil || admits(agent)) && !hasEquivocated(agent)
   }
 }
 
@@ -115,7 +123,14 @@ public struct Vote: Sendable, Hashable {
   /// The entry that it came with.
   public let revision: Revision
 
-  package init(choice: Choice, signature: [UInt8]?, revision: Revision) {
+  /// The option that it is for, if the proposal has options.
+  public let option: String?
+  public let reason: String?
+
+  static let reasonBytes = 1_000
+
+  package init(choice: Choice, signature: [UInt8]?, revision: Revision, option: String? = nil, reason: String? = nil) {
+    (self.option, self.reason) = (option, reason)
     self.choice = choice
     self.signature = signature
     self.revision = revision
@@ -166,16 +181,23 @@ extension ProposalID {
 extension Vote {
   fileprivate func encode(into writer: inout ByteWriter) {
     writer.byte(choice.tag)
-    writer.bool(signature != nil)
-    if let signature { writer.blob(signature) }
+    // 0: nothing follows. 1: a signature. 2: an option and a reason.
+    if option != nil || reason != nil {
+      writer.byte(2)
+      writer.voteDetails(option: option, reason: reason)
+    } else {
+      writer.bool(signature != nil)
+      if let signature { writer.blob(signature) }
+    }
     writer.varint(UInt64(revision))
   }
 
   fileprivate init(from reader: inout ByteReader) throws(DecodingFailure) {
     choice = try reader.choice("vote.choice")
-    signature =
-      try reader.bool("vote.signature")
-      ? try reader.blob("vote.signature", limit: ConsensusCommand.signatureBytes) : nil
+    let form = try reader.byte("vote.signature")
+    guard form <= 2 else { throw reader.failure(.malformed("\(form) is not a form of vote"), "vote.signature") }
+    signature = form == 1 ? try reader.blob("vote.signature", limit: ConsensusCommand.signatureBytes) : nil
+    (option, reason) = form == 2 ? try reader.voteDetails() : (nil, nil)
     revision = try reader.revision("vote.revision")
   }
 }
@@ -256,6 +278,7 @@ extension ProposalRecord {
       }
       equivocations.append(proof)
     }
+    for (agent, vote) in votes where vote.option != nil { count(elector(agent).map(weight(of:)) ?? 0, for: vote) }
     if try reader.bool("proposal.end") {
       let entry = try reader.revision("end.revision")
       let time = try reader.signed("end.time")

@@ -13,6 +13,10 @@ public struct ProposalSpecification: Sendable, Hashable {
   public var subject: Subject?
   /// How the values that were proposed for the subject become one when the time is over without a decision.
   public var fallback: Fallback?
+  /// Named alternatives: none, or 2 to 16. The proposal is approved if one option alone reaches the threshold.
+  public var options: [String] = []
+  /// Whether agents that register after the proposal has opened may vote. With an ``electorate``, only those named in it.
+  public var admitsLateVoters = false
 
   public struct Subject: Sendable, Hashable {
     public var key: StateKey
@@ -93,6 +97,7 @@ extension ProposalSpecification {
         throw .invalid(field: "/algorithm", "a name must have 1 to 128 bytes")
       }
     }
+    try checkOptions()
     if fallback != nil, subject == nil {
       throw .invalid(field: "/about", "a proposal with a fallback must name the key that it is about")
     }
@@ -157,6 +162,11 @@ extension VotingRule {
 }
 
 extension ProposalSpecification {
+  /// Set in the fallback's byte if the options and the flag for late voters follow.
+  private static let extensionFlag: UInt8 = 0x80
+
+  var hasExtensions: Bool { !options.isEmpty || admitsLateVoters }
+
   func encode(into writer: inout ByteWriter) {
     body.encode(into: &writer)
     rule.encode(into: &writer)
@@ -171,7 +181,13 @@ extension ProposalSpecification {
       writer.string(subject.key.name.string)
       writer.reference(subject.revision)
     }
-    writer.byte(UInt8(fallback.flatMap { Fallback.allCases.firstIndex(of: $0) }.map { $0 + 1 } ?? 0))
+    writer.byte(
+      UInt8(fallback.flatMap { Fallback.allCases.firstIndex(of: $0) }.map { $0 + 1 } ?? 0)
+        | (hasExtensions ? Self.extensionFlag : 0))
+    guard hasExtensions else { return }
+    writer.count(options.count)
+    for option in options { writer.string(option) }
+    writer.bool(admitsLateVoters)
   }
 
   init(from reader: inout ByteReader) throws(DecodingFailure) {
@@ -193,7 +209,15 @@ extension ProposalSpecification {
       }
       subject = Subject(key, at: .revision(try reader.signed("proposal.about.revision")))
     }
-    switch Int(try reader.byte("proposal.fallback")) {
+    let last = try reader.byte("proposal.fallback")
+    if last & Self.extensionFlag != 0 {
+      for _ in 0..<(try reader.count("proposal.options", bytesPerElement: 2, limit: Self.optionRange.upperBound)) {
+        options.append(try reader.string("proposal.option", limit: Self.optionBytes))
+      }
+      admitsLateVoters = try reader.bool("proposal.late_voters")
+      guard hasExtensions else { throw reader.failure(.notCanonical("nothing follows"), "proposal.fallback") }
+    }
+    switch Int(last & ~Self.extensionFlag) {
     case 0: fallback = nil
     case let tag where tag <= Fallback.allCases.count: fallback = Fallback.allCases[tag - 1]
     case let tag: throw reader.failure(.malformed("\(tag) is not a fallback"), "proposal.fallback")

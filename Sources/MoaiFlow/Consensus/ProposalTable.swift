@@ -82,15 +82,19 @@ struct ProposalTable: Sendable {
   ///
   /// - Returns: the votes as they stand then, and the decision if this one brought it.
   mutating func vote(
-    _ choice: Choice, _ signature: [UInt8]?, by agent: AgentID, on id: ProposalID, at revision: Revision, _ time: Int64
+    _ vote: Vote, by agent: AgentID, on id: ProposalID, _ roster: borrowing AgentTable, _ time: Int64
   ) throws(ConsensusRefusal) -> (tally: Tally, decision: Decision?) {
+    if proposals[id].map({ $0.admits(agent) && time < $0.deadline }) == true, let weight = roster[agent]?.profile.weight
+    {
+      proposals[id]?.admit(Elector(agent: agent, weight: weight, publicKey: nil))
+    }
     let (elector, rule) = try elector(agent, of: id, at: time)
     // In place: a copy of a large electorate's votes for each of them would make voting quadratic.
-    if proposals[id]?.take(Vote(choice: choice, signature: signature, revision: revision), of: elector) == true {
+    if proposals[id]?.take(vote, of: elector) == true {
       dirty.insert(id)
     }
-    guard let tally = proposals[id]?.tally else { throw .unknown(id) }
-    return (tally, tally.early(by: rule))
+    guard let record = proposals[id] else { throw .unknown(id) }
+    return (record.tally, record.decidingTally.early(by: rule))
   }
 
   private func elector(

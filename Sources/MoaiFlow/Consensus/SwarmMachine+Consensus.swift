@@ -49,6 +49,12 @@ extension SwarmMachine {
     case .vote(let id, let choice, let signature):
       try command.check()
       try verify(signature, of: choice, on: id, by: agent)
+      try core.proposals[id]?.specification.check(choice, option: nil)
+      return .consensus(command, epoch)
+    case .detailedVote(let id, let choice, let option, _):
+      try command.check()
+      try verify(nil, of: choice, on: id, by: agent)
+      try core.proposals[id]?.specification.check(choice, option: option)
       return .consensus(command, epoch)
     case .settle, .decide: throw .denied("a request cannot decide a proposal: time and rules decide it")
     }
@@ -75,7 +81,7 @@ extension SwarmMachine {
     _ signature: [UInt8]?, of choice: Choice, on id: ProposalID, by agent: AgentID
   ) throws(SwarmError) {
     // Applying trusts what is accepted here, so nothing may pass that cannot be looked at.
-    guard let record = core.proposals[id], let elector = record.elector(agent) else {
+    guard let record = core.proposals[id], record.elector(agent) != nil || record.admits(agent) else {
       throw .refused(.consensus(core.proposals[id] == nil ? .unknown(id) : .notInElectorate(id, agent)))
     }
     guard case .byzantine = record.specification.rule else {
@@ -85,7 +91,7 @@ extension SwarmMachine {
     guard let verifier = options.signatureVerifier else {
       throw .invalid(field: "/signature", "this swarm was opened without a verifier of signatures")
     }
-    guard let signature, let key = elector.publicKey else {
+    guard let signature, let key = record.elector(agent)?.publicKey else {
       let command = "moai-flow vote \(id) \(choice.rawValue) --key FILE --agent \(agent)"
       throw .invalid(field: "/signature", "a vote on this proposal must have a signature: '\(command)' gives it one")
     }
@@ -158,10 +164,14 @@ extension SwarmMachine {
 extension ProposalTable {
   /// What can never come true again needs no entry.
   func permanentRefusal(of command: ConsensusCommand, by agent: AgentID) -> ConsensusRefusal? {
-    guard case .vote(let id, _, _) = command else { return nil }
+    let id: ProposalID
+    switch command {
+    case .vote(let proposal, _, _), .detailedVote(let proposal, _, _, _): id = proposal
+    case .propose, .settle, .decide: return nil
+    }
     do throws(ConsensusRefusal) {
       let record = try open(id)
-      guard record.elector(agent) != nil else { return .notInElectorate(id, agent) }
+      guard record.elector(agent) != nil || record.admits(agent) else { return .notInElectorate(id, agent) }
       return nil
     } catch {
       return error

@@ -18,14 +18,15 @@ extension SwarmState {
       consensusNews.append(ConsensusNews(proposal: id, isDecided: false))
       return (.proposed(id), [])
     case .vote(let id, let choice, let signature):
-      let (tally, decision) = try proposals.vote(choice, signature, by: entry.author, on: id, at: revision, time)
-      guard let decision else { return (.voted(id, .open(tally)), []) }
-      let (verdict, changes) = try conclude(id, decision, in: &transaction, expired: expired)
-      return (.voted(id, .decided(verdict)), changes)
+      let vote = Vote(choice: choice, signature: signature, revision: revision)
+      return try cast(vote, by: entry.author, on: id, in: &transaction, expired: expired)
+    case .detailedVote(let id, let choice, let option, let reason):
+      let vote = Vote(choice: choice, signature: nil, revision: revision, option: option, reason: reason)
+      return try cast(vote, by: entry.author, on: id, in: &transaction, expired: expired)
     case .settle(let id):
       let record = try proposals.open(id)
       guard time >= record.deadline else { throw ConsensusRefusal.notDue(id) }
-      let decision = record.tally.late(by: record.specification.rule)
+      let decision = record.decidingTally.late(by: record.specification.rule)
       let (verdict, changes) = try conclude(id, decision, in: &transaction, expired: expired)
       return (.decided(id, verdict), changes)
     case .decide(let id, let decision):
@@ -35,6 +36,15 @@ extension SwarmState {
       let (verdict, changes) = try conclude(id, decision, in: &transaction, expired: expired)
       return (.decided(id, verdict), changes)
     }
+  }
+
+  private mutating func cast(
+    _ vote: Vote, by agent: AgentID, on id: ProposalID, in transaction: inout Transaction, expired: Set<Int>
+  ) throws(ConsensusRefusal) -> (ConsensusOutcome, [StateChange]) {
+    let (tally, decision) = try proposals.vote(vote, by: agent, on: id, roster, time)
+    guard let decision else { return (.voted(id, .open(tally)), []) }
+    let (verdict, changes) = try conclude(id, decision, in: &transaction, expired: expired)
+    return (.voted(id, .decided(verdict)), changes)
   }
 
   // MARK: Opening
@@ -73,6 +83,11 @@ extension SwarmState {
     var electorate: [Elector] = []
     electorate.reserveCapacity(agents.count)
     for agent in agents {
+      if specification.admitsLateVoters {
+        electorate.append(
+          Elector(agent: agent, weight: (roster[agent]?.profile ?? AgentProfile()).weight, publicKey: nil))
+        continue
+      }
       guard let record = roster[agent], record.failure == nil else { throw .unreachable(agent) }
       guard !needsKey || record.profile.publicKey != nil else { throw .noKey(agent) }
       electorate.append(

@@ -11,6 +11,16 @@ public struct CommandID: Hashable, Sendable {
     self.low = low
   }
 
+  /// The same ID for the same text, in every process.
+  package init(hashing text: String) {
+    func word(_ seed: UInt64) -> UInt64 {
+      var hash = StableHash(seed: seed)
+      hash.combine(bytes: Array(text.utf8))
+      return hash.finalize()
+    }
+    self.init(high: word(1), low: word(2))
+  }
+
   public init(using generator: inout some RandomNumberGenerator) {
     self.init(high: generator.next(), low: generator.next())
   }

@@ -18,6 +18,9 @@ public struct Entry: Sendable, Hashable {
   /// The writer's estimate of journal time when it accepted the command. Only hubs that share a journal set it.
   package var sentAt: Int64?
 
+  /// Why the agent failed, in an entry that declares a failure. Nil in the entries of earlier releases.
+  package var failureCause: FailureCause?
+
   public init(author: AgentID, via: AgentID? = nil, id: CommandID, requestHash: UInt64, command: Command) {
     self.init(
       author: author, via: via, id: id, requestHash: requestHash, command: command, version: command.version)
@@ -65,6 +68,9 @@ public struct Entry: Sendable, Hashable {
     return entry
   }
 
+  /// Whether the entry adds tasks and gives them numbers (rule §9.15).
+  var numbersTasks: Bool { version == Entry.sessionRulesVersion && command.addsTasks }
+
   /// Whether a hub wrote the entry to retire an agent (rule §7.8).
   package var retiresAgent: Bool {
     if case .agent(.unregister) = command { followsSessionRules && author == .journal } else { false }
@@ -92,6 +98,7 @@ extension Entry {
     writer.fixed64(id.low)
     writer.fixed64(requestHash)
     command.encode(into: &writer)
+    if let failureCause { writer.byte(failureCause.rawValue) }
     return writer.bytes
   }
 
@@ -110,12 +117,16 @@ extension Entry {
     let id = CommandID(high: try reader.fixed64("entry.id"), low: try reader.fixed64("entry.id"))
     let hash = try reader.fixed64("entry.request_hash")
     let command = try Command(from: &reader)
+    var failureCause: FailureCause?
+    if case .agent(.fail) = command, version == Entry.sessionRulesVersion, !reader.isAtEnd {
+      failureCause = try FailureCause(from: &reader)
+    }
     try reader.finish("entry")
     guard command.allows(version) else {
       throw reader.failure(.notCanonical("such an entry cannot have version \(version)"), "entry.version")
     }
     self.init(author: author, via: via, id: id, requestHash: hash, command: command, version: version)
-    self.sentAt = sentAt
+    (self.sentAt, self.failureCause) = (sentAt, failureCause)
   }
 }
 
@@ -123,8 +134,21 @@ extension Command {
   fileprivate var movesHorizon: Bool { if case .journal(.trim) = self { true } else { false } }
   fileprivate var resumes: Bool { if case .journal(.resumed) = self { true } else { false } }
 
+  fileprivate var addsTasks: Bool {
+    switch self {
+    case .task(.create, _), .task(.begin, _), .task(.plan, _): true
+    default: false
+    }
+  }
+
   fileprivate var hasSessionRules: Bool {
     switch self {
+    // Release 80292beb does not know these commands. With this version, it reports a newer program instead of damage.
+    case .task(.note, _), .task(.unassign, _), .task(.prune, _), .reservation(.conflict, _),
+      .consensus(.detailedVote, _):
+      true
+    case .consensus(.propose(let specification, _, _), _): specification.hasExtensions
+    case _ where addsTasks: true
     case .task(.claim, _), .task(.change, _), .agent(.unregister), .agent(.fail): true
     case .task(.complete(_, _, _, let messages), _), .message(.send(let messages), _):
       messages.contains { $0.recipient == .everyone }

@@ -46,7 +46,7 @@ extension SwarmState {
     SavedTable(\.tasks.lost), SavedTable(\.proposals), SavedTable(\.roster.catchUps),
     // Earlier versions can read a checkpoint that has none of them.
     SavedTable(\.remembered.spent, isCountedIfEmpty: false), SavedTable(\.reservations, isCountedIfEmpty: false),
-    SavedTable(\.questions, isCountedIfEmpty: false),
+    SavedTable(\.questions, isCountedIfEmpty: false), SavedTable(\.tasks.counter, isCountedIfEmpty: false),
   ]
 }
 

@@ -193,6 +193,7 @@ package struct SwarmState: Sendable {
         return (.agent(try apply(command, by: entry, event: &event)), [])
       case .task(let command, let epoch):
         let (result, changes) = try apply(command, of: epoch, by: entry, in: &transaction, expired: expired)
+        if entry.numbersTasks { tasks.numberTasks(addedAt: revision) }
         if !changes.isEmpty || !command.writes.isEmpty {
           lastTimestamp = timestamp
           digest(transaction)

@@ -1,16 +1,18 @@
 import MoaiCRDT
 
-/// A key, agent or task whose history can be listed.
+/// A key, agent, task or kind of entry whose history can be listed.
 enum HistorySubject: Sendable {
   case key(StateKey)
   case agent(AgentID)
   case task(TaskID)
+  case kind(LogFilter.Kind)
 
   var bytes: [UInt8] {
     switch self {
     case .key(let key): [1] + key.name.string.utf8
     case .agent(let agent): [2] + agent.name.string.utf8
     case .task(let task): [3] + task.bytes
+    case .kind(let kind): [4] + kind.rawValue.utf8
     }
   }
 }
@@ -25,6 +27,7 @@ struct EntryEffects: Sendable {
   /// The agent that the entry declared failed, recovered or retired, if that is not its author.
   private var otherAgent: AgentID?
   private let outcome: Outcome
+  private var sendsMessages = false
   private var changes: [(key: StateKey, change: HistoryPage.Change)] = []
   private var tasks: [(task: TaskID, event: TaskHistoryPage.Event)] = []
   /// An estimate of the memory that it retains.
@@ -38,7 +41,8 @@ struct EntryEffects: Sendable {
     switch entry.command {
     case .agent(let command) where command.agent != author: otherAgent = command.agent
     case .state(.rewind(let command)): rewind = command.target
-    case .task: isTaskCommand = true
+    case .task(let command, _): (isTaskCommand, sendsMessages) = (true, !command.messages.isEmpty)
+    case .message(.send, _): sendsMessages = true
     default: break
     }
     for change in applied.changes {
@@ -78,7 +82,7 @@ struct EntryEffects: Sendable {
       records.append(HistoryRecord(subject: name, revision: revision, detail: writer.bytes))
     }
     for agent in [author, otherAgent] {
-      guard let agent, agent != .journal else { continue }
+      guard let agent else { continue }
       add(.agent(agent)) { writer in
         writer.bool(outcome.isRepeat)
         outcome.encode(into: &writer)
@@ -93,6 +97,8 @@ struct EntryEffects: Sendable {
       }
     }
     for (task, event) in tasks { add(.task(task)) { event.encode(into: &$0) } }
+    if outcome.isConflict { add(.kind(.conflict)) { _ in } }
+    if sendsMessages, !outcome.isRepeat, (try? outcome.accepted()) != nil { add(.kind(.message)) { _ in } }
     return records
   }
 }

@@ -18,6 +18,9 @@ package protocol HistoryIndex: Sendable {
     of subject: [UInt8], in revisions: ClosedRange<Revision>, limit: Int, byteLimit: Int
   ) async throws -> [HistoryRecord]
 
+  /// The records that exist among these, in any order.
+  func records(at keys: [HistoryKey]) async throws -> [HistoryRecord]
+
   /// Deletes everything.
   func remove() async
 }
@@ -37,6 +40,12 @@ package struct HistoryCoverage: Sendable, Hashable {
   package init(after: Revision, through: Revision, chain: UInt64) {
     (self.after, self.through, self.chain) = (after, through, chain)
   }
+}
+
+/// Identifies one record of an index.
+package struct HistoryKey: Sendable, Hashable {
+  package let subject: [UInt8]
+  package let revision: Revision
 }
 
 /// What one entry did to one key, agent or task. Both byte strings are opaque to the index.

@@ -151,13 +151,10 @@ actor HistoryIndexer {
         guard let coverage = try await index.coverage(), recent.continues(coverage) else { return nil }
         var records = recent.effects.reversed()
           .filter { $0.revision > coverage.through && search.revisions.contains($0.revision) }
-          .flatMap { $0.records(about: search.subject) }
+          .flatMap { search.records(in: $0) }
         let first = max(coverage.after + 1, search.revisions.lowerBound)
         let last = min(coverage.through, search.revisions.upperBound)
-        if first <= last {
-          records += try await index.records(
-            of: search.subject.bytes, in: first...last, limit: search.limit, byteLimit: HistorySearch.byteLimit)
-        }
+        if first <= last { records += try await search.records(in: index, among: first...last) }
         return (records, coverage.after)
       } catch {
         if !isReadOnly { await index.remove() }

@@ -7,15 +7,56 @@ struct HistorySearch: Sendable {
   /// The approximate size of a page. The newest entry is always included.
   static let byteLimit = 4 << 20
 
-  let subject: HistorySubject
+  private enum Target {
+    case newest(HistorySubject)
+    /// By revision.
+    case exact([Revision: HistoryKey])
+  }
+
+  private let target: Target
   let revisions: ClosedRange<Revision>
-  /// The number of records to find. It is one more than the page holds, to tell whether there is a next page.
+  /// The number of records to find.
   let limit: Int
+
+  /// - Parameter limit: one more than the page holds, to tell whether there is a next page.
+  init(subject: HistorySubject, revisions: ClosedRange<Revision>, limit: Int) {
+    (target, self.revisions, self.limit) = (.newest(subject), revisions, limit)
+  }
+
+  /// A search for particular records, at most one per revision. Nil if there are no keys.
+  init?(keys: [HistoryKey]) {
+    guard let first = keys.map(\.revision).min(), let last = keys.map(\.revision).max() else { return nil }
+    target = .exact(Dictionary(keys.map { ($0.revision, $0) }) { key, _ in key })
+    (revisions, limit) = (first...last, keys.count)
+  }
+
+  /// Uses the index if it can, and replays the journal otherwise.
+  func run(_ indexer: HistoryIndexer?, _ journal: ReplayableJournal) async throws(SwarmError) -> [HistoryRecord] {
+    if let records = try await indexer?.find(self, in: journal) { return records }
+    return try await replay(journal)
+  }
+
+  func records(in effects: EntryEffects) -> [HistoryRecord] {
+    switch target {
+    case .newest(let subject): effects.records(about: subject)
+    case .exact(let keys):
+      keys[effects.revision].map { key in effects.records().filter { $0.subject == key.subject } } ?? []
+    }
+  }
+
+  func records(in index: any HistoryIndex, among range: ClosedRange<Revision>) async throws -> [HistoryRecord] {
+    switch target {
+    case .newest(let subject): try await index.records(of: subject.bytes, in: range, limit: limit, byteLimit: byteLimit)
+    case .exact(let keys): try await index.records(at: keys.values.filter { range.contains($0.revision) })
+    }
+  }
+
+  private var byteLimit: Int { if case .newest = target { HistorySearch.byteLimit } else { .max } }
 
   /// Whether older records are not needed.
   func isSatisfied(by records: [HistoryRecord]) -> Bool {
     records.count >= limit
-      || records.count > 1 && records.reduce(0) { $0 + $1.detail.count } > HistorySearch.byteLimit
+      || records.count > 1 && records.reduce(0) { $0 + $1.detail.count } > byteLimit
   }
 
   /// Finds the records without an index, newest first. It costs a replay and the memory of another copy of the swarm.
@@ -25,12 +66,12 @@ struct HistorySearch: Sendable {
     var (found, bytes): (ArraySlice<HistoryRecord>, Int) = ([], 0)
     while let step = try await walk.next() {
       let applied = walk.apply(step)
-      for record in EntryEffects(step.entry, applied, in: walk.state).records(about: subject) {
+      for record in records(in: EntryEffects(step.entry, applied, in: walk.state)) {
         found.append(record)
         bytes += record.detail.count
       }
       while let oldest = found.first,
-        found.count > limit || found.count > 2 && bytes - oldest.detail.count > HistorySearch.byteLimit
+        found.count > limit || found.count > 2 && bytes - oldest.detail.count > byteLimit
       {
         bytes -= oldest.detail.count
         found.removeFirst()

@@ -29,7 +29,7 @@ struct QuestionTable: Sendable {
   }
 
   private(set) var records: [QuestionID: Record] = [:]
-  private var open: Set<QuestionID> = []
+  private(set) var open: Set<QuestionID> = []
   private var openBytes = 0
   /// In the order in which they ended.
   private var ended: [QuestionID] = []

@@ -1,6 +1,7 @@
 import MoaiCRDT
 
 /// What may be asked about reservations (rules §9.8 to §9.10). Author: the agent that has them.
+@nonexhaustive(warn)
 public enum ReservationCommand: Sendable, Hashable {
   case reserve(ReservationRequest)
   /// Lets its time begin anew.
@@ -8,6 +9,8 @@ public enum ReservationCommand: Sendable, Hashable {
   case release(LeaseToken)
   /// Takes it away from whoever has it. Author: a person.
   case revoke(LeaseToken)
+  /// Records that the author was refused something. It changes nothing, and its outcome is that refusal.
+  case conflict(ReservationRefusal.Taken)
 }
 
 extension ReservationCommand {
@@ -15,7 +18,7 @@ extension ReservationCommand {
     switch self {
     case .reserve(let request): try request.check()
     case .renew(_, let milliseconds): try ReservationRequest(names: ["-"], milliseconds: milliseconds).check()
-    case .release, .revoke: return
+    case .release, .revoke, .conflict: return
     }
   }
 
@@ -34,6 +37,9 @@ extension ReservationCommand {
     case .revoke(let token):
       writer.byte(4)
       writer.lease(token)
+    case .conflict(let taken):
+      writer.byte(5)
+      taken.encode(into: &writer)
     }
   }
 
@@ -45,6 +51,7 @@ extension ReservationCommand {
       self = .renew(token, milliseconds: try reader.signed("reservation.lease_ms"))
     case 3: self = .release(try reader.lease("reservation.token"))
     case 4: self = .revoke(try reader.lease("reservation.token"))
+    case 5: self = .conflict(try ReservationRefusal.Taken(from: &reader))
     case let tag: throw reader.failure(.malformed("\(tag) is not a command about reservations"), "reservation")
     }
     do { try check() } catch { throw reader.failure(.malformed("\(error)"), "reservation") }

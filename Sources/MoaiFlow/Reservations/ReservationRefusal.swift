@@ -80,11 +80,7 @@ extension ReservationRefusal {
     switch self {
     case .taken(let taken):
       writer.byte(1)
-      writer.string(taken.what)
-      writer.string(taken.agent.name.string)
-      writer.string(taken.purpose)
-      writer.signed(taken.since)
-      writer.optional(taken.until)
+      taken.encode(into: &writer)
     case .lost(let token):
       writer.byte(2)
       writer.lease(token)
@@ -99,15 +95,7 @@ extension ReservationRefusal {
 
   init(from reader: inout ByteReader) throws(DecodingFailure) {
     switch try reader.byte("refusal.reservation") {
-    case 1:
-      let what = try reader.string("refusal.what", limit: FilePattern.byteLimit)
-      let agent = try reader.agent("refusal.agent")
-      // Of a task it is the label, which is counted in characters: one may have any number of bytes.
-      let purpose = try reader.string("refusal.purpose")
-      let since = try reader.signed("refusal.since")
-      self = .taken(
-        Taken(
-          what: what, agent: agent, purpose: purpose, since: since, until: try reader.optionalSigned("refusal.until")))
+    case 1: self = .taken(try Taken(from: &reader))
     case 2: self = .lost(try reader.lease("refusal.token"))
     case 3: self = .tooMany(limit: Int(clamping: try reader.varint("refusal.limit")))
     case 4: self = .notPerson(try reader.agent("refusal.agent"))
@@ -116,10 +104,29 @@ extension ReservationRefusal {
   }
 }
 
+extension ReservationRefusal.Taken {
+  func encode(into writer: inout ByteWriter) {
+    writer.string(what)
+    writer.string(agent.name.string)
+    writer.string(purpose)
+    writer.signed(since)
+    writer.optional(until)
+  }
+
+  init(from reader: inout ByteReader) throws(DecodingFailure) {
+    what = try reader.string("refusal.what", limit: FilePattern.byteLimit)
+    agent = try reader.agent("refusal.agent")
+    // A task's label is limited in characters, and a character may have any number of bytes.
+    purpose = try reader.string("refusal.purpose")
+    since = try reader.signed("refusal.since")
+    until = try reader.optionalSigned("refusal.until")
+  }
+}
+
 // MARK: - JSON
 
 extension ReservationRefusal.Taken {
-  fileprivate static let form = JSONRecord<Self>(
+  static let form = JSONRecord<Self>(
     .field("what", \.what, .string), .field("agent_id", \.agent, .author), .field("purpose", \.purpose, .string),
     .field("since", \.since, .instant), .nullable("until", \.until, .instant), .optional("held", \.held, .string)
   ) { Self(what: $0, agent: $1, purpose: $2, since: $3, until: $4, held: $5) }

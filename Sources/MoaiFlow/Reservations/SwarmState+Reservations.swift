@@ -10,6 +10,7 @@ extension SwarmState {
     case .renew(let token, let milliseconds):
       return try reservations.renew(token, by: agent, milliseconds: milliseconds, moment, tasks, &deadlines)
     case .release(let token): return try reservations.release(token, by: agent, tasks, &deadlines)
+    case .conflict(let taken): throw .taken(taken)
     case .revoke(let token):
       guard roster.isPerson(agent) else { throw .notPerson(agent) }
       guard let holder = reservations.reservation(token.task)?.agent else { throw .lost(token) }

@@ -84,13 +84,16 @@ struct ClaimOperation: LocalOperation {
       let (epoch, milliseconds) = (swarm.epoch(of: outcome.revision), lease)
       // Capture only the records. Holding the table would make the next entry copy it.
       let records = claimed.map { swarm.core.tasks[$0.task] }
-      let now = zip(claimed, records).map { Lease($0, $1, outcome.revision, epoch, milliseconds) }
+      let now = zip(claimed, records).map {
+        Lease($0, $1, outcome.revision, epoch, milliseconds).withDependencies(in: swarm.core.tasks)
+      }
       // On a retry, a task may have ended long ago, so that only the journal has its record.
       if records.allSatisfy({ $0 != nil }) || outcome.revision < swarm.horizon { return .done(now) }
       return .find { journal async throws(SwarmError) in
         guard let past = try await SwarmState.kept(by: journal, at: outcome.revision) else { return now }
         return zip(claimed, records).map { one, record in
-          Lease(one, record ?? past.tasks[one.task], outcome.revision, epoch, milliseconds)
+          Lease(one, record ?? past.tasks[one.task], outcome.revision, epoch, milliseconds).withDependencies(
+            in: past.tasks)
         }
       }
     default: preconditionFailure("a claim is answered with tasks")
@@ -108,6 +111,15 @@ extension Lease {
       payload: record?.specification.payload ?? .null, title: record?.specification.title,
       files: record?.specification.files ?? [], priority: record?.specification.priority ?? .medium,
       attempt: claimed.attempt, lastFailure: record?.failures.last { $0.time <= begun }, expiresAt: claimed.expiresAt,
-      milliseconds: milliseconds)
+      milliseconds: milliseconds, number: record?.number, notes: record?.notes.filter { $0.time <= begun } ?? [])
+  }
+
+  /// The same lease with the results of the task's dependencies.
+  func withDependencies(in tasks: borrowing TaskTable) -> Lease {
+    var lease = self
+    for dependency in tasks[task]?.specification.dependencies ?? [] {
+      if let record = tasks[dependency] { lease.dependencies.append(DependencyResult(dependency, record)) }
+    }
+    return lease
   }
 }

@@ -73,6 +73,18 @@ struct ReadyQueue: Sendable {
     first(for: capabilities, in: order, where: isReady)?.place.task
   }
 
+  /// The first tasks in claim order, whatever they require. O(ready tasks), because it copies the heaps.
+  func front(_ limit: Int, in order: ClaimOrder, where isReady: (Place, TaskPriority) -> Bool) -> [TaskID] {
+    var keys: [TaskID: (Int64, Int64, TaskID)] = [:]
+    for (group, var heap) in queues.values.joined() {
+      let full = keys.count + limit
+      while keys.count < full, let place = heap.popMin() {
+        if isReady(place, group.priority) { keys[place.task] = order.key(place, group.priority) }
+      }
+    }
+    return keys.values.sorted(by: <).prefix(limit).map(\.2)
+  }
+
   private mutating func first(
     for capabilities: Set<UTF8String>, in order: ClaimOrder, where isReady: (Place, TaskPriority) -> Bool
   ) -> (owner: UTF8String?, group: Group, place: Place)? {

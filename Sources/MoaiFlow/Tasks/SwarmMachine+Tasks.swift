@@ -55,7 +55,8 @@ extension SwarmMachine {
 extension TaskTable {
   /// A page of the tasks, in the order in which they were made. Looks at those of other states, too: O(tasks behind `after`)
   /// for a state that is rare. A page of large payloads ends early.
-  func page(in state: TaskState?, after: TaskID?, limit: Int, at revision: Revision) -> TaskPage {
+  func page(in state: TaskState?, plan: String? = nil, after: TaskID?, limit: Int, at revision: Revision) -> TaskPage {
+    let order = plan.map { (self.index.byPlan[$0] ?? []).sorted() } ?? order
     var index = after.map { after in order.partitioningIndex { $0 > after } } ?? 0
     var page: [TaskStatus] = []
     var next: TaskID?
@@ -72,6 +73,18 @@ extension TaskTable {
       page.append(TaskStatus(id: id, record: record))
     }
     return TaskPage(tasks: page, next: next, revision: revision)
+  }
+
+  /// The most recently changed tasks. O(n log n) in the tasks of that state.
+  func recent(in state: TaskState?, limit: Int, at revision: Revision) -> TaskPage {
+    let found = tasks.compactMap { state == nil || $1.state == state ? (revision: $1.revision, id: $0) : nil }
+    var (page, bytes): ([TaskStatus], Int) = ([], 0)
+    for (_, id) in found.sorted(by: >).prefix(limit) where bytes < StateTable.pageBytes {
+      guard let record = tasks[id] else { continue }
+      bytes += record.specification.payload.encodedSize + (record.result?.encodedSize ?? 0)
+      page.append(TaskStatus(id: id, record: record))
+    }
+    return TaskPage(tasks: page, next: nil, revision: revision)
   }
 
   /// The first answer to a completion that is asked for again under the same lease; a refusal if it says something else, so that

@@ -80,6 +80,10 @@ extension SwarmState {
     case .release(let token): return (.task(try tasks.release(token, by: entry.author, moment, &deadlines)), [])
     case .requeue(let task): return (.task(try tasks.requeue(task, moment, &deadlines)), [])
     case .cancel(let task): return (.task(try tasks.cancel(task, moment, &deadlines)), [])
+    case .note(let task, let text):
+      return (.task(try tasks.add(TaskNote(agent: entry.author, text: text, time: time), to: task, moment)), [])
+    case .unassign(let task): return (.task(try tasks.unassign(task, by: entry.author, moment, &deadlines)), [])
+    case .prune(let time): return (.task(tasks.prune(endedBy: time)), [])
     case .write(let token, let writes):
       try requireHeld(token, by: entry.author)
       let (keys, changes) = try write(writes, in: &transaction, expired: expired)

@@ -19,6 +19,20 @@ public struct TaskReader: Sendable {
   ) async throws(SwarmError) -> TaskPage {
     try await connection.run(.tasks(in: state, after: after, limit: limit))
   }
+
+  /// A page of the tasks of one plan, oldest first.
+  public func list(plan: String, after: TaskID? = nil, limit: Int = 100) async throws(SwarmError) -> TaskPage {
+    try await connection.run(.tasks(in: nil, plan: plan, after: after, limit: limit))
+  }
+
+  /// The most recently changed tasks, the latest first. The page has no continuation.
+  public func recent(in state: TaskState? = nil, limit: Int = 100) async throws(SwarmError) -> TaskPage {
+    let query = [("state", state?.rawValue), ("order", "recent"), ("limit", "\(limit)")]
+    return try await connection.run(
+      .read(.get("tasks", query: query), as: TaskPage.form) { swarm throws(SwarmError) in
+        swarm.core.tasks.recent(in: state, limit: try Swarm.checked(limit), at: swarm.core.revision)
+      })
+  }
 }
 
 /// Divides work among agents: each task goes to one that can do it, under a lease, until somebody has completed it.
@@ -186,7 +200,7 @@ public struct TaskAllocator: Sendable {
     return state.keys
   }
 
-  private func move(_ command: TaskCommand, _ id: CommandID?) async throws(SwarmError) -> TaskState {
+  func move(_ command: TaskCommand, _ id: CommandID?) async throws(SwarmError) -> TaskState {
     guard case .moved(_, let state) = try await perform(command, id: id) else { connection.mismatch() }
     return state
   }

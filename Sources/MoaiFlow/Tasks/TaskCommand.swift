@@ -27,6 +27,12 @@ public enum TaskCommand: Sendable, Hashable {
   case plan(TaskPlan)
   /// Lets a task that nobody holds say something else, if nothing has happened to it since a revision.
   case change(TaskID, TaskSpecification, since: Revision)
+  /// Adds a note for the task's next holder.
+  case note(TaskID, text: String)
+  /// Takes a task from its holder and clears its assignee.
+  case unassign(TaskID)
+  /// Removes the completed and cancelled tasks that ended by this journal time and are no longer needed.
+  case prune(endedBy: Int64)
 }
 
 extension TaskCommand {
@@ -42,7 +48,7 @@ extension TaskCommand {
     case .renew(let token, _), .complete(let token, _, _, _), .fail(let token, _, _, _), .release(let token),
       .write(let token, _):
       token
-    case .create, .claim, .requeue, .cancel, .take, .begin, .plan, .change: nil
+    case .create, .claim, .requeue, .cancel, .take, .begin, .plan, .change, .note, .unassign, .prune: nil
     }
   }
 
@@ -85,7 +91,11 @@ extension TaskCommand {
       guard TaskCommand.pauseRange ~= after else {
         throw .invalid(field: "/after_ms", "must be between 0 and \(TaskCommand.pauseRange.upperBound), not \(after)")
       }
-    case .release, .requeue, .cancel, .write: return
+    case .note(_, let text):
+      guard 1...TaskNote.textBytes ~= text.utf8.count else {
+        throw .invalid(field: "/text", "must have 1 to \(TaskNote.textBytes) bytes, not \(text.utf8.count)")
+      }
+    case .release, .requeue, .cancel, .write, .unassign, .prune: return
     }
   }
 
@@ -155,6 +165,16 @@ extension TaskCommand {
       writer.task(task)
       specification.encode(into: &writer)
       writer.varint(UInt64(since))
+    case .note(let task, let text):
+      writer.byte(14)
+      writer.task(task)
+      writer.string(text)
+    case .unassign(let task):
+      writer.byte(15)
+      writer.task(task)
+    case .prune(let time):
+      writer.byte(16)
+      writer.signed(time)
     }
   }
 
@@ -194,6 +214,11 @@ extension TaskCommand {
       let task = try reader.task("task.id")
       let specification = try TaskSpecification(from: &reader)
       self = .change(task, specification, since: try reader.revision("task.since"))
+    case 14:
+      let task = try reader.task("task.id")
+      self = .note(task, text: try reader.string("note.text", limit: TaskNote.textBytes))
+    case 15: self = .unassign(try reader.task("task.id"))
+    case 16: self = .prune(endedBy: try reader.signed("prune.ended_by"))
     case let tag: throw reader.failure(.malformed("\(tag) is not a task command"), "task")
     }
     do { try check() } catch { throw reader.failure(.malformed("\(error)"), "task") }

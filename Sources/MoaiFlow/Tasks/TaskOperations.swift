@@ -11,10 +11,12 @@ extension SwarmOperation {
     .polling { $0?.record.state.isFinal == false }.nilIfNotFound()
   }
 
-  static func tasks(in state: TaskState?, after: TaskID?, limit: Int) -> Self where Value == TaskPage {
-    let query = [("state", state?.rawValue), ("after", after?.description), ("limit", "\(limit)")]
+  static func tasks(in state: TaskState?, plan: String? = nil, after: TaskID?, limit: Int) -> Self
+  where Value == TaskPage {
+    let query = [("state", state?.rawValue), ("plan", plan), ("after", after?.description), ("limit", "\(limit)")]
     return .read(.get("tasks", query: query), as: TaskPage.form) { swarm throws(SwarmError) in
-      swarm.core.tasks.page(in: state, after: after, limit: try Swarm.checked(limit), at: swarm.core.revision)
+      swarm.core.tasks.page(
+        in: state, plan: plan, after: after, limit: try Swarm.checked(limit), at: swarm.core.revision)
     }
   }
 
@@ -69,6 +71,7 @@ extension SwarmOperation {
     } read: { outcome, swarm in
       guard case .task(.claimed(let claimed)) = outcome.result, let task = claimed.first else { return nil }
       return Lease(task, swarm.core.tasks[task.task], outcome.revision, swarm.epoch(of: outcome.revision), lease)
+        .withDependencies(in: swarm.core.tasks)
     }
   }
 
@@ -80,11 +83,12 @@ extension SwarmOperation {
         if case .task(.planned(let tasks)) = outcome.result { tasks } else { nil }
       }
     } request: {
+      func name(_ place: Int) -> StateValue { StateValue(plan.steps[place].specification.name ?? "@\(place)") }
       let tasks = plan.steps.enumerated().map { place, step -> StateValue in
         let needs =
-          step.specification.dependencies.map { StateValue("\($0)") } + step.needs.map { StateValue("#\($0)") }
+          step.specification.dependencies.map { StateValue("\($0)") } + step.needs.map(name)
         let fields = step.specification.json.objectValue ?? .empty
-        return .object(fields.setting("depends_on", to: .array(needs)).setting("name", to: StateValue("#\(place)")))
+        return .object(fields.setting("depends_on", to: .array(needs)).setting("name", to: name(place)))
       }
       return .post("tasks", "plan", by: agent, WireFields(["tasks": .array(tasks)]))
     } decode: {
@@ -144,7 +148,9 @@ extension TaskCommand {
     case .release(let lease): return move(lease.task, "release")
     case .requeue(let task): return move(task, "requeue")
     case .cancel(let task): return move(task, "cancel")
-    case .claim, .take, .begin, .plan, .change:
+    case .note(let task, let text): return move(task, "notes", ["text": StateValue(text)])
+    case .unassign(let task): return move(task, "unassign")
+    case .claim, .take, .begin, .plan, .change, .prune:
       throw .invalid(field: "", "a hub does not accept this command as a Request; use TaskAllocator")
     }
   }

@@ -25,6 +25,7 @@ public enum TaskOutcome: Sendable, Hashable {
   case completed(TaskID, [KeyResult])
   /// The tasks of a plan, in its order.
   case planned([TaskID])
+  case pruned(count: Int)
 }
 
 /// A task that a claim has taken. Its token names the claim's entry.
@@ -89,6 +90,9 @@ extension TaskOutcome {
       writer.byte(6)
       writer.count(tasks.count)
       for task in tasks { writer.task(task) }
+    case .pruned(let count):
+      writer.byte(7)
+      writer.count(count)
     }
   }
 
@@ -122,6 +126,7 @@ extension TaskOutcome {
         tasks.append(try reader.task("outcome.task.id"))
       }
       self = .planned(tasks)
+    case 7: self = .pruned(count: Int(clamping: try reader.varint("outcome.pruned")))
     case let tag: throw reader.failure(.malformed("\(tag) is not an outcome"), "outcome.task")
     }
   }

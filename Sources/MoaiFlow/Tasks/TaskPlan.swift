@@ -39,7 +39,11 @@ extension TaskPlan {
       throw .invalid(
         field: "/tasks", "must have 1 to \(TaskPlan.sizeRange.upperBound) elements, not \(steps.count)")
     }
+    var names: Set<String> = []
     for (place, step) in steps.enumerated() {
+      if let name = step.specification.name, !names.insert(name).inserted {
+        throw .invalid(field: "/tasks/\(place)/name", "is also the name of another task of the plan")
+      }
       do throws(SwarmError) { try step.specification.check() } catch {
         guard case .invalid(let field, let problem) = error else { throw error }
         throw .invalid(field: "/tasks/\(place)\(field)", problem)

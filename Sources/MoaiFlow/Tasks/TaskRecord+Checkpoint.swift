@@ -71,6 +71,11 @@ extension TaskRecord {
     writer.count(lostDependencies)
     if let completion = end?.completion { writer.fixed64(completion.requestHash) }
     if specification.approval != nil { writer.byte(approval.rawValue) }
+    if number != nil || !notes.isEmpty {
+      writer.count(number ?? 0)
+      writer.count(notes.count)
+      for note in notes { note.encode(into: &writer) }
+    }
     return writer.bytes
   }
 
@@ -134,6 +139,13 @@ extension TaskRecord {
         throw reader.failure(.malformed("\(tag) does not say how a vote went"), "task.approval")
       }
       self.approval = approval
+    }
+    if !reader.isAtEnd {
+      let stored = Int(try reader.revision("task.number"))
+      if stored > 0 { number = stored }
+      for _ in 0..<(try reader.count("task.notes", bytesPerElement: 4, limit: TaskNote.limit)) {
+        notes.append(try TaskNote(from: &reader))
+      }
     }
     guard (lease != nil) == (state == .leased), (end != nil) == state.isFinal else {
       throw reader.failure(

@@ -25,6 +25,10 @@ public struct TaskRecord: Sendable, Hashable {
   /// The last entry that changed it.
   public internal(set) var revision: Revision
 
+  /// The short ID: 1 for the swarm's first task. Nil for a task of an earlier release, until the next task is added.
+  public internal(set) var number: Int?
+  /// The last ten notes, oldest first.
+  public internal(set) var notes: [TaskNote] = []
   /// Cancelled tasks that it waits for and that are forgotten.
   var lostDependencies = 0
 
@@ -66,6 +70,7 @@ public struct TaskRecord: Sendable, Hashable {
   func changed(to specification: TaskSpecification) -> TaskRecord {
     var new = TaskRecord(specification, by: author, at: revision, createdAt)
     (new.state, new.attempt, new.failures, new.end, new.readyAt) = (state, attempt, failures, end, readyAt)
+    (new.number, new.notes) = (number, notes)
     return new
   }
 
@@ -132,4 +137,7 @@ public struct TaskCompletion: Sendable, Hashable {
 extension TaskState {
   /// Whether it takes part no more, unless somebody requeues it.
   public var isFinal: Bool { self == .completed || self == .dead || self == .cancelled }
+
+  /// Whether it is completed or cancelled. A dead task is not settled, because it needs a person's decision.
+  package var isSettled: Bool { self == .completed || self == .cancelled }
 }

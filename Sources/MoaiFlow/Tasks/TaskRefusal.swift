@@ -16,16 +16,21 @@ public enum TaskRefusal: Error, Sendable, Hashable {
   case changedSince(TaskID, current: Revision)
   /// It would wait for itself.
   case circular(TaskID)
+  /// This task of the same plan has the name already.
+  case duplicateName(TaskID)
 }
 
 extension TaskRefusal: FacetRefusal, CustomStringConvertible {
   static let tag: UInt8 = 13
   static let codes: [String: RefusalStatus] = [
     "unknown_task": .notFound, "lease_lost": .conflict, "too_many_tasks": .conflict, "wrong_state": .conflict,
-    "not_for_agent": .conflict, "task_changed": .conflict, "circular": .conflict,
+    "not_for_agent": .conflict, "task_changed": .conflict, "circular": .conflict, "duplicate_name": .conflict,
   ]
 
   var refusal: Refusal { .task(self) }
+
+  /// Whether the message of an error with this code may contain a task's ID.
+  package static func namesTask(code: String) -> Bool { codes[code] != nil }
 
   public var description: String {
     switch self {
@@ -45,6 +50,7 @@ extension TaskRefusal: FacetRefusal, CustomStringConvertible {
     case .changedSince(let task, let current):
       "task \(task) has changed since you read it and is now at revision \(current); read it again before you retry"
     case .circular(let task): "task \(task) would depend on itself; remove the dependency that creates the cycle"
+    case .duplicateName(let task): "task \(task) of the same plan has that name; choose another name, or edit that task"
     }
   }
 
@@ -57,6 +63,7 @@ extension TaskRefusal: FacetRefusal, CustomStringConvertible {
     case .notForAgent: "not_for_agent"
     case .changedSince: "task_changed"
     case .circular: "circular"
+    case .duplicateName: "duplicate_name"
     }
   }
 }
@@ -68,7 +75,8 @@ extension TaskState {
     case .waiting: " for other tasks, a vote or its start time"
     case .ready, .completed, .cancelled: " already; nothing was changed"
     case .leased: ": the agent that holds it must complete, fail or release it first"
-    case .blocked: ": a dependency failed, was cancelled or was not approved; change the task's dependencies"
+    case .blocked:
+      ": a dependency failed, was cancelled or was not approved; retry that dependency, or remove it from this task"
     case .dead: ": it ran out of attempts or missed its deadline; requeue it first"
     }
   }
@@ -103,6 +111,9 @@ extension TaskRefusal {
     case .circular(let task):
       writer.byte(7)
       writer.task(task)
+    case .duplicateName(let task):
+      writer.byte(8)
+      writer.task(task)
     }
   }
 
@@ -121,6 +132,7 @@ extension TaskRefusal {
       let task = try reader.task("refusal.task.id")
       self = .changedSince(task, current: try reader.revision("refusal.current"))
     case 7: self = .circular(try reader.task("refusal.task.id"))
+    case 8: self = .duplicateName(try reader.task("refusal.task.id"))
     case let tag: throw reader.failure(.malformed("\(tag) is not a refusal"), "refusal.task")
     }
   }
@@ -139,6 +151,7 @@ extension TaskRefusal {
     case "not_for_agent": self = .notForAgent(try fields.task("task_id"), try fields.agent())
     case "task_changed": self = .changedSince(try fields.task("task_id"), current: try fields.integer("current"))
     case "circular": self = .circular(try fields.task("task_id"))
+    case "duplicate_name": self = .duplicateName(try fields.task("task_id"))
     default: return nil
     }
   }
@@ -146,7 +159,8 @@ extension TaskRefusal {
   var members: WireFields {
     var members = WireFields()
     switch self {
-    case .unknown(let task), .leaseLost(let task), .circular(let task): members.add("task_id", text: task.description)
+    case .unknown(let task), .leaseLost(let task), .circular(let task), .duplicateName(let task):
+      members.add("task_id", text: task.description)
     case .tooMany(let limit): members.add("limit", integer: limit)
     case .wrongState(let task, let state):
       members.add("task_id", text: task.description)

@@ -55,7 +55,7 @@ extension TaskSpecification {
   static let titleBytes = 200
 
   /// The same as every hub keeps it: capabilities and dependencies in order, each once.
-  var normalized: TaskSpecification {
+  package var normalized: TaskSpecification {
     var new = self
     new.requiredCapabilities = Set(requiredCapabilities.map { UTF8String($0) }).sorted().map(\.string)
     new.dependencies = Set(dependencies).sorted()
@@ -63,7 +63,7 @@ extension TaskSpecification {
   }
 
   /// Refuses what no task may be, naming the field.
-  func check() throws(SwarmError) {
+  package func check() throws(SwarmError) {
     do { try ValueLimits().check(payload) } catch { throw .invalid(field: "/payload", "\(error)") }
     try AgentProfile.Change.check(capabilities: requiredCapabilities, "/required_capabilities")
     guard dependencies.count <= TaskSpecification.dependencyLimit else {
@@ -77,6 +77,7 @@ extension TaskSpecification {
           field: "/title", "must have 1 to \(TaskSpecification.titleBytes) bytes, and no control characters")
       }
     }
+    try checkNames()
     guard files.count <= ReservationRequest.thingLimit else {
       throw .invalid(field: "/files", "must have at most \(ReservationRequest.thingLimit) elements, not \(files.count)")
     }

@@ -38,6 +38,7 @@ extension TaskTable: RecordTable {
       guard let record = tasks[id] else { continue }
       if !record.specification.files.isEmpty { nameFiles = true }
       tally(record.state, 1)
+      index.add(id, record)
       switch record.state {
       case .ready: queue.insert(id, record)
       case .leased:

@@ -26,6 +26,8 @@ struct TaskTable: Sendable {
   /// The tasks that wait for a vote.
   private var voters: [ProposalID: [TaskID]] = [:]
   var queue = ReadyQueue()
+  var index = TaskIndex()
+  var counter = TaskNumbers()
   var ends = TaskEnds()
   /// In the order in which they were made; tasks that are gone are skipped.
   var order: [TaskID] = []
@@ -66,6 +68,7 @@ struct TaskTable: Sendable {
     where tasks[dependency] == nil && !own.contains(dependency) {
       throw .unknown(dependency)
     }
+    for (_, specification) in made { try requireUniqueName(of: specification) }
     for (id, specification) in made {
       var record = TaskRecord(specification.normalized, by: author, at: moment.revision, moment.time)
       if let vote = specification.approval { record.approval = approvals[vote] ?? .open }
@@ -98,6 +101,9 @@ struct TaskTable: Sendable {
       throw .unknown(dependency)
     }
     guard !waits(specification.dependencies, for: task) else { throw .circular(task) }
+    try requireUniqueName(of: specification, except: task)
+    index.remove(task, record)
+    defer { if let changed = tasks[task] { index.add(task, changed) } }
     if record.state == .ready { queue.remove(task, record) }
     unlink(task, record)
     // Which of the forgotten ones were cancelled is not known any more, only how many.
@@ -344,7 +350,7 @@ struct TaskTable: Sendable {
     }
   }
 
-  private mutating func lose(_ task: TaskID, because reason: UTF8String, at moment: Moment) {
+  mutating func lose(_ task: TaskID, because reason: UTF8String, at moment: Moment) {
     guard let lease = tasks[task]?.lease else { return }
     lost.note(LostLease(agent: lease.agent, task: task, reason: reason, revision: moment.revision))
   }
@@ -370,8 +376,7 @@ struct TaskTable: Sendable {
   }
 
   /// Gives a task that nobody holds and that has not ended the state that fits.
-  private mutating func settle(_ task: TaskID, readySince: Int64? = nil, _ moment: Moment, _ deadlines: inout Deadlines)
-  {
+  mutating func settle(_ task: TaskID, readySince: Int64? = nil, _ moment: Moment, _ deadlines: inout Deadlines) {
     guard let record = tasks[task] else { return }
     let isEarly = record.notBefore.map { $0 > moment.time } ?? false
     let state: TaskState = record.broken > 0 ? .blocked : record.missing > 0 || isEarly ? .waiting : .ready
@@ -418,20 +423,24 @@ struct TaskTable: Sendable {
   }
 
   private mutating func forgetOldest() {
-    while ends.settled > limits.endedTasks, let oldest = ends.popOldest(in: tasks), let record = tasks[oldest] {
-      // Who waits for one that was cancelled waits for good, and has to remember it by himself.
-      for dependent in dependents.removeValue(forKey: oldest) ?? [] where tasks[dependent] != nil {
-        tasks[dependent]?.lostDependencies += 1
-        dirty.insert(dependent)
-      }
-      tally(record.state, -1)
-      tasks[oldest] = nil
-      dirty.insert(oldest)
-    }
+    while ends.settled > limits.endedTasks, let oldest = ends.popOldest(in: tasks) { forget(oldest) }
     if order.count > 2 * tasks.count + limits.gonePlaces { order.removeAll { tasks[$0] == nil } }
   }
 
-  private mutating func takeLease(of task: TaskID) {
+  /// Removes the record of a completed or cancelled task.
+  mutating func forget(_ task: TaskID) {
+    guard let record = tasks.removeValue(forKey: task) else { return }
+    // A task that depends on a cancelled one stays blocked, so its own record must say so from now on.
+    for dependent in dependents.removeValue(forKey: task) ?? [] where tasks[dependent] != nil {
+      tasks[dependent]?.lostDependencies += 1
+      dirty.insert(dependent)
+    }
+    tally(record.state, -1)
+    index.remove(task, record)
+    dirty.insert(task)
+  }
+
+  mutating func takeLease(of task: TaskID) {
     guard let agent = tasks[task]?.lease?.agent else { return }
     feedsClaims = true
     tasks[task]?.lease = nil
@@ -440,7 +449,7 @@ struct TaskTable: Sendable {
     if held[agent]?.isEmpty == true { held[agent] = nil }
   }
 
-  private mutating func change(_ task: TaskID, at revision: Revision, _ body: (inout TaskRecord) -> Void) {
+  mutating func change(_ task: TaskID, at revision: Revision, _ body: (inout TaskRecord) -> Void) {
     guard let index = tasks.index(forKey: task) else { return }
     let before = tasks.values[index].state
     body(&tasks.values[index])
@@ -449,6 +458,7 @@ struct TaskTable: Sendable {
     if before != after {
       tally(before, -1)
       tally(after, 1)
+      self.index.move(task, to: after)
     }
     dirty.insert(task)
     touched.append(task)
@@ -461,6 +471,7 @@ struct TaskTable: Sendable {
     tasks[id] = record
     tally(record.state, 1)
     order.append(id)
+    index.add(id, record)
     dirty.insert(id)
     touched.append(id)
   }

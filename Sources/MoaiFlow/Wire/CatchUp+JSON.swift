@@ -11,15 +11,27 @@ extension CatchUpItem {
       .text("fallback", of: ProposalSpecification.Fallback.allCases.map(\.rawValue)), .text("from"), .text("sent_at"),
       .text("reply_to"),
       .text("change"), .number("silence_ms"), .list("holds", [.text("task_id").required, .text("title").required]),
-      .number("waiting_tasks"), .text("state_key"), .crdtType, .flag("deleted"),
+      .number("waiting_tasks"), .text("state_key"), .crdtType, .flag("deleted"), .number("number"), .text("winner"),
     ]
     + [
       .anything("payload"), .texts("files"), .text("lost"), .anything("result"), .text("reason"), .anything("body"),
       .text("question"), .text("answer"), .list("on_approval", KeyWrite.answered), .anything("value"),
+      .list("freed_tasks", TaskSummary.form.answered), .texts("freed_files"), .texts("options"),
+      .texts("changed_fields"),
+      .list("notes", TaskNote.form.answered),
     ].flatMap(WireFields.brief)
 
   /// `{kind, …}`: the content with its kind.
   public var json: StateValue { .object(content.setting("kind", to: StateValue(kind.rawValue))) }
+
+  init(answer item: WireObject) throws(WireError) {
+    self.init(try item.choice(required: "kind", of: Kind.self), item.object.removing("kind"))
+  }
+
+  static let form = JSONForm<CatchUpItem>(schema: JSONSchema.open(answered), write: \.json) {
+    json, place throws(WireError) in
+    try CatchUpItem(answer: try WireObject(answer: json, at: place))
+  }
 
   init(holding id: TaskID, _ task: TaskRecord) {
     var fields = WireFields()
@@ -28,6 +40,8 @@ extension CatchUpItem {
       fields.add("token", text: LeaseToken(task: id, epoch: lease.epoch, revision: lease.revision).description)
       fields.add("expires_at", text: Timestamp(milliseconds: lease.expiresAt).rfc3339)
     }
+    fields.add("number", task.number.map { .int(Int64($0)) })
+    if !task.notes.isEmpty { fields.add("notes", brief: .array(task.notes.reversed().map(TaskNote.form.json))) }
     fields.add("title", task.specification.title.map { StateValue($0) })
     fields.add("payload", brief: task.specification.payload)
     let files = task.specification.files
@@ -62,6 +76,7 @@ extension CatchUpItem {
     fields.add("id", text: id.description)
     fields.add("decision", (record.end?.verdict.decision).map { StateValue($0.rawValue) })
     fields.add("body", brief: record.specification.body)
+    fields.add("winner", record.winner.map { StateValue($0) })
     fields.add("applied", (record.end?.verdict.isApplied).map { .bool($0) })
     if let reason = record.end?.verdict.reason { fields.add("reason", brief: StateValue("\(reason)")) }
     fields.add("revision", integer: record.revision)
@@ -88,6 +103,8 @@ extension CatchUpItem {
     fields.add("algorithm", text: record.specification.rule.name)
     fields.add("deadline", text: Timestamp(milliseconds: record.deadline).rfc3339)
     fields.add("body", brief: record.specification.body)
+    let options = record.specification.options
+    if !options.isEmpty { fields.add("options", brief: .array(options.map { StateValue($0) })) }
     if !record.writes.isEmpty { fields.add("on_approval", brief: .array(record.writes.map(\.json))) }
     fields.add("about", record.specification.subject.map { ProposalSpecification.Subject.form.json(of: $0) })
     fields.add("fallback", (record.specification.fallback?.rawValue).map { StateValue($0) })
@@ -104,11 +121,19 @@ extension CatchUpItem {
     self.init(.message, fields)
   }
 
-  init(gone agent: AgentID, hasFailed: Bool, _ revision: Revision) {
-    let kind = hasFailed ? AgentEvent.Kind.failed : .unregistered
+  init(gone agent: AgentID, _ record: AgentRecord, _ revision: Revision, _ tasks: TaskTable) {
+    let kind = record.failure != nil ? AgentEvent.Kind.failed : .unregistered
     var fields = WireFields()
     fields.add("agent_id", .string(agent.name))
     fields.add("change", text: kind.rawValue)
+    if let report = record.report {
+      fields.add("reason", text: report.cause.description)
+      let freed = report.tasks.compactMap(tasks.summary).map(TaskSummary.form.json)
+      if !freed.isEmpty { fields.add("freed_tasks", brief: .array(freed)) }
+      if !report.reservations.isEmpty {
+        fields.add("freed_files", brief: .array(report.reservations.map { StateValue($0) }))
+      }
+    }
     fields.add("revision", integer: revision)
     self.init(.agent, fields)
   }
@@ -129,7 +154,7 @@ extension CatchUpItem {
   }
 
   /// - Parameter reading: nil: the key was deleted.
-  init(changed key: StateKey, _ reading: StateReading?, at revision: Revision) {
+  init(changed key: StateKey, _ reading: StateReading?, fields changed: [UTF8String], at revision: Revision) {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
     fields.add("revision", integer: revision)
@@ -137,6 +162,7 @@ extension CatchUpItem {
       fields.add("agent_id", .string(reading.agent.name))
       fields.add("crdt_type", text: reading.type.rawValue)
       fields.add("value", brief: reading.value)
+      if !changed.isEmpty { fields.add("changed_fields", brief: .array(changed.map { .string($0) })) }
     } else {
       fields.add("deleted", true)
     }
@@ -155,6 +181,7 @@ extension WireFields {
 
   /// A title says what a task is about; the whole is there under the task's id.
   fileprivate mutating func add(about task: TaskRecord) {
+    add("number", task.number.map { .int(Int64($0)) })
     guard let title = task.specification.title else { return add("payload", brief: task.specification.payload) }
     add("title", text: title)
   }
@@ -196,9 +223,7 @@ extension CatchUpPage {
   }
 
   package init(answer fields: WireObject) throws(WireError) {
-    let items = try fields.list("items") { item throws(WireError) in
-      CatchUpItem(try item.choice(required: "kind", of: CatchUpItem.Kind.self), item.object.removing("kind"))
-    }
+    let items = try fields.list("items", CatchUpItem.init(answer:))
     guard let cursor = try fields.catchUpCursor("cursor") else {
       throw WireError(fields.place.appending("cursor"), "the field is missing")
     }

@@ -46,6 +46,8 @@ extension ProposalSpecification {
     specification.timeoutMilliseconds = timeout
     return specification
   }
+  .adding(\.options) { .some("options", $0, list: .list(.string, atMost: ListLimit.names)) }
+  .adding(\.admitsLateVoters) { .mark("late_voters", $0) }
 
   /// With the names of those who are to vote. An answer says more of them.
   package static let form = JSONRecord<ProposalSpecification>(
@@ -149,8 +151,9 @@ private struct NamedVote: Sendable {
 
   static let form = JSONRecord<NamedVote>(
     .field("agent_id", \.agent, .author), .field("vote", \.vote.choice, .word),
-    .field("revision", \.vote.revision, .integer), .optional("signature", \.vote.signature, .base64)
-  ) { NamedVote(agent: $0, vote: Vote(choice: $1, signature: $3, revision: $2)) }
+    .field("revision", \.vote.revision, .integer), .optional("signature", \.vote.signature, .base64),
+    .optional("option", \.vote.option, .string), .optional("reason", \.vote.reason, .string)
+  ) { NamedVote(agent: $0, vote: Vote(choice: $1, signature: $3, revision: $2, option: $4, reason: $5)) }
 }
 
 extension Equivocation {
@@ -190,16 +193,18 @@ extension ProposalStatus {
     .optional("reason", \.reason, .reason), .some("keys", \.keys, .result),
     .field("revision", \.record.revision, .integer), .field("opened_at", \.record.openedAt, .instant),
     .field("deadline", \.record.deadline, .instant), .optional("decided_at", \.decidedAt, .instant),
-    .optional("decided_revision", \.decidedRevision, .integer), make: ProposalStatus.init)
+    .optional("decided_revision", \.decidedRevision, .integer), .some("option_votes", \.record.optionVotes, .votes),
+    .optional("winner", \.record.winner, .string), make: ProposalStatus.init)
 
   private init(
     id: ProposalID, author: AgentID, specification: ProposalSpecification, onApproval: StateValue, decision: Decision?,
     tally: Tally, participants: Int, isApplied: Bool?, reason: VerdictReason?, keys: [KeyResult], revision: Revision,
-    openedAt: Int64, deadline: Int64, decidedAt: Int64?, decidedRevision: Revision?
+    openedAt: Int64, deadline: Int64, decidedAt: Int64?, decidedRevision: Revision?, optionVotes: [Int64],
+    winner _: String?
   ) {
     var record = ProposalRecord(
       specification, writes: [], proposed: nil, by: author, electorate: [], at: revision, openedAt)
-    record.tally = tally
+    (record.tally, record.optionVotes) = (tally, optionVotes)
     record.end = decision.map {
       ProposalEnd(
         revision: decidedRevision ?? revision, time: decidedAt ?? openedAt,
@@ -364,6 +369,12 @@ extension ConsensusCommand: FacetCommand {
       fields.add("vote", text: choice.rawValue)
       fields.add("signature", signature.map { .base64($0) })
       return ["vote": fields.json]
+    case .detailedVote(let proposal, let choice, let option, let reason):
+      let fields = WireFields([
+        "proposal": StateValue(proposal.description), "vote": StateValue(choice.rawValue),
+        "option": option.map { StateValue($0) }, "reason": reason.map { StateValue($0) },
+      ])
+      return ["vote": fields.json]
     case .settle(let proposal): return ["settle": StateValue(proposal.description)]
     case .decide(let proposal, let decision):
       return ["decide": ["proposal": StateValue(proposal.description), "decision": StateValue(decision.rawValue)]]
@@ -377,6 +388,8 @@ extension ConsensusCommand: FacetCommand {
       (["propose: \(JSONWriter.text(specification.body, style: .spaced))"] + writes.map(\.summary))
         .joined(separator: "; ")
     case .vote(let proposal, let choice, _): "vote \(choice.rawValue) on \(proposal)"
+    case .detailedVote(let proposal, let choice, let option, let reason):
+      "vote \(choice.rawValue)\(option.map { " \(StateValue($0).line)" } ?? "") on \(proposal)\(reason.map { ": \($0)" } ?? "")"
     case .settle(let proposal): "time is over for \(proposal)"
     case .decide(let proposal, let decision): "\(proposal) is \(decision.rawValue)"
     }

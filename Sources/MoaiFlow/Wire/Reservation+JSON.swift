@@ -53,8 +53,14 @@ extension Reservation {
   package static let form = JSONRecord<Reservation>(
     .field("token", \.token, .lease), .field("agent_id", \.agent, .author),
     .all(of: \.request, ReservationRequest.makeForm(files: .storedFilePatterns)),
-    .field("since", \.since, .instant), .nullable("expires_at", \.expiresAt, .instant)
-  ) { Reservation(token: $0, agent: $1, request: $2, since: $3, expiresAt: $4) }
+    .field("since", \.since, .instant), .nullable("expires_at", \.expiresAt, .instant),
+    .optional("ends_with", \.endsWith, .string)
+  ) { token, agent, request, since, expiresAt, _ in
+    Reservation(token: token, agent: agent, request: request, since: since, expiresAt: expiresAt)
+  }
+
+  /// What ends the reservation apart from a release or its expiry: the lease of its `task`, or else its `agent` going offline.
+  package var endsWith: String? { request.lease == nil ? "agent" : "task" }
 
   public var json: StateValue { Reservation.form.json(of: self) }
 }
@@ -78,6 +84,7 @@ extension ReservationCommand: FacetCommand {
     case .renew(let token, let milliseconds):
       ["renew": ["token": StateValue(token.description), "lease_ms": .int(milliseconds)]]
     case .release(let token): ["release": ["token": StateValue(token.description)]]
+    case .conflict(let taken): ["conflict": ReservationRefusal.Taken.form.json(of: taken)]
     case .revoke(let token): ["revoke": ["token": StateValue(token.description)]]
     }
   }
@@ -87,6 +94,7 @@ extension ReservationCommand: FacetCommand {
     case .reserve(let request): "reserve \(request.summary)"
     case .renew(let token, _): "renew reservation \(token.task)"
     case .release(let token): "release reservation \(token.task)"
+    case .conflict(let taken): "reserve \(StateValue(taken.what).line)"
     case .revoke(let token): "take reservation \(token.task) away"
     }
   }

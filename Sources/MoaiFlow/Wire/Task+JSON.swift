@@ -37,6 +37,13 @@ public struct Lease: Sendable, Hashable {
   public let expiresAt: Int64
   public let milliseconds: Int64
 
+  /// See ``TaskRecord/number``.
+  public internal(set) var number: Int?
+  /// What earlier holders and people noted on the task, oldest first.
+  public internal(set) var notes: [TaskNote] = []
+  /// The results of the tasks that this task depends on, as far as those tasks are still kept.
+  public internal(set) var dependencies: [DependencyResult] = []
+
   public var task: TaskID { token.task }
 }
 
@@ -57,6 +64,8 @@ extension TaskSpecification {
       .adding(\.agent) { .optional("assigned_to", $0, .member) }
       .adding(\.files) { .some("files", $0, list: files) }
       .adding(\.approval) { .optional("approval", $0, .proposal) }
+      .adding(\.name) { .optional("name", $0, .string) }
+      .adding(\.plan) { .optional("plan", $0, .string) }
   }
 
   /// - Throws: `.invalid`, naming the field.
@@ -102,6 +111,9 @@ extension Lease {
       token: terms.token, payload: payload, title: title, files: files, priority: priority, attempt: attempt,
       lastFailure: failure, expiresAt: terms.expiresAt, milliseconds: terms.milliseconds)
   }
+  .adding(\.number) { .optional("number", $0, .count) }
+  .adding(\.notes) { .some("notes", $0, TaskNote.form.form) }
+  .adding(\.dependencies) { .some("dependencies", $0, DependencyResult.form.form) }
 
   private var terms: LeaseTerms { LeaseTerms(token: token, expiresAt: expiresAt, milliseconds: milliseconds) }
 
@@ -128,17 +140,19 @@ extension TaskStatus {
     .optional("result", \.record.result, .anything),
     .field("failures", \.record.failures, .list(TaskFailure.form.form)),
     .optional("ended_at", \.endedAt, .instant), .optional("end_revision", \.endRevision, .integer),
-    .optional("completed_by", \.completedBy, .author),
+    .optional("completed_by", \.completedBy, .author), .optional("number", \.record.number, .count),
+    .some("notes", \.record.notes, TaskNote.form.form),
     make: TaskStatus.init)
 
   private init(
     id: TaskID, specification: TaskSpecification, state: TaskState, attempt: Int64, author: AgentID, createdAt: Int64,
     revision: Revision, lease: HeldTerms?, readyAt: Int64?, retryAt: Int64?, result: StateValue?,
-    failures: [TaskFailure], endedAt: Int64?, endRevision: Revision?, completedBy: AgentID?
+    failures: [TaskFailure], endedAt: Int64?, endRevision: Revision?, completedBy: AgentID?, number: Int?,
+    notes: [TaskNote]
   ) {
     var record = TaskRecord(specification, by: author, at: revision, createdAt)
     (record.state, record.attempt, record.result, record.failures) = (state, attempt, result, failures)
-    (record.readyAt, record.notBefore) = (readyAt, retryAt)
+    (record.readyAt, record.notBefore, record.number, record.notes) = (readyAt, retryAt, number, notes)
     record.lease = lease.map {
       TaskLease(
         agent: $0.agent, epoch: $0.terms.token.epoch, revision: $0.terms.token.revision, expiresAt: $0.terms.expiresAt,
@@ -185,7 +199,7 @@ extension TaskPage {
 }
 
 extension JSONForm where Value == TaskID {
-  static var task: JSONForm { .name("must be the id of a task") { TaskID($0) } }
+  static var task: JSONForm { .name("must be the ID, number or name of an existing task") { TaskID($0) } }
 }
 
 extension JSONForm where Value == LeaseToken {
@@ -227,6 +241,9 @@ extension TaskCommand: FacetCommand {
     case .plan(let plan): return ["plan": .array(plan.steps.map(\.json))]
     case .change(let task, let specification, _):
       return ["change": StateValue(task.description), "to": specification.json]
+    case .note(let task, let text): return ["note": StateValue(task.description), "text": StateValue(text)]
+    case .unassign(let task): return ["unassign": StateValue(task.description)]
+    case .prune(let time): return ["prune": StateValue(Timestamp(milliseconds: time).rfc3339)]
     case .write(_, let writes):
       name = "write"
       content.add("writes", .array(writes.map(\.json)))
@@ -253,6 +270,9 @@ extension TaskCommand: FacetCommand {
     case .plan(let plan):
       "plan of \(plan.steps.count): \(plan.steps.map(\.specification.label).joined(separator: "; "))"
     case .change(let task, let specification, _): "change \(task): \(specification.label)"
+    case .note(let task, let text): "note on \(task): \(text)"
+    case .unassign(let task): "unassign \(task)"
+    case .prune: "prune finished tasks"
     case .write(_, let writes): writes.map(\.summary).joined(separator: "; ")
     }
   }
@@ -289,6 +309,7 @@ extension TaskOutcome: FacetOutcome {
     case .completed(let task, let keys):
       return ["completed": StateValue(task.description), "keys": .array(keys.map(\.json))]
     case .planned(let tasks): return ["planned": .array(tasks.map { StateValue($0.description) })]
+    case .pruned(let count): return ["pruned": .int(Int64(count))]
     }
   }
 }

@@ -56,6 +56,7 @@ extension AgentConcerns {
     .field("kinds", \.kinds, .list(.word)), .field("waiting", \.notice, AgentNotice.form.form),
     .field("cursor", \.cursor, .cursor), .optional("lost_leases", \.lostLeasesIfAny, .count)
   ) { AgentConcerns(kinds: $0, notice: $1, cursor: $2, lostLeases: $3 ?? 0) }
+  .adding(\.events) { .some("events", $0, CatchUpItem.form) }
 
   private var lostLeasesIfAny: Int? { lostLeases == 0 ? nil : lostLeases }
 

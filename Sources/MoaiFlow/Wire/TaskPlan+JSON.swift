@@ -11,7 +11,7 @@ extension TaskPlan.Step {
 
 extension TaskPlan {
   /// What a request says of each task: as of one alone, and a name of its own, by which others of the plan may name it in `depends_on`.
-  package static let asked: [JSONSchema.Field] = [.text("name")] + TaskSpecification.form.asked
+  package static let asked: [JSONSchema.Field] = TaskSpecification.form.asked
 
   /// Reads the tasks of a request.
   ///
@@ -33,7 +33,7 @@ extension TaskPlan {
       tasks.append((fields, name?.string))
     }
     var plan = TaskPlan()
-    for (fields, _) in tasks {
+    for (fields, name) in tasks {
       var others: [StateValue] = []
       var needs: [Int] = []
       for (value, place) in try fields.elements("depends_on", atMost: ListLimit.names) ?? [] {
@@ -43,10 +43,13 @@ extension TaskPlan {
         } else if TaskID(text.string) != nil {
           others.append(value)
         } else {
-          throw WireError(place, "must be the name of a task of this plan, or the id of one that is there")
+          throw WireError(
+            place, "must be the name of a task of this plan, or the ID, number or name of an existing task")
         }
       }
-      let object = fields.object.removing("name").setting("depends_on", to: .array(others))
+      var object = fields.object.setting("depends_on", to: .array(others))
+      // A name such as "1" is valid within the request, but cannot be stored.
+      if name.map(TaskSpecification.isValidName) != true { object = object.removing("name") }
       plan.add(try TaskSpecification.form.read(WireObject(trusted: object, at: fields.place)), after: needs)
     }
     return (plan, tasks.map(\.name))

@@ -51,9 +51,10 @@ final class Route: Sendable {
   }
 
   static let all: [Route] =
-    pageRoutes + systemRoutes + tokenRoutes + operatorRoutes + swarmRoutes + stateRoutes + changesRoutes + historyRoutes
+    pageRoutes + systemRoutes + tokenRoutes + logRoutes + operatorRoutes + swarmRoutes + stateRoutes + changesRoutes
+    + historyRoutes
     + memoryRoutes + replicaRoutes + agentRoutes + taskRoutes + reservationRoutes + questionRoutes + messageRoutes
-    + proposalRoutes
+    + proposalRoutes + overviewRoutes
     + syncRoutes + resolveRoutes + mcpRoutes
 
   /// The path prefix of a swarm's routes.

@@ -36,6 +36,8 @@ final class MCPBackend: Sendable {
     (self.agent, self.swarm, self.origin, self.hub, key) = (agent, swarm, origin, hub, idempotencyKey)
   }
 
+  var catchUpHandles: CatchUpHandles { hub.catchUpHandles }
+
   /// The last failure that a retry of the tool call might avoid.
   var transientProblem: Problem? { lastTransient.withLock { $0 } }
 

@@ -4,12 +4,12 @@ import MoaiFlow
 extension MCPToolCall {
   mutating func release() async throws -> StateObject {
     guard LeaseToken(try fields.text("token").string) != nil else {
-      throw WireError(argument: "token", "must be the token that reserve gave; reservations_list shows yours")
+      throw WireError(argument: "token", "must be the handle or token from reserve; reservations_list shows yours")
     }
     do { return try await send() } catch var failure as MCPFailure where failure.code == "reservation_lost" {
       // The usual advice is to reserve it again.
       failure.detail =
-        "you do not have it any more: there is nothing to give back; reservations_list shows what you have"
+        "this reservation has already ended, so there is nothing to release; reservations_list shows yours"
       throw failure
     }
   }
@@ -28,7 +28,15 @@ extension MCPToolCall {
   mutating func catchUp() async throws -> StateObject {
     let itemBytes = max(MCPTool.byteRange.lowerBound, budget.bytes - budget.bytes / 8)
     arguments = arguments.setting("max_bytes", to: .int(Int64(itemBytes)))
-    let response = try await send()
+    if let handle = arguments["ack"]?.stringValue, CatchUpHandles.isHandle(handle) {
+      let cursor = backend.catchUpHandles.cursor(for: handle, of: agent)
+      arguments = cursor.map { arguments.setting("ack", to: StateValue($0)) } ?? arguments.removing("ack")
+      if cursor == nil { warnings.append("the handle in ack has expired, so items that you have seen may repeat") }
+    }
+    var response = try await send()
+    if let cursor = response["cursor"]?.stringValue {
+      response = response.setting("handle", to: StateValue(backend.catchUpHandles.handle(for: cursor, of: agent)))
+    }
     var room = budget.bytes - itemBytes - 60
     guard room > 0, let all = await backend.get("reservations", query: ["limit": "1000"])?["reservations"]?.arrayValue
     else { return response }

@@ -11,7 +11,8 @@ extension MCPToolCall {
       do { _ = try await backend.send(.init(method: .get, path: ["agents", name])) } catch {
         guard error.code == "unknown_agent" else { return task }
         return task.setting(
-          "warning", to: "no agent that is here is called so, and no other will claim it; agents_list shows the names")
+          "warning",
+          to: "no registered agent has the name in assigned_to, so the task may never be claimed; see agents_list")
       }
     }
     let required = Set(task["required_capabilities"]?.arrayValue ?? [])
@@ -20,7 +21,7 @@ extension MCPToolCall {
         == false
     else { return task }
     return task.setting(
-      "warning", to: "no agent that is here has all of required_capabilities, so no agent will claim it")
+      "warning", to: "no registered agent has all of required_capabilities, so the task may never be claimed")
   }
 
   /// Some clients send null for an omitted argument, so an empty string is what clears a field.
@@ -78,8 +79,23 @@ extension MCPToolCall {
     } else {
       page = try await send()
     }
-    guard isBrief, let tasks = page["tasks"]?.arrayValue else { return page }
-    return page.setting("tasks", to: .array(tasks.map(MCPToolCall.summary)))
+    guard let tasks = page["tasks"]?.arrayValue else { return page }
+    var listed: [StateValue] = []
+    for task in tasks {
+      // For compatibility, `agent_id` is the creator in the full form and the worker in the brief one.
+      var fields = (isBrief ? MCPToolCall.summary(of: task) : task).objectValue ?? .empty
+      if let creator = task["agent_id"], !isBrief { fields = fields.setting("created_by", to: creator) }
+      if let worker = task["lease"]?["agent_id"] ?? task["completed_by"] {
+        fields = fields.setting("worker", to: worker)
+      }
+      if arguments["task"] != nil, ["blocked", "waiting"].contains(task["state"]), let id = task["id"]?.stringValue,
+        let blockers = await backend.get("tasks", id, "blockers")?["tasks"], blockers != []
+      {
+        fields = fields.setting("blocked_by", to: blockers)
+      }
+      listed.append(.object(fields))
+    }
+    return page.setting("tasks", to: .array(listed))
   }
 
   private func claim(_ path: [String], lease: StateValue?) async throws(MCPFailure) -> StateObject {
@@ -93,6 +109,7 @@ extension MCPToolCall {
     specification.title = task["title"]?.stringValue
     var fields = WireFields()
     fields.add("id", task["id"])
+    fields.add("number", task["number"])
     fields.add("state", task["state"])
     fields.add("title", text: specification.label)
     fields.add("agent_id", task["lease"]?["agent_id"] ?? task["completed_by"])

@@ -16,6 +16,9 @@ struct MCPToolCall: Sendable {
   var warnings: [String] = []
   private var derivedFrom: UInt64?
 
+  /// A tool that is not a core tool repeats an argument of at most this many bytes, because programs may read it there.
+  private static let echoLimit = 100
+
   var agent: AgentID { backend.agent }
   /// The arguments, for typed access.
   var fields: WireObject { WireObject(trusted: arguments, at: .root) }
@@ -24,6 +27,7 @@ struct MCPToolCall: Sendable {
   static func run(_ tool: MCPTool, with given: StateValue, on backend: MCPBackend) async -> StateObject {
     var call: MCPToolCall
     do { call = try MCPToolCall(tool, given, backend) } catch { return MCPFailure(invalid: error).result() }
+    call.expandHandles()
     let (arguments, bytes) = (call.arguments, call.budget.bytes)
     let textWarning = tool.warning(of: arguments)
     var response: StateObject
@@ -31,16 +35,20 @@ struct MCPToolCall: Sendable {
       response = try await tool.handler(&call)
     } catch var failure as MCPFailure {
       if let textWarning { failure.notes = failure.notes.setting("warning", to: StateValue(textWarning)) }
+      if TaskRefusal.namesTask(code: failure.code) {
+        failure.detail = await backend.swarm.tasks.shortening(failure.detail)
+      }
       return await call.explaining(failure, of: .object(arguments)).result(bytes: bytes)
     } catch {
       return MCPFailure(invalid: error).result()
     }
-    if tool.isCore, tool.effect != .reads {
+    if tool.effect != .reads {
       for field in response.fields where MCPBudget.free.contains(field.name) && arguments[field.name] == field.value {
-        response = response.removing(field.name)
+        if tool.isCore || field.value.encodedSize > MCPToolCall.echoLimit { response = response.removing(field.name) }
       }
     }
     response = call.hidingTokens(in: .object(response), of: nil).objectValue ?? response
+    response = call.addingHandles(to: response)
     let warnings = [response["warning"]?.stringValue, textWarning].compactMap(\.self) + call.warnings
     if !warnings.isEmpty { response = response.setting("warning", to: StateValue(warnings.joined(separator: "; "))) }
     if tool.reportsUnread, let unread = await call.unreadCounts() { response = response.setting("waiting", to: unread) }
@@ -105,7 +113,7 @@ struct MCPToolCall: Sendable {
       case "{agent}": segments.append(agent.description)
       case "{task}":
         guard let token = LeaseToken(try fields.text("token").string) else {
-          throw WireError(argument: "token", "must be the token of a lease; task_claim gives one")
+          throw WireError(argument: "token", "must be the handle or token of a lease from task_claim")
         }
         segments.append(token.task.description)
       case _ where segment.hasPrefix("{"):

@@ -108,7 +108,7 @@ extension Route {
     },
     Route(
       .get, "\(agent)/concerns", "Wait for whatever concerns an agent; says of which kinds it is", needs: .read,
-      query: ["since", "wait_ms", "key"], answers: ResponseSchema(fields: AgentConcerns.form.answered)
+      query: ["since", "wait_ms", "key", "include"], answers: ResponseSchema(fields: AgentConcerns.form.answered)
     ) { request, hub in
       let since = try request.query["since"].map { text throws(Problem) in
         guard let cursor = Cursor(text) else {
@@ -118,11 +118,17 @@ extension Route {
       }
       let wait = try request.query.integer("wait_ms", in: 0...60_000) ?? 0
       let (agent, swarm) = (try request.agent(), try await hub.swarm(of: request))
-      let key = request.query["key"]
+      let (key, include) = (request.query["key"], request.query["include"])
+      if let include {
+        guard include == "events" else { throw Problem.invalid("/include", "must be events") }
+        // The events contain the agent's messages.
+        try request.caller.require(.write)
+        _ = try request.author(as: agent)
+      }
       return .json(
         try await request.waiting(upTo: .milliseconds(wait), in: swarm.name, of: hub) {
           try await AgentPresence(connection: swarm, agent: agent)
-            .concerns(since: since, key: key, waiting: .milliseconds(wait)).json
+            .concerns(since: since, key: key, includingEvents: include != nil, waiting: .milliseconds(wait)).json
         })
     },
     Route(

@@ -19,8 +19,10 @@ extension Route {
       .get, "\(swarm)/tasks/{task}/history", "List the changes of a task, newest first", needs: .read,
       query: ["limit", "before"], answers: ResponseSchema(fields: TaskHistoryPage.form.answered)
     ) { request, hub in
-      let page = try await hub.swarm(of: request).tasks.history(
-        of: try request.task(), limit: try request.query.limit(), before: try request.query.reference("before"))
+      let swarm = try await hub.swarm(of: request)
+      let page = try await swarm.tasks.history(
+        of: try await request.task(in: swarm), limit: try request.query.limit(),
+        before: try request.query.reference("before"))
       return .json(TaskHistoryPage.form.json(of: page))
     },
     Route(

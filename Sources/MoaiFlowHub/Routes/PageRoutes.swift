@@ -66,18 +66,22 @@ extension Route {
     },
     Route(
       .get, "/v1/session", "Whether the page needs a token, and whose it has", needs: .none,
-      answers: [.flag("needs_token").required, .text("role", of: roles), .text("agent_id"), .text("swarm")]
-    ) { request, _ in .json(session(of: request.caller)) },
+      answers: [
+        .flag("needs_token").required, .text("role", of: roles), .text("agent_id"), .text("swarm"), .text("project"),
+      ]
+    ) { request, hub in .json(session(of: request.caller, hub)) },
     Route(
       .post, "/v1/session", "Sign in on the page: the token goes into a cookie that scripts cannot read", needs: .none,
       takes: [.text("token").required],
-      answers: [.flag("needs_token").required, .text("role", of: roles), .text("agent_id"), .text("swarm")]
+      answers: [
+        .flag("needs_token").required, .text("role", of: roles), .text("agent_id"), .text("swarm"), .text("project"),
+      ]
     ) { request, hub in
       guard let secret = TokenSecret(Substring(try request.object().text("token").string)) else {
         throw Problem.invalid("/token", "must be a token: moai_…")
       }
       let caller = try hub.access.caller(of: [.authorization: "Bearer \(secret.text)"], now: hub.now())
-      var response = HubResponse.json(session(of: caller))
+      var response = HubResponse.json(session(of: caller, hub))
       response.headers[.setCookie] = PageSession.setCookie(secret, isEncrypted: request.isEncrypted)
       return response
     },
@@ -92,9 +96,12 @@ extension Route {
 
   private static let roles = Role.allCases.map(\.rawValue)
 
-  private static func session(of caller: Caller) -> StateValue {
+  private static func session(of caller: Caller, _ hub: HubContext) -> StateValue {
     var fields = WireFields()
     if case .anybody = caller { fields.add("needs_token", false) } else { fields.add("needs_token", true) }
+    if (try? caller.require(.read)) != nil {
+      fields.add("project", hub.configuration.projectName.map { StateValue($0) })
+    }
     if let token = caller.token {
       fields.add("role", text: token.role.rawValue)
       fields.add("agent_id", token.agent.map { .string($0.name) })

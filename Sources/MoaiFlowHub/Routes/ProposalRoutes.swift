@@ -74,7 +74,8 @@ extension Route {
     Route(
       .post, "\(proposal)/votes", "Vote, or change a vote; says how the proposal stands then", needs: .write,
       takes: [
-        .text("vote", of: Choice.allCases.map(\.rawValue)).required, .text("signature"), .author,
+        .text("vote", of: Choice.allCases.map(\.rawValue)), .text("option"), .text("reason"), .text("signature"),
+        .author,
       ],
       answers: ResponseSchema(fields: ProposalStanding.answered)
     ) {
@@ -82,11 +83,19 @@ extension Route {
       let body = try request.object()
       let author = try request.author(in: body)
       let id = try request.proposal()
-      guard let choice = try body.choice("vote", of: Choice.self) else {
+      let option = body.optional("option") == nil ? nil : try body.text("option").string
+      let reason = body.optional("reason") == nil ? nil : try body.text("reason").string
+      guard let choice = try body.choice("vote", of: Choice.self) ?? option.map({ _ in .for }) else {
         throw Problem.invalid("/vote", "the field is missing")
       }
       let swarm = try await hub.swarm(of: request)
-      let command = ConsensusCommand.vote(id, choice, signature: try body.bytes("signature"))
+      let signature = try body.bytes("signature")
+      guard signature == nil || option == nil && reason == nil else {
+        throw Problem.invalid("/signature", "cannot be combined with an option or a reason")
+      }
+      let command: ConsensusCommand =
+        option == nil && reason == nil
+        ? .vote(id, choice, signature: signature) : .detailedVote(id, choice, option: option, reason: reason)
       let (result, revision) = try await swarm.perform(command, as: author, of: request)
       guard case .voted(_, let standing) = result else { throw Problem.mismatch }
       return .json(

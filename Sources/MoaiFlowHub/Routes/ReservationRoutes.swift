@@ -35,9 +35,18 @@ extension Route {
       let id = try request.commandID(of: author.agent)
       let reservation = try await request.waiting(upTo: .milliseconds(wait), in: swarm.name, of: hub) {
         try await ReservationKeeper(connection: swarm, agent: author.agent, via: author.via)
-          .reserve(wanted, waiting: .milliseconds(wait), id: id)
+          .reserveRecordingConflict(wanted, waiting: .milliseconds(wait), id: id)
       }
       return .json(reservation.json, status: .created)
+    },
+    Route(
+      .post, "\(reservations)/conflicts", "Record in the log that an agent was kept from something that is reserved",
+      needs: .write, takes: ReservationRequest.form.asked + [.author], answers: [.flag("checked").required]
+    ) { request, hub in
+      let body = try request.object()
+      let (keeper, _) = try await keeper(for: body, of: request, hub)
+      try await keeper.recordConflict(over: try ReservationRequest.form.read(body).withComposedFileNames)
+      return .json(["checked": true])
     },
     Route(
       .post, "\(reservations)/renew", "Let the time of a reservation begin anew", needs: .write,

@@ -11,15 +11,25 @@ extension Route {
 
   static let taskRoutes: [Route] = [
     Route(
-      .get, tasks, "List tasks, oldest first", needs: .read,
-      query: HubRequest.freshness.union(["state", "limit", "after"]),
+      .get, tasks, "List tasks, oldest first; with order=recent, the most recently changed first", needs: .read,
+      query: HubRequest.freshness.union(["state", "limit", "after", "plan", "order"]),
       answers: ResponseSchema(fields: TaskPage.form.answered)
-    ) {
-      request, hub in
-      let query = Query.tasks(
-        try request.query.choice("state", of: TaskState.self), after: try request.query.task("after"),
-        limit: try request.query.limit())
-      guard case .tasks(let page) = try await hub.answer(query, of: hub.swarm(of: request), to: request) else {
+    ) { request, hub in
+      let swarm = try await hub.swarm(of: request)
+      let (state, limit) = (try request.query.choice("state", of: TaskState.self), try request.query.limit())
+      let after = try await request.task(inQuery: "after", of: swarm)
+      if let order = request.query["order"] {
+        guard order == "recent", after == nil, request.query["plan"] == nil else {
+          throw Problem.invalid("/order", "must be recent, and cannot be combined with after or plan")
+        }
+        return .json(try await swarm.tasks.recent(in: state, limit: limit).json)
+      }
+      if let plan = request.query["plan"] {
+        guard state == nil else { throw Problem.invalid("/state", "cannot be combined with plan") }
+        return .json(try await swarm.tasks.list(plan: plan, after: after, limit: limit).json)
+      }
+      let query = Query.tasks(state, after: after, limit: limit)
+      guard case .tasks(let page) = try await hub.answer(query, of: swarm, to: request) else {
         throw Problem.mismatch
       }
       return .json(page.json)
@@ -31,7 +41,8 @@ extension Route {
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
-      let specification = try TaskSpecification.form.read(body)
+      let swarm = try await hub.swarm(of: request)
+      let specification = try TaskSpecification.form.read(try await body.resolvingDependencies(in: swarm))
       let command: TaskCommand =
         if body.optional("lease_ms") == nil {
           .create(specification)
@@ -39,7 +50,6 @@ extension Route {
           .begin(
             specification, leaseMilliseconds: try body.integer("lease_ms", in: TaskCommand.leaseRange, default: 60_000))
         }
-      let swarm = try await hub.swarm(of: request)
       let aftermath = try await swarm.performAndLook(request.command(.task(command), by: author))
       let id: TaskID
       switch try aftermath.outcome.applied() {
@@ -63,18 +73,27 @@ extension Route {
     },
     Route(
       .post, "\(tasks)/plan", "Add several tasks, all or none; depends_on may name others of them by their name",
-      needs: .write, takes: [.list("tasks", of: JSONSchema.closed(TaskPlan.asked)).required, .author],
+      needs: .write, takes: [.list("tasks", of: JSONSchema.closed(TaskPlan.asked)).required, .text("plan"), .author],
       answers: ResponseSchema(
-        statuses: [201], fields: [.list("tasks", [.text("id").required, .text("name")]).required])
+        statuses: [201], fields: [.list("tasks", [.text("id").required, .text("name"), .number("number")]).required])
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
-      let (plan, names) = try TaskPlan.read(try body.elements("tasks", atMost: ListLimit.tasks) ?? [])
-      let tasks = TaskAllocator(connection: try await hub.swarm(of: request), agent: author.agent, via: author.via)
+      let swarm = try await hub.swarm(of: request)
+      let elements = try body.elements("tasks", atMost: ListLimit.tasks) ?? []
+      var resolved = try await swarm.tasks.resolvingDependencies(ofPlan: elements.map(\.value))
+      if let plan = body.optional("plan") {
+        resolved = resolved.map { $0.objectValue.map { .object($0.setting("plan", to: plan)) } ?? $0 }
+      }
+      let (plan, names) = try TaskPlan.read(zip(resolved, elements).map { ($0, $1.place) })
+      let tasks = TaskAllocator(connection: swarm, agent: author.agent, via: author.via)
       let ids = try await tasks.add(plan, id: try request.commandID(of: author.agent))
+      // The tasks of one plan have consecutive numbers.
+      let first = try await swarm.tasks.status(of: ids[0])?.record.number
       let made = zip(ids, names).map { id, name in
         var fields = WireFields()
         fields.add("id", text: id.description)
+        fields.add("number", first.map { .int(Int64($0 + id.index)) })
         fields.add("name", name.map { StateValue($0) })
         return fields.json
       }
@@ -107,8 +126,9 @@ extension Route {
       takes: [.number("lease_ms"), .author], answers: ResponseSchema(fields: Lease.form.answered)
     ) { request, hub in
       let body = try request.optionalObject()
+      let task = try await request.task(in: hub.swarm(of: request))
       return .json(
-        try await take(body, request, hub) { try await $0.claim(try request.task(), lease: $1, id: $2) }.json)
+        try await take(body, request, hub) { try await $0.claim(task, lease: $1, id: $2) }.json)
     },
     Route(
       .patch, task, "Change fields of a task that nobody holds; null takes one away", needs: .write,
@@ -117,10 +137,12 @@ extension Route {
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
-      let tasks = TaskAllocator(connection: try await hub.swarm(of: request), agent: author.agent, via: author.via)
+      let swarm = try await hub.swarm(of: request)
+      let fields = try await body.resolvingDependencies(in: swarm).object
+      let tasks = TaskAllocator(connection: swarm, agent: author.agent, via: author.via)
       return .json(
         try await tasks.change(
-          try request.task(), fields: body.object.removing("agent_id").removing("if_revision"),
+          try await request.task(in: swarm), fields: fields.removing("agent_id").removing("if_revision"),
           since: try body.optionalInteger("if_revision"), id: try request.commandID(of: author.agent)
         ).json)
     },
@@ -128,8 +150,8 @@ extension Route {
       .get, task, "A task; waits for its end, or, with at_least, for a revision", needs: .read,
       query: HubRequest.freshness, answers: ResponseSchema(fields: TaskStatus.form.answered)
     ) { request, hub in
-      let id = try request.task()
       let swarm = try await hub.swarm(of: request)
+      let id = try await request.task(in: swarm)
       if try request.query.reference("at_least") != nil {
         guard case .task(let status?) = try await hub.answer(.task(id, waiting: .zero), of: swarm, to: request) else {
           throw Problem(.task(.unknown(id)))
@@ -179,6 +201,10 @@ extension Route {
     },
     move("requeue", "Make a dead or cancelled task ready again", []) { task, _ in .requeue(task) },
     move("cancel", "End a task that no agent should do any more", []) { task, _ in .cancel(task) },
+    move("unassign", "Take a task from its holder and clear its assignee", []) { task, _ in .unassign(task) },
+    move("notes", "Add a note for the task's next holder", [.text("text").required]) { task, body in
+      .note(task, text: try body.text("text").string)
+    },
   ]
 
   private static func take(
@@ -205,7 +231,8 @@ extension Route {
     ) { request, hub in
       let body = try request.optionalObject()
       let author = try request.author(in: body)
-      let id = try request.task()
+      let swarm = try await hub.swarm(of: request)
+      let id = try await request.task(in: swarm)
       let command = try read(id, body)
       guard command.token.map({ $0.task == id }) ?? true else {
         throw Problem.invalid("/token", "must be a token for task \(id)")
@@ -214,7 +241,6 @@ extension Route {
       for (json, place) in try body.elements("writes", atMost: ListLimit.writes) ?? [] {
         writes.append(try WriteRequest(json: json, at: place))
       }
-      let swarm = try await hub.swarm(of: request)
       let (outcome, revision) = try await Problem.naming(command.messages, at: .root.appending("messages")) {
         try await swarm.perform(command, writes, as: author, of: request)
       }
@@ -229,28 +255,10 @@ extension Route {
       case .renewed(_, let expiresAt):
         answer.add("state", text: TaskState.leased.rawValue)
         answer.add("expires_at", text: Timestamp(milliseconds: expiresAt).rfc3339)
-      case .created, .claimed, .planned: throw Problem.mismatch
+      case .created, .claimed, .planned, .pruned: throw Problem.mismatch
       }
       return .json(answer.json)
     }
-  }
-}
-
-extension HubRequest {
-  func task() throws(Problem) -> TaskID {
-    let text = try segment("task")
-    guard let task = TaskID(text) else {
-      throw Problem(.notFound, "unknown_task", "there is no task \(text.prefix(64))")
-    }
-    return task
-  }
-}
-
-extension QueryItems {
-  fileprivate func task(_ name: String) throws(Problem) -> TaskID? {
-    guard let text = self[name] else { return nil }
-    guard let task = TaskID(text) else { throw .invalid("/\(name)", "must be the id of a task") }
-    return task
   }
 }
 

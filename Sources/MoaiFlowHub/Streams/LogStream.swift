@@ -16,7 +16,9 @@ struct LogStream: Sendable {
   private let caller: Caller
 
   static func open(for request: HubRequest, _ hub: HubContext) async throws -> HubResponse {
-    guard request.query["limit"] == nil else { throw Problem.invalid("/limit", "a stream has no such parameter") }
+    for name in ["limit", "before"] where request.query[name] != nil {
+      throw Problem.invalid("/\(name)", "a stream has no such parameter")
+    }
     let since: RevisionReference?
     if let last = request.headers[.lastEventID] {
       since = RevisionReference(last)
@@ -25,7 +27,7 @@ struct LogStream: Sendable {
       since = try request.query.reference("since")
     }
     let swarm = try await hub.swarm(of: request)
-    let reader = try await hub.log(of: swarm, since: since)
+    let reader = try await hub.log(of: swarm, since: since, filter: try await request.logFilter(for: swarm))
     let stream = LogStream(swarm: swarm, since: since, hub: hub, caller: request.caller)
     return HubResponse(body: .stream(ResponseBody { writer in try await stream.write(reader, to: &writer) }))
   }
@@ -54,10 +56,12 @@ struct LogStream: Sendable {
     var last: Revision = 0
     var quietSince = ContinuousClock.now
     while !flag.hasEnded, !hub.streams.isEnding {
-      if let step = try await reader.next() {
-        last = step.stored.revision
+      if let (item, isSelected) = try await reader.next() {
+        last = item.revision
+        guard isSelected || ContinuousClock.now - quietSince >= hub.configuration.heartbeat else { continue }
         let cursor = Cursor(epoch: swarm.epoch, revision: last)
-        try await writer.write(ServerSentEvent.buffer("entry", id: cursor, step.summarized))
+        try await writer.write(
+          isSelected ? ServerSentEvent.buffer("entry", id: cursor, item.summarized) : ServerSentEvent.comment)
         quietSince = .now
         continue
       }

@@ -12,7 +12,7 @@ struct AgentPrompt: Sendable {
   /// - Parameter landedTitles: the titles of the commits that caused a conflict.
   func text(feedback: Feedback?, landedTitles: [String]) -> String {
     let sections =
-      [description] + dependencies.map(AgentPrompt.result) + [history, instructions]
+      [description] + dependencies.map(AgentPrompt.result) + [notes, history, instructions]
       + [feedback.map { AgentPrompt.text(of: $0, landedTitles: landedTitles) }]
     return sections.compactMap(\.self).joined(separator: "\n\n") + "\n"
   }
@@ -32,6 +32,11 @@ struct AgentPrompt: Sendable {
     let result = dependency.record.result.map { $0.stringValue ?? JSONWriter.text($0, style: .spaced) } ?? "none"
     let excerpt = String(decoding: result.utf8.prefix(RunnerLimits.promptExcerpt), as: UTF8.self)
     return "## Completed dependency: \(dependency.record.specification.label)\n\nResult: \(excerpt)"
+  }
+
+  private var notes: String? {
+    let notes = task.record.notes.map { "\($0.agent) wrote:\n\n\(AgentPrompt.indented($0.text))" }
+    return notes.isEmpty ? nil : (["## Notes on this task"] + notes).joined(separator: "\n\n")
   }
 
   private var history: String? {

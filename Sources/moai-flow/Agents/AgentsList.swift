@@ -31,28 +31,16 @@ struct AgentsList: SwarmCommand {
   @OptionGroup(title: "Target") var target: TargetOptions
 
   func run() async throws {
-    guard watch else { return try show(try await target.readingSwarm { try await all(of: $0) }) }
+    guard watch else { return try await target.readingSwarm { try await show(try await $0.allAgents(), of: $0) } }
     let command = self
     try await untilInterrupted { try await command.follow() }
   }
 
-  private func all(of swarm: any SwarmTarget) async throws -> [AgentStatus] {
-    let monitor = swarm.agents
-    var agents: [AgentStatus] = []
-    var after: AgentID?
-    repeat {
-      let page = try await monitor.list(after: after, limit: 1_000)
-      agents += page.agents
-      after = page.next
-    } while after != nil
-    return agents
-  }
-
-  private func show(_ agents: [AgentStatus]) throws {
+  private func show(_ agents: [AgentStatus], of swarm: any SwarmTarget) async throws {
     if output.json {
       return try output.write(["agents": .array(agents.map(\.json)), "next": .null])
     }
-    if !agents.isEmpty { try table(agents).write() }
+    if !agents.isEmpty { try await table(agents, of: swarm).write() }
   }
 
   private func follow() async throws {
@@ -60,14 +48,14 @@ struct AgentsList: SwarmCommand {
       var screen = LiveTable()
       var shown: [AgentID: StateValue] = [:]
       while true {
-        let agents = try await all(of: swarm)
+        let agents = try await swarm.allAgents()
         if output.json {
           for agent in agents where shown[agent.agent] != agent.condition {
             shown[agent.agent] = agent.condition
             try output.write(agent.json)
           }
         } else {
-          try screen.show(table(agents), clock: 2)
+          try screen.show(try await table(agents, of: swarm), clock: 2)
         }
         try await Task.sleep(for: AgentsList.interval)
         try await swarm.refresh()
@@ -75,22 +63,44 @@ struct AgentsList: SwarmCommand {
     }
   }
 
-  private func table(_ agents: [AgentStatus]) -> TextTable {
-    var table = TextTable("AGENT", "HEALTH", "SILENT", "CAN", "DOES")
+  private func table(_ agents: [AgentStatus], of swarm: any SwarmTarget) async throws -> TextTable {
+    var table = TextTable("AGENT", "HEALTH", "SILENT", "CAPABILITIES", Terminal.isInteractive ? "WORKING ON" : "STATUS")
+    let held = Terminal.isInteractive ? try await swarm.tasks.overview(limit: 1_000).working : []
+    let tasks = Dictionary(grouping: held, by: \.agent)
     for agent in agents {
       let silence = agent.lastSeen.map { max(0, Int64(Date.now.timeIntervalSince1970 * 1_000) - $0) / 1_000 }
+      let status = agent.standing.heartbeat.status.map { $0.stringValue ?? JSONWriter.text($0) }
       table.add([
-        agent.agent.description, agent.standing.isStuck ? "stuck" : agent.standing.health.rawValue,
-        silence.map { Terminal.isInteractive ? "\($0) s" : "\($0)" } ?? "-",
+        agent.agent.description, agent.health(hasHub: !(swarm is Swarm) || !Terminal.isInteractive),
+        silence.map { Terminal.isInteractive ? TimeText.duration($0 * 1_000) : "\($0)" } ?? "-",
         agent.profile.capabilities.map(\.string).joined(separator: ","),
-        agent.standing.heartbeat.status.map { $0.stringValue ?? JSONWriter.text($0) } ?? "",
+        ((tasks[agent.agent] ?? []).map(\.phrase) + [status].compactMap(\.self)).joined(separator: ", "),
       ])
     }
     return table
   }
 }
 
+extension SwarmTarget {
+  /// All pages of the agent list.
+  func allAgents() async throws -> [AgentStatus] {
+    var (found, after): ([AgentStatus], AgentID?) = ([], nil)
+    repeat {
+      let page = try await agents.list(after: after, limit: 1_000)
+      found += page.agents
+      after = page.next
+    } while after != nil
+    return found
+  }
+}
+
 extension AgentStatus {
+  /// Only a hub hears heartbeats. Without one, an agent that has not been marked as failed may still be gone.
+  func health(hasHub: Bool) -> String {
+    if !hasHub, failure == nil { return "unknown" }
+    return standing.isStuck ? "stuck" : standing.health.rawValue
+  }
+
   /// What makes a new line worth reading: all but how long it is silent.
   fileprivate var condition: StateValue {
     [

@@ -70,9 +70,9 @@ struct AgentsRegister: SwarmCommand {
 struct AgentsRemove: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "remove",
-    abstract: "Remove an agent from the swarm.",
+    abstract: "Remove agents from the swarm.",
     discussion: """
-      The agent's writes are kept and remain attributed to it.
+      The agent's writes are kept and remain attributed to it. To remove all offline agents, use 'moai-flow prune'.
 
       Example:
         moai-flow agents remove worker-1
@@ -80,14 +80,20 @@ struct AgentsRemove: SwarmCommand {
 
   var folderUse: FolderUse { .finds }
 
-  @OptionGroup var argument: AgentArgument
+  @Argument(help: "The name of each agent.")
+  var agent: [String]
+
   @OptionGroup var output: OutputOptions
   @OptionGroup(title: "Target") var target: TargetOptions
 
   func run() async throws {
-    let agent = try argument.name()
-    try await target.writingSwarm { swarm in try await swarm.presence(of: agent).unregister() }
-    if output.json { return try output.write(["unregistered": true]) }
-    try Terminal.write("\(agent) is no longer a member")
+    let names = try agent.map { try AgentID($0) }
+    try await target.writingSwarm { swarm in
+      for name in names {
+        try await swarm.presence(of: name).unregister()
+        if !output.json { try Terminal.write("\(name) is no longer a member") }
+      }
+    }
+    if output.json { try output.write(["unregistered": true]) }
   }
 }

@@ -143,23 +143,25 @@ extension CatchUpItem {
     case .lease where content["lost"] != nil: "lost: \(value("lost"))"
     case .lease:
       "held until \(text("expires_at")) under \(text("token")): \(value("payload"))"
-        + clause(", called ", "title") + clause(", with the files ", "files")
+        + clause(", called ", "title") + clause(", with the files ", "files") + clause(", with the notes ", "notes")
     case .task where content["agent_id"] != nil:
       "\(text("state")) by \(text("agent_id")): \(task)\(clause(" gave ", "result"))"
     case .task: "\(text("state")): \(task)\(clause(", because ", "reason"))"
-    case .decision: "\(text("decision")): \(value("body"))\(written)"
+    case .decision: "\(text("decision")): \(value("body"))\(clause("; the winner is ", "winner"))\(written)"
     case .answer where content["answered_by"] != nil:
       "\(text("answered_by")) answers \(value("answer")) to \(value("question"))\(written)"
     case .answer where has("answer"): "nobody answered \(value("question")): \(value("answer")) counts\(written)"
     case .answer: "nobody answered \(value("question"))"
     case .voteWanted:
       "\(text("agent_id")) asks until \(text("deadline")): \(value("body"))\(clause("; an approval writes ", "on_approval"))"
-        + fallback
+        + clause("; the options are ", "options") + fallback
     case .message: "from \(text("from")): \(value("body"))"
     case .agent where content["holds"] != nil:
       "silent for \((content["silence_ms"]?.intValue ?? 0) / 60_000) min, holds \(held); "
         + "\(content["waiting_tasks"]?.line ?? "0") tasks wait for it"
-    case .agent: text("change")
+    case .agent:
+      text("change") + clause(", because ", "reason") + clause("; freed tasks: ", "freed_tasks")
+        + clause("; freed files: ", "freed_files")
     case .state where content["deleted"] != nil: "deleted"
     case .state: "by \(text("agent_id")): \(value("value"))"
     }
@@ -211,8 +213,8 @@ struct CatchUpPrompt {
 extension CatchUpItem {
   fileprivate var title: String {
     switch kind {
-    case .lease: "Task \(subject)"
-    case .task: "Your task \(subject)"
+    case .lease: "Task \(content["number"]?.line ?? subject)"
+    case .task: "Your task \(content["number"]?.line ?? subject)"
     case .answer: "Your question \(subject)"
     case .decision: "The vote on proposal \(subject)"
     case .voteWanted: "Your vote is wanted on proposal \(subject)"

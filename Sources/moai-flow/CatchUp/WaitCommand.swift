@@ -52,7 +52,8 @@ struct WaitCommand: SwarmCommand {
       }
     ) { swarm, wait in
       try await swarm.endWhatIsOver()
-      let concerns = try await swarm.presence(of: agent).concerns(since: since, key: key, waiting: wait)
+      let concerns = try await swarm.presence(of: agent).concerns(
+        since: since, key: key, includingEvents: output.json, waiting: wait)
       return concerns.kinds.isEmpty ? nil : concerns
     }
     guard let found else { throw Failure(.no, "nothing needs the attention of \(agent) yet") }

@@ -25,7 +25,8 @@ extension ProposalStatus {
   var standing: String {
     guard let verdict = record.end?.verdict else { return "open" }
     let written = verdict.isApplied.map { $0 ? "; written" : "; nothing written" } ?? ""
-    return verdict.decision.rawValue + written + (verdict.reason.map { ": " + "\($0)".harmless } ?? "")
+    return verdict.decision.rawValue + (record.winner.map { " with \(StateValue($0).line)" } ?? "") + written
+      + (verdict.reason.map { ": " + "\($0)".harmless } ?? "")
   }
 
   var line: String { "\(id) is \(standing) (\(tally.words))" }

@@ -102,11 +102,9 @@ struct ProposalsList: SwarmCommand {
 
   private func table(_ proposals: [ProposalStatus]) -> TextTable {
     var table = TextTable("ID", "DECISION", "FOR", "AGAINST", "ABSTAIN", "MISSING", "BY", "ENDS", "BODY")
-    let now = Int64(Date.now.timeIntervalSince1970 * 1_000)
     for proposal in proposals {
       let tally = proposal.tally
-      let rest = max(0, proposal.record.deadline - now) / 1_000
-      let end = Terminal.isInteractive ? "\(rest) s" : Timestamp(milliseconds: proposal.record.deadline).rfc3339
+      let end = (Terminal.isInteractive ? TimeText.relative : TimeText.text)(proposal.record.deadline)
       table.add([
         "\(proposal.id)", proposal.decision?.rawValue ?? "open", "\(tally.votesFor)", "\(tally.votesAgainst)",
         "\(tally.abstentions)", "\(tally.missing)", "\(proposal.record.author)", proposal.decision == nil ? end : "-",
@@ -155,7 +153,7 @@ struct ProposalsShow: SwarmCommand {
 
   private func lines(of status: ProposalStatus) -> FieldLines {
     let record = status.record
-    func time(_ instant: Int64) -> String { Timestamp(milliseconds: instant).rfc3339 }
+    func time(_ instant: Int64) -> String { TimeText.text(instant) }
     var lines = FieldLines()
     lines.add("id", "\(status.id)")
     lines.add("decision", status.standing)
@@ -163,6 +161,9 @@ struct ProposalsShow: SwarmCommand {
     lines.add("proposed", "by \(record.author) at \(time(record.openedAt))")
     lines.add("rule", record.specification.rule.words.harmless)
     lines.add("votes", status.tally.words)
+    for (option, votes) in zip(record.specification.options, record.optionVotes) {
+      lines.add("option", "\(StateValue(option).line): \(votes)")
+    }
     if let subject = record.specification.subject, case .revision(let revision) = subject.revision {
       lines.add("about", "\(subject.key) at revision \(revision)")
     }
@@ -173,7 +174,9 @@ struct ProposalsShow: SwarmCommand {
       let vote = record.votes[elector.agent]?.choice.rawValue
       let lied = record.equivocations.contains { $0.agent == elector.agent } ? "signed two votes, neither counts" : nil
       let weight = if case .weighted = record.specification.rule { " (weight \(elector.weight))" } else { "" }
-      lines.add("\(elector.agent)", (vote ?? lied ?? "-") + weight)
+      let option = record.votes[elector.agent]?.option.map { " \(StateValue($0).line)" } ?? ""
+      let reason = record.votes[elector.agent]?.reason.map { ": \(StateValue($0).line)" } ?? ""
+      lines.add("\(elector.agent)", (vote ?? lied ?? "-") + option + weight + reason)
     }
     return lines
   }

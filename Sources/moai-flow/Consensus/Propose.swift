@@ -52,6 +52,12 @@ struct Propose: SwarmCommand {
   @Option(name: .customLong("elector"), help: "An agent that is eligible to vote. Can be repeated.")
   var electors: [String] = []
 
+  @Option(name: .customLong("option"), help: "A named alternative to vote for. Give at least two, or none.")
+  var options: [String] = []
+
+  @Flag(help: "Let agents vote that register after the proposal has opened.")
+  var lateVoters = false
+
   @Option(help: "How long voting stays open.")
   var timeout = "60s"
 
@@ -84,9 +90,10 @@ struct Propose: SwarmCommand {
     let agent = try target.requiredAgentName()
     let wait = try wait.map { try DurationText.duration($0, of: "--wait") }
     var specification = ProposalSpecification(
-      try StateValue(argument: body, named: "BODY", isText: string), rule: try rule(),
+      try StateValue(prose: body, named: "BODY", isText: string), rule: try rule(),
       electorate: electors.isEmpty ? nil : try electors.map { try AgentID($0) },
       timeout: try DurationText.duration(timeout, of: "--timeout"), fallback: fallback)
+    (specification.options, specification.admitsLateVoters) = (options, lateVoters)
     let writes = try writes.map { try NameValueText.write($0, of: "--write") }
     let status = try await target.writingSwarm { swarm in
       if let about {

@@ -23,11 +23,23 @@ struct VoteCommand: SwarmCommand {
   @Argument(help: "The vote: for, against or abstain.")
   var choice: Choice
 
+  @Option(help: "The option to vote for, if the proposal has options.")
+  var option: String?
+
+  @Option(help: "The reason for the vote, which others can read.")
+  var reason: String?
+
   @Option(help: "The key file for signing the vote.", completion: .file())
   var key: String?
 
   @OptionGroup var output: OutputOptions
   @OptionGroup(title: "Target") var target: TargetOptions
+
+  func validate() throws {
+    guard key == nil || option == nil && reason == nil else {
+      throw ValidationError("a signed vote cannot have --option or --reason")
+    }
+  }
 
   func run() async throws {
     let agent = try target.requiredAgentName()
@@ -36,6 +48,8 @@ struct VoteCommand: SwarmCommand {
       let consensus = swarm.consensus(of: agent)
       if let key {
         try await consensus.vote(choice, on: proposal, signedBy: key)
+      } else if option != nil || reason != nil {
+        try await consensus.vote(choice, option: option, reason: reason, on: proposal)
       } else {
         try await consensus.vote(choice, on: proposal)
       }

@@ -38,7 +38,10 @@ struct FileCheck {
   }
 
   func refusal(ofEdits files: [ProjectFile], _ reserved: ReservedFiles, in swarm: HookSwarm) async throws -> String? {
-    if let conflict = files.lazy.compactMap({ reserved.conflict(over: $0) }).first { return conflict.refusal }
+    if let conflict = files.lazy.compactMap({ reserved.conflict(over: $0) }).first {
+      await record(conflict, in: swarm)
+      return conflict.refusal
+    }
     do {
       if let hold = policy.hold, let agent = identity.agent {
         try await swarm.use { try await reserve(files, for: hold, as: agent, reserved, in: $0) }
@@ -50,12 +53,23 @@ struct FileCheck {
       // Another session was faster.
       guard let now = try await load()?.reserved else { return nil }
       let conflict = files.lazy.compactMap { now.conflict(over: $0) }.first
+      if let conflict { await record(conflict, in: swarm) }
       let isOwn = identity.writers.contains(taken.agent)
       return try conflict?.refusal
         ?? (isOwn || agentsOfOtherProjects().contains(taken.agent)
           ? nil : "\(taken.agent) has just reserved a file; try again")
     }
     return nil
+  }
+
+  /// Puts a refusal into the log. The refusal must not depend on that, so errors are ignored.
+  func record(_ conflict: ReservedFiles.Conflict, in swarm: HookSwarm) async {
+    guard swarm.isQuick, let agent = identity.editor ?? identity.agent, let pattern = try? conflict.file.pattern()
+    else { return }
+    let request =
+      conflict.isEdit
+      ? ReservationRequest(names: [EditReservation.name(of: conflict.file)]) : ReservationRequest(files: [pattern])
+    try? await swarm.use { try await ReservationKeeper(connection: $0, agent: agent).recordConflict(over: request) }
   }
 
   private func reserve(

@@ -26,7 +26,7 @@ struct GuardPolicy: Sendable {
 extension ReservedFiles.Conflict {
   /// Such as `"a.swift" is reserved by ann until …, for "a new rule"`.
   var summary: String {
-    let until = reservation.expiresAt.map { " until \(InstantText.text($0))" } ?? ""
+    let until = reservation.expiresAt.map { " until \(TimeText.text($0))" } ?? ""
     let purpose = reservation.request.purpose
     let reason =
       isEdit ? ", who is editing it in this working tree" : purpose.isEmpty ? "" : ", for \(StateValue(purpose).line)"

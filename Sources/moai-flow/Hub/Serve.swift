@@ -6,6 +6,7 @@ import MoaiFlow
 import MoaiFlowHub
 import MoaiFlowNATS
 import MoaiFlowSQLite
+import MoaiFlowWorkspace
 
 struct Serve: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -122,6 +123,8 @@ struct Serve: AsyncParsableCommand {
     configuration.name = "\(ProcessInfo.processInfo.hostName):\(DataFolder(path: settings.data).absolutePath)"
     configuration.tokens = settings.tokens
     configuration.scratchFolder = settings.data
+    let projectName = Project.name(ofDataFolder: settings.data)
+    configuration.projectName = projectName
     // For tests, which hold both ways against the same expectations.
     configuration.hasShortWay = ProcessInfo.processInfo.environment["MOAI_FLOW_SHORT_WAY"] != "off"
     let metrics = MetricsRegistry()
@@ -156,6 +159,7 @@ struct Serve: AsyncParsableCommand {
     let watch = FolderWatch(settings.data)
     let watching = [
       Task { [logger] in await watch.exitWhenLost(logger) },
+      Task { [logger] in await Notifier(hub: hub, project: projectName, logger: logger).run() },
       Task { if settings.nats == nil { await watch.saveReservations(of: hub) } },
     ]
     defer { for task in watching { task.cancel() } }
@@ -244,8 +248,8 @@ struct Serve: AsyncParsableCommand {
       throw Failure(
         .engine,
         """
-        \(folder) is in use by \(holder)\(hub); this hub exits because only one process can use a folder; to run a \
-        second hub, pass another folder with --data
+        \(folder) is in use by \(holder)\(hub); this hub exits because only one process can use a folder; run 'moai-flow \
+        stop' to stop a running hub, or pass another folder with --data
         """)
     }
     let store = try opened.get()

@@ -49,7 +49,7 @@ final class FolderHub: Sendable {
       }
       guard ContinuousClock.now < deadline else {
         throw Failure(
-          .engine, "no hub starts to serve \(path); \(path)/hub.log says why, or 'moai-flow serve --data \(path)'")
+          .engine, "the hub for \(path) did not start; see \(path)/hub.log, or run 'moai-flow serve --data \(path)'")
       }
       try await Task.sleep(for: .milliseconds(200))
     }

@@ -41,7 +41,7 @@ struct MemoryList: SwarmCommand {
     for entry in page.entries {
       table.add([
         entry.name.key.string, entry.record.map { "\($0.revision)" } ?? "-", entry.agent.description,
-        entry.record?.timestamp.rfc3339 ?? "-", JSONWriter.text(entry.value, style: .spaced),
+        entry.record.map { TimeText.text($0.timestamp) } ?? "-", JSONWriter.text(entry.value, style: .spaced),
       ])
     }
     try table.write()

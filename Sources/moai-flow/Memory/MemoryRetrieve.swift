@@ -31,6 +31,6 @@ struct MemoryRetrieve: SwarmCommand {
     try Terminal.write(PrettyJSON.text(entry.value, width: Terminal.width))
     guard let record = entry.record else { return }
     try Terminal.write(
-      Terminal.dimmed("revision \(record.revision), by \(entry.agent) at \(record.timestamp.rfc3339)"))
+      Terminal.dimmed("revision \(record.revision), by \(entry.agent) at \(TimeText.text(record.timestamp))"))
   }
 }

@@ -41,7 +41,7 @@ struct Send: SwarmCommand {
 
   func run() async throws {
     let agent = try target.requiredAgentName()
-    let body = try StateValue(argument: body, named: "BODY", isText: string)
+    let body = try StateValue(prose: body, named: "BODY", isText: string)
     if let replyWithin {
       guard to != "*", replyTo == nil else {
         throw Failure(.usage, "--reply-within needs a single agent, and cannot be combined with --reply-to")

@@ -9,17 +9,17 @@ struct AnswerCommand: SwarmCommand {
     commandName: "answer",
     abstract: "Answer an agent's question.",
     discussion: """
-      The answer is recorded under your login name, or the name given with --agent. Only the first answer counts. The \
+      The answer is recorded under your git or login name, or the name given with --agent. Only the first answer counts. The \
       agent is notified immediately.
 
       Example:
         moai-flow questions
-        moai-flow answer 87ed4784f2c9795d-12 yes
+        moai-flow answer 12 yes
       """)
 
   var folderUse: FolderUse { .finds }
 
-  @Argument(help: "The question ID from 'moai-flow questions'.")
+  @Argument(help: "The question's number or ID, from 'moai-flow status' or 'moai-flow questions'.")
   var question: String
 
   @Argument(help: "One of the question's choices, or any text if it has no choices.")
@@ -33,18 +33,25 @@ struct AnswerCommand: SwarmCommand {
     guard TargetOptions.value(nil, or: "MOAI_FLOW_RUN_ID") == nil else {
       throw Failure(.no, "only a person can answer a question, not a command that 'moai-flow run' started")
     }
-    guard let id = QuestionID(question) else {
-      throw Failure(
-        .usage, "\(question.debugDescription) is not the id of a question; 'moai-flow questions' shows the ids")
+    let named = try target.agentName()
+    guard named != nil || !TargetOptions.isInAgentShell else {
+      throw Failure(.no, "only a person can answer a question, and this is a coding agent's shell")
     }
-    let person: AgentID
-    if let name = try target.agentName() {
-      person = name
-    } else {
-      do { person = try AgentID(NSUserName()) } catch { person = try target.requiredAgentName() }
+    let (status, person) = try await target.writingSwarm { swarm in
+      let epoch = try await swarm.status().epoch
+      var id = QuestionID(question) ?? QuestionID("\(epoch)-\(question)")
+      let open = try await swarm.questions.list(open: true, limit: 1_000).questions
+      // A question from before a restore has another epoch.
+      let asked = open.first { $0.id == id || "\($0.id.revision)" == question }
+      id = asked?.id ?? id
+      guard let id else {
+        throw Failure(
+          .usage, "\(StateValue(question).line) is not a question's number or ID; see 'moai-flow questions'")
+      }
+      let person =
+        try named ?? TargetOptions.personNames.first { $0 == asked?.question.person } ?? target.requiredAgentName()
+      return (try await swarm.questions(of: person).answer(id, answer), person)
     }
-    let answer = answer
-    let status = try await target.writingSwarm { try await $0.questions(of: person).answer(id, answer) }
     if output.json { return try output.write(status.json) }
     try Terminal.write("answered \(status.agent)'s question as \(person)")
     if status.end?.isApplied == false {

@@ -130,7 +130,7 @@ struct QuestionsCommand: SwarmCommand {
     var text = Paragraphs(width: Terminal.width)
     for one in questions {
       let reader = one.question.person?.description ?? one.question.role
-      text.add("\(Terminal.bold("\(one.id)")) \(one.agent) asks\(reader.map { " \($0.harmless)" } ?? "")")
+      text.add("\(Terminal.bold("\(one.id.revision)")) \(one.agent) asks\(reader.map { " \($0.harmless)" } ?? "")")
       for line in one.question.text.harmless.split(separator: "\n") { text.add(String(line), indentation: 2) }
       for choice in one.question.choices { text.add("- \(choice.harmless)", indentation: 2) }
       guard let end = one.end else { continue }

@@ -35,7 +35,7 @@ struct ReplicasList: SwarmCommand {
     for replica in replicas {
       table.add([
         replica.replica.description, replica.owner.description, replica.state,
-        "\(replica.accepted)", Timestamp(milliseconds: replica.lastSeen).rfc3339,
+        "\(replica.accepted)", TimeText.text(replica.lastSeen),
         "\(replica.kept.count + replica.moreKept)",
       ])
     }

@@ -63,7 +63,7 @@ struct ReserveCommand: SwarmCommand {
       }
     ) { swarm, wait in
       do {
-        return try await swarm.reservations(of: agent).reserve(wanted, waiting: wait)
+        return try await swarm.reservations(of: agent).reserveRecordingConflict(wanted, waiting: wait)
       } catch let error as SwarmError {
         guard isPatient, case .refused(.reservation(.taken)) = error else { throw error }
         refusal = error
@@ -132,11 +132,14 @@ struct ReservationsCommand: SwarmCommand {
     let file = try file.map { try target.patternResolver.name(of: $0) }
     let found = try await target.readingSwarm { try await $0.allReservations(covering: file) }
     if output.json { return try output.write(["reservations": .array(found.map(\.json))]) }
-    var table = TextTable("AGENT", "WHAT", "FOR", "SINCE", "UNTIL")
+    var table = TextTable("AGENT", "WHAT", "PURPOSE", "SINCE", "UNTIL")
     for one in found {
+      let untimed = one.request.lease == nil ? "released" : "task ends"
+      let end = one.expiresAt.map(TimeText.text) ?? (Terminal.isInteractive ? untimed : "")
+      let what = Terminal.isInteractive ? EditReservation.showingFiles(in: one.request.summary) : one.request.summary
       table.add([
-        "\(one.agent)", one.request.summary + (one.request.isShared ? " (shared)" : ""), one.request.purpose,
-        InstantText.text(one.since), one.expiresAt.map { InstantText.text($0) } ?? "",
+        "\(one.agent)", what + (one.request.isShared ? " (shared)" : ""), one.request.purpose,
+        Terminal.isInteractive ? TimeText.relative(one.since) : TimeText.text(one.since), end,
       ])
     }
     try table.write()

@@ -161,7 +161,7 @@ struct AttemptsCommand: ParsableCommand {
 }
 
 extension SavedAttempt {
-  fileprivate var timeText: String { InstantText.text(time * 1_000) }
+  fileprivate var timeText: String { TimeText.text(time * 1_000) }
 
   fileprivate var json: StateValue {
     [

@@ -39,7 +39,7 @@ struct RunSummary {
     guard let tasks = report.unfinished else { return ["", "The hub did not list the remaining tasks."] }
     return section("Not completed", tasks) { entry in
       let record = entry.task.record
-      return ["\(record.specification.label) (\(entry.task.id)): \(RunSummary.state(of: record))"]
+      return ["\(record.specification.label) (task \(entry.task.summary.reference)): \(RunSummary.state(of: record))"]
         + (record.failures.last.map { ["  last failure: \($0.reason.string)"] } ?? [])
         + (entry.work.map { ["  saved work: moai-flow attempts show \($0.id)"] } ?? [])
     }
@@ -49,7 +49,7 @@ struct RunSummary {
     let specification = record.specification
     switch record.state {
     case .dead: return "failed after \(record.attempt) \(record.attempt == 1 ? "attempt" : "attempts")"
-    case .blocked: return "blocked by a task or a vote that did not succeed"
+    case .blocked: return "blocked; 'moai-flow tasks show \(record.number.map(String.init) ?? "ID")' shows the cause"
     case .leased: return "held by \(record.lease?.agent.description ?? "another agent")"
     case .ready where specification.agent != nil: return "assigned to \(specification.agent?.description ?? "")"
     case .ready where !specification.requiredCapabilities.isEmpty:
@@ -61,7 +61,7 @@ struct RunSummary {
   private var nextSteps: [String] {
     var steps: [String] = []
     if report.unfinished?.contains(where: { $0.task.record.state == .dead }) == true {
-      steps.append("To try a failed task again: moai-flow tasks requeue ID")
+      steps.append("To try a failed task again: moai-flow tasks retry NUMBER")
     }
     if !report.finished.isEmpty { steps.append("To merge the work: \(settings.mergeCommand)") }
     if report.finished.isEmpty, report.unfinished?.isEmpty == true, report.ending == nil {

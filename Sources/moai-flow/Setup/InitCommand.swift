@@ -144,7 +144,7 @@ struct InitCommand: ParsableCommand {
         try plan.record.write()
       }
       try SetupScreen.show(plan.problems)
-      if plan.problems.isEmpty { try Terminal.write("Nothing of 'moai-flow init' is left here.") }
+      if plan.problems.isEmpty { try Terminal.write("There is nothing to undo.") }
       return try end(plan.problems)
     }
     guard try mayGoOn(plan) else { return }
@@ -160,7 +160,9 @@ struct InitCommand: ParsableCommand {
       // This fails if the setting does not exist.
       if link != nil { _ = try? Git(in: site.root).run(["config", "--local", "--remove-section", "moai-flow"]) }
     } else if FileKind(at: site.folder) == .folder {
-      try Terminal.write("The swarm stays. If you do not need it any more, delete its folder:\n  \(site.folder)")
+      let folder = site.folder
+      let advice = UnreachableHub(folder: folder) == nil ? "" : "stop its hub with 'moai-flow stop', and then "
+      try Terminal.write("The swarm stays. If you do not need it any more, \(advice)delete its folder:\n  \(folder)")
     }
     try Terminal.write("Done.")
     try end(plan.problems + failed)

@@ -161,7 +161,7 @@ struct ExplanationText {
   }
 
   private func words(_ author: KeyExplanation.Author) -> String {
-    "\(author.agent) at revision \(author.revision), \(author.timestamp.rfc3339)"
+    "\(author.agent) at revision \(author.revision), \(TimeText.text(author.timestamp))"
   }
 
   private func short(_ value: StateValue) -> String {

@@ -50,6 +50,6 @@ extension StateReading {
     try Terminal.write(PrettyJSON.text(value, width: Terminal.width))
     if let siblings { try Terminal.write("also written: " + siblings.line) }
     try Terminal.write(Terminal.dimmed("\(type.rawValue), version \(version), revision \(revision)"))
-    try Terminal.write(Terminal.dimmed("by \(agent) at \(timestamp.rfc3339)"))
+    try Terminal.write(Terminal.dimmed("by \(agent) at \(TimeText.text(timestamp))"))
   }
 }

@@ -39,7 +39,7 @@ struct StateHistory: SwarmCommand {
     } else {
       var table = TextTable("REV", "TIME", "AGENT", "CHANGE")
       for change in page.changes {
-        table.add(["\(change.revision)", change.timestamp.rfc3339, change.agent.description, change.summary])
+        table.add(["\(change.revision)", TimeText.text(change.timestamp), change.agent.description, change.summary])
       }
       if !page.changes.isEmpty { try table.write() }
       if let next = page.next { Terminal.note("older changes follow; continue with --before \(next)") }

@@ -44,7 +44,7 @@ struct StateList: SwarmCommand {
       ? TextTable("KEY", "TYPE", "REV", "AGENT", "TIME", "VALUE") : TextTable("KEY", "TYPE", "REV", "AGENT", "TIME")
     for key in page.keys {
       let row = [
-        key.key.description, key.type.rawValue, "\(key.revision)", key.agent.description, key.timestamp.rfc3339,
+        key.key.description, key.type.rawValue, "\(key.revision)", key.agent.description, TimeText.text(key.timestamp),
       ]
       table.add(row + (key.value.map { [JSONWriter.text($0, style: .spaced)] } ?? []))
     }

@@ -68,7 +68,7 @@ struct StateWatch: SwarmCommand {
   private func write(_ batch: ChangeBatch) throws(Failure) {
     for change in batch.changes {
       let row = [
-        "\(change.revision)", change.timestamp.rfc3339, change.agent.description, change.key.description,
+        "\(change.revision)", TimeText.text(change.timestamp), change.agent.description, change.key.description,
         change.content.summary,
       ]
       try Terminal.write(row.map(\.harmless).joined(separator: Terminal.isInteractive ? "  " : "\t"))

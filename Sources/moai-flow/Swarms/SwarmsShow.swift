@@ -1,4 +1,5 @@
 import ArgumentParser
+import MoaiCRDT
 import MoaiFlow
 
 struct SwarmsShow: SwarmCommand {
@@ -28,11 +29,24 @@ struct SwarmsShow: SwarmCommand {
     table.add(["checkpoint", "\(status.checkpoint)"])
     table.add(["keys", "\(status.keys)"])
     if Terminal.isInteractive {
+      for (name, value) in SwarmsShow.leaves(of: settings.json) { table.add([name, value]) }
       try table.write()
-      try Terminal.write("settings    " + PrettyJSON.text(settings.json, width: Terminal.width - 12))
     } else {
       table.add(["settings", JSONWriter.text(settings.json, style: .spaced)])
       try table.write()
     }
+  }
+
+  /// The values in nested objects, each under its path, such as `limits.retire_after_ms`.
+  private static func leaves(of value: StateValue, at path: [String] = []) -> [(name: String, value: String)] {
+    guard let fields = value.objectValue?.fields, !fields.isEmpty else {
+      return [
+        (
+          path.joined(separator: "."),
+          value.isNull || value == [] || value == [:] ? "-" : value.stringValue ?? value.line
+        )
+      ]
+    }
+    return fields.flatMap { leaves(of: $0.value, at: path + [$0.name.string]) }
   }
 }

@@ -4,8 +4,6 @@ import MoaiFlow
 
 /// An instant as people write it: RFC 3339, as programs print it, or a duration from now.
 enum InstantText {
-  static func text(_ milliseconds: Int64) -> String { Timestamp(milliseconds: milliseconds).rfc3339 }
-
   /// Milliseconds since 1970.
   static func milliseconds(_ text: String, of option: String) throws(Failure) -> Int64 {
     if let duration = try? DurationText.milliseconds(text, of: option) {

@@ -23,7 +23,7 @@ struct TargetOptions: ParsableArguments {
   @Option(help: "The swarm to use (or MOAI_FLOW_SWARM; default: default).")
   var swarm: String?
 
-  @Option(help: "The agent to act as (or MOAI_FLOW_AGENT).")
+  @Option(help: "The agent to act as (or MOAI_FLOW_AGENT; default: you, by your git or login name).")
   var agent: String?
 
   @Option(
@@ -101,12 +101,5 @@ struct TargetOptions: ParsableArguments {
   func agentName() throws(Failure) -> AgentID? {
     guard let name = TargetOptions.value(agent, or: "MOAI_FLOW_AGENT") else { return nil }
     do { return try AgentID(name) } catch { throw Failure(.usage, "--agent: \(error.problem)") }
-  }
-
-  func requiredAgentName() throws(Failure) -> AgentID {
-    guard let name = try agentName() else {
-      throw Failure(.usage, "a write needs an author; give --agent NAME or set MOAI_FLOW_AGENT")
-    }
-    return name
   }
 }

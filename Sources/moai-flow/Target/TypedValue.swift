@@ -43,6 +43,23 @@ extension StateValue {
   }
 }
 
+extension StateValue {
+  /// Reads an argument that is usually prose, such as a task or a message. It is JSON only if it is valid JSON.
+  ///
+  /// A text that starts like a JSON object or a list of values is still rejected if it is invalid, because a shell has
+  /// probably removed its quotes.
+  init(prose argument: String, named name: String, isText: Bool? = nil) throws(Failure) {
+    do { try self.init(argument: argument, named: name, isText: isText) } catch {
+      let start = TypedText(argument).text.filter { !$0.isWhitespace && $0 != "'" }
+      guard argument != "-", !start.isEmpty, !["{", "[{", "[\"", "[[", "```json"].contains(where: start.hasPrefix)
+      else {
+        throw error
+      }
+      self.init(TypedText(argument).text)
+    }
+  }
+}
+
 /// What somebody typed for a value that is no JSON.
 private struct TypedText {
   /// Without the byte-order mark and the carriage return that a shell takes out of a file of Windows with the text.

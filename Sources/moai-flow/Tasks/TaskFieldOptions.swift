@@ -12,7 +12,7 @@ struct TaskFieldOptions: ParsableArguments {
     name: .customLong("capability"), help: "A capability that an agent needs to claim the task. Can be repeated.")
   var capabilities: [String] = []
 
-  @Option(help: "The ID of a task that must be completed first. Can be repeated.")
+  @Option(name: [.customLong("depends-on"), .long], help: "A task that must be completed first. Can be repeated.")
   var after: [String] = []
 
   @Option(help: "The earliest time at which the task can be claimed.")
@@ -27,7 +27,7 @@ struct TaskFieldOptions: ParsableArguments {
   @Option(help: "The title to show in task lists.")
   var title: String?
 
-  @Option(name: .customLong("for"), help: "The only agent that can claim the task.")
+  @Option(name: [.customLong("assign"), .customLong("for")], help: "The only agent that can claim the task.")
   var assignee: String?
 
   @Option(
@@ -55,7 +55,7 @@ struct TaskFieldOptions: ParsableArguments {
     var fields = WireFields()
     fields.add("priority", try one(priority?.rawValue))
     fields.add("required_capabilities", try list(capabilities))
-    fields.add("depends_on", try list(after) { [try TaskArgument.task($0).description] })
+    fields.add("depends_on", try list(after))
     fields.add("not_before", try time(notBefore, of: "--not-before"))
     fields.add("deadline", try time(deadline, of: "--deadline"))
     fields.add("max_attempts", attempts.map { .int($0) })
@@ -64,6 +64,16 @@ struct TaskFieldOptions: ParsableArguments {
     fields.add("files", try list(files) { try resolver().patterns(for: $0).map(\.description) })
     fields.add("approval", try one(approval, TaskFieldOptions.proposal))
     return fields.json.objectValue ?? .empty
+  }
+
+  /// Replaces the numbers and names in `depends_on` with IDs.
+  static func resolving(_ fields: StateObject, in swarm: any SwarmTarget) async throws -> StateObject {
+    guard let references = fields["depends_on"]?.arrayValue else { return fields }
+    var ids: [StateValue] = []
+    for text in references.compactMap(\.stringValue) {
+      ids.append(StateValue(try await swarm.taskID(text).description))
+    }
+    return fields.setting("depends_on", to: .array(ids))
   }
 
   private static func agent(_ text: String) throws -> String {

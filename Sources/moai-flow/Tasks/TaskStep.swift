@@ -11,6 +11,11 @@ struct TaskStep {
   /// Of a task that was completed: what the writes did that came with it.
   private(set) var keys: [KeyResult]?
 
+  /// The task's number, if the command has looked it up.
+  var number: Int?
+
+  var shownID: String { Terminal.isInteractive ? number.map(String.init) ?? "\(task)" : "\(task)" }
+
   init(_ outcome: Outcome) throws(SwarmError) {
     revision = outcome.revision
     switch outcome.result {
@@ -51,10 +56,23 @@ extension TargetOptions {
   /// Takes one step as the agent.
   func step(_ command: TaskCommand, writes: [WriteRequest] = []) async throws -> TaskStep {
     let agent = try requiredAgentName()
-    let outcome = try await writingSwarm { swarm in
-      try await swarm.perform(Request(author: agent, body: .task(command, writes: writes)))
+    return try await writingSwarm { try await $0.step(command, writes: writes, by: agent) }
+  }
+
+  /// The same for a task that is given by its number, name or ID.
+  func step(on reference: String, _ command: (TaskID) -> TaskCommand) async throws -> TaskStep {
+    let agent = try requiredAgentName()
+    return try await writingSwarm { swarm in
+      try await swarm.withTask(reference) { try await swarm.step(command($0), writes: [], by: agent) }
     }
-    return try TaskStep(outcome)
+  }
+}
+
+extension SwarmTarget {
+  fileprivate func step(_ command: TaskCommand, writes: [WriteRequest], by agent: AgentID) async throws -> TaskStep {
+    var step = try TaskStep(try await perform(Request(author: agent, body: .task(command, writes: writes))))
+    if Terminal.isInteractive { step.number = try? await tasks.status(of: step.task)?.record.number }
+    return step
   }
 }
 
@@ -62,7 +80,7 @@ extension OutputOptions {
   /// Says what has become of a task.
   func write(_ step: TaskStep) throws(Failure) {
     if json { return try write(step.json) }
-    guard let expiresAt = step.expiresAt else { return try Terminal.write("\(step.task) is \(step.state.rawValue)") }
-    try Terminal.write("\(step.task) is held until \(Timestamp(milliseconds: expiresAt).rfc3339)")
+    let state = step.expiresAt.map { "held until \(TimeText.text($0))" } ?? step.state.shown
+    try Terminal.write("\(Terminal.isInteractive ? "task " : "")\(step.shownID) is \(state)")
   }
 }

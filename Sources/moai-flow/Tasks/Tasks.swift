@@ -7,19 +7,26 @@ struct Tasks: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "tasks", abstract: "Add, claim, complete and list tasks.",
     discussion: """
-      An agent that claims a task receives a lease token, which proves that it holds the task. The token stops working \
-      when the lease expires or another agent takes over the task.
+      Refer to a task by its number, such as 12, by its name in a plan, or by its full ID. An agent that claims a task \
+      receives a lease token, which it needs to finish the task.
 
       Example:
-        moai-flow tasks add '{"review": "pull 7"}' --priority high --agent boss
-        moai-flow tasks claim --lease 5m --wait 30s --agent worker-1
-        moai-flow tasks complete TOKEN --result merged --agent worker-1
-        moai-flow tasks list --watch
+        moai-flow tasks add 'Add discount codes' --priority high
+        moai-flow tasks plan PLAN.md
+        moai-flow tasks list
+        moai-flow tasks retry 12
       """,
-    subcommands: [
-      TasksAdd.self, TasksPlan.self, TasksChange.self, TasksClaim.self, TasksRenew.self, TasksComplete.self,
-      TasksFail.self, TasksRelease.self,
-      TasksRequeue.self, TasksCancel.self, TasksList.self, TasksShow.self,
+    groupedSubcommands: [
+      CommandGroup(
+        name: "Planning",
+        subcommands: [
+          TasksList.self, TasksShow.self, TasksAdd.self, TasksPlan.self, TasksChange.self, TasksNote.self,
+          TasksRetry.self,
+          TasksUnassign.self, TasksCancel.self, TasksRequeue.self,
+        ]),
+      CommandGroup(
+        name: "Worker",
+        subcommands: [TasksClaim.self, TasksRenew.self, TasksComplete.self, TasksFail.self, TasksRelease.self]),
     ])
 }
 
@@ -41,15 +48,6 @@ struct TokenArgument: ParsableArguments {
 
 /// A task on the command line.
 struct TaskArgument: ParsableArguments {
-  @Argument(help: "The task ID.")
+  @Argument(help: "The task's number, name or ID.")
   var id: String
-
-  func task() throws(Failure) -> TaskID { try TaskArgument.task(id) }
-
-  static func task(_ text: String) throws(Failure) -> TaskID {
-    guard let task = TaskID(text) else {
-      throw Failure(.usage, "\(text.debugDescription) is not the id of a task; 'moai-flow tasks list' shows the ids")
-    }
-    return task
-  }
 }

@@ -12,8 +12,7 @@ struct TasksChange: SwarmCommand {
       clear a text, a time or a list.
 
       Example:
-        moai-flow tasks change 87ed4784f2c9795d-3 \\
-          --priority high --for ann --agent boss
+        moai-flow tasks change 12 --priority high --assign ann
       """)
 
   var folderUse: FolderUse { .finds }
@@ -29,15 +28,17 @@ struct TasksChange: SwarmCommand {
 
   func run() async throws {
     let agent = try target.requiredAgentName()
-    let task = try argument.task()
     var fields = try options.fields(resolver: target.patternResolver, clearsEmpty: true)
-    if let payload { fields = fields.setting("payload", to: try StateValue(argument: payload, named: "--payload")) }
+    if let payload { fields = fields.setting("payload", to: try StateValue(prose: payload, named: "--payload")) }
     guard !fields.fields.isEmpty else { throw Failure(.usage, "nothing to change; give --title, --priority, …") }
     let changed = fields
     let status = try await target.writingSwarm { swarm in
-      try await swarm.tasks(of: agent).change(task, fields: changed, since: nil, id: nil)
+      let fields = try await TaskFieldOptions.resolving(changed, in: swarm)
+      return try await swarm.withTask(argument.id) {
+        try await swarm.tasks(of: agent).change($0, fields: fields, since: nil, id: nil)
+      }
     }
     if output.json { return try output.write(status.json) }
-    try Terminal.write("\(status.id) is \(status.record.state.rawValue)")
+    try Terminal.write("\(Terminal.isInteractive ? "task " : "")\(status.shownID) is \(status.record.state.shown)")
   }
 }

@@ -22,7 +22,7 @@ struct TasksClaim: SwarmCommand {
   @Option(help: "The maximum number of tasks to claim.")
   var count = 1
 
-  @Option(help: "Claim the task with this ID.")
+  @Option(help: "Claim the task with this number, name or ID.")
   var task: String?
 
   @Option(help: "The lease duration: 100ms to 24h.")
@@ -40,8 +40,9 @@ struct TasksClaim: SwarmCommand {
     let wait = try DurationText.duration(wait, of: "--wait")
     let count = count
     if let task {
-      let id = try TaskArgument.task(task)
-      let taken = try await target.writingSwarm { try await $0.tasks(of: agent).claim(id, lease: lease) }
+      let taken = try await target.writingSwarm { swarm in
+        try await swarm.withTask(task) { try await swarm.tasks(of: agent).claim($0, lease: lease) }
+      }
       return try show([taken])
     }
     let found: [Lease]? = try await target.attempting(
@@ -66,6 +67,7 @@ struct TasksClaim: SwarmCommand {
       table.add(["\(lease.token)", "\(lease.attempt)", lease.priority.rawValue, lease.payload.line])
     }
     try table.write()
+    for note in leases.flatMap(\.notes) { Terminal.note("note from \(note.agent): \(StateValue(note.text).line)") }
   }
 }
 

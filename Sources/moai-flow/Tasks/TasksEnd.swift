@@ -37,7 +37,7 @@ struct TasksComplete: SwarmCommand {
 
   func run() async throws {
     let token = try argument.lease()
-    let result = try result.map { try StateValue(argument: $0, named: "--result", isText: string) }
+    let result = try result.map { try StateValue(prose: $0, named: "--result", isText: string) }
     let writes = try writes.map { try NameValueText.write($0, of: "--write") }
     let messages = try messages.map { text in
       let (name, body) = try NameValueText.pair(text, of: "--tell")
@@ -158,11 +158,12 @@ struct TasksRequeue: SwarmCommand {
     commandName: "requeue",
     abstract: "Requeue a dead or cancelled task.",
     discussion: """
-      The task becomes ready again, and its attempt count is reset.
+      The task becomes ready again, and its attempt count is reset. 'moai-flow tasks retry' does the same for \
+      several tasks, or for the tasks that block one.
 
       Example:
         moai-flow tasks list --state dead
-        moai-flow tasks requeue 000000000000000e-12 --agent boss
+        moai-flow tasks requeue 12
       """)
 
   var folderUse: FolderUse { .finds }
@@ -172,7 +173,7 @@ struct TasksRequeue: SwarmCommand {
   @OptionGroup(title: "Target") var target: TargetOptions
 
   func run() async throws {
-    try output.write(try await target.step(.requeue(try argument.task())))
+    try output.write(try await target.step(on: argument.id, TaskCommand.requeue))
   }
 }
 
@@ -184,7 +185,7 @@ struct TasksCancel: SwarmCommand {
       If an agent holds the task, the agent loses its lease.
 
       Example:
-        moai-flow tasks cancel 000000000000000e-12 --agent boss
+        moai-flow tasks cancel 12
       """)
 
   var folderUse: FolderUse { .finds }
@@ -194,6 +195,6 @@ struct TasksCancel: SwarmCommand {
   @OptionGroup(title: "Target") var target: TargetOptions
 
   func run() async throws {
-    try output.write(try await target.step(.cancel(try argument.task())))
+    try output.write(try await target.step(on: argument.id, TaskCommand.cancel))
   }
 }

@@ -8,7 +8,8 @@ struct TasksList: SwarmCommand {
     commandName: "list",
     abstract: "List tasks with their holders and attempts.",
     discussion: """
-      Tasks are listed in the order in which they were added.
+      A terminal shows unfinished tasks first, and then the most recently finished ones. Piped and JSON output list \
+      tasks in the order in which they were added.
 
       Piped output has these tab-separated columns: ID, state, priority, attempts made and allowed, holder, lease \
       expiry, payload.
@@ -16,7 +17,7 @@ struct TasksList: SwarmCommand {
       With --watch, a terminal shows only unfinished tasks. Piped output has a new line each time a task changes.
 
       Example:
-        moai-flow tasks list --state dead
+        moai-flow tasks list --state failed
         moai-flow tasks list --watch
       """)
 
@@ -25,13 +26,16 @@ struct TasksList: SwarmCommand {
   /// How often the hub is asked.
   private static let interval = Duration.seconds(1)
 
-  @Option(help: "List only tasks in this state: waiting, ready, leased, completed, dead, cancelled or blocked.")
+  @Option(
+    help:
+      "List only tasks in this state: waiting, ready, leased (in-progress), completed, dead (failed), cancelled or blocked.",
+    transform: TasksList.state)
   var state: TaskState?
 
   @Option(help: "The maximum number of tasks to list, without --watch: 1 to 1000.")
   var limit = 100
 
-  @Option(help: "Start the list after this task ID.")
+  @Option(help: "Start the list after this task.")
   var after: String?
 
   @Flag(help: "Keep showing changes until interrupted.")
@@ -44,17 +48,48 @@ struct TasksList: SwarmCommand {
     guard 1...1_000 ~= limit else { throw ValidationError("--limit must be between 1 and 1000") }
   }
 
+  private static func state(_ word: String) throws -> TaskState {
+    let aliases: [String: TaskState] = ["failed": .dead, "in-progress": .leased, "done": .completed]
+    guard let state = TaskState(rawValue: word) ?? aliases[word] else {
+      throw ValidationError("use waiting, ready, in-progress, completed, failed, cancelled or blocked")
+    }
+    return state
+  }
+
   func run() async throws {
-    let after = try after.map { try TaskArgument.task($0) }
+    var start = after.flatMap { TaskID($0) }
+    if let after, start == nil { start = try await target.readingSwarm { try await $0.taskID(after) } }
+    let after = start
     guard watch else {
+      if Terminal.isInteractive, !output.json, state == nil, after == nil { return try await showOpenFirst() }
       let page: TaskPage = try await target.readingSwarm { try await read($0, after: after) }
       if output.json { return try output.write(page.json) }
       if !page.tasks.isEmpty { try table(page.tasks).write() }
-      if let next = page.next { Terminal.note("more tasks follow; continue with --after \(next)") }
+      if page.next != nil, let last = page.tasks.last {
+        Terminal.note("more tasks follow; continue with --after \(last.shownID)")
+      }
       return
     }
     let command = self
     try await untilInterrupted { try await command.follow(after: after) }
+  }
+
+  private func showOpenFirst() async throws {
+    let (tasks, total) = try await target.readingSwarm { swarm in
+      var tasks: [TaskStatus] = []
+      for state in [TaskState.dead, .leased, .ready, .blocked, .waiting] where tasks.count < limit {
+        tasks += try await swarm.tasks.list(in: state, limit: limit - tasks.count).tasks
+      }
+      var finished: [TaskStatus] = []
+      for state in [TaskState.completed, .cancelled] {
+        finished += try await swarm.tasks.recent(in: state, limit: 10).tasks
+      }
+      tasks += finished.sorted { $0.record.revision > $1.record.revision }.prefix(min(10, limit - tasks.count))
+      return (tasks, try await swarm.tasks.overview(limit: 1).counts.values.reduce(0, +))
+    }
+    guard !tasks.isEmpty else { return Terminal.note("There are no tasks. Add one with 'moai-flow tasks add'.") }
+    try table(tasks).write()
+    if total > tasks.count { Terminal.note("… and \(total - tasks.count) more; use --state or --limit to see them") }
   }
 
   private func read(_ swarm: any SwarmTarget, after: TaskID?) async throws -> TaskPage {
@@ -67,12 +102,7 @@ struct TasksList: SwarmCommand {
     let states: [TaskState?] = isScreen ? TaskState.allCases.filter { $0 != .completed && $0 != .cancelled } : [state]
     var found: [TaskID: TaskStatus] = [:]
     for state in states {
-      var after = after
-      repeat {
-        let page = try await swarm.tasks.list(in: state, after: after, limit: 1_000)
-        for task in page.tasks { found[task.id] = task }
-        after = page.next
-      } while after != nil
+      for task in try await swarm.allTasks(in: state, after: after) { found[task.id] = task }
     }
     return found.values.sorted { $0.id < $1.id }
   }
@@ -98,22 +128,27 @@ struct TasksList: SwarmCommand {
   }
 
   private func table(_ tasks: [TaskStatus]) -> TextTable {
-    var table = TextTable("ID", "STATE", "PRIORITY", "TRIES", "HELD BY", "FOR", "WHAT")
-    let now = Int64(Date.now.timeIntervalSince1970 * 1_000)
+    guard Terminal.isInteractive else { return pipedTable(tasks) }
+    var table = TextTable("TASK", "STATE", "PRIORITY", "TRIES", "AGENT", "TITLE")
     for task in tasks {
-      // In a pipe a line is new when it differs, and what is left differs each second.
-      let end = task.record.lease.map { lease in
-        Terminal.isInteractive
-          ? "\(max(0, lease.expiresAt - now) / 1_000) s" : Timestamp(milliseconds: lease.expiresAt).rfc3339
-      }
       let asked = task.record.specification
-      var row = [
+      let agent = task.record.lease?.agent ?? task.completedBy ?? asked.agent
+      table.add([
+        task.shownID, task.record.state.words, asked.priority.rawValue, "\(task.record.attempt)/\(asked.attempts)",
+        agent?.description ?? "-", asked.label,
+      ])
+    }
+    return table
+  }
+
+  private func pipedTable(_ tasks: [TaskStatus]) -> TextTable {
+    var table = TextTable("ID", "STATE", "PRIORITY", "TRIES", "HOLDER", "EXPIRY", "PAYLOAD")
+    for task in tasks {
+      let (asked, lease) = (task.record.specification, task.record.lease)
+      table.add([
         "\(task.id)", task.record.state.rawValue, asked.priority.rawValue, "\(task.record.attempt)/\(asked.attempts)",
-        task.record.lease.map { "\($0.agent)" } ?? "-", end ?? "-",
-      ]
-      // Scripts read the payload.
-      row.append((Terminal.isInteractive ? asked.title.map { "\($0): " } ?? "" : "") + asked.payload.line)
-      table.add(row)
+        lease?.agent.description ?? "-", lease.map { TimeText.text($0.expiresAt) } ?? "-", asked.payload.line,
+      ])
     }
     return table
   }

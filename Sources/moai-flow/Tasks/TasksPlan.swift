@@ -1,4 +1,5 @@
 import ArgumentParser
+import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowHub
@@ -7,22 +8,40 @@ import MoaiFlowWorkspace
 struct TasksPlan: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "plan",
-    abstract: "Add several tasks atomically and print their IDs.",
+    abstract: "Add the tasks of a plan file, or update them.",
     discussion: """
-      A plan is a JSON array of tasks. Each task needs a payload. Give a task a name so that other tasks can refer to \
-      it in depends_on. You can also set any other task field, such as title, priority, files, assigned_to, \
-      required_capabilities or deadline.
+      A plan is a Markdown file in which checklist items, list items or headings are tasks. Indented text is a task's \
+      description. Put dependencies, files and a priority in parentheses:
+
+        - [ ] Write the parser (name: parser; files: src/parser.py)
+        - [ ] Test it (after: parser; priority: high)
+
+      Run the command again after you edit the file: it updates the tasks and does not duplicate them. If the file has \
+      an error, nothing is changed.
+
+      It also reads the output of 'gh issue list --json', a Beads export, and a JSON array of tasks. A JSON array of \
+      tasks in the argument or on standard input is always added as new tasks, unless you give --name.
+
+      Piped output has these tab-separated columns: ID, name, title and, except for such an array, the change.
 
       Example:
-        echo '[{"name": "parser", "payload": "write it", "files": ["src/parser.c"]},
-               {"payload": "test it", "depends_on": ["parser"]}]' |
-          moai-flow tasks plan - --agent boss
+        moai-flow tasks plan PLAN.md --dry-run
+        gh issue list --json number,title,body,labels | moai-flow tasks plan -
       """)
 
-  var folderUse: FolderUse { .writes }
+  var folderUse: FolderUse { dryRun ? .makesSwarms : .writes }
 
-  @Argument(help: "The plan, as a JSON array. Use - to read it from standard input.")
+  @Argument(help: "The plan file, - for standard input, or a JSON array of tasks.", completion: .file())
   var plan: String
+
+  @Flag(help: "Show the tasks and the changes without making them.")
+  var dryRun = false
+
+  @Option(help: "The plan's name, which identifies its tasks in later imports (default: from the file's path).")
+  var name: String?
+
+  @Option(help: "Which parts of a Markdown file are tasks (default: detected).")
+  var structure: MarkdownStructure?
 
   @OptionGroup var repetition: RepeatOptions
   @OptionGroup var output: OutputOptions
@@ -30,36 +49,63 @@ struct TasksPlan: SwarmCommand {
 
   func run() async throws {
     let agent = try target.requiredAgentName()
-    guard case .array(let elements) = try StateValue(argument: plan, named: "PLAN") else {
-      throw Failure(
-        .usage, "the plan must be a list in JSON: [{\"payload\": …}, …]; to read a file: 'tasks plan - < FILE'")
-    }
-    let named: StateObject
-    do throws(WireError) {
-      let resolver = target.patternResolver
-      named = try MCPServer.named(MCPServer.normalized(plan: elements), at: .root) {
-        try resolver.names(of: $0, isPattern: $1)
+    let isInline = plan.first { !$0.isWhitespace && $0 != "\u{FEFF}" } == "[" && !InputFile(path: plan).exists
+    let file = PlanFile(isInline ? nil : plan)
+    let text = isInline ? plan : try InputFile(path: plan).text()
+    if name == nil, !dryRun, isInline || plan == "-", text.first(where: { !$0.isWhitespace }) == "[" || isInline {
+      let json: StateValue
+      do { json = try JSONParser().parse(text: Array(text.trimmingPrefix("\u{FEFF}").utf8)) } catch {
+        throw Failure(.usage, "the plan is not JSON: \(error)")
       }
-    } catch { throw Failure(.usage, "\(error)") }
-    let places = (named["tasks"]?.arrayValue ?? []).enumerated().map { ($1, JSONPointer.root.appending($0)) }
-    let made: (plan: TaskPlan, names: [String?])
-    do throws(WireError) { made = try TaskPlan.read(places) } catch { throw Failure(.usage, "\(error)") }
-    let command = try repetition.id()
-    let ids = try await target.writingSwarm { try await $0.tasks(of: agent).add(made.plan, id: command) }
-    if output.json {
-      return try output.write([
-        "tasks": .array(
-          zip(ids, made.names).map { id, name in
-            name.map { ["id": StateValue(id.description), "name": StateValue($0)] } ?? [
-              "id": StateValue(id.description)
-            ]
-          })
-      ])
+      if let tasks = json.arrayValue, !PlanDocument.areGitHubIssues(tasks) { return try await add(tasks, by: agent) }
     }
-    var table = TextTable("TASK", "NAME", "TITLE")
+    let document = try file.parse(text, structure: structure)
+    let result = try await file.importing(document, named: name, by: dryRun ? nil : agent, into: target)
+    try PlanReport(result, document: document, isDryRun: dryRun).write(output)
+  }
+
+  /// Adds a JSON array of tasks that belong to no named plan.
+  private func add(_ tasks: [StateValue], by agent: AgentID) async throws {
+    let resolver = target.patternResolver
+    let titled = tasks.map { task in
+      guard let fields = task.objectValue, fields["payload"] == nil, let title = fields["title"] else { return task }
+      return StateValue.object(fields.setting("payload", to: title))
+    }
+    let named = try MCPServer.named(MCPServer.normalized(plan: titled), at: .root) {
+      try resolver.names(of: $0, isPattern: $1)
+    }
+    func read(_ tasks: [StateValue]) throws -> (plan: TaskPlan, names: [String?]) {
+      try TaskPlan.read(tasks.enumerated().map { ($1, JSONPointer.root.appending($0)) })
+    }
+    var elements = named["tasks"]?.arrayValue ?? []
+    // An invalid plan must not create a data folder, so references to existing tasks are resolved in a read.
+    if (try? read(elements)) == nil,
+      let resolved = try? await target.readingSwarm(
+        nil, at: nil,
+        { [elements] in
+          try await $0.tasks.resolvingDependencies(ofPlan: elements)
+        })
+    {
+      elements = resolved
+    }
+    let (made, command) = (try read(elements), try repetition.id())
+    let (ids, first) = try await target.writingSwarm { swarm in
+      let ids = try await swarm.tasks(of: agent).add(made.plan, id: command)
+      return (ids, try await swarm.tasks.status(of: ids[0])?.record.number)
+    }
+    var (table, json): (TextTable, [StateValue]) = (TextTable("TASK", "NAME", "TITLE"), [])
     for (place, id) in ids.enumerated() {
-      table.add(["\(id)", made.names[place] ?? "", made.plan.steps[place].specification.label])
+      let number = first.map { $0 + place }
+      let shown = Terminal.isInteractive ? number.map(String.init) : nil
+      table.add([shown ?? "\(id)", made.names[place] ?? "", made.plan.steps[place].specification.label])
+      var fields = WireFields()
+      fields.add("id", text: id.description)
+      fields.add("name", made.names[place].map { StateValue($0) })
+      fields.add("number", number.map { .int(Int64($0)) })
+      json.append(fields.json)
     }
-    try table.write()
+    try output.json ? output.write(["tasks": .array(json)]) : table.write()
   }
 }
+
+extension MarkdownStructure: ExpressibleByArgument {}

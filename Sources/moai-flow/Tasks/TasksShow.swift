@@ -7,11 +7,13 @@ struct TasksShow: SwarmCommand {
     commandName: "show",
     abstract: "Show a task's details, or wait for it to finish.",
     discussion: """
+      For a blocked task, shows the root cause and the command that removes it.
+
       With --wait, exits with 0 if the task is completed, and with 1 if it is dead, cancelled or still unfinished.
 
       Example:
-        moai-flow tasks show 000000000000000e-12
-        moai-flow tasks show 000000000000000e-12 --wait 10m --json
+        moai-flow tasks show 12
+        moai-flow tasks show 12 --wait 10m --json
       """)
 
   var folderUse: FolderUse { .finds }
@@ -25,35 +27,65 @@ struct TasksShow: SwarmCommand {
   @OptionGroup(title: "Target") var target: TargetOptions
 
   func run() async throws {
-    let task = try argument.task()
     let wait = try wait.map { try DurationText.duration($0, of: "--wait") }
-    let status: TaskStatus? = try await target.readingSwarm {
-      try await $0.tasks.status(of: task, waiting: wait ?? .zero)
+    let (status, blockers, dependencies) = try await target.readingSwarm { swarm in
+      let task = try await swarm.taskID(argument.id)
+      guard let status = try await swarm.tasks.status(of: task, waiting: wait ?? .zero) else {
+        throw Failure(.no, TaskRefusal.unknown(task).description)
+      }
+      var dependencies: [TaskSummary] = []
+      for id in status.record.specification.dependencies where Terminal.isInteractive {
+        if let dependency = try await swarm.tasks.status(of: id) { dependencies.append(dependency.summary) }
+      }
+      let mayBeBlocked = status.record.state == .blocked || status.record.state == .waiting
+      return (status, mayBeBlocked ? try await swarm.tasks.blockers(of: task) : [], dependencies)
     }
-    guard let status else { throw Failure(.no, TaskRefusal.unknown(task).description) }
-    if output.json { try output.write(status.json) } else { try lines(of: status).write() }
+    if output.json {
+      let (fields, causes) = (status.json.objectValue ?? .empty, StateValue.array(blockers.map(TaskSummary.form.json)))
+      try output.write(.object(blockers.isEmpty ? fields : fields.setting("blocked_by", to: causes)))
+    } else {
+      try write(status, blockers: blockers, dependencies: dependencies)
+    }
     if wait != nil, status.record.state != .completed { throw ExitCode(Failure.Status.no.rawValue) }
   }
 
-  private func lines(of status: TaskStatus) -> FieldLines {
+  private func write(_ status: TaskStatus, blockers: [TaskSummary], dependencies: [TaskSummary]) throws(Failure) {
+    var lines = lines(of: status, dependencies: dependencies)
+    for note in status.record.notes {
+      lines.add("note", "by \(note.agent) at \(TimeText.text(note.time)): \(StateValue(note.text).line)")
+    }
+    for cause in blockers { lines.add("blocked by", cause.causePhrase) }
+    for cause in status.record.state == .dead ? [status.summary] : blockers { lines.add("next step", cause.remedy) }
+    if Terminal.isInteractive { try Terminal.write(Terminal.bold("Task" + status.summary.phrase.dropFirst(4))) }
+    try lines.write()
+    let payload = status.record.specification.payload
+    guard Terminal.isInteractive, payload.stringValue != status.summary.title else { return }
+    try Terminal.write("\n" + (payload.stringValue?.harmless ?? PrettyJSON.text(payload, width: Terminal.width)))
+  }
+
+  private func lines(of status: TaskStatus, dependencies: [TaskSummary]) -> FieldLines {
     let record = status.record
-    func time(_ instant: Int64) -> String { Timestamp(milliseconds: instant).rfc3339 }
+    func time(_ instant: Int64) -> String { TimeText.text(instant) }
     func json(_ value: StateValue) -> String { value.line }
     var lines = FieldLines()
     lines.add("id", "\(status.id)")
-    lines.add("state", record.state.rawValue)
+    lines.add("state", record.state.shown)
     lines.add("priority", record.specification.priority.rawValue)
     lines.add("attempts", "\(record.attempt) of \(record.specification.attempts)")
     lines.add("added", "by \(record.author) at \(time(record.createdAt))")
-    lines.add("title", record.specification.title?.harmless)
-    lines.add("payload", json(record.specification.payload))
+    if !Terminal.isInteractive {
+      lines.add("title", record.specification.title?.harmless)
+      lines.add("payload", json(record.specification.payload))
+    }
     lines.add("for", record.specification.agent?.description)
     let files = record.specification.files
     lines.add("files", files.isEmpty ? nil : files.map(\.description).joined(separator: ", ").harmless)
     let needs = record.specification.requiredCapabilities
     lines.add("needs", needs.isEmpty ? nil : needs.joined(separator: ", "))
     let before = record.specification.dependencies
-    lines.add("after", before.isEmpty ? nil : before.map(\.description).joined(separator: ", "))
+    for task in dependencies { lines.add("after", "\(task.phrase) (\(task.state.words))") }
+    lines.add(
+      "after", before.isEmpty || Terminal.isInteractive ? nil : before.map(\.description).joined(separator: ", "))
     lines.add("approval", record.specification.approval?.description)
     lines.add("not before", record.notBefore.map(time))
     lines.add("deadline", record.deadline.map(time))
@@ -68,6 +100,9 @@ struct TasksShow: SwarmCommand {
     lines.add("ended", record.end.map { "\(status.completedBy.map { "by \($0) " } ?? "")at \(time($0.time))" })
     lines.add("result", record.result.map(json))
     lines.add("revision", "\(record.revision)")
+    lines.add("number", Terminal.isInteractive ? nil : record.number.map(String.init))
+    lines.add("name", record.specification.name?.harmless)
+    lines.add("plan", record.specification.plan?.harmless)
     return lines
   }
 }

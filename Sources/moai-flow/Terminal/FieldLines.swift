@@ -8,8 +8,10 @@ struct FieldLines {
   }
 
   func write() throws(Failure) {
+    let width = lines.map(\.name.count).max() ?? 0
     for (name, text) in lines {
-      try Terminal.write(Terminal.isInteractive ? "\(Terminal.dimmed(name)) \(text)" : "\(name)\t\(text)")
+      let padding = String(repeating: " ", count: width - name.count + 2)
+      try Terminal.write(Terminal.isInteractive ? Terminal.dimmed(name) + padding + text : "\(name)\t\(text)")
     }
   }
 }

@@ -12,8 +12,13 @@ struct LiveTable {
       for line in news(of: table, clock: clock) { try Terminal.write(line) }
       return
     }
+    try show(lines: table.lines(isInteractive: true, width: Terminal.width))
+  }
+
+  /// Draws lines that fit the terminal's width in place of the previous ones.
+  mutating func show(lines: [String]) throws(Failure) {
     let width = Terminal.width
-    var lines = table.lines(isInteractive: true, width: width)
+    var lines = lines
     // What has left the screen cannot be drawn again.
     let room = max(2, Terminal.height - 1)
     if lines.count > room {

@@ -4,7 +4,7 @@ import MoaiFlow
 /// For scripts that cannot tell whether a command was done when its answer is lost.
 struct RepeatOptions: ParsableArguments {
   @Option(
-    name: .customLong("key"),
+    name: [.customLong("idempotency-key"), .customLong("key")],
     help: """
       An idempotency key of your choice. If the same agent repeats the command with the same key within a day, it is \
       applied only once.
@@ -21,11 +21,6 @@ struct RepeatOptions: ParsableArguments {
       throw Failure(
         .usage, "with --key, \(option) must be a time, such as 2026-12-19T10:00:00Z, and not a duration from now")
     }
-    func word(_ seed: UInt64) -> UInt64 {
-      var hash = StableHash(seed: seed)
-      hash.combine(bytes: Array(text.utf8))
-      return hash.finalize()
-    }
-    return CommandID(high: word(1), low: word(2))
+    return CommandID(hashing: text)
   }
 }

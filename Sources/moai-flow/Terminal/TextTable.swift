@@ -40,13 +40,15 @@ extension String {
     self + String(repeating: " ", count: max(0, width - columns))
   }
 
-  fileprivate func cut(to width: Int) -> String {
+  /// Shortens a line to a number of columns. It keeps the line's styles, and ends them.
+  func cut(to width: Int) -> String {
     guard columns > width else { return self }
-    var room = width - 1
+    var (room, isInStyle) = (width - 1, false)
     let beginning = prefix { character in
-      room -= String(character).columns
+      defer { isInStyle = character == "\u{1B}" || isInStyle && character != "m" }
+      if !isInStyle, character != "\u{1B}" { room -= String(character).columns }
       return room >= 0
     }
-    return beginning + "…"
+    return beginning + "…" + (beginning.contains("\u{1B}") ? "\u{1B}[0m" : "")
   }
 }

@@ -6,6 +6,18 @@ struct UnknownCommand {
   /// What was meant, perhaps.
   let nearest: String?
 
+  /// Words that people try, and the commands that they mean.
+  private static let topLevel = [
+    "mail": "inbox", "messages": "inbox", "dashboard": "open", "ui": "open", "start": "serve", "kill": "stop",
+    "shutdown": "stop", "clean": "prune", "gc": "prune", "find": "search", "grep": "search", "history": "log",
+    "uninstall": "init --undo", "plan": "tasks plan", "retry": "tasks retry", "add": "tasks add", "list": "tasks list",
+    "show": "tasks show",
+  ]
+  private static let synonyms = [
+    "edit": "change", "import": "plan", "view": "show", "ls": "list", "new": "add", "done": "complete",
+    "comment": "note", "rm": "remove",
+  ]
+
   /// - Parameter words: what follows the program's name.
   /// - Returns: nil: the words lead to a command.
   init?(in words: ArraySlice<String>) {
@@ -19,7 +31,13 @@ struct UnknownCommand {
       }
       let names = below.filter { $0.configuration.shouldDisplay }.map { UnknownCommand.name(of: $0) }
       let near = names.map { (name: $0, distance: UnknownCommand.distance(word, $0)) }.min { $0.distance < $1.distance }
-      nearest = near.flatMap { $0.distance * 2 <= word.count ? $0.name : nil }
+      // A command that discards data is never suggested for a word that is merely similar.
+      let similar = near.flatMap {
+        $0.distance * 2 <= word.count && ($0.name != "skip" || $0.distance == 1) ? $0.name : nil
+      }
+      nearest =
+        (command == MoaiFlowCommand.self ? UnknownCommand.topLevel : UnknownCommand.synonyms)[word]
+        .flatMap { names.contains(String($0.prefix { $0 != " " })) ? $0 : nil } ?? similar
       // Where a command is meant if none is named, the word may be an argument too many of that.
       if nearest == nil, command.configuration.defaultSubcommand != nil { return nil }
       self.word = word

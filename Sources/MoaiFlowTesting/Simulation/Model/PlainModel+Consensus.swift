@@ -122,6 +122,7 @@ extension PlainModel {
       else { return .refused(.consensus) }
       proposals[index].said.append((agent, choice))
       return conclude(index, proposals[index].early)
+    case .detailedVote: preconditionFailure("the simulator casts no votes with options or reasons")
     case .settle(let id):
       guard let index = openProposal(id), time >= proposals[index].deadline else { return .refused(.consensus) }
       return conclude(index, proposals[index].late)

@@ -57,6 +57,7 @@ extension PlainModel {
       guard holdsReservation(token, agent) else { return .refused(.reservation) }
       reservations.removeAll { $0.id == token.task }
       return .reservation(.released(token))
+    case .conflict: return .refused(.reservation)
     case .revoke(let token):
       guard members[agent] == nil, let holder = reservations.first(where: { $0.id == token.task })?.agent,
         holdsReservation(token, holder)

@@ -284,6 +284,7 @@ extension PlainModel {
       tasks[index].state = .waiting
       settle(in: &tasks)
       return .task(.moved(id, tasks[index].state))
+    case .note, .unassign, .prune: preconditionFailure("the simulator does not send this command")
     case .cancel(let id):
       guard let index = tasks.firstIndex(where: { $0.id == id }), tasks[index].isOpen else { return .refused(.task) }
       end(index, .cancelled, in: &tasks)

@@ -1,0 +1,137 @@
+import ArgumentParser
+import MoaiCRDT
+import MoaiFlow
+
+struct TasksRetry: SwarmCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "retry",
+    abstract: "Retry failed or cancelled tasks.",
+    discussion: """
+      Each task becomes ready again with all its attempts, and the tasks that it blocked continue. For a blocked task, \
+      this retries the failed tasks that block it.
+
+      Example:
+        moai-flow tasks retry 9 --note 'The API key is in .env now'
+        moai-flow tasks retry --all
+      """)
+
+  var folderUse: FolderUse { .finds }
+
+  @Argument(help: "The number, name or ID of each task.")
+  var tasks: [String] = []
+
+  @Flag(help: "Retry all failed tasks.")
+  var all = false
+
+  @Option(help: "A hint for the agent that claims the task next.")
+  var note: String?
+
+  @OptionGroup var output: OutputOptions
+  @OptionGroup(title: "Target") var target: TargetOptions
+
+  func validate() throws {
+    guard all == tasks.isEmpty else { throw ValidationError("name at least one task, or give --all") }
+  }
+
+  func run() async throws {
+    let agent = try target.requiredAgentName()
+    let retried = try await target.writingSwarm { swarm in
+      var retried: [TaskStatus] = []
+      for id in try await failedTasks(in: swarm) {
+        if let note { try await swarm.tasks(of: agent).addNote(note, to: id) }
+        try await swarm.tasks(of: agent).requeue(id)
+        retried.append(try await swarm.task(id.description))
+      }
+      return retried
+    }
+    if output.json { return try output.write(["tasks": .array(retried.map(\.json))]) }
+    if retried.isEmpty { try Terminal.write("No task has failed.") }
+    for task in retried { try Terminal.write("\(task.summary.phrase) is \(task.record.state.words)") }
+  }
+
+  /// The tasks to requeue. All arguments are checked before any task is changed.
+  private func failedTasks(in swarm: any SwarmTarget) async throws -> [TaskID] {
+    if all { return try await swarm.allTasks(in: .dead).map(\.id) }
+    var found: Set<TaskID> = []
+    for reference in tasks {
+      let task = try await swarm.task(reference).summary
+      if task.state == .dead || task.state == .cancelled {
+        found.insert(task.id)
+        continue
+      }
+      let causes = try await swarm.tasks.blockers(of: task.id)
+      guard !causes.isEmpty else {
+        throw Failure(
+          .no, "\(task.phrase) is \(task.state.words); only a failed, cancelled or blocked task can be retried")
+      }
+      // A cancellation was deliberate, so it is not undone without being named.
+      if let cause = causes.first(where: { $0.state != .dead }) {
+        throw Failure(.no, "\(task.phrase) is blocked by \(cause.causePhrase); run '\(cause.remedy)'")
+      }
+      found.formUnion(causes.map(\.id))
+    }
+    return found.sorted()
+  }
+}
+
+struct TasksUnassign: SwarmCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "unassign",
+    abstract: "Take a task from its agent, so that any agent can claim it.",
+    discussion: """
+      The agent that holds the task loses its lease, and the attempt is not counted.
+
+      Example:
+        moai-flow tasks unassign 12
+      """)
+
+  var folderUse: FolderUse { .finds }
+
+  @OptionGroup var argument: TaskArgument
+  @OptionGroup var output: OutputOptions
+  @OptionGroup(title: "Target") var target: TargetOptions
+
+  func run() async throws {
+    try output.write(try await target.step(on: argument.id, TaskCommand.unassign))
+  }
+}
+
+struct TasksNote: SwarmCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "note",
+    abstract: "Add a note to a task, for the agent that claims it next.",
+    discussion: """
+      A task keeps its last ten notes.
+
+      Example:
+        moai-flow tasks note 12 'The parser is done, but it has no tests yet'
+      """)
+
+  var folderUse: FolderUse { .finds }
+
+  @OptionGroup var argument: TaskArgument
+
+  @Argument(help: "The note, at most 2,000 bytes.")
+  var text: String
+
+  @OptionGroup var output: OutputOptions
+  @OptionGroup(title: "Target") var target: TargetOptions
+
+  func run() async throws {
+    let step = try await target.step(on: argument.id) { .note($0, text: text) }
+    if output.json { try output.write(step) } else { try Terminal.write("Added a note to task \(step.shownID).") }
+  }
+}
+
+extension SwarmTarget {
+  /// All pages of the task list.
+  func allTasks(in state: TaskState?, after start: TaskID? = nil) async throws -> [TaskStatus] {
+    var (found, after): ([TaskStatus], TaskID?) = ([], start)
+    repeat {
+      let page = try await tasks.list(in: state, after: after, limit: 1_000)
+      found += page.tasks
+      after = page.next
+    } while after != nil
+    return found
+  }
+}
