@@ -58,7 +58,7 @@ import types
 import urllib.parse
 import uuid
 import zlib
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import IO, Any
 
@@ -70,6 +70,8 @@ __all__ = [
 __version__ = "0.2.0"
 
 JSON = Any
+# A task's id, its number, its name, or "PLAN/NAME".
+_Task = str | int
 # Namespaces of the memory, with what they hold.
 _Spaces = list[dict[str, JSON]]
 
@@ -270,6 +272,13 @@ class Lease:
     last_failure: dict[str, JSON] | None = field(default=None, hash=False)
     # When it was asked for, by this machine's clocks: it ends no sooner than `lease_ms` after that.
     _asked: tuple[float, float] = field(default=(-math.inf, -math.inf), repr=False, compare=False)
+    # The short id that people see. None for a task of an earlier release, until the next task is added.
+    number: int | None = None
+    # Notes from earlier holders and from people, oldest first: `agent_id`, `text` and `time`.
+    notes: tuple[dict[str, JSON], ...] = field(default=(), hash=False)
+    # The tasks that it depends on: `id`, `number`, `title`, and `result` or, above 2,000 bytes, `result_preview`.
+    # Only `Member.claim` and `Member.take` fill it in.
+    dependencies: tuple[dict[str, JSON], ...] = field(default=(), hash=False)
 
     @staticmethod
     def _of(task: dict[str, JSON], asked: tuple[float, float] = (-math.inf, -math.inf)) -> Lease:
@@ -277,7 +286,8 @@ class Lease:
         return Lease(
             task["id"], task["payload"], task["priority"], task["attempt"], lease["token"], lease["expires_at"],
             lease["lease_ms"], task.get("title"), tuple(task.get("files", ())),
-            task.get("last_failure"), asked)
+            task.get("last_failure"), asked, number=task.get("number"), notes=tuple(task.get("notes", ())),
+            dependencies=tuple(task.get("dependencies", ())))
 
 
 class Hub:
@@ -857,6 +867,20 @@ class Swarm:
     def status(self) -> dict[str, JSON]:
         return self._call("GET", "", has="epoch")
 
+    def overview(self, limit: int = 20) -> dict[str, JSON]:
+        """What `moai-flow status` shows: the `counts` of tasks by state, the open `questions`, the `failed`, `working`,
+        `next` and `blocked` tasks, and the progress of `plans`. Each list has at most `limit` items."""
+        return self._call("GET", "/overview", query={"limit": limit}, has="counts")
+
+    def search(self, query: str, limit: int = 20, *, messages: bool = True) -> dict[str, JSON]:
+        """Finds the tasks, questions, proposals, messages and keys that contain all words of `query`, ignoring case.
+
+        `results` has at most `limit` matches of each kind, and `more` says whether any were omitted. With tokens, only
+        an admin's search includes messages.
+        """
+        asked = {"q": query, "limit": limit, "messages": None if messages else "false"}
+        return self._call("GET", "/search", query=asked, has="results")
+
     def log(self, since: str | int | None = None, limit: int = 100) -> tuple[list[dict[str, JSON]], str | None]:
         """Raw entries, oldest first, and where the page after this one begins; with tokens, for an admin."""
         page = self._call("GET", "/log", query={"since": since, "limit": limit}, has="entries")
@@ -905,22 +929,23 @@ class Swarm:
         query = {"limit": limit, "before": before}
         return self._call("GET", f"/agents/{_segment(name)}/history", query=query, has="events")
 
-    def task_history(self, id: str, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+    def task_history(self, id: _Task, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
         """One page of a task's changes, newest first."""
         query = {"limit": limit, "before": before}
-        return self._call("GET", f"/tasks/{_segment(id)}/history", query=query, has="events")
+        return self._call("GET", f"{_task_path(id)}/history", query=query, has="events")
 
     def tasks(
-        self, state: str | None = None, *, after: str | None = None, limit: int | None = None
+        self, state: str | None = None, *, after: _Task | None = None, limit: int | None = None,
+        plan: str | None = None,
     ) -> Iterator[dict[str, JSON]]:
         """The tasks, oldest first: those in one state, made after one, so many at most.
 
         States: waiting, ready, leased, completed, dead, cancelled, blocked. A task that changes meanwhile is told as it
-        was when its page was read.
+        was when its page was read. `plan` lists the tasks of one plan, and cannot be combined with `state`.
         """
         left = math.inf if limit is None else limit
         while left > 0:
-            query = {"state": state, "after": after, "limit": int(min(left, 1000))}
+            query = {"state": state, "plan": plan, "after": after, "limit": int(min(left, 1000))}
             page = self._call("GET", "/tasks", query=query, has="tasks")
             yield from page["tasks"]
             left -= len(page["tasks"])
@@ -928,21 +953,26 @@ class Swarm:
             if after is None:
                 return
 
-    def task(self, id: str, *, wait_ms: int = 0) -> dict[str, JSON] | None:
+    def task(self, id: _Task, *, wait_ms: int = 0) -> dict[str, JSON] | None:
         """A task as it stands; waits for so long until it is completed, dead or cancelled. None: there is none, or it
         ended long ago."""
         until = time.monotonic() + wait_ms / 1000
         while True:
             wait = self.hub._wait(until)
             try:
-                task = self._call(
-                    "GET", f"/tasks/{_segment(id)}", query={"wait_ms": wait}, waits_ms=wait, has="state")
+                task = self._call("GET", _task_path(id), query={"wait_ms": wait}, waits_ms=wait, has="state")
             except HubError as error:
                 if error.code == "unknown_task":
                     return None
                 raise
             if task["state"] in ("completed", "dead", "cancelled") or time.monotonic() >= until:
                 return task
+
+    def blockers(self, task: _Task) -> list[dict[str, JSON]]:
+        """The root causes that keep a task from ever becoming ready, such as a dead indirect dependency. Each has an
+        `id`, a `number`, a `title`, a `state` and possibly a `reason`. Empty if the task only has to wait."""
+        causes: list[dict[str, JSON]] = self._call("GET", f"{_task_path(task)}/blockers", has="tasks")["tasks"]
+        return causes
 
     def reservations(self, file: str | None = None) -> Iterator[dict[str, JSON]]:
         """What agents have for themselves, oldest first; of a `file` only what covers it, by its path from the top of
@@ -1108,15 +1138,20 @@ class Member:
         """How many `messages`, `votes` and `tasks` wait for this agent."""
         return self.swarm._call("GET", f"{self._agent_path}/notice", has="messages")
 
-    def wait(self, *, since: str | None = None, key: str | None = None, wait_ms: int = 60_000) -> dict[str, JSON]:
+    def wait(
+        self, *, since: str | None = None, key: str | None = None, wait_ms: int = 60_000, events: bool = False
+    ) -> dict[str, JSON]:
         """Waits for whatever concerns this agent, or a value whose name begins with `key`: `kinds` of the answer says
-        what it is, and is empty if nothing came. Give its `cursor` as `since`, and nothing is told twice."""
+        what it is, and is empty if nothing came. Give its `cursor` as `since`, and nothing is told twice.
+
+        With `events`, the response also has the events themselves in `events`, as `catch_up` lists them.
+        """
+        query = {"since": since, "key": key, "include": "events" if events else None}
         until = time.monotonic() + wait_ms / 1000
         while True:
             wait = self.swarm.hub._wait(until)
             answer = self.swarm._call(
-                "GET", f"{self._agent_path}/concerns", query=_given(since=since, key=key, wait_ms=wait), waits_ms=wait,
-                has="kinds")
+                "GET", f"{self._agent_path}/concerns", query=query | {"wait_ms": wait}, waits_ms=wait, has="kinds")
             if answer["kinds"] or time.monotonic() >= until:
                 return answer
 
@@ -1197,41 +1232,44 @@ class Member:
 
     def add_task(
         self, payload: JSON, *, priority: str | None = None, required_capabilities: list[str] | None = None,
-        depends_on: list[str] | None = None, not_before: str | datetime.datetime | None = None,
+        depends_on: Sequence[_Task] | None = None, not_before: str | datetime.datetime | None = None,
         deadline: str | datetime.datetime | None = None, max_attempts: int | None = None, id: str | None = None,
         title: str | None = None, assigned_to: str | None = None, files: list[str] | None = None,
-        approval: str | None = None, lease_ms: int | None = None,
+        approval: str | None = None, lease_ms: int | None = None, name: str | None = None, plan: str | None = None,
     ) -> dict[str, JSON]:
-        """Adds a task, and returns it as it then is; `id` in it names it.
+        """Adds a task, and returns it as it then is. Calls that take a task accept its `id`, its `number` or its
+        `name`. A name is unique within the task's `plan`.
 
         `assigned_to` is the only agent that may claim it. `files`, as in `.gitignore`, are reserved for whoever holds
         it. `approval`: the id of a proposal that must be approved before. With `lease_ms` this agent takes it in the
         same step: give what is returned to `working`; the `lease` in it has the token.
 
-        `priority`: critical, high, medium (the default), low, background. `depends_on`: ids of tasks that must be
+        `priority`: critical, high, medium (the default), low, background. `depends_on`: tasks that must be
         completed before. Times are RFC 3339, or in a time zone. At its `deadline` it is dead, whoever holds it. It is
         given out `max_attempts` times at most (3).
         """
         body = _given(
             agent_id=self.agent, priority=priority, required_capabilities=required_capabilities, depends_on=depends_on,
             not_before=_instant(not_before), deadline=_instant(deadline), max_attempts=max_attempts,
-            title=title, assigned_to=assigned_to, files=files, approval=approval, lease_ms=lease_ms)
+            title=title, assigned_to=assigned_to, files=files, approval=approval, lease_ms=lease_ms, name=name,
+            plan=plan)
         return self.swarm._call("POST", "/tasks", body | {"payload": payload}, key=_key(id), has="id")
 
-    def add_plan(self, tasks: list[dict[str, JSON]], *, id: str | None = None) -> list[str]:
+    def add_plan(self, tasks: list[dict[str, JSON]], *, plan: str | None = None, id: str | None = None) -> list[str]:
         """Adds several tasks, all or none; returns their ids. Each has a `payload` and what `add_task` takes, and may
-        have a `name`, by which others of the plan name it in `depends_on`."""
-        body: dict[str, JSON] = {"agent_id": self.agent, "tasks": [_with_instants(task) for task in tasks]}
+        have a `name`, by which others of the plan name it in `depends_on`. `plan` names the group, so that
+        `Swarm.overview` shows its progress."""
+        body = _given(agent_id=self.agent, tasks=[_with_instants(task) for task in tasks], plan=plan)
         made = self.swarm._call("POST", "/tasks/plan", body, key=_key(id), has="tasks")["tasks"]
         return [str(task["id"]) for task in made]
 
     def change_task(
-        self, task: str, changes: dict[str, JSON], *, if_revision: int | None = None, id: str | None = None
+        self, task: _Task, changes: dict[str, JSON], *, if_revision: int | None = None, id: str | None = None
     ) -> dict[str, JSON]:
         """Gives fields of a task that nobody holds other values, by the names that `add_task` has; None takes one
         away. `if_revision`: only if nothing has happened to it since."""
         body = _with_instants(changes) | _given(agent_id=self.agent, if_revision=if_revision)
-        return self.swarm._call("PATCH", f"/tasks/{_segment(task)}", body, key=_key(id), has="id")
+        return self.swarm._call("PATCH", _task_path(task), body, key=_key(id), has="id")
 
     # Questions to people.
 
@@ -1281,11 +1319,11 @@ class Member:
             if tasks or time.monotonic() >= until:
                 return [Lease._of(task, asked) for task in tasks]
 
-    def take(self, task: str, *, lease_ms: int = 60_000, id: str | None = None) -> Lease:
+    def take(self, task: _Task, *, lease_ms: int = 60_000, id: str | None = None) -> Lease:
         """Takes one certain task, which must be ready."""
         asked = _clocks()
         body: dict[str, JSON] = {"agent_id": self.agent, "lease_ms": lease_ms}
-        path = f"/tasks/{_segment(task)}/claim"
+        path = f"{_task_path(task)}/claim"
         return Lease._of(self.swarm._call("POST", path, body, key=_key(id), has="lease"), asked)
 
     def leases(self) -> list[Lease]:
@@ -1318,13 +1356,21 @@ class Member:
         """Gives a task back that was not begun: no attempt is counted."""
         return self._under(token, "release", {}, key=_key(id))
 
-    def requeue(self, task: str, *, id: str | None = None) -> dict[str, JSON]:
+    def requeue(self, task: _Task, *, id: str | None = None) -> dict[str, JSON]:
         """Makes a task ready again that is dead or cancelled, with all its attempts."""
         return self._move(task, "requeue", {}, key=_key(id))
 
-    def cancel(self, task: str, *, id: str | None = None) -> dict[str, JSON]:
+    def cancel(self, task: _Task, *, id: str | None = None) -> dict[str, JSON]:
         """Ends a task that nobody should do any more. Who holds it loses it."""
         return self._move(task, "cancel", {}, key=_key(id))
+
+    def unassign(self, task: _Task, *, id: str | None = None) -> dict[str, JSON]:
+        """Takes a task from its holder and clears its assignee, so that any agent can claim it. No attempt is used."""
+        return self._move(task, "unassign", {}, key=_key(id))
+
+    def add_note(self, task: _Task, text: str, *, id: str | None = None) -> dict[str, JSON]:
+        """Adds a note of at most 2,000 bytes to a task that is not completed. A claim includes the last ten notes."""
+        return self._move(task, "notes", {"text": text}, key=_key(id))
 
     @contextlib.contextmanager
     def working(self, lease: Lease | dict[str, JSON]) -> Iterator[Work]:
@@ -1367,9 +1413,9 @@ class Member:
     def _under(self, token: str, name: str, fields: dict[str, JSON], **more: Any) -> dict[str, JSON]:
         return self._move(token.partition(".")[0], name, {"token": token} | fields, **more)
 
-    def _move(self, task: str, name: str, fields: dict[str, JSON], **more: Any) -> dict[str, JSON]:
+    def _move(self, task: _Task, name: str, fields: dict[str, JSON], **more: Any) -> dict[str, JSON]:
         body = _given(agent_id=self.agent, **fields)
-        return self.swarm._call("POST", f"/tasks/{_segment(task)}/{name}", body, has="state", **more)
+        return self.swarm._call("POST", f"{_task_path(task)}/{name}", body, has="state", **more)
 
     # Votes
 
@@ -1378,6 +1424,7 @@ class Member:
         threshold: str | list[int] | None = None, participation: str | list[int] | None = None,
         electorate: list[str] | None = None, timeout_ms: int | None = None, about: dict[str, JSON] | None = None,
         on_approval: list[dict[str, JSON]] | None = None, fallback: str | None = None, id: str | None = None,
+        options: list[str] | None = None, late_voters: bool = False,
     ) -> dict[str, JSON]:
         """Puts something to the vote, and returns the proposal as it then is; `id` in it names it.
 
@@ -1387,21 +1434,29 @@ class Member:
         `State.batch` takes them, made in the entry that approves, if the key that it is `about`
         ({"state_key": …, "revision": …}) has not changed since. `fallback`: lww, vector or crdt, how the values that
         were proposed for that key become one if the time runs out.
+
+        `options`: 2 to 16 named alternatives. The proposal is approved if one option alone reaches the threshold, and
+        `winner` then names it. `late_voters`: agents that register after the proposal has opened may vote too.
         """
         fields = _given(
             agent_id=self.agent, algorithm=algorithm, f=f, threshold=threshold, participation=participation,
-            electorate=electorate, timeout_ms=timeout_ms, about=about, on_approval=on_approval, fallback=fallback)
+            electorate=electorate, timeout_ms=timeout_ms, about=about, on_approval=on_approval, fallback=fallback,
+            options=options, late_voters=late_voters or None)
         return self.swarm._call("POST", "/proposals", fields | {"body": body}, key=_key(id), has="decision")
 
     def vote(
-        self, proposal: str, vote: str, *, sign: Callable[[bytes], bytes] | None = None, id: str | None = None
+        self, proposal: str, vote: str, *, sign: Callable[[bytes], bytes] | None = None, id: str | None = None,
+        option: str | None = None, reason: str | None = None,
     ) -> dict[str, JSON]:
         """Votes for, against or abstain, or changes a vote; returns how the proposal stands with it.
 
         `sign`: makes the Ed25519 signature where votes are signed, with the key whose public half the agent has
         registered, such as `Ed25519PrivateKey.sign` of the package cryptography.
+
+        A vote for a proposal with options must name one as `option`. `reason` is a text of at most 1,000 bytes that
+        others can read. A signed vote can have neither.
         """
-        fields: dict[str, JSON] = {"agent_id": self.agent, "vote": vote}
+        fields = _given(agent_id=self.agent, vote=vote, option=option, reason=reason)
         if sign is not None:
             seen = self.swarm._call("GET", f"/proposals/{_segment(proposal)}", has="body")
             message = ballot(self.swarm.name, seen, self.agent, vote)
@@ -2421,6 +2476,10 @@ def _segment(text: str) -> str:
         return urllib.parse.quote(text, safe="")
     except TypeError:
         raise TypeError(f"a key, name or id must be text, not {text!r}") from None
+
+
+def _task_path(task: _Task) -> str:
+    return "/tasks/" + _segment(str(task) if isinstance(task, int) else task)
 
 
 def _query(items: dict[str, Any] | None) -> str:
