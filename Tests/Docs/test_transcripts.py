@@ -16,7 +16,10 @@ an empty HOME (shown as /home/you), MOAI_FLOW_DATA=./swarm-data and MOAI_FLOW_AG
 - A command may use an id or a local address that an earlier output shows. The test substitutes the real one.
 - After a command that ends in `&`, the test waits until the expected output has appeared. Later output is ignored.
 - With `<!-- transcript: project -->` in its first ten lines, a page runs without the two variables, in the git
-  repository /home/you/shop, which has the committed files README.md, src/cart.py and src/checkout.py.
+  repository /home/you/shop, which has the committed files README.md, src/cart.py and src/checkout.py. Git's
+  user.name is Kim, so the default author is kim.
+- With `<!-- transcript: terminal -->` there, the output goes to a terminal of 120 columns without colours. Commands
+  then print tables, task numbers and local times.
 
 An `sh` block is not run. The test checks that its `moai-flow` commands and options exist.
 """
@@ -27,16 +30,20 @@ import contextlib
 import ctypes
 import dataclasses
 import difflib
+import fcntl
 import functools
 import json
 import os
 import re
 import shlex
 import signal
+import struct
 import subprocess
 import sys
 import tempfile
+import termios
 import time
+import tty
 import unittest
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -60,7 +67,8 @@ REUSABLE = [r"\b(?:[0-9a-f]{64}|[0-9a-f]{32}|[0-9a-f]{16})\b", r"\b(?:127\.0\.0\
 VARYING = [
     *REUSABLE,
     r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?Z?",
-    r"\b\d\d:\d\d:\d\d(?:\.\d+)?",
+    r"\b(?:\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d(?:\.\d+)?",  # a terminal adds the date after midnight
+    r"(?:(?<=asked )|(?<=finished ))(?:now|\d+ s ago)",
     r"(?<=\t)[0-9a-f]{8}(?=\t)",  # a command id in the log
     r"(?<=\d:)[0-9a-f]{6}\b",  # the checksum of a catch-up cursor
     r"\b(?:pid|process) \d+",
@@ -222,11 +230,36 @@ def ending_new_processes() -> Iterator[None]:
                 os.waitpid(pid, os.WNOHANG)
 
 
+class Terminal:
+    """A pseudo-terminal that collects the output of one command."""
+
+    def __init__(self) -> None:
+        self.reader, self.writer = os.openpty()
+        tty.setraw(self.writer)
+        fcntl.ioctl(self.writer, termios.TIOCSWINSZ, struct.pack("4H", 50, 120, 0, 0))
+        os.set_blocking(self.reader, False)
+        self.path, self.output = os.ttyname(self.writer), b""
+
+    def read(self) -> bytes:
+        """All output so far. A command blocks if this is not called while it prints."""
+        with contextlib.suppress(BlockingIOError):
+            while part := os.read(self.reader, 1 << 16):
+                self.output += part
+        return self.output
+
+    def close(self) -> None:
+        os.close(self.reader)
+        os.close(self.writer)
+
+
 class Shell:
     """One bash that runs the commands of a page below a temporary folder."""
 
-    def __init__(self, root: Path, *, is_project: bool) -> None:
+    def __init__(self, root: Path, *, is_project: bool, is_terminal: bool) -> None:
         self.home, self.files, self.count = root / "home", root / "steps", 0
+        self.is_terminal = is_terminal
+        # They stay open for commands that run in the background.
+        self.terminals: list[Terminal] = []
         self.folder = self.home / "shop" if is_project else root / "demo"
         for folder in (self.home, self.files, self.folder):
             folder.mkdir()
@@ -235,6 +268,7 @@ class Shell:
             "HOME": str(self.home),
             "LANG": "C.UTF-8",
             "TZ": "UTC",
+            "NO_COLOR": "1",
             "GIT_CONFIG_NOSYSTEM": "1",
             **{f"GIT_{role}_NAME": "You" for role in ("AUTHOR", "COMMITTER")},
             **{f"GIT_{role}_EMAIL": "you@example.org" for role in ("AUTHOR", "COMMITTER")},
@@ -253,7 +287,10 @@ class Shell:
         for name, text in PROJECT_FILES.items():
             (self.folder / name).parent.mkdir(exist_ok=True)
             (self.folder / name).write_text(text)
-        for arguments in (["init", "-q", "-b", "main"], ["add", "."], ["commit", "-q", "-m", "Start the shop"]):
+        for arguments in (
+            ["init", "-q", "-b", "main"], ["config", "user.name", "Kim"], ["add", "."],
+            ["commit", "-q", "-m", "Start the shop"],
+        ):
             subprocess.run(["git", *arguments], cwd=self.folder, env=self.environment, check=True, timeout=30)
 
     def run(self, command: str, seconds: float) -> bool:
@@ -263,15 +300,25 @@ class Shell:
         self.count += 1
         output, done = self.files / f"{self.count}.out", self.files / f"{self.count}.done"
         output.touch()
+        if self.is_terminal:
+            self.terminals.append(Terminal())
+            output = Path(self.terminals[-1].path)
         self.bash.stdin.write(
             f"(exit ${{_status:-0}}); eval {shlex.quote(command)} </dev/null >>{shlex.quote(str(output))} 2>&1\n"
             f"_status=$?; : >{shlex.quote(str(done))}\n")
         self.bash.stdin.flush()
-        wait_until(lambda: done.exists() or self.bash.poll() is not None, seconds)
+
+        def has_ended() -> bool:
+            for terminal in self.terminals:
+                terminal.read()
+            return done.exists() or self.bash.poll() is not None
+
+        wait_until(has_ended, seconds)
         return done.exists()
 
     def printed(self) -> list[str]:
-        text = (self.files / f"{self.count}.out").read_text(encoding="utf-8", errors="replace")
+        output = self.terminals[-1].read() if self.is_terminal else (self.files / f"{self.count}.out").read_bytes()
+        text = output.decode(errors="replace").replace("\r\n", "\n")
         for real, shown in self.shown_paths.items():
             text = text.replace(real, shown)
         return text.split("\n")
@@ -283,6 +330,8 @@ class Shell:
             self.bash.stdin.close()
         with contextlib.suppress(subprocess.TimeoutExpired):
             self.bash.wait(5)
+        for terminal in self.terminals:
+            terminal.close()
 
 
 def transcript_faults(text: str, updates: list[tuple[Step, list[str]]] | None = None) -> list[str]:
@@ -290,12 +339,13 @@ def transcript_faults(text: str, updates: list[tuple[Step, list[str]]] | None = 
     transcript, faults, real = steps(text), [], {}
     if not transcript:
         return []
-    is_project = any("<!-- transcript: project -->" in line for line in text.split("\n")[:10])
+    head = "\n".join(text.split("\n")[:10])
+    is_project, is_terminal = (f"<!-- transcript: {mark} -->" in head for mark in ("project", "terminal"))
     deadline = time.monotonic() + PAGE_SECONDS
     with (
         tempfile.TemporaryDirectory(prefix="docs-") as root,
         ending_new_processes(),
-        contextlib.closing(Shell(Path(root).resolve(), is_project=is_project)) as shell,
+        contextlib.closing(Shell(Path(root).resolve(), is_project=is_project, is_terminal=is_terminal)) as shell,
     ):
         for step in transcript:
             place = f"line {step.line}: $ {step.command}\n"
@@ -439,6 +489,11 @@ class RunnerTests(unittest.TestCase):
     def test_a_project_page_runs_in_a_repository(self) -> None:
         lines = ["$ pwd; echo $MOAI_FLOW_DATA; git ls-files", "/home/you/shop", "", *PROJECT_FILES]
         self.assertEqual(self.faults(*lines, heading="<!-- transcript: project -->"), [])
+
+    def test_a_terminal_page_prints_to_a_terminal(self) -> None:
+        lines = ["$ test -t 1 && stty size <&1", "50 120", "$ seq 50000", "1", "…", "50000"]
+        self.assertEqual(self.faults(*lines, heading="<!-- transcript: terminal -->"), [])
+        self.assertEqual(len(self.faults(*lines)), 1)
 
     @unittest.skipUnless(sys.platform == "linux", "needs /proc")
     def test_detached_processes_are_ended(self) -> None:
