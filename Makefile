@@ -168,6 +168,11 @@ bench-runner: setup ## measure the runner's overhead for each landed task
 	@Tools/build --configuration release --product moai-flow
 	Tools/bench-runner .build/release/moai-flow
 
+.PHONY: bench-status
+bench-status: setup ## measure moai-flow status with 10,000 tasks
+	@Tools/build --configuration release --product moai-flow
+	Tools/bench-status .build/release/moai-flow
+
 .PHONY: runner-chaos
 runner-chaos: setup ## land 50 tasks with real git while runners are killed 100 times (RUNNER_SEED=1)
 	@Tools/python.sh

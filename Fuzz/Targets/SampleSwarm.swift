@@ -32,10 +32,13 @@ struct SampleSwarm {
     let journal = try await store.open(.default)
     let bob = try AgentID("bob")
     let registered = try await swarm.agents.status(of: "bob")?.incarnation ?? 0
+    guard let task = try await swarm.tasks.list().tasks.last?.id else { throw Finding("the sample has no task") }
     let late = try await swarm.proposals.list(open: true).proposals.suffix(2).map(\.id)
     for command in late.map({ .consensus(.settle($0), SampleSwarm.epoch) }) + [
       .journal(.tick), .journal(.trim(to: 3)), .journal(.skip(SkippedEntry(hash: 7, reason: "unreadable"))),
       .agent(.fail(bob, incarnation: registered, lastSign: 1_700_000_000_000)),
+      .task(.note(task, text: "half"), SampleSwarm.epoch), .task(.unassign(task), SampleSwarm.epoch),
+      .task(.prune(endedBy: 1), SampleSwarm.epoch),
       .agent(.recover(bob, incarnation: registered)), .agent(.fail(bob, incarnation: registered, lastSign: nil)),
     ] as [Command] {
       let id = CommandID(high: 0xD, low: UInt64(ids.next()))

@@ -107,7 +107,7 @@ struct MoaiFlowCommand: AsyncParsableCommand {
   private static func requireKnownTopic() throws(Failure) {
     let words = CommandLine.arguments.dropFirst()
     guard words.first == "help", let unknown = UnknownCommand(in: words.dropFirst()) else { return }
-    throw Failure(.usage, "\(unknown.message); see 'moai-flow --help'")
+    throw Failure(.usage, "\(unknown.message)\(unknown.nearest == nil ? "; see" : " See") 'moai-flow --help'")
   }
 
   private static func end(with error: any Error) -> Never {
@@ -145,7 +145,8 @@ extension Failure {
     {
       message += "; a revision is a number, and a cursor is a string from earlier output, such as 000000000000000e-12"
     }
-    self.init(.usage, message + (help.map { "; see '\($0)'" } ?? ""))
+    let separator = message.hasSuffix("?") ? " See" : "; see"
+    self.init(.usage, message + (help.map { "\(separator) '\($0)'" } ?? ""))
   }
 
   /// The value of an option that there is not is taken for an argument, and may be a wrong one. Without it the option is to blame.

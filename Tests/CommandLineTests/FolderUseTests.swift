@@ -29,7 +29,9 @@ import Testing
     ("check", []), ("skip", ["1"]), ("backup", ["/dev/null/backup"]), ("export", []), ("token list", []),
     ("token revoke", ["000000000000000e"]), ("wait", ["--for", "1s"]), ("release", [lease]),
     ("reservations", []), ("questions", []), ("answer", [task, "yes"]),
-    ("tasks change", [task, "--title", "x"]),
+    ("tasks change", [task, "--title", "x"]), ("tasks retry", [task]), ("tasks unassign", [task]),
+    ("tasks note", [task, "x"]),
+    ("status", []), ("search", ["x"]), ("prune", ["--yes"]),
   ]
 
   /// What others of their options make commands that only find something.
@@ -53,7 +55,7 @@ import Testing
   static let others: Set<String> = [
     "serve", "mcp", "import", "restore", "token create", "demo", "demo-agent", "resolve", "bench", "bench-hello",
     "crash", "child-writer", "where", "init", "doctor", "hook", "guard", "open", "move", "run", "land",
-    "attempts list", "attempts show", "attempts restore", "attempts prune", "demo run",
+    "attempts list", "attempts show", "attempts restore", "attempts prune", "demo run", "stop", "notify",
   ]
 
   private let folder: TemporaryFolder

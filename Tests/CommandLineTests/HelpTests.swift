@@ -21,7 +21,8 @@ struct HelpTests {
     ["state", "delete"], ["state", "list"], ["state", "watch"], ["state", "changes"], ["state", "sync"],
     ["state", "history"], ["state", "explain"], ["state", "rewind"],
     ["swarms", "create"], ["swarms", "list"], ["swarms", "show"], ["swarms", "settings"], ["swarms", "trim"],
-    ["swarms", "delete"], ["run"], ["land"], ["attempts"],
+    ["swarms", "delete"], ["run"], ["land"], ["attempts"], ["status"], ["search"], ["prune"], ["stop"], ["notify"],
+    ["tasks", "retry"], ["tasks", "note"], ["tasks", "unassign"],
   ]
 
   @Test("every command has help with an example, within 80 columns", arguments: commands)

@@ -18,12 +18,14 @@ import Testing
     let options = [
       "--priority": "high", "--capability": "swift", "--after": first, "--not-before": "2100-01-01T00:00:00Z",
       "--deadline": "2101-01-01T00:00:00Z", "--attempts": "7", "--title": "T", "--for": "ann", "--file": "/a.txt",
-      "--approval": proposal,
+      "--approval": proposal, "--name": "work", "--plan": "v2",
     ]
     let all = options.flatMap { [$0.key, $0.value] }
     let plain = try moai("tasks", "add", "work", "--json").json()
     let plainID = try #require(plain["id"]?.stringValue)
     let added = try moai.run(["tasks", "add", "work", "--json"] + all).json()
+    // A name is unique within its plan.
+    try moai("tasks", "change", "work", "--name", "").expectSuccess()
     let changed = try moai.run(["tasks", "change", plainID, "--json"] + all).json()
     let empty = options.keys.filter { !["--priority", "--attempts"].contains($0) }.flatMap { [$0, ""] }
     let cleared = try moai.run(

@@ -34,6 +34,12 @@ struct MarkdownTask: Sendable {
     if case .item(let number?) = line.kind { label = String(number) }
     var text = (checkbox?.rest ?? line.content).trimmed
     while let rest = try readAttributes(atEndOf: text) { text = rest }
+    // Such attributes would silently become a part of the title.
+    let prose = text.split(separator: "`", omittingEmptySubsequences: false).enumerated().filter { $0.offset % 2 == 0 }
+    for group in prose.flatMap({ $0.element.split(separator: " (").dropFirst() })
+    where MarkdownTask.attribute(group.prefix { $0 != ")" }) != nil {
+      throw PlanError(line.place, "attributes in parentheses must be at the end of the line")
+    }
     text = text.unbolded
     if let (number, rest) = MarkdownTask.label(of: text), !rest.isEmpty { (label, text) = (number, rest) }
     title = String(text.last == ":" ? text.dropLast().trimmed : text)

@@ -29,7 +29,12 @@ extension ProposalStatus {
       + (verdict.reason.map { ": " + "\($0)".harmless } ?? "")
   }
 
-  var line: String { "\(id) is \(standing) (\(tally.words))" }
+  var line: String {
+    let options = zip(record.specification.options, record.optionVotes).map { "\($1) for \(StateValue($0).line), " }
+    guard !options.isEmpty else { return "\(id) is \(standing) (\(tally.words))" }
+    let others = "\(record.tally.votesAgainst) against, \(tally.abstentions) abstained, \(tally.missing) missing"
+    return "\(id) is \(standing) (\(options.joined())\(others))"
+  }
 
   /// Says how it was decided.
   ///

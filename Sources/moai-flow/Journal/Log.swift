@@ -169,7 +169,10 @@ private struct LogPrinter {
     for word in entry["task"] == nil ? [] : summary.split(whereSeparator: " :;".contains).prefix(3) {
       if let number = numbers[String(word)] { summary.replace(word, with: "task \(number)", maxReplacements: 1) }
     }
-    let outcome = text("became") == "applied" ? "" : Terminal.dimmed("  (\(text("became")))")
+    let claimed = entry["outcome"]?["task"]?["claimed"]?.arrayValue?.compactMap { $0["id"]?.stringValue } ?? []
+    if !claimed.isEmpty { summary = "claim task " + claimed.map { numbers[$0] ?? $0 }.joined(separator: ", ") }
+    if summary == "tick", text("agent_id") == AgentID.operator.description { summary = "send a notification" }
+    let outcome = text("became") == "applied" || !claimed.isEmpty ? "" : Terminal.dimmed("  (\(text("became")))")
     try Terminal.write("\(Terminal.dimmed("\(revision)  \(time)"))  \(text("agent_id"))  \(summary)\(outcome)")
   }
 }

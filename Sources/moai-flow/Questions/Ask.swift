@@ -53,7 +53,7 @@ struct AskCommand: SwarmCommand {
     let made = try await target.writingSwarm { try await $0.questions(of: agent).ask(question) }
     guard let limit else {
       if output.json { return try output.write(made.json) }
-      return try Terminal.write("\(made.id)")
+      return try Terminal.write(Terminal.isInteractive ? "Asked question \(made.id.revision)." : "\(made.id)")
     }
     let ended: QuestionStatus?
     do {

@@ -25,7 +25,13 @@ struct AttemptsCommand: ParsableCommand {
     var project: String?
   }
 
-  private static let idHelp: ArgumentHelp = "An attempt's ID, or a task's ID for its latest attempt."
+  private static let idHelp: ArgumentHelp = "An attempt's ID, or a task's number, name or ID for its latest attempt."
+
+  /// The full ID of a task that is given by its number or name. Any other text is returned as it is.
+  private static func expanding(_ id: String, _ location: Location) async -> String {
+    let target = try? TargetOptions.parse(location.project.map { ["--project", $0] } ?? [])
+    return (try? await target?.readingSwarm { try await $0.tasks.id(of: id)?.description }) ?? id
+  }
 
   /// The attempts that an ID names, oldest first.
   private static func attempts(_ id: String, in repository: ProjectRepository) throws -> [SavedAttempt] {
@@ -60,16 +66,16 @@ struct AttemptsCommand: ParsableCommand {
     }
   }
 
-  struct Show: ParsableCommand {
+  struct Show: AsyncParsableCommand {
     static let configuration = CommandConfiguration(abstract: "Show how an attempt ended, and its changes.")
 
     @Argument(help: idHelp) var id: String
     @OptionGroup var output: OutputOptions
     @OptionGroup var location: Location
 
-    func run() throws {
+    func run() async throws {
       let repository = try ProjectRepository(project: location.project)
-      for attempt in try attempts(id, in: repository).suffix(1) {
+      for attempt in try attempts(await expanding(id, location), in: repository).suffix(1) {
         if output.json { return try output.write(attempt.json) }
         var lines = FieldLines()
         lines.add("id", attempt.id)
@@ -89,7 +95,7 @@ struct AttemptsCommand: ParsableCommand {
     }
   }
 
-  struct Restore: ParsableCommand {
+  struct Restore: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Create a branch with an attempt's work.",
       discussion: "Your current branch and working tree are not changed.")
@@ -102,9 +108,9 @@ struct AttemptsCommand: ParsableCommand {
     @OptionGroup var output: OutputOptions
     @OptionGroup var location: Location
 
-    func run() throws {
+    func run() async throws {
       let repository = try ProjectRepository(project: location.project)
-      for attempt in try attempts(id, in: repository).suffix(1) {
+      for attempt in try attempts(await expanding(id, location), in: repository).suffix(1) {
         let name = branch ?? "moai/restored/\(attempt.id)"
         try repository.requireValidBranchName(name, option: "--branch")
         guard try repository.commit(named: "refs/heads/\(name)") == nil else {
@@ -117,7 +123,7 @@ struct AttemptsCommand: ParsableCommand {
     }
   }
 
-  struct Prune: ParsableCommand {
+  struct Prune: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Delete saved attempts.", discussion: "Git frees their disk space in a later 'git gc'.")
 
@@ -140,8 +146,10 @@ struct AttemptsCommand: ParsableCommand {
       }
     }
 
-    func run() throws {
+    func run() async throws {
       let repository = try ProjectRepository(project: location.project)
+      var ids: [String] = []
+      for id in self.ids { ids.append(await expanding(id, location)) }
       for id in ids { _ = try attempts(id, in: repository) }
       let age = try olderThan.map { try DurationText.milliseconds($0, of: "--older-than") }
       let now = Int64(Date().timeIntervalSince1970 * 1_000)

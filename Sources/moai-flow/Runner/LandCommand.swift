@@ -23,7 +23,7 @@ struct LandCommand: AsyncParsableCommand {
   @Argument(help: "The branch or commit to land (default: the current commit).")
   var branch: String?
 
-  @Option(help: ArgumentHelp("The task that this work completes.", valueName: "id"))
+  @Option(help: ArgumentHelp("The number, name or ID of the task that this work completes.", valueName: "task"))
   var task: String?
 
   @OptionGroup var output: OutputOptions
@@ -34,20 +34,16 @@ struct LandCommand: AsyncParsableCommand {
     let repository = try ProjectRepository(project: target.project)
     var settings = try RunnerSettings(try landing.merged(in: repository))
     settings.namePrefix = "land"
-    let task = try task.map { text in
-      guard let task = TaskID(text) else {
-        throw Failure(.usage, "--task: '\(text)' is not a task ID; 'moai-flow tasks list' shows the IDs")
-      }
-      return task
-    }
     guard let commit = try repository.commit(named: branch ?? "HEAD") else {
       throw Failure(.usage, branch.map { "there is no branch or commit '\($0)'" } ?? "the repository has no commits")
     }
     let name = try branch ?? repository.git.run(["rev-parse", "--abbrev-ref", "HEAD"])
-    if task != nil { try RunnerHub.requireProjectSwarm(target) }
+    if self.task != nil { try RunnerHub.requireProjectSwarm(target) }
     let project = try RunnerProject(repository, settings: settings, command: nil, work: commit)
     let hub = try await RunnerHub(target)
     defer { withExtendedLifetime(hub) {} }
+    var task: TaskID?
+    if let reference = self.task { task = try await hub.swarm.taskID(reference) }
     let callers = try GuardCommand.identityOfShell(target).writers
 
     let progress = RunProgress()

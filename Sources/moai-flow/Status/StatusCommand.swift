@@ -17,7 +17,7 @@ struct StatusCommand: SwarmCommand {
         moai-flow status --watch
       """)
 
-  var folderUse: FolderUse { .makesSwarms }
+  var folderUse: FolderUse { .reports }
 
   private static let interval = Duration.seconds(1)
 

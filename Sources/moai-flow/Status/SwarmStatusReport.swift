@@ -67,11 +67,12 @@ struct SwarmStatusReport {
 
   private func needsYou(_ overview: SwarmOverview) -> [String] {
     let questions = overview.questions.map { question in
-      let choices = question.question.choices.map(ShellWord.quoted).joined(separator: "|")
+      // The choices are an agent's text, so they stay out of the command, which a person may paste into a shell.
+      let choices = question.question.choices.map { StateValue($0).line }.joined(separator: ", ")
       return [
         "  \(question.agent) asked \(TimeText.relative(question.askedAt)): \(SwarmStatusReport.line(question.question.text))",
-        Terminal.dimmed("    moai-flow answer \(question.id.revision) \(choices.isEmpty ? "TEXT" : choices.harmless)"),
-      ]
+        Terminal.dimmed("    moai-flow answer \(question.id.revision) \(choices.isEmpty ? "TEXT" : "CHOICE")"),
+      ] + (choices.isEmpty ? [] : [Terminal.dimmed("    choices: \(choices)")])
     }
     let failures = overview.failed.map { task in
       let reason = task.reason.map { ": " + SwarmStatusReport.line($0) } ?? ""

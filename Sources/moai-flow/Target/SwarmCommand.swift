@@ -25,12 +25,15 @@ enum FolderUse {
   case finds
   /// The same, but never by a hub.
   case opens
+  /// Only reads, and can report on a project that has no swarm yet.
+  case reports
 }
 
 extension SwarmCommand {
   /// Looks, before anything else, whether the command can find what it needs.
   func requireFolder() async throws(Failure) {
     switch folderUse {
+    case .reports: return
     case .makesSwarms: return target.noteOwnFolder()
     case .opens: return try target.requireSwarms(in: try target.folder())
     case .writes:

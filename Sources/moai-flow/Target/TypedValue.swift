@@ -51,6 +51,7 @@ extension StateValue {
   init(prose argument: String, named name: String, isText: Bool? = nil) throws(Failure) {
     do { try self.init(argument: argument, named: name, isText: isText) } catch {
       let start = TypedText(argument).text.filter { !$0.isWhitespace && $0 != "'" }
+      guard !argument.isEmpty else { throw Failure(.usage, "\(name) is empty; give a text or a JSON value") }
       guard argument != "-", !start.isEmpty, !["{", "[{", "[\"", "[[", "```json"].contains(where: start.hasPrefix)
       else {
         throw error

@@ -37,6 +37,15 @@ struct PlanReport {
     for task in result.rows.filter({ $0.action == .kept }).compactMap(\.task?.summary) {
       remarks.append("The file differs from \(task.phrase), which was not changed because it is \(task.state.words).")
     }
+    let settled = result.rows.filter { $0.action == .unchanged }.compactMap(\.task?.summary)
+    for task in settled where task.state == .cancelled || task.state == .dead {
+      let state = task.state == .dead ? "has failed" : "was cancelled"
+      remarks.append("The file lists \(task.phrase), which \(state). To reopen it, run '\(task.remedy)'.")
+    }
+    if case let completed = settled.filter({ $0.state == .completed }).map(\.reference), !completed.isEmpty {
+      let list = completed.prefix(10).joined(separator: ", ") + (completed.count > 10 ? ", …" : "")
+      remarks.append("Already completed: \(list). To repeat such a task, give its item a new name.")
+    }
     for task in result.orphans.map(\.summary) {
       remarks.append(
         "The file no longer has \(task.phrase). To remove it, run 'moai-flow tasks cancel \(task.reference)'.")

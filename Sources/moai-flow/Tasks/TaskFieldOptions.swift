@@ -38,6 +38,12 @@ struct TaskFieldOptions: ParsableArguments {
   @Option(help: "A proposal that must be approved before the task can be claimed.")
   var approval: String?
 
+  @Option(help: "A short name that you can use in place of the task's number.")
+  var name: String?
+
+  @Option(help: "The name of the plan that the task belongs to.")
+  var plan: String?
+
   /// The given options as the task's JSON fields.
   ///
   /// - Parameter clearsEmpty: whether an empty string becomes null, which clears the field. Otherwise it is checked as a value.
@@ -63,6 +69,8 @@ struct TaskFieldOptions: ParsableArguments {
     fields.add("assigned_to", try one(assignee, TaskFieldOptions.agent))
     fields.add("files", try list(files) { try resolver().patterns(for: $0).map(\.description) })
     fields.add("approval", try one(approval, TaskFieldOptions.proposal))
+    fields.add("name", try one(name))
+    fields.add("plan", try one(plan))
     return fields.json.objectValue ?? .empty
   }
 

@@ -56,7 +56,14 @@ extension TargetOptions {
   /// Takes one step as the agent.
   func step(_ command: TaskCommand, writes: [WriteRequest] = []) async throws -> TaskStep {
     let agent = try requiredAgentName()
-    return try await writingSwarm { try await $0.step(command, writes: writes, by: agent) }
+    return try await writingSwarm { swarm in
+      do { return try await swarm.step(command, writes: writes, by: agent) } catch SwarmError.refused(
+        .task(let refusal))
+        where Terminal.isInteractive
+      {
+        throw Failure(.no, await swarm.tasks.shortening(refusal.description))
+      }
+    }
   }
 
   /// The same for a task that is given by its number, name or ID.
@@ -81,6 +88,7 @@ extension OutputOptions {
   func write(_ step: TaskStep) throws(Failure) {
     if json { return try write(step.json) }
     let state = step.expiresAt.map { "held until \(TimeText.text($0))" } ?? step.state.shown
-    try Terminal.write("\(Terminal.isInteractive ? "task " : "")\(step.shownID) is \(state)")
+    guard Terminal.isInteractive else { return try Terminal.write("\(step.shownID) is \(state)") }
+    try Terminal.write("task \(step.shownID) \(step.state == .dead ? "has" : "is") \(state)")
   }
 }

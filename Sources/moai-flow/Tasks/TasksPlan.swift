@@ -29,7 +29,7 @@ struct TasksPlan: SwarmCommand {
         gh issue list --json number,title,body,labels | moai-flow tasks plan -
       """)
 
-  var folderUse: FolderUse { dryRun ? .makesSwarms : .writes }
+  var folderUse: FolderUse { dryRun ? .reports : .writes }
 
   @Argument(help: "The plan file, - for standard input, or a JSON array of tasks.", completion: .file())
   var plan: String

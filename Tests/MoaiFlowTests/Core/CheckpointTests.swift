@@ -64,6 +64,15 @@ import Testing
     #expect(try await SwarmState.loading(from: journal).fingerprint == swarm.core.fingerprint)
   }
 
+  @Test("§10.1 task numbers, notes, vote options and failure reports come back from a checkpoint")
+  func newerRecordsComeBack() async throws {
+    let swarm = try EventfulSwarm(numberingTasks: ())
+    let journal = try await journal(swarm.steps.map(\.entry), epoch: swarm.core.epoch)
+    try await journal.save(swarm.core.wholeCheckpoint())
+    let loaded = try await SwarmState.loading(from: journal)
+    #expect(loaded.fingerprint == swarm.core.fingerprint && loaded.tasks.counter.last == 2)
+  }
+
   @Test("§10.1 a counter whose shares leave 64 bits in another order of agents can be loaded")
   func countersLoadWhateverTheOrderOfShares() async throws {
     var harness = CoreHarness()

@@ -25,16 +25,18 @@ struct CoreHarness {
   /// Appends and applies a command, as the swarm's writer does.
   @discardableResult
   mutating func apply(
-    _ command: Command, by agent: String, id: CommandID? = nil, hash: UInt64 = 0, version: UInt64? = nil
+    _ command: Command, by agent: String, id: CommandID? = nil, hash: UInt64 = 0, version: UInt64? = nil,
+    cause: FailureCause? = nil
   ) -> Outcome {
     ids += 1
     let (author, id) = (try! AgentID(author: agent), id ?? CommandID(high: 0, low: ids))
-    let entry =
+    var entry =
       if let version {
         Entry(author: author, id: id, requestHash: hash, command: command, version: version)
       } else {
         Entry(author: author, id: id, requestHash: hash, command: command)
       }
+    entry.failureCause = cause
     let stored = JournalEntry(revision: core.revision + 1, appendedAt: now, payload: entry.encoded())
     journal.append(stored)
     let applied = try! core.apply(stored)

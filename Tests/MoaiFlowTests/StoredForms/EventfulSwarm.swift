@@ -36,18 +36,44 @@ struct EventfulSwarm {
     try sessionRules()
   }
 
+  /// A second, small swarm with task numbers, notes, vote options and failure reports.
+  init(numberingTasks: Void) throws {
+    writesReleasedVersions = false
+    let incarnation = next
+    for agent in [ann, ben] { apply(.agent(.register(agent, AgentProfile.Change())), by: agent.description) }
+    var named = TaskSpecification(payload: "parser")
+    (named.name, named.plan, named.files) = ("parser", "plan", [try FilePattern("src/a")])
+    let (task, other) = (TaskID(epoch: epoch, revision: next), TaskID(epoch: epoch, revision: next + 1))
+    for specification in [named, TaskSpecification(payload: 2), named] { apply(.task(.create(specification), epoch)) }
+    let commands: [TaskCommand] = [
+      .note(task, text: "half done"), .unassign(task), .cancel(other), .prune(endedBy: 1 << 50),
+      .take(task, leaseMilliseconds: 60_000),
+    ]
+    for command in commands { apply(.task(command, epoch)) }
+    apply(
+      .reservation(.conflict(.init(what: "src/a", agent: ann, purpose: "parser", since: 1, until: 2)), epoch), by: "ben"
+    )
+    var choice = ProposalSpecification("which?")
+    (choice.options, choice.admitsLateVoters) = (["a", "b"], true)
+    let proposal = ProposalID(epoch: epoch, revision: next)
+    apply(.consensus(.propose(choice, writes: [], proposed: nil), epoch))
+    apply(.consensus(.detailedVote(proposal, .for, option: "b", reason: "short"), epoch))
+    apply(.agent(.fail(ann, incarnation: incarnation, lastSign: nil)), by: "journal", cause: .disconnected)
+  }
+
   /// The revision of the next entry.
   private var next: Revision { harness.core.revision + 1 }
   private var epoch: Epoch { harness.core.epoch }
 
   @discardableResult
   private mutating func apply(
-    _ command: Command, by agent: String = "ann", after wait: Int64 = 10, version: UInt64? = nil
+    _ command: Command, by agent: String = "ann", after wait: Int64 = 10, version: UInt64? = nil,
+    cause: FailureCause? = nil
   ) -> Outcome {
     harness.now += wait
     let isNew = Entry(author: ann, id: CommandID(high: 0, low: 0), requestHash: 0, command: command).followsSessionRules
     let version = writesReleasedVersions && isNew ? version ?? (command.removesAhead ? 1 : 0) : version
-    let outcome = harness.apply(command, by: agent, hash: UInt64(next), version: version)
+    let outcome = harness.apply(command, by: agent, hash: UInt64(next), version: version, cause: cause)
     steps.append(
       Step(
         entry: harness.journal.last!, outcome: outcome, changes: harness.changes.last!, chain: harness.core.chain))
@@ -188,7 +214,8 @@ struct EventfulSwarm {
     var assigned = TaskSpecification(payload: "for the session")
     assigned.agent = session
     let task = TaskID(epoch: epoch, revision: next)
-    apply(.task(.create(assigned), epoch))
+    // The current version would number all tasks, and so change the records that release 80292beb wrote.
+    apply(.task(.create(assigned), epoch), version: 0)
     assigned.priority = .critical
     apply(.task(.change(task, assigned, since: task.revision), epoch))
     apply(.agent(.fail(session, incarnation: incarnation, lastSign: nil)), by: "journal")

@@ -41,7 +41,7 @@ extension Refusal {
       .task(.circular(TaskID(epoch: Epoch(7), revision: 12, index: 3))), .question(.unknown(question)),
       .question(.over(question)), .question(.notAsked(question, ann)), .question(.notAsker(question, ann)),
       .question(.noSuchChoice(question)), .question(.tooMany(limit: 1_000)), .question(.notDue(question)),
-      .reservation(.notPerson(ann)),
+      .reservation(.notPerson(ann)), .task(.duplicateName(task)),
     ]
   }
 }

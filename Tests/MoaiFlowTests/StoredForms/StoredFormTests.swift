@@ -51,15 +51,19 @@ import Testing
     lines.append("checkpoint \(hex(checkpoint.header))")
     lines += checkpoint.upserted.sorted { $0.position.precedes($1.position) }
       .map { "  record \($0.position.table) \(hex($0.position.id)) \(hex($0.bytes))" }
-    lines += try Refusal.samples().map { refusal in
+    return lines
+  }
+
+  private static func refusalLines() throws -> [String] {
+    try Refusal.samples().map { refusal in
       "refusal \(hex(bytes(of: Outcome(revision: 3, result: .refused(refusal))))) \(text(refusal.json))"
     }
-    return lines
   }
 
   @Test("§10.1 entries, outcomes, events and checkpoints are written as folders and clients know them")
   func forms() throws {
-    let now = try Self.lines(of: try EventfulSwarm())
+    let now =
+      try Self.lines(of: EventfulSwarm()) + Self.refusalLines() + Self.lines(of: EventfulSwarm(numberingTasks: ()))
     let stored = try String(contentsOf: Self.file, encoding: .utf8).split(separator: "\n").map(String.init)
     guard now != stored else { return }
     let written = FileManager.default.temporaryDirectory.appending(path: "stored-forms-\(UUID().uuidString).txt")
