@@ -1,31 +1,31 @@
-// The hub, by the routes and the stream that every client has.
+// The client for the hub's HTTP API and event streams.
 
-/** Why a hub refused; with status 0 and no code, that it could not be asked. */
+/** An error response. The status is 0 and the code is empty if the hub could not be reached. */
 export class Problem extends Error {
   /**
    * @param {number} status
    * @param {any} body
    */
   constructor(status, body) {
-    super(body?.detail ?? (status ? `the hub answered ${status}` : "the hub does not answer"));
+    super(body?.detail ?? (status ? `The hub responded with status ${status}.` : "The hub is not responding."));
     this.status = status;
     /** @type {string} */
     this.code = body?.code ?? "";
   }
 }
 
-/** Other pages cannot send it without being asked first, and the hub says no: by it a cookie counts. */
+/** The session cookie is valid only with this header, which other origins cannot send. */
 const headers = {
   "Moai-Page": "1"
 };
 
-/** Whether this browser can write a number as it was read. */
+/** Whether this browser can serialize a number exactly as it was parsed. */
 export const keepsNumbers = "rawJSON" in JSON;
-/** Where a number may stand that JavaScript would write otherwise: 1.0, 1e+16, or one beyond 2^53. */
+/** Matches numbers that JavaScript would serialize differently, such as 1.0, 1e+16 or integers above 2^53. */
 const unusual = /[\s:,[]-?(?:\d{16}|\d+\.\d*0\b|\d[\d.]*e)/i;
 
 /**
- * Reads JSON, and keeps the text of numbers that JavaScript would write otherwise.
+ * Parses JSON, and preserves the text of numbers that JavaScript would serialize differently.
  * @param {string} text
  */
 export function parse(text) {
@@ -37,48 +37,49 @@ export function parse(text) {
           typeof value === "number" && String(value) !== source ? json.rawJSON(source) : value);
 }
 
-function newKey() {
+function newIdempotencyKey() {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return `"${[...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("")}"`;
 }
 
 /**
- * The last deed if no answer came to it: done again, it has the same key, and is done once.
- * @type {{deed: string, key: string} | null}
+ * The last write, if it got no response. Repeating it reuses its idempotency key, so the hub applies it once.
+ * @type {{signature: string, key: string} | null}
  */
 let unanswered = null;
 
-/** Whatever is done from now on is another deed, though in the same words. */
-export function beginAnew() { unanswered = null; }
+/** Makes the next write a new one, even if it is identical to a write that got no response. */
+export function forgetUnansweredWrite() { unanswered = null; }
 
 /**
  * @param {string} method
  * @param {string} path
- * @param {any} [body] a text is sent as it is
+ * @param {any} [body] a string is sent unchanged
  * @returns {Promise<any>}
  */
-export async function ask(method, path, body) {
+export async function request(method, path, body) {
   /** @type {Record<string, string>} */
   const sent = {...headers};
   const written = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
-  const deed = `${method} ${path} ${written}`;
-  let own = null;
+  const signature = `${method} ${path} ${written}`;
+  let write = null;
   if (method !== "GET") {
-    own = unanswered?.deed === deed ? unanswered : {deed, key: newKey()};
+    write = unanswered?.signature === signature ? unanswered : {signature, key: newIdempotencyKey()};
     unanswered = null;
-    sent["Idempotency-Key"] = own.key;
+    sent["Idempotency-Key"] = write.key;
     if (body !== undefined) sent["Content-Type"] = "application/json";
-    // Who signs in or out needs no cookie, and one whose token was revoked would keep him from it.
+    // Signing in or out needs no cookie, and a cookie with a revoked token would make the request fail.
     if (path === "/v1/session") delete sent["Moai-Page"];
   }
   let [status, text] = [0, ""];
   try {
-    const answer = await fetch(path, {method, headers: sent, body: written});
-    text = await answer.text();
-    status = answer.status;
-  } catch { /* It is not there, or not whole. */
+    const response = await fetch(path, {method, headers: sent, body: written});
+    text = await response.text();
+    status = response.status;
+  } catch {
+    // The hub is unreachable or the response was cut off, so the status stays 0.
   }
-  if (own && (status === 0 || status >= 500)) unanswered = own;
+  if (write && (status === 0 || status >= 500)) unanswered = write;
   let json;
   try {
     json = parse(text);
@@ -98,19 +99,19 @@ export class Swarm {
 
   /**
    * @param {string} path
-   * @param {Record<string, any>} [query]
+   * @param {Json} [query]
    */
   get(path, query = {}) {
     const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null);
     const text = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString();
-    return ask("GET", this.path + path + (text ? `?${text}` : ""));
+    return request("GET", this.path + path + (text ? `?${text}` : ""));
   }
 
   /**
-   * An answer; null: what is asked for is not there.
-   * @param {string} code by which the hub says so
+   * Like `get`, but returns null if the hub responds with the given error code.
+   * @param {string} code
    * @param {string} path
-   * @param {Record<string, any>} [query]
+   * @param {Json} [query]
    */
   async find(code, path, query) {
     try {
@@ -122,16 +123,25 @@ export class Swarm {
   }
 
   /**
-   * How an agent is; null: none of this name is registered.
+   * Returns null if no agent of this name is registered.
    * @param {string} name
+   * @returns {Promise<Agent | null>}
    */
   agent(name) { return this.find("unknown_agent", `/agents/${encodeURIComponent(name)}`); }
 
   /**
-   * All pages of a list, from `after` on, up to a number of elements.
+   * Returns null if there is no such task.
+   * @param {string} task its id, number or name
+   * @returns {Promise<Task | null>}
+   */
+  task(task) { return this.find("unknown_task", `/tasks/${encodeURIComponent(task)}`); }
+
+  /**
+   * Reads the pages of a list until it has `limit` items.
    * @param {string} path
    * @param {string} field
-   * @param {Record<string, any>} [query]
+   * @param {Json} [query]
+   * @returns {Promise<any[]>}
    */
   async list(path, field, query = {}, limit = 1000) {
     const found = [];
@@ -149,33 +159,41 @@ export class Swarm {
    * @param {string} path
    * @param {any} [body]
    */
-  post(path, body) { return ask("POST", this.path + path, body); }
+  post(path, body) { return request("POST", this.path + path, body); }
 
   /**
-   * Events of a stream as they come. Nobody sees the page: it ends, since all tabs together have six connections.
+   * @param {string} method
+   * @param {string} path
+   * @param {any} [body]
+   */
+  send(method, path, body) { return request(method, this.path + path, body); }
+
+  /**
+   * Follows an event stream, and reconnects when it ends. A hidden tab closes its stream, because a browser allows
+   * only six connections to the hub across all tabs.
    * @param {string} path
    * @param {string} kind
-   * @param {() => any} since where it begins, asked before each beginning
-   * @param {(event: any) => void} take
-   * @param {(error: unknown) => void} tell why there is no stream; null: there is one
+   * @param {() => any} since returns the start position for each connection
+   * @param {(event: any) => void} onEvent
+   * @param {(error: unknown) => void} onStatus gets the error, or null once the stream is connected
    */
-  async follow(path, kind, since, take, tell) {
+  async follow(path, kind, since, onEvent, onStatus) {
     let pause = 250;
     for (;;) {
-      await seen();
+      await untilVisible();
       const hiding = new AbortController();
       const hide = () => {
         if (document.hidden) hiding.abort();
       };
       document.addEventListener("visibilitychange", hide);
       try {
-        const answer = await fetch(
+        const response = await fetch(
             `${this.path}${path}?since=${encodeURIComponent(await since())}`,
             {headers: {...headers, Accept: "text/event-stream"}, signal: hiding.signal});
-        if (!answer.ok || !answer.body) throw new Problem(answer.status, await answer.json().catch(() => null));
-        tell(null);
+        if (!response.ok || !response.body) throw new Problem(response.status, await response.json().catch(() => null));
+        onStatus(null);
         pause = 250;
-        const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+        const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
         let rest = "";
         for (;;) {
           const {value, done} = await reader.read();
@@ -185,15 +203,15 @@ export class Swarm {
           for (const event of events) {
             const data =
                 event.split("\n").filter((line) => line.startsWith("data:")).map((line) => line.slice(5)).join("\n");
-            if (data && event.split("\n").includes(`event: ${kind}`)) take(parse(data));
+            if (data && event.split("\n").includes(`event: ${kind}`)) onEvent(parse(data));
           }
         }
       } catch (error) {
         if (hiding.signal.aborted) continue;
         const status = error instanceof Problem ? error.status : 0;
-        // Who is not signed in any more is asked for a token by the view.
+        // The view's next request fails too, and shows the sign-in form.
         if (status === 401) return;
-        tell(error);
+        onStatus(error);
         if (status === 403) return;
       } finally { document.removeEventListener("visibilitychange", hide); }
       await new Promise((resolve) => setTimeout(resolve, pause));
@@ -202,8 +220,7 @@ export class Swarm {
   }
 }
 
-/** Waits until somebody sees the page. */
-async function seen() {
+async function untilVisible() {
   while (document.hidden)
     await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, {once: true}));
 }

@@ -1,0 +1,160 @@
+// Describes log entries as sentences.
+import {avatar, rows, sentence} from "./components.js";
+import {inline, joined, plural, time} from "./format.js";
+import {agentLink, link, url} from "./links.js";
+import {verdictOf} from "./log-entries.js";
+import {reservedItems} from "./reservations.js";
+import {revertButton} from "./rewind.js";
+import {taskLink, taskTitle} from "./task-labels.js";
+import {describeDecision, describeWrites} from "./writes.js";
+
+/** @type {Record<string, string>} */
+const agentEvents = {
+  register: " joined",
+  unregister: " left",
+  fail: " went offline",
+  recover: " is back online"
+};
+
+/** @type {Record<string, string>} */
+const taskVerbs = {
+  take: "claimed",
+  change: "edited",
+  release: "released",
+  requeue: "retried",
+  cancel: "cancelled",
+  unassign: "unassigned"
+};
+
+/**
+ * @param {Json} entry
+ * @param {Context} context
+ * @returns {Child}
+ */
+function describeTask({task: command, outcome, summary}, {records}) {
+  /** @type {(id: string, fallback?: Json) => Child} */
+  const named = (id, fallback) => {
+    const task = id ? records.get("tasks", id) : null;
+    return task ? taskLink(task, 80) : link(url("tasks", id), inline(fallback ? taskTitle(fallback) : "a task", 80));
+  };
+  /** @type {Json[]} */
+  const claimed = outcome?.task?.claimed ?? [];
+  if (command.create) return ["added ", named(outcome?.task?.created, command.create)];
+  if (command.begin) return ["started ", named(claimed[0]?.id, command.begin)];
+  if (command.plan) return `added a plan with ${plural(command.plan.length, "task")}`;
+  if (command.claim) {
+    const more = claimed.length > 3 && ` and ${claimed.length - 3} more`;
+    return ["claimed ", joined(claimed.slice(0, 3).map(({id}) => named(id))), more];
+  }
+  if (command.complete) {
+    const {lease, result} = command.complete;
+    return ["completed ", named(lease.split(".")[0]), result !== undefined && [": ", inline(result, 100)]];
+  }
+  if (command.fail) return ["failed ", named(command.fail.lease.split(".")[0]), ": ", inline(command.fail.reason, 120)];
+  if (command.note) return ["added a note to ", named(command.note), ": ", inline(command.text, 120)];
+  if (command.write) return ["wrote ", inline(summary, 100)];
+  const kind = Object.keys(taskVerbs).find((name) => name in command);
+  if (!kind) return inline(summary);
+  const target = command[kind].lease ?? command[kind];
+  return [taskVerbs[kind], " ", named(String(target).split(".")[0])];
+}
+
+/**
+ * @param {Json} entry
+ * @param {Context} context
+ * @returns {Child}
+ */
+function describeQuestion({agent_id: author, question: command}, {records}) {
+  const {ask, answer, withdraw, settle} = command;
+  if (ask) return [agentLink(author), " asked: ", inline(ask.question, 120)];
+  const id = answer ?? withdraw ?? settle;
+  const question = link(url("questions", id), inline(records.get("questions", id)?.question ?? "a question", 80));
+  if (answer) return [agentLink(author), " answered “", inline(command.with, 80), "” to ", question];
+  return withdraw ? [agentLink(author), " withdrew ", question] : ["Question timed out: ", question];
+}
+
+/**
+ * @param {Json} entry
+ * @param {Context} context
+ * @returns {Child}
+ */
+function describeVote(entry, {records}) {
+  const {propose, vote, settle, decide} = entry.consensus;
+  const author = agentLink(entry.agent_id);
+  if (propose) {
+    return [
+      author, " proposed ",
+      link(url("votes", entry.outcome?.consensus?.proposed ?? ""), inline(propose.proposal.body, 100))
+    ];
+  }
+  const id = vote?.proposal ?? settle ?? decide.proposal;
+  const proposal = link(url("votes", id), inline(records.get("proposals", id)?.body ?? "a proposal", 80));
+  const decision = describeDecision(verdictOf(entry));
+  if (!vote) return ["Voting ended on ", proposal, decision && [" · ", decision]];
+  const choice = vote.option === undefined ? vote.vote : ["for “", inline(vote.option, 60), "” on"];
+  return [
+    author, vote.vote === "abstain" ? " abstained on " : [" voted ", choice, " "], proposal,
+    decision && [" · ", decision]
+  ];
+}
+
+/**
+ * Describes a reservation or an edit that another agent's reservation prevented.
+ * @param {Json} conflict
+ */
+export function describeDenial({what, agent_id: holder, purpose}) {
+  const [item] = reservedItems({names: [what]});
+  return [inline(item, 120), ", which ", agentLink(holder), " has reserved", purpose && [" for ", inline(purpose, 80)]];
+}
+
+/**
+ * Describes what the author of an entry did, without the author's name.
+ * @param {Json} entry
+ * @param {Context} context
+ * @returns {Child}
+ */
+function describeAction(entry, context) {
+  const {reservation, rewind} = entry;
+  if (reservation?.conflict) return ["was denied ", describeDenial(reservation.conflict)];
+  if (entry.outcome?.refusal) return ["had a request rejected: ", inline(entry.outcome.refusal.detail, 160)];
+  if (entry.task) return describeTask(entry, context);
+  if (entry.message) {
+    const [{to, body}] = entry.message.send;
+    return ["messaged ", to === "*" ? "everyone" : agentLink(to), ": ", inline(body, 100)];
+  }
+  if (reservation?.reserve) return ["reserved ", inline(reservedItems(reservation.reserve).join(", "), 100)];
+  if (reservation) return reservation.revoke ? "released another agent's reservation" : "released a reservation";
+  if (rewind?.agent_id) return ["reverted writes by ", agentLink(rewind.agent_id)];
+  if (rewind) return `reverted revision ${rewind.revision}`;
+  if (entry.settings) return "changed the swarm's settings";
+  return entry.writes ? describeWrites(entry.writes) : inline(entry.summary);
+}
+
+/**
+ * @param {Json} entry
+ * @param {Context} context
+ * @returns {Child}
+ */
+function describeEntry(entry, context) {
+  if (!entry.outcome?.refusal) {
+    if (entry.question) return describeQuestion(entry, context);
+    if (entry.consensus) return describeVote(entry, context);
+    const event = Object.keys(agentEvents).find((name) => entry.agent?.[name]);
+    if (event) return [agentLink(entry.agent[event].agent_id ?? entry.agent_id), agentEvents[event]];
+  }
+  return [agentLink(entry.agent_id), " ", describeAction(entry, context)];
+}
+
+/**
+ * @param {Json[]} entries
+ * @param {Context} context
+ * @param {{canRevert?: boolean}} [settings]
+ */
+export function activityList(entries, context, settings = {}) {
+  const items = entries.map((entry) => {
+    const revert = settings.canRevert && entry.writes && !entry.outcome?.refusal && revertButton(entry, context);
+    const subject = entry.agent?.fail?.agent_id ?? entry.agent_id;
+    return [avatar(subject), sentence(describeEntry(entry, context)), revert, time(entry.appended_at)];
+  });
+  return items.length > 0 && rows(items);
+}

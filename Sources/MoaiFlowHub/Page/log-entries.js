@@ -1,0 +1,71 @@
+// Extracts messages, conflicts and other facts from log entries.
+
+/**
+ * The messages that an entry sent, on their own or with a task completion.
+ * @param {Json} entry
+ * @returns {Json[]}
+ */
+export function sentMessages({message, task, outcome}) {
+  return outcome?.refusal ? [] : message?.send ?? task?.complete?.messages ?? [];
+}
+
+/**
+ * The state of the proposal after an entry. It has no decision while the proposal is open.
+ * @param {Json} entry
+ * @returns {Json}
+ */
+export function verdictOf({outcome}) { return outcome?.consensus?.standing ?? outcome?.consensus?.verdict ?? {}; }
+
+/**
+ * What an entry did to each key that it wrote.
+ * @param {Json} entry
+ * @returns {Json[]}
+ */
+export function writtenKeys(entry) {
+  return entry.outcome?.keys ?? entry.outcome?.task?.keys ?? verdictOf(entry).keys ?? [];
+}
+
+/** @param {Json} entry */
+function isConflict(entry) {
+  if (entry.reservation?.conflict || verdictOf(entry).applied === false) return true;
+  if (["condition_failed", "reserved"].includes(entry.outcome?.refusal?.code)) return true;
+  return writtenKeys(entry).some((key) => key.overwrote?.length);
+}
+
+/**
+ * Whether an entry is bookkeeping that the dashboard does not show, such as a lease renewal or an empty claim.
+ * @param {Json} entry
+ */
+function isRoutine({outcome, journal, agent, task, message, reservation}) {
+  if (outcome?.refusal) return false;
+  if (agent) return !(agent.register || agent.unregister || agent.fail || agent.recover);
+  if (task) return "renew" in task || ("claim" in task && !outcome?.task?.claimed?.length);
+  if (reservation) return !(reservation.reserve || reservation.release || reservation.revoke || reservation.conflict);
+  return message ? !message.send : Boolean(journal);
+}
+
+/**
+ * @param {Json} entry
+ * @param {string} id
+ */
+function concernsTask({task, outcome}, id) {
+  const text = JSON.stringify([task, outcome?.task]);
+  // A lease token starts with the task's id and a dot.
+  return text.includes(`"${id}"`) || text.includes(`"${id}.`);
+}
+
+/**
+ * Applies the filters of the log route to a live entry. Routine entries never match.
+ * @param {Json} entry
+ * @param {Json} filter
+ */
+export function matchesFilter(entry, {agent, task, key, kind, from, until}) {
+  if (isRoutine(entry)) return false;
+  if (agent && entry.agent_id !== agent) return false;
+  if (task && !concernsTask(entry, task)) return false;
+  if (key && ![...writtenKeys(entry), ...(entry.writes ?? [])].some((write) => write.state_key === key)) return false;
+  if (kind === "message" && !sentMessages(entry).length) return false;
+  if (kind === "conflict" && !isConflict(entry)) return false;
+  const time = Date.parse(entry.appended_at);
+  return !(time < Date.parse(from) || time > Date.parse(until));
+}

@@ -1,0 +1,43 @@
+// The State view: the shared keys and their values.
+import {agentChip, emptyState, table, viewHeader} from "./components.js";
+import {h} from "./dom.js";
+import {capitalize, inline, relativeTime} from "./format.js";
+import {keyLink, link, url} from "./links.js";
+
+const pageSize = 200;
+
+/** @param {string} prefix */
+function prefixForm(prefix) {
+  const attributes = {type: "search", placeholder: "Key prefix", "aria-label": "Key prefix", "data-shortcut": "f"};
+  const input = h("input", {...attributes, value: prefix});
+  const submit = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    location.hash = url("state", "list", input.value);
+  };
+  return h("form", {class: "toolbar", "data-persistent": true, submit}, input, h("button", {}, "Filter"));
+}
+
+/** @type {View} */
+export const stateView = {
+  title: "State",
+  load({
+    swarm,
+    parts: [, prefix, after]
+  }) { return swarm.get("/state", {include: "value", limit: pageSize, prefix: prefix || undefined, after});},
+  /** @param {{keys: Json[], next: string | null}} page */
+  draw({keys, next}, {parts, memo}) {
+    const prefix = parts[1] ?? "";
+    const cells = keys.map((key) => {
+      const value = h("code", {}, inline(key.value, 110));
+      const type = h("span", {class: "tag"}, capitalize(key.crdt_type));
+      return [keyLink(key.state_key), value, type, agentChip(key.agent_id), relativeTime(key.timestamp)];
+    });
+    const empty = emptyState("state", "No keys found", !prefix && "Values that agents share appear here.");
+    return [
+      viewHeader("State"),
+      memo("prefix", () => prefixForm(prefix)),
+      cells.length ? table(["Key", "Value", "Type", "Written by", "Updated"], cells) : empty,
+      next && h("p", {class: "feed-footer"}, link(url("state", "list", prefix, next), "Next page")),
+    ];
+  },
+};

@@ -1,0 +1,76 @@
+// How tasks, their states and their priorities are named and shown.
+import {badge} from "./components.js";
+import {h} from "./dom.js";
+import {capitalize, inline, joined} from "./format.js";
+import {icon} from "./icons.js";
+import {url} from "./links.js";
+
+/**
+ * The label for each state of the API, in the order of the task list.
+ * @type {Record<string, string>}
+ */
+export const stateLabels = {
+  dead: "Failed",
+  blocked: "Blocked",
+  leased: "In progress",
+  ready: "Ready",
+  waiting: "Waiting",
+  completed: "Done",
+  cancelled: "Cancelled"
+};
+
+/** From highest to lowest. */
+export const priorities = ["critical", "high", "medium", "low", "background"];
+export const priorityChoices = priorities.map((priority) => [priority, capitalize(priority)]);
+
+/**
+ * A task's title. A task without one is named after its payload.
+ * @param {Json} task
+ * @returns {string}
+ */
+export function taskTitle({title, payload}) {
+  if (title) return title;
+  if (typeof payload === "string") return payload.trim().split("\n", 1)[0].replace(/^#+ /, "") || "Untitled";
+  const named = payload?.title ?? payload?.name ?? payload?.summary ?? payload?.task;
+  return typeof named === "string" ? named : JSON.stringify(payload) ?? "Untitled";
+}
+
+/**
+ * A task's number and title, such as "#12 Write the parser".
+ * @param {Json} task
+ */
+export function taskName(task) { return task.number ? `#${task.number} ${taskTitle(task)}` : taskTitle(task); }
+
+/** @param {Json} task a task or a task summary */
+export function taskLink(task, limit = 120) {
+  const number = task.number && [h("span", {class: "number"}, `#${task.number}`), " "];
+  return h("a", {href: url("tasks", task.id), class: "task"}, number, inline(taskTitle(task), limit));
+}
+
+/** @param {string} state */
+export function stateBadge(state) { return badge(state, icon(state), stateLabels[state] ?? state); }
+
+/**
+ * The default priority has no badge.
+ * @param {string} priority
+ */
+export function priorityBadge(priority) {
+  const tone = priority === "critical" ? "danger" : priority === "high" ? "warning" : "neutral";
+  return priority !== "medium" && badge(tone, capitalize(priority));
+}
+
+/**
+ * Names the root causes of a block.
+ * @param {Json} task
+ * @param {Json[]} blockers task summaries
+ * @returns {Child}
+ */
+export function describeBlockers(task, blockers) {
+  if (!blockers.length) return task.reason ?? "Blocked";
+  const causes = blockers.slice(0, 3).map((blocker) => {
+    const isStopped = blocker.state === "dead" || blocker.state === "cancelled";
+    const cause = isStopped ? stateLabels[blocker.state].toLowerCase() : "not approved";
+    return blocker.id === task.id ? "its rejected approval" : [taskLink(blocker, 60), ` (${cause})`];
+  });
+  return ["Blocked by ", joined(causes), blockers.length > 3 && ` and ${blockers.length - 3} more`];
+}

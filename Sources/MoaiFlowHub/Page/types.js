@@ -1,0 +1,52 @@
+// Type declarations for the other modules. Only the type checker reads this file.
+
+/** @typedef {Node | string | number | null | undefined | false | any[]} Child */
+
+/**
+ * What every view gets to work with.
+ * @typedef {object} Context
+ * @property {import("./api.js").Swarm} swarm
+ * @property {Session} session
+ * @property {import("./log.js").Log} log
+ * @property {import("./records.js").Records} records
+ * @property {string[]} parts the path segments of the URL after the view's name
+ * @property {URLSearchParams} query the filters in the URL
+ * @property {boolean} canWrite
+ * @property {boolean} isAdmin
+ * @property {() => string | null} userName the name under which the user's actions are recorded
+ * @property {(work: (author: string) => Promise<any>) => (event?: Event) => void} action makes a handler for a write
+ * @property {() => void} refresh loads and draws the view again soon
+ * @property {() => void} redraw draws the view again now, from the data that it already has
+ * @property {<T>(key: string, create: () => T) => T} memo keeps a value until the user leaves the view
+ */
+
+/**
+ * @typedef {object} View
+ * @property {string} title
+ * @property {(context: Context) => Promise<any>} load
+ * @property {(data: any, context: Context) => Child[]} draw
+ */
+
+/** @typedef {{needs_token: boolean, role?: string, agent_id?: string, swarm?: string, project?: string}} Session */
+
+/**
+ * Records from the HTTP API. `/openapi.json` describes their fields.
+ * @typedef {Record<string, any>} Json
+ */
+
+/** @typedef {Json & {id: string, state: string, depends_on: string[], failures: Json[], notes?: Json[]}} Task */
+/** @typedef {Json & {agent_id: string, capabilities: string[], leases: Json[]}} Agent */
+/** @typedef {Json & {id: string, electorate: Json[], votes: Json[], options?: string[]}} Proposal */
+
+/**
+ * @typedef {object} Overview
+ * @property {Record<string, number>} counts
+ * @property {number} open_questions
+ * @property {number} stuck
+ * @property {Json[]} questions
+ * @property {Json[]} failed
+ * @property {Json[]} working
+ * @property {Json[]} next
+ * @property {(Json & {blocked_by: Json[]})[]} blocked
+ * @property {Json[]} plans
+ */
