@@ -80,8 +80,8 @@ export function showAccount(context) {
   const {agent_id: tokenName, role, needs_token: needsToken} = context.session;
   const name = context.userName();
   const rename = () => askForName(context);
-  const renameButton =
-      h("button", {click: rename, title: "Change your name"}, avatar(name ?? "?"), name ?? "Set your name");
+  const label = h("span", {class: "label"}, name ?? "Set your name");
+  const renameButton = h("button", {click: rename, title: "Change your name"}, avatar(name ?? "?"), label);
   const identity = role && h("span", {class: "muted"}, tokenName ? `${tokenName} (${role})` : `Role: ${role}`);
   const leave = needsToken && role && button("Sign out", signOut);
   fill(byId("account"), context.canWrite && !tokenName && renameButton, identity, leave);

@@ -2,7 +2,7 @@
 import {avatar, rows, sentence} from "./components.js";
 import {inline, joined, plural, time} from "./format.js";
 import {agentLink, link, url} from "./links.js";
-import {verdictOf} from "./log-entries.js";
+import {subjectOf, verdictOf} from "./log-entries.js";
 import {reservedItems} from "./reservations.js";
 import {revertButton} from "./rewind.js";
 import {taskLink, taskTitle} from "./task-labels.js";
@@ -153,8 +153,7 @@ function describeEntry(entry, context) {
 export function activityList(entries, context, settings = {}) {
   const items = entries.map((entry) => {
     const revert = settings.canRevert && entry.writes && !entry.outcome?.refusal && revertButton(entry, context);
-    const subject = entry.agent?.fail?.agent_id ?? entry.agent_id;
-    return [avatar(subject), sentence(describeEntry(entry, context)), revert, time(entry.appended_at)];
+    return [avatar(subjectOf(entry)), sentence(describeEntry(entry, context)), revert, time(entry.appended_at)];
   });
   return items.length > 0 && rows(items);
 }

@@ -106,7 +106,9 @@ export function sentence(...children) { return h("div", {class: "grow sentence"}
  */
 export function table(headings, cells) {
   const head = h("tr", {}, headings.map((heading) => h("th", {scope: "col"}, heading)));
-  const body = cells.map((row) => h("tr", {}, row.map((cell) => h("td", {}, cell))));
+  /** @type {(cell: Child, index: number) => Node} narrow screens show the heading beside each cell */
+  const labelledCell = (cell, index) => h("td", {"data-heading": headings[index]}, h("div", {}, cell));
+  const body = cells.map((row) => h("tr", {}, row.map(labelledCell)));
   return h("div", {class: "panel scroll"}, h("table", {}, h("thead", {}, head), h("tbody", {}, body)));
 }
 

@@ -5,6 +5,7 @@ import {inline, joined, time} from "./format.js";
 import {agentLink, keyLink, link, url} from "./links.js";
 import {feedFooter, filterForm, loadFeed} from "./log-controls.js";
 import {verdictOf, writtenKeys} from "./log-entries.js";
+import {describeDecision} from "./writes.js";
 
 /**
  * Returns a badge and a sentence.
@@ -15,13 +16,14 @@ function describeConflict(entry) {
   const author = agentLink(entry.agent_id);
   const {refusal, consensus} = entry.outcome ?? {};
   const denial = entry.reservation?.conflict;
-  if (denial) return [badge("warning", "File reserved"), [author, " was denied ", describeDenial(denial)]];
+  if (denial) return [badge("warning", "Denied"), [author, " was denied ", describeDenial(denial)]];
   if (refusal) return [badge("danger", "Rejected"), [author, ": ", inline(refusal.detail, 300)]];
 
   const proposal = consensus?.voted ?? consensus?.decided;
   const vote = proposal && [" · ", link(url("votes", proposal), "View the vote")];
   const verdict = verdictOf(entry);
   if (verdict.applied === false) return [badge("danger", "Rejected"), [inline(verdict.reason, 300), vote]];
+  if (verdict.decision === "timeout") return [badge("info", "Resolved"), [describeDecision(verdict), vote]];
   const overwrites = writtenKeys(entry).filter((key) => key.overwrote?.length).map((key) => {
     /** @type {Json[]} */
     const losers = key.overwrote;
@@ -47,7 +49,7 @@ export const conflictsView = {
     const hint = "Denied reservations, rejected writes and overwritten writes appear here.";
     return [
       viewHeader("Conflicts"),
-      filterForm(context, ["agent", "key", "from", "until"]),
+      filterForm(context, ["agent", "from", "until"]),
       items.length > 0 && rows(items),
       feedFooter(feed, context, emptyState("conflicts", "No conflicts found", hint)),
     ];

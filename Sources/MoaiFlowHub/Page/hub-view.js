@@ -80,7 +80,7 @@ export const hubView = {
   },
   draw({status, topology, replicas, ready, metrics}, context) {
     const figures = [
-      ["Entries per second", context.isAdmin ? context.log.entriesPerSecond() : "–"],
+      ["Entries / s", context.isAdmin ? context.log.entriesPerSecond() : "–"],
       ["Median write", latency(metrics, 0.5)],
       ["99th percentile", latency(metrics, 0.99)],
       ["Keys", status.keys],

@@ -4,6 +4,7 @@ import {diff} from "./diff.js";
 import {fill, h} from "./dom.js";
 import {block, capitalize, errorText, firstField, inline, operations, time} from "./format.js";
 import {agentLink, url} from "./links.js";
+import {discardInput} from "./preserve.js";
 import {revertButton} from "./rewind.js";
 import {valueEditor} from "./value-editor.js";
 
@@ -122,6 +123,8 @@ export const keyView = {
     });
     const loadOlder = () => {
       paging.pages += 1;
+      // A moved slider pauses the view, which would hide the older changes.
+      for (const slider of document.querySelectorAll(".slider")) discardInput(slider);
       context.refresh();
     };
     const value = reading && [

@@ -25,10 +25,19 @@ export function writtenKeys(entry) {
   return entry.outcome?.keys ?? entry.outcome?.task?.keys ?? verdictOf(entry).keys ?? [];
 }
 
+/**
+ * The agent that an entry declares offline or back online, and otherwise the entry's author.
+ * @param {Json} entry
+ * @returns {string}
+ */
+export function subjectOf({agent, agent_id: author}) { return (agent?.fail ?? agent?.recover)?.agent_id ?? author; }
+
 /** @param {Json} entry */
 function isConflict(entry) {
-  if (entry.reservation?.conflict || verdictOf(entry).applied === false) return true;
-  if (["condition_failed", "reserved"].includes(entry.outcome?.refusal?.code)) return true;
+  const refusal = entry.outcome?.refusal;
+  if (refusal) return Boolean(entry.writes) || ["condition_failed", "reserved", "task_changed"].includes(refusal.code);
+  const {decision, applied} = verdictOf(entry);
+  if (applied === false || (applied && decision === "timeout")) return true;
   return writtenKeys(entry).some((key) => key.overwrote?.length);
 }
 
@@ -61,9 +70,9 @@ function concernsTask({task, outcome}, id) {
  */
 export function matchesFilter(entry, {agent, task, key, kind, from, until}) {
   if (isRoutine(entry)) return false;
-  if (agent && entry.agent_id !== agent) return false;
+  if (agent && entry.agent_id !== agent && subjectOf(entry) !== agent) return false;
   if (task && !concernsTask(entry, task)) return false;
-  if (key && ![...writtenKeys(entry), ...(entry.writes ?? [])].some((write) => write.state_key === key)) return false;
+  if (key && !writtenKeys(entry).some((write) => write.state_key === key)) return false;
   if (kind === "message" && !sentMessages(entry).length) return false;
   if (kind === "conflict" && !isConflict(entry)) return false;
   const time = Date.parse(entry.appended_at);

@@ -61,7 +61,9 @@ export const searchView = {
         const title =
             link(group.href(result), highlight(group.kind === "task" ? taskName(result) : result.title, query));
         const excerpt = result.excerpt && result.excerpt !== result.title && muted(highlight(result.excerpt, query));
-        return [icon(group.icon), grow(title, excerpt), result.agent_id && agentChip(result.agent_id)];
+        return [
+          icon(group.icon), grow(title, excerpt), group.kind !== "task" && result.agent_id && agentChip(result.agent_id)
+        ];
       });
       return items.length > 0 && section([group.title, count(items.length)], rows(items));
     });

@@ -70,7 +70,7 @@ export function describeBlockers(task, blockers) {
   const causes = blockers.slice(0, 3).map((blocker) => {
     const isStopped = blocker.state === "dead" || blocker.state === "cancelled";
     const cause = isStopped ? stateLabels[blocker.state].toLowerCase() : "not approved";
-    return blocker.id === task.id ? "its rejected approval" : [taskLink(blocker, 60), ` (${cause})`];
+    return blocker.id === task.id ? "a proposal that was not approved" : [taskLink(blocker, 60), ` (${cause})`];
   });
   return ["Blocked by ", joined(causes), blockers.length > 3 && ` and ${blockers.length - 3} more`];
 }

@@ -59,7 +59,9 @@ function callout(task, blockers, context) {
         "div", {class: "callout tone-dead"}, icon("dead"), grow(h("strong", {}, "Failed"), reason && block(reason)));
   }
   return blockers.slice(0, 10).map((blocker) => {
-    const text = grow(h("strong", {}, describeBlockers(task, [blocker])), blocker.reason && block(blocker.reason));
+    const text = grow(
+        h("strong", {}, describeBlockers(task, [blocker])),
+        blocker.id !== task.id && blocker.reason && block(blocker.reason));
     const retry = retryButton(blocker, context, blocker.number ? `Retry #${blocker.number}` : "Retry that task");
     return h("div", {class: "callout tone-blocked"}, icon("blocked"), text, retry);
   });
