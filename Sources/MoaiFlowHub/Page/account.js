@@ -68,6 +68,18 @@ export async function authorName(context) {
   return name && !error ? name : askForName(context, error);
 }
 
+/**
+ * Registers the user as a person, because only registered names can receive replies or join a vote.
+ * @param {Context} context
+ * @param {string} name
+ */
+export async function registerPerson({swarm}, name) {
+  if (await swarm.agent(name)) return;
+  // The user sends no heartbeats, so votes stop counting on the user some minutes later.
+  await swarm.send(
+      "PUT", `/agents/${encodeURIComponent(name)}`, {capabilities: ["person"], heartbeat_interval_ms: 300_000});
+}
+
 async function signOut() {
   try {
     await request("DELETE", "/v1/session");

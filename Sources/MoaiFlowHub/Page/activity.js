@@ -104,7 +104,9 @@ function describeVote(entry, {records}) {
  */
 export function describeDenial({what, agent_id: holder, purpose}) {
   const [item] = reservedItems({names: [what]});
-  return [inline(item, 120), ", which ", agentLink(holder), " has reserved", purpose && [" for ", inline(purpose, 80)]];
+  return [
+    inline(item, 120), ", which ", agentLink(holder), " has reserved", purpose && [" for “", inline(purpose, 80), "”"]
+  ];
 }
 
 /**

@@ -14,7 +14,7 @@ import {taskLink} from "./task-labels.js";
  */
 
 /** @param {Json} agent */
-export function healthBadge({health, stuck, leases}) {
+function healthBadge({health, stuck, leases}) {
   if (health === "failed") return badge("neutral", "Offline");
   if (health !== "healthy") return badge("warning", "Unresponsive");
   if (stuck) return badge("warning", "No progress");

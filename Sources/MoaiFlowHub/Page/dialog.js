@@ -23,6 +23,7 @@ export function openDialog(title, body, settings) {
   const footer = h("div", {class: "dialog-footer"}, dismissButton, confirm);
   const error = h("p", {class: "dialog-error", role: "alert"});
   const form = h("form", {submit}, header, h("div", {class: "dialog-body"}, body), error, footer);
+  form.addEventListener("submit", (event) => event.preventDefault());
   const dialog = h("dialog", {"aria-label": title, class: isWide ? "wide" : null}, form);
   dialog.addEventListener("close", () => {
     dialog.remove();
@@ -30,7 +31,8 @@ export function openDialog(title, body, settings) {
   });
   document.body.append(dialog);
   dialog.showModal();
-  (form.querySelector("input") ?? dismissButton).focus();
+  const firstInput = [...form.querySelectorAll("input")].find(({type}) => type === "text");
+  (firstInput ?? dismissButton).focus();
   return dialog;
 }
 

@@ -41,6 +41,7 @@ export class Feed {
   async loadOlder() {
     if (this.isLoading) return;
     this.isLoading = true;
+    const previousError = this.error;
     try {
       let added = 0;
       for (let requests = 0; this.next && added < pageSize && requests < requestsPerLoad; requests += 1) {
@@ -49,8 +50,8 @@ export class Feed {
       this.error = "";
     } catch (error) { this.error = errorText(error); }
     this.isLoading = false;
-    // After an error, the view's next regular load shows it. An immediate load would retry in a tight loop.
-    if (!this.error || this.next !== "head") this.log.onChange();
+    // Each load of the view retries a failed first page, so reporting the same error again would cause a tight loop.
+    if (!this.error || this.error !== previousError || this.next !== "head") this.log.onChange();
   }
 
   async loadPage() {

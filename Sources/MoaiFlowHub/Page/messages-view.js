@@ -1,4 +1,5 @@
 // The Messages view: the user's unread messages, and the conversations between agents.
+import {registerPerson} from "./account.js";
 import {agentChip, button, count, emptyState, muted, section, viewHeader} from "./components.js";
 import {h} from "./dom.js";
 import {block, time} from "./format.js";
@@ -46,18 +47,6 @@ function messageItem({from, to, body, sent_at: sentAt}, action) {
       block(body));
 }
 
-/**
- * Registers the user as a person, because only registered names can receive replies.
- * @param {Context} context
- * @param {string} name
- */
-async function register({swarm}, name) {
-  if (await swarm.agent(name)) return;
-  // The user sends no heartbeats, so votes stop counting on the user some minutes later.
-  await swarm.send(
-      "PUT", `/agents/${encodeURIComponent(name)}`, {capabilities: ["person"], heartbeat_interval_ms: 300_000});
-}
-
 /** @param {Context} context */
 function composer(context) {
   const to =
@@ -65,7 +54,7 @@ function composer(context) {
   const attributes = {required: true, placeholder: "Message", "aria-label": "Message", class: "grow"};
   const text = h("input", {...attributes, "data-focus": "message text"});
   const submit = context.action(async (author) => {
-    await register(context, author);
+    await registerPerson(context, author);
     const recipient = to.value.trim();
     const replyTo = recipient === to.dataset.sender ? to.dataset.replyTo : undefined;
     await context.swarm.post("/messages", {agent_id: author, to: recipient, body: text.value, reply_to: replyTo});

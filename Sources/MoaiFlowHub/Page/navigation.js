@@ -59,7 +59,10 @@ export function showNavigation(context) {
     const text = input.value.trim();
     if (!text) return;
     input.blur();
-    location.hash = /^#\d+$/.test(text) ? url("tasks", text.slice(1)) : url("search", text);
+    const target = /^#\d+$/.test(text) ? url("tasks", text.slice(1)) : url("search", text);
+    // Submitting the same text again repeats the search.
+    if (location.hash === target) dispatchEvent(new Event("hashchange"));
+    location.hash = target;
   });
   // The URL fragment names a view, so the link cannot jump to an anchor.
   document.querySelector(".skip")?.addEventListener("click", (event) => {

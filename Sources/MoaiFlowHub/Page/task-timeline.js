@@ -55,7 +55,7 @@ function describeEvent({state, agent_id: author, holder, attempt}, previous) {
   if (state === "completed") return [who, " completed the task"];
   if (state === "cancelled" && previous?.state !== state) return [who, " cancelled the task"];
   if (!previous) return null;
-  if (previous.state === state) return [who, " edited the task"];
+  if (previous.state === state) return [who, " updated the task"];
   if (previous.state === "dead" || previous.state === "cancelled") return [who, " retried the task"];
   if (previous.state === "leased" && state !== "dead") {
     return previous.holder === author ? [who, " released the task"] : [who, " unassigned ", agentLink(previous.holder)];

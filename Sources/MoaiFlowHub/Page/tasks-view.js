@@ -92,25 +92,32 @@ function stopReason(task) {
   return task.state === "blocked" && muted(describeBlockers(task, task.blockers ?? []));
 }
 
-/** @param {Task} task */
-function tags(task) {
+/**
+ * @param {Task} task
+ * @param {boolean} showsPlan
+ */
+function tags(task, showsPlan) {
   const agent = taskAgent(task);
   const isRetry = task.state === "leased" && task.attempt > 1;
   const attempt = isRetry && badge("neutral", `Attempt ${task.attempt} of ${task.max_attempts}`);
-  const plan = task.plan && h("span", {class: "tag"}, inline(task.plan, 24));
+  const plan = showsPlan && task.plan && h("span", {class: "tag"}, inline(task.plan, 24));
   return h("div", {class: "tags"}, priorityBadge(task.priority), attempt, plan, agent && agentChip(agent));
 }
 
-/** @param {Task} task */
-function taskRow(task) {
+/**
+ * @param {Task} task
+ * @param {boolean} showsPlan
+ */
+function taskRow(task, showsPlan) {
   return [
-    icon(task.state), grow(taskLink(task), stopReason(task)), tags(task), relativeTime(task.ended_at ?? task.created_at)
+    icon(task.state), grow(taskLink(task), stopReason(task)), tags(task, showsPlan),
+    relativeTime(task.ended_at ?? task.created_at)
   ];
 }
 
 /** @param {Task} task */
 function taskCard(task) {
-  return h("article", {class: "panel task-card"}, taskLink(task), stopReason(task), tags(task));
+  return h("article", {class: "panel task-card"}, taskLink(task), stopReason(task), tags(task, false));
 }
 
 /**
@@ -200,6 +207,8 @@ export const tasksView = {
     if (layout === "graph") return [top, graph(matching, context)];
     const groups = groupByState(matching, totals, query);
     if (layout === "board") return [top, board(groups, query)];
-    return [top, groups.map((group) => groupSection(group, rows(group.tasks.map(taskRow)), query))];
+    const showsPlan = new Set(matching.map((task) => task.plan)).size > 1;
+    const list = (/** @type {Group} */ group) => rows(group.tasks.map((task) => taskRow(task, showsPlan)));
+    return [top, groups.map((group) => groupSection(group, list(group), query))];
   },
 };

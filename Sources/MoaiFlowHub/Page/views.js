@@ -6,12 +6,13 @@ import {hubView} from "./hub-view.js";
 import {keyView} from "./key-view.js";
 import {messagesView} from "./messages-view.js";
 import {overviewView} from "./overview-view.js";
+import {proposalView} from "./proposal-view.js";
 import {questionView} from "./questions.js";
 import {searchView} from "./search-view.js";
 import {stateView} from "./state-view.js";
 import {taskView} from "./task-view.js";
 import {tasksView} from "./tasks-view.js";
-import {proposalView, votesView} from "./votes-view.js";
+import {votesView} from "./votes-view.js";
 
 /**
  * @param {{name: string, parts: string[]}} route

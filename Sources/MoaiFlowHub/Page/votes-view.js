@@ -1,19 +1,10 @@
-// The Votes view, and the view of one proposal.
-import {agentChip, badge, breadcrumb, button, emptyState, field, grow, muted, progressBar, rows, section, table, viewHeader} from "./components.js";
-import {h} from "./dom.js";
-import {block, capitalize, inline, plural, relativeTime} from "./format.js";
-import {agentLink, link, url} from "./links.js";
-import {clearFields} from "./preserve.js";
-import {decisionLabels, describeDecision, pendingWrites} from "./writes.js";
+// The Votes view: the newest proposals.
+import {agentChip, badge, emptyState, grow, muted, rows, viewHeader} from "./components.js";
+import {inline, plural, relativeTime} from "./format.js";
+import {link, url} from "./links.js";
+import {decisionLabels} from "./writes.js";
 
 const listLimit = 100;
-
-/** @type {Record<string, string>} */
-const fallbackLabels = {
-  lww: "last writer wins",
-  vector: "vector clocks",
-  crdt: "a CRDT merge"
-};
 
 /**
  * The proposal before the newest ones. The API lists the oldest first, so only the first load reads the whole list.
@@ -38,7 +29,7 @@ async function loadNewest(context) {
 }
 
 /** @param {Proposal} proposal */
-function decisionBadge({decision}) {
+export function decisionBadge({decision}) {
   if (!decision) return badge("info", "Open");
   const tone = decision === "approved" ? "good" : decision === "rejected" ? "danger" : "neutral";
   return badge(tone, decisionLabels[decision] ?? decision);
@@ -63,84 +54,5 @@ export const votesView = {
     });
     const empty = emptyState("votes", "No votes yet", "Proposals from agents appear here.");
     return [viewHeader("Votes"), items.length ? rows(items) : empty];
-  },
-};
-
-/** @param {Proposal} proposal */
-function tally(proposal) {
-  /** @type {[string, number, string][]} */
-  const inFavor = proposal.options?.map((option, index) => [option, proposal.option_votes[index], "info"]) ??
-      [["For", proposal.votes_for, "good"]];
-  /** @type {typeof inFavor} */
-  const lines =
-      [...inFavor, ["Against", proposal.votes_against, "danger"], ["Abstained", proposal.abstentions, "neutral"]];
-  const total = lines.reduce((sum, [, votes]) => sum + votes, proposal.missing);
-  const items = lines.map(([label, votes, tone], index) => {
-    const isWinner = index < inFavor.length && label === proposal.winner;
-    const name = h("p", {}, inline(label, Infinity), " ", isWinner && badge("good", "Winner"));
-    return [grow(name, progressBar([[isWinner ? "good" : tone, votes]], total)), h("strong", {}, votes)];
-  });
-  return rows(items);
-}
-
-/**
- * @param {Proposal} proposal
- * @param {Context} context
- */
-function ballot(proposal, context) {
-  if (proposal.algorithm === "byzantine") {
-    const command = `moai-flow vote ${proposal.id} for --key FILE --agent ${context.userName()}`;
-    return [muted("Votes on this proposal must be signed. Run:"), h("pre", {class: "code"}, command)];
-  }
-  const reason = h("input", {"data-focus": `reason ${proposal.id}`});
-  /** @type {(label: string, vote: string, option?: string) => HTMLElement} */
-  const choice = (label, vote, option) => {
-    const cast = context.action(async (author) => {
-      const body = {agent_id: author, vote, option, reason: reason.value.trim() || undefined};
-      await context.swarm.post(`/proposals/${proposal.id}/votes`, body);
-      clearFields(reason);
-    });
-    return button(label, cast, {class: vote === "for" && "primary"});
-  };
-  const inFavor = proposal.options?.map((option) => choice(option, "for", option)) ?? choice("Vote for", "for");
-  const buttons =
-      h("div", {class: "toolbar"}, inFavor, choice("Vote against", "against"), choice("Abstain", "abstain"));
-  return [field("Reason", reason, "Optional"), buttons];
-}
-
-/** @param {Proposal} proposal */
-function voterTable({electorate, votes}) {
-  const byVoter = new Map(votes.map((vote) => [vote.agent_id, vote]));
-  const voters = new Set([...electorate, ...votes].map((voter) => voter.agent_id));
-  const cells = [...voters].map((name) => {
-    const vote = byVoter.get(name);
-    const choice = vote ? inline(vote.option ?? capitalize(vote.vote)) : h("span", {class: "muted"}, "Not voted");
-    return [agentChip(name), choice, vote?.reason && inline(vote.reason, Infinity)];
-  });
-  return table(["Voter", "Vote", "Reason"], cells);
-}
-
-/** @type {View} */
-export const proposalView = {
-  title: "Vote",
-  load: ({swarm, parts}) => swarm.get(`/proposals/${encodeURIComponent(parts[0])}`),
-  /** @param {Proposal} proposal */
-  draw(proposal, context) {
-    const isVoter = proposal.electorate.some((voter) => voter.agent_id === context.userName());
-    const canVote = isVoter && !proposal.decision && context.canWrite;
-    const strategy = fallbackLabels[proposal.fallback];
-    const fallback =
-        strategy && `. If the vote times out, the proposed values are resolved by ${strategy} and written.`;
-    const status = muted(describeDecision(proposal) ?? ["Closes ", relativeTime(proposal.deadline), fallback]);
-    const writes = proposal.on_approval?.length > 0 &&
-        [muted("An approval makes these writes:"), pendingWrites(proposal.on_approval)];
-    const body = [block(proposal.body), writes, status, canVote && ballot(proposal, context)];
-    return [
-      breadcrumb(url("votes"), "Votes", "Proposal"),
-      viewHeader(["Proposal by ", agentLink(proposal.agent_id)], decisionBadge(proposal)),
-      h("div", {class: canVote ? "panel card highlighted" : "panel card"}, body),
-      section("Results", tally(proposal)),
-      section("Voters", voterTable(proposal)),
-    ];
   },
 };

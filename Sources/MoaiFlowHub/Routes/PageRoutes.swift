@@ -57,6 +57,7 @@ enum PageFile {
     "overview-view.js": Content(PackageResources.overview_view_js, script),
     "pan-zoom.js": Content(PackageResources.pan_zoom_js, script),
     "preserve.js": Content(PackageResources.preserve_js, script),
+    "proposal-view.js": Content(PackageResources.proposal_view_js, script),
     "questions.js": Content(PackageResources.questions_js, script),
     "records.js": Content(PackageResources.records_js, script),
     "renderer.js": Content(PackageResources.renderer_js, script),
