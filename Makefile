@@ -99,7 +99,7 @@ page: ## test the hub's page in a browser, and put pictures of its views into .b
 	@Tools/page-lint
 	@Tools/build --product moai-flow
 	@mkdir -p .build/page
-	@PAGE_PICTURES=.build/page $(PYTHON_TESTS) Tests/Clients/test_page.py
+	@PAGE_PICTURES=.build/page $(PYTHON_TESTS) Tests/Clients/test_page*.py
 	@echo ".build/page"
 
 .PHONY: lint-python

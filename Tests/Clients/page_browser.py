@@ -1,9 +1,12 @@
-"""A real browser at the page of a real hub: what its tests share."""
+"""The base class of the dashboard tests, which drive a real browser against a real hub."""
 
+import json
 import shutil
 import unittest
+import urllib.request
+from typing import Any
 
-from real_hub import RealHub
+from real_hub import RealHub, eventually
 
 try:
     from selenium import webdriver
@@ -13,9 +16,23 @@ try:
     from selenium.webdriver.common.keys import Keys
     from selenium.webdriver.support.ui import WebDriverWait
 except ImportError:
-    webdriver = By = Keys = None
+    webdriver = ActionChains = By = Keys = None
 
 BROWSER, DRIVER = shutil.which("chromium"), shutil.which("chromedriver")
+
+# Titles and single-line fields do not accept control characters.
+HOSTILE_LINE = "<img src=x onerror=hacked=1><script>hacked=1</script>\u202e\"'`javascript:hacked=1"
+HOSTILE = HOSTILE_LINE + "\x1b[31m"
+
+# Lets the next POST reach the hub, and drops its response.
+LOSE_ANSWER = """
+    const real = fetch;
+    window.fetch = async (path, options) => {
+      const answer = await real(path, options);
+      if (options.method !== "POST") return answer;
+      window.fetch = real;
+      throw new TypeError("the answer is lost");
+    };"""
 
 
 @unittest.skipUnless(webdriver and BROWSER and DRIVER, "SKIPPED: there is no chromium with its chromedriver")
@@ -39,18 +56,34 @@ class PageTestCase(unittest.TestCase):
         self.ann, self.ben = self.swarm.join("ann"), self.swarm.join("ben")
         for agent in [self.ann, self.ben]:
             agent.register()
-        # The page of the test before still asks its hub, which has ended.
+        # The previous test's tab is still polling its hub, which has stopped.
         self.browser.get("about:blank")
         self.browser.get_log("browser")
 
-    # What a person does
+    def post(self, path: str, body: dict[str, Any]) -> Any:
+        """Calls a route of the default swarm directly."""
+        request = urllib.request.Request(
+            f"http://127.0.0.1:{self.hub.port}/v1/swarms/default{path}", json.dumps(body).encode(),
+            {"Content-Type": "application/json"})
+        with urllib.request.urlopen(request) as response:
+            return json.load(response)
 
-    def open(self, view: str = "now", name: str | None = "kim") -> None:
-        self.browser.get(self.url)
-        if name:
-            self.browser.execute_script("localStorage.setItem('moai-name', arguments[0])", name)
+    def open(self, view: str = "overview", name: str | None = "kim") -> None:
+        """Loads the dashboard from scratch."""
+        self.browser.get("about:blank")
+        source = f"localStorage.setItem('moai-name', {json.dumps(name)})" if name else ""
+        script = self.browser.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": source})
         self.browser.get(f"{self.url}#/{view}")
-        self.browser.refresh()
+        self.browser.execute_cdp_cmd("Page.removeScriptToEvaluateOnNewDocument", script)
+
+    def go(self, view: str) -> None:
+        """Switches views without a reload."""
+        self.browser.execute_script("location.hash = arguments[0]", f"#/{view}")
+
+    def texts(self, selector: str) -> list[str]:
+        """The text of each matching element, with whitespace collapsed."""
+        script = "return [...document.querySelectorAll(arguments[0])].map((one) => one.innerText ?? one.textContent)"
+        return [" ".join(text.split()) for text in self.browser.execute_script(script, selector)]
 
     @property
     def text(self) -> str:
@@ -64,12 +97,12 @@ class PageTestCase(unittest.TestCase):
 
     def press(self, words: str) -> None:
         path = (
-            f"//*[self::button or self::summary][normalize-space()={words!r}] | "
+            f"//*[self::button or self::summary][not(@disabled)][normalize-space()={words!r}] | "
             f"//a[contains(normalize-space(), {words!r})]"
         )
 
         def click(browser: object) -> bool:
-            # What is drawn anew meanwhile is looked for again.
+            # Finds and clicks in one script, because a redraw may replace the element.
             return self.browser.execute_script(
                 "const found = document.evaluate(arguments[0], document, null, 9).singleNodeValue;"
                 "if (!found) return false; found.focus(); found.click?.() ??"
@@ -81,10 +114,30 @@ class PageTestCase(unittest.TestCase):
         WebDriverWait(self.browser, 15, poll_frequency=0.05).until(click, f"there is no {words!r} to press")
 
     def field(self, selector: str) -> object:
-        """A field that somebody is in: the view is not drawn anew under it."""
+        """Focuses a field, which keeps a redraw from replacing it."""
         script = "const field = document.querySelector(arguments[0]); field?.focus(); return field;"
         wait = WebDriverWait(self.browser, 15, poll_frequency=0.05)
         return wait.until(lambda browser: browser.execute_script(script, selector), f"there is no {selector}")
+
+    def enter(self, selector: str, text: str) -> Any:
+        """Replaces the value of a field or a select. Unlike typing, it works for any character."""
+        field = self.field(selector)
+        self.browser.execute_script("""
+            const [field, text] = arguments;
+            field.value = text;
+            for (const type of ["input", "change"]) field.dispatchEvent(new Event(type, {bubbles: true}));""",
+            field, text)
+        return field
+
+    def dialogCloses(self) -> None:
+        eventually(lambda: not self.texts("dialog"), 15)
+
+    def assertNoInjection(self) -> None:
+        """Checks that hostile text has stayed text."""
+        self.assertIsNone(self.browser.execute_script("return window.hacked ?? null"))
+        self.assertEqual(self.texts("body :is(img, script, iframe, b, i, [onerror], [onload])"), [])
+        self.assertEqual(self.texts("a:not([href^='#'], [href^='http://'], [href^='https://'])"), [])
+        self.assertNotIn("\u202e", self.text + self.browser.title)
 
     def types(self, *keys: str) -> None:
         """Into whatever has the focus."""

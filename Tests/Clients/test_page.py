@@ -1,8 +1,8 @@
-"""The hub's page in a real browser: what a person sees, and does.
+"""Tests the dashboard in a real browser. The test_page_*.py files have more tests.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=clients/python python3 -m unittest Tests/Clients/test_page.py
+    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=clients/python python3 -m unittest Tests/Clients/test_page*.py
 
-PAGE_PICTURES names a folder for pictures of every view.
+Set PAGE_PICTURES to a folder to get a screenshot of every view.
 """
 
 import concurrent.futures
@@ -15,12 +15,10 @@ import urllib.request
 
 from moaiflow import HubError
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
-from page_browser import By, Keys, PageTestCase
+from page_browser import HOSTILE, HOSTILE_LINE, By, Keys, PageTestCase
 from real_hub import RealHub, eventually
-from test_page_at_work import WorkOnPageTests  # noqa: F401, runs with these
 
-VIEWS = ["now", "tasks", "tasks/picture", "state", "conflicts", "mail", "votes", "swarm"]
-HOSTILE = "<img src=x onerror=hacked=1><script>hacked=1</script>\u202e\x1b[31m\"'`javascript:hacked=1"
+VIEWS = ["overview", "tasks", "tasks/board", "tasks/graph", "history", "state", "conflicts", "messages", "votes", "hub"]
 
 
 class PageTests(PageTestCase):
@@ -29,27 +27,27 @@ class PageTests(PageTestCase):
     def test_an_agent_waits_for_what_a_person_answers(self) -> None:
         """§9.11 the question is the first thing on the page, and one click answers it"""
         self.open()
-        self.sees("Nothing is asked of you")
+        self.sees("Nothing needs your attention")
         with concurrent.futures.ThreadPoolExecutor() as pool:
             waiting = pool.submit(self.ann.ask_person, "Delete the logs?", choices=["yes", "no"], wait_ms=60_000)
             self.sees("Delete the logs?")
             self.press("yes")
             answer = waiting.result()
         self.assertEqual((answer["answer"], answer["answered_by"]), ("yes", "kim"))
-        self.sees("Nothing is asked of you")
+        self.sees("Nothing needs your attention")
         # Before a deed the page looks whether an agent has the name, and a browser notes each 404.
         self.nothingWentWrong("agents/kim - Failed to load")
 
     def test_every_view_shows_a_change_while_it_is_looked_at(self) -> None:
         """Live, by the hub's own stream"""
         self.open("tasks")
-        self.sees("There are no tasks yet")
+        self.sees("No tasks yet")
         task = self.ann.add_task("write the parser")
         self.sees("write the parser")
         lease = self.ben.take(task["id"])
-        self.sees("In progress · 1")
+        self.sees("In progress\n1")
         self.press("write the parser")
-        self.sees("held by")
+        self.sees("Claimed by")
         self.ben.complete(lease.token, "a parser")
         self.sees("a parser")
         self.open("state")
@@ -57,12 +55,12 @@ class PageTests(PageTestCase):
         self.sees("plan/a")
         self.press("plan/a")
         self.ben.state.put("plan/a", "step", 2)
-        self.sees("1 of ann (overwritten)")
-        self.open("mail")
+        self.sees("1 by ann (overwritten)")
+        self.open("messages")
         self.ann.send("ben", "are you there?")
         self.sees("are you there?")
-        self.open("now")
-        self.sees("ben finished write the parser: a parser")
+        self.open("overview")
+        self.sees("ben completed #1 write the parser: a parser")
         self.nothingWentWrong()
 
     def test_a_person_votes_adds_a_task_and_takes_a_write_back(self) -> None:
@@ -71,37 +69,37 @@ class PageTests(PageTestCase):
         proposal = self.ann.propose("release it", electorate=["kim"])
         self.open()
         self.press("release it")
-        self.press("for")
+        self.press("Vote for")
         eventually(lambda: self.swarm.proposal(proposal["id"])["decision"] == "approved")
         self.open("tasks")
-        self.sees("What waits for what")
+        self.sees("All priorities")
         self.field("[data-focus='new task']").send_keys("tidy up", Keys.ENTER)
         eventually(lambda: [task["agent_id"] for task in self.swarm.tasks()] == ["kim"])
         self.ann.state.set("colour", "red")
         self.ben.state.set("colour", "blue")
         self.open("state/key/colour")
-        self.press("Take back …")
-        self.sees("blue")
-        self.press("Take it back")
+        self.press("Revert…")
+        self.sees('"blue" → "red"')
+        self.press("Revert")
         eventually(lambda: self.swarm.state.read("colour").value == "red")
-        self.sees(f"register, revision {self.swarm.state.read('colour').revision}")
-        self.press("Write another value")
+        self.sees(f"Register, revision {self.swarm.state.read('colour').revision}")
+        self.press("Edit value")
         field = self.field("textarea")
         field.clear()
         field.send_keys('"green"')
-        self.press("Write")
+        self.press("Save")
         eventually(lambda: self.swarm.state.read("colour").value == "green")
         self.ann.lock("src/parser.py", purpose="the grammar")
         self.open()
-        self.sees("ann for the grammar")
-        self.press("Free it")
+        self.sees("the grammar")
+        self.press("Release")
         eventually(lambda: not list(self.swarm.reservations()))
         self.ann.lock(names=["edit:0123abcd:src/lexer.py"], purpose="an edit")
         self.open()
         self.sees("ann reserved src/lexer.py")
 
     def test_three_questions_take_two_clicks_at_most(self) -> None:
-        """Who is stuck, who wrote this value, what would be taken back; README.md shows the first view of it"""
+        """Who is stuck, who wrote this value, what would be taken back"""
         cat = self.swarm.join("cat")
         cat.register()
         titles = {
@@ -119,22 +117,20 @@ class PageTests(PageTestCase):
         cat.lock("docs/*.md", purpose="typos", lease_ms=600_000)
         self.ann.send("ben", "The grammar is done.")
         self.ben.ask_person("May I drop support for octal numbers?", choices=["yes", "no"], default="no")
-        self.browser.set_window_size(960, 760)
-        self.addCleanup(self.browser.set_window_size, 1200, 900)
         self.open()
-        self.sees("Write the docs is dead: the examples do not compile")
+        self.sees("Write the docs\n\nFailed: the examples do not compile")
         if folder := os.environ.get("PAGE_PICTURES"):
-            self.browser.save_screenshot(str(pathlib.Path(folder) / "readme.png"))
-        self.sees("1 task waits for it")
+            self.browser.save_screenshot(str(pathlib.Path(folder) / "overview-with-work.png"))
+        self.sees("1 task waiting for it")
         self.press("limits")
-        self.sees("30 of ann (overwritten)")
-        self.press("Take back …")
-        self.sees("Taking back revision")
+        self.sees("30 by ann (overwritten)")
+        self.press("Revert…")
+        self.sees("timeout: 60 → 30")
         self.open()
         self.press("ben")
         self.sees("ben wrote limits: timeout = 60")
-        self.press("Take back …")
-        self.sees("Taking back revision")
+        self.press("Revert…")
+        self.sees("Reverting changes 1 key")
 
     @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")
     def test_the_places_of_several_hubs(self) -> None:
@@ -148,8 +144,8 @@ class PageTests(PageTestCase):
         self.addCleanup(hubs[1].client.close)
         hubs[1].client.swarm().join("ann").register()
         self.url = f"http://127.0.0.1:{hubs[0].port}/"
-        self.open("swarm")
-        self.sees(f"{hubs[0].port} (this one)")
+        self.open("hub")
+        self.sees(f"{hubs[0].port} (this hub)")
         self.sees(f":{hubs[1].port}")
         self.sees("relaxed: server-0 does not flush writes to disk before acknowledging them")
         if folder := os.environ.get("PAGE_PICTURES"):
@@ -167,12 +163,9 @@ class PageTests(PageTestCase):
         for view in [*VIEWS, f"tasks/{first}", "state/key/k%2F%3Cscript%3Ehacked%3D1%3C%2Fscript%3E", "search/hacked"]:
             with self.subTest(view):
                 self.open(view)
-                eventually(lambda: "One moment" not in self.text)
-                self.sees("" if view in ("conflicts", "swarm") else "<img src=x")
-                self.assertIsNone(self.browser.execute_script("return window.hacked ?? null"))
-                made = self.browser.find_elements(By.CSS_SELECTOR, "main img, main script, main b, main i")
-                self.assertEqual(made, [])
-                self.assertNotIn("\u202e", self.text)
+                eventually(lambda: "Loading…" not in self.text)
+                self.sees("" if view in ("conflicts", "hub") else "<img src=x")
+                self.assertNoInjection()
         self.nothingWentWrong()
 
     def test_every_name_leads_to_its_agent(self) -> None:
@@ -181,18 +174,19 @@ class PageTests(PageTestCase):
         self.ann.state.set("colour", "red")
         proposal = self.ann.propose("release it")["id"]
         self.ann.send("ben", "are you there?")
+        self.ben.lock("src/parser.py")
         with self.assertRaises(HubError):
-            self.ann.send("nobody", "are you there?")
+            self.ann.lock("src/parser.py")
         for number in range(40):
             self.swarm.join(f"bot-{number}").register()
         find = "return document.querySelector('main a[href=\"#/agents/ann\"]')?.textContent"
-        for view in [f"tasks/{task}", "state", "state/key/colour", "conflicts", "mail", f"votes/{proposal}", "swarm"]:
+        for view in [f"tasks/{task}", "state", "state/key/colour", "conflicts", "messages", f"votes/{proposal}", "hub"]:
             with self.subTest(view):
                 self.open(view)
                 eventually(lambda: "ann" in (self.browser.execute_script(find) or ""))
         hidden = self.browser.execute_script("""
-            document.querySelector("svg").scrollIntoView({block: "center"});
-            return [...document.querySelectorAll("svg text")].filter((name) => {
+            document.querySelector(".topology svg").scrollIntoView({block: "center"});
+            return [...document.querySelectorAll(".topology text")].filter((name) => {
               const {x, y, width, height} = name.getBoundingClientRect();
               return document.elementFromPoint(x + width / 2, y + height / 2) !== name;
             }).map((name) => name.textContent);""")
@@ -205,13 +199,73 @@ class PageTests(PageTestCase):
         self.swarm.hub._call("POST", "/v1/swarms/default/rewind", {"revision": revision}, key=None, has="changes")
         self.open("state/key/colour")
         self.press("operator")
-        self.sees("What it did lately")
-        self.sees("It is not registered")
+        self.sees("Activity")
+        self.sees("Not registered")
+
+    def test_links_from_earlier_releases_still_work(self) -> None:
+        self.ann.add_task("write the parser")
+        self.open()
+        for link, heading in [("mail", "Messages"), ("now", "Overview"), ("swarm", "Hub"), ("constructor", "Overview")]:
+            self.go(link)
+            eventually(lambda heading=heading: self.texts("h1") == [heading])
+        self.go("tasks/picture")
+        self.sees("Fit to view")
+
+    def test_keyboard_shortcuts(self) -> None:
+        self.ann.add_plan([{"payload": "first"}, {"payload": "second"}])
+        self.open()
+        self.sees("Agents")
+        self.types("gt")
+        self.sees("All priorities")
+        self.types("jjjk", Keys.ENTER)
+        eventually(lambda: self.texts("h1") == ["first"])
+        self.types("e")
+        self.sees("Edit task #1")
+        self.types(Keys.ESCAPE)
+        self.dialogCloses()
+        self.types("/", "#2", Keys.ENTER)
+        eventually(lambda: self.texts("h1") == ["second"])
+        self.types("?")
+        self.sees("Enable single-key shortcuts")
+        self.field("dialog [type=checkbox]").click()
+        self.press("Close")
+        self.dialogCloses()
+        self.types("c")
+        self.assertEqual(self.texts("dialog"), [])
+
+    def test_a_vote_with_options_shows_the_winner_and_the_reasons(self) -> None:
+        option = "<img src=x onerror=hacked=1>"
+        body = {"agent_id": "ann", "body": "Which database?", "options": ["SQLite", option]}
+        proposal = self.post("/proposals", {**body, "late_voters": True})["id"]
+        ballot = {"agent_id": "ben", "vote": "for", "option": option, "reason": "It is fast."}
+        self.post(f"/proposals/{proposal}/votes", ballot)
+        self.open(f"votes/{proposal}")
+        self.sees("It is fast.")
+        self.enter("main input", HOSTILE_LINE)
+        self.press(option)
+        self.sees(f"{option} Winner")
+        self.sees("<script>hacked=1</script>")
+        self.assertNoInjection()
+        self.go("votes")
+        self.sees(f"Winner: {option}")
+        self.go("history")
+        self.sees(f"kim voted for “{option}”")
+        self.assertNoInjection()
+
+    def test_offline_agents_come_last_and_can_be_removed(self) -> None:
+        self.swarm.join("abe").register(heartbeat_interval_ms=100)
+        self.ben.take(self.ann.add_task("write the parser")["id"])
+        self.open()
+        self.sees("Offline")
+        self.assertEqual(self.texts(".agent-card h3"), ["ben", "ann", "abe"])
+        self.press("Remove")
+        eventually(lambda: self.texts(".agent-card h3") == ["ben", "ann"])
+        self.assertIsNone(self.swarm.agent("abe"))
 
     def test_a_swarm_that_is_not_there(self) -> None:
         """No view takes it for an empty one"""
         main = "return document.getElementById('main')?.textContent ?? ''"
-        for view in ["now", "state/key/colour", "agents/ann"]:
+        for view in ["overview", "state/key/colour", "agents/ann"]:
             with self.subTest(view):
                 self.browser.get("about:blank")
                 self.browser.get(f"{self.url}?swarm=typo#/{view}")
@@ -225,18 +279,18 @@ class PageTests(PageTestCase):
                 self.open(view)
                 self.sees("n/299")
                 self.assertNotIn("n/300", self.text)
-                self.press("More")
+                self.press("Next page")
                 self.sees("n/400")
 
-    def test_whom_the_first_view_leaves_out(self) -> None:
-        """None of those that are gone, and it says no more of the others than it knows"""
+    def test_the_overview_keeps_working_agents_when_it_omits_some(self) -> None:
         for agent in [self.ann, self.ben, *(self.swarm.join(f"bot-{number}") for number in range(120))]:
             agent.register(heartbeat_interval_ms=600_000)
-        self.swarm.join("zoe").register(heartbeat_interval_ms=100)
-        eventually(lambda: self.swarm.agent("zoe")["health"] == "failed")
+        zoe = self.swarm.join("zoe")
+        zoe.register()
+        zoe.take(zoe.add_task("write the parser")["id"])
         self.open()
         self.sees("and 3 more\n")
-        self.assertIn("zoe", self.browser.find_element(By.CSS_SELECTOR, "main article").text)
+        self.assertEqual(self.texts(".agent-card h3")[0], "zoe")
 
     def test_what_stands_behind_a_thousand_tasks(self) -> None:
         """What waits for a task, and who is at one"""
@@ -245,8 +299,8 @@ class PageTests(PageTestCase):
         second = self.ann.add_task("write the parser")["id"]
         self.ann.add_task("release it", depends_on=[second])
         self.open(f"tasks/{second}")
-        self.sees("release it (waiting)")
-        self.sees("There may be more")
+        self.sees("release it\nWaiting")
+        self.sees("More tasks may depend on this one")
         self.ann.complete(self.ann.take(first).token)
         while self.ann.claim(100, lease_ms=600_000):
             pass
@@ -255,7 +309,7 @@ class PageTests(PageTestCase):
         self.sees("write the tests")
         self.open()
         self.sees("Agents")
-        self.assertNotIn("has no task", self.text)
+        self.assertNotIn("No task", self.text)
 
     def test_the_newest_of_many_votes(self) -> None:
         """More than one list of the hub has, whose oldest come first"""
@@ -272,8 +326,8 @@ class PageTests(PageTestCase):
         """All that agents write counts, and none of their waits"""
         self.ann.state.set("colour", "red")
         self.ann.receive(wait_ms=1_500)
-        self.open("swarm")
-        self.sees("half of the writes took\tat most ")
+        self.open("hub")
+        self.sees("Median write\n≤ ")
         self.assertNotIn("10000 ms", self.text)
 
     def test_a_narrow_screen_a_dark_one_and_a_keyboard(self) -> None:
@@ -282,16 +336,15 @@ class PageTests(PageTestCase):
         self.ann.state.set("k" * 200, "v" * 500)
         self.ann.ask_person("why?" * 50, choices=["because", "of this"])
         pictures = os.environ.get("PAGE_PICTURES")
-        self.addCleanup(self.browser.set_window_size, 1200, 900)
-        for width, scheme in [(1200, "light"), (390, "dark"), (390, "light")]:
-            screen = {"width": width, "height": 844, "deviceScaleFactor": 1, "mobile": False}
-            self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", screen)
-            self.browser.execute_cdp_cmd(
-                "Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
-            for view in [*VIEWS, f"tasks/{task}", "state/key/" + "k" * 200]:
+        for view in [*VIEWS, f"tasks/{task}", "state/key/" + "k" * 200]:
+            self.open(view)
+            eventually(lambda: "Loading…" not in self.text)
+            for width, scheme in [(1200, "light"), (390, "dark"), (390, "light")]:
+                screen = {"width": width, "height": 844, "deviceScaleFactor": 1, "mobile": False}
+                self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", screen)
+                self.browser.execute_cdp_cmd(
+                    "Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
                 with self.subTest(view, width=width, scheme=scheme):
-                    self.open(view)
-                    eventually(lambda: "One moment" not in self.text)
                     wide = self.browser.execute_script("return document.documentElement.scrollWidth")
                     self.assertLessEqual(wide, width)
                     self.assertEqual(self.faint(), [])
@@ -301,15 +354,16 @@ class PageTests(PageTestCase):
         self.browser.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
         self.open()
         self.sees("Agents")
+        self.field(".skip")
         for _ in range(12):
             self.types(Keys.TAB)
             if self.browser.execute_script("return document.activeElement.textContent") == "Tasks":
                 break
         self.types(Keys.ENTER)
-        self.sees("What waits for what")
+        self.sees("All priorities")
 
     def test_columns_have_room(self) -> None:
-        """All states of tasks stand side by side, and short texts are not broken for long ones"""
+        """The columns of the board are side by side, and short texts are not broken for long ones"""
         ready, held, done, dead = [self.ann.add_task(name, max_attempts=1)["id"] for name in ["a", "b", "c", "d"]]
         self.ann.add_task("e", depends_on=[ready])
         self.ann.add_task("f", depends_on=[dead])
@@ -319,19 +373,19 @@ class PageTests(PageTestCase):
         self.ann.state.set("k" * 200, "v" * 500)
         self.browser.set_window_size(1280, 900)
         self.addCleanup(self.browser.set_window_size, 1200, 900)
-        self.open("tasks")
-        self.sees("Done · 1")
+        self.open("tasks/board")
+        self.sees("Done\n1")
         # In one script each, since the view is drawn anew meanwhile.
         tops = self.browser.execute_script("""
-            return [...document.querySelectorAll(".board h2")].map((head) => head.getBoundingClientRect().top);""")
-        self.assertEqual([len(tops), len(set(tops))], [6, 1])
+            const heads = document.querySelectorAll(".board section:first-child h2");
+            return [...heads].map((head) => head.getBoundingClientRect().top);""")
+        self.assertEqual([len(tops), len(set(tops))], [5, 1])
         self.open("state")
-        self.sees("register")
-        self.assertRegex(self.text, r"\tregister\tann\t")
+        self.sees("Register")
         heights = self.browser.execute_script("""
-            const last = document.querySelectorAll("tr:last-child td:nth-child(n + 4) > *");
+            const last = document.querySelectorAll("tr:last-child td:nth-child(n + 3) > div");
             return [...last].map((part) => part.offsetHeight);""")
-        self.assertEqual([height < 30 for height in heights], [True, True])
+        self.assertEqual([height < 30 for height in heights], [True, True, True])
 
     def faint(self) -> list[str]:
         """Texts that stand out less than 4.5 to 1, as WCAG AA wants."""
@@ -366,43 +420,21 @@ class PageTests(PageTestCase):
         self.browser.execute_cdp_cmd("Network.setBlockedURLs", {"urls": ["*/log?*"]})
         self.open()
         self.sees("ben")
-        self.sees("One moment")
+        self.sees("Loading…")
         self.browser.execute_cdp_cmd("Network.setBlockedURLs", {"urls": []})
-        self.sees("ann told ben: are you there?")
-        self.assertNotIn("One moment", self.text)
-
-    def test_a_log_that_the_hub_has_to_replay(self) -> None:
-        """Only who wants to see what is older than the newest checkpoint waits for it"""
-        self.ann.send("ben", "are you there?")
-        source = """
-            const real = fetch;
-            window.fetch = async (path, options) => {
-              const answer = await real(path, options);
-              if (path !== "/v1/swarms/default") return answer;
-              const status = await answer.json();
-              return Response.json({...status, horizon: -1_000_000, checkpoint: status.revision});
-            };"""
-        long = self.browser.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": source})
-        self.addCleanup(self.browser.execute_cdp_cmd, "Page.removeScriptToEvaluateOnNewDocument", long)
-        self.open("mail")
-        self.sees("Look further back")
-        self.ben.send("ann", "here I am")
-        self.sees("here I am")
-        self.assertNotIn("are you there?", self.text)
-        self.press("Look further back")
-        self.sees("are you there?")
-        self.assertNotIn("Look further back", self.text)
+        self.sees("ann messaged ben: are you there?")
+        self.assertNotIn("Loading…", self.text)
 
     def test_a_hub_that_is_killed_and_comes_back(self) -> None:
         """The page says so, and goes on by itself"""
         self.open()
         self.sees("Agents")
         self.hub.kill()
-        self.sees("The hub does not answer")
+        self.sees("The hub is not responding")
         self.hub.start()
         self.ann.add_task("after the pause")
         self.sees("after the pause", 30)
-        self.assertNotIn("The hub does not answer", self.text)
+        self.assertNotIn("The hub is not responding", self.text)
 
     def test_a_hub_that_does_not_answer_at_first(self) -> None:
         """The page begins when it does"""
@@ -416,28 +448,28 @@ class PageTests(PageTestCase):
         away = self.browser.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": source})
         self.addCleanup(self.browser.execute_cdp_cmd, "Page.removeScriptToEvaluateOnNewDocument", away)
         self.open()
-        self.sees("Nothing is asked of you")
-        self.assertNotIn("The hub does not answer", self.text)
+        self.sees("Nothing needs your attention")
+        self.assertNotIn("The hub is not responding", self.text)
 
     def test_a_view_to_which_no_answer_comes(self) -> None:
         """The page says so, and other views are there at once"""
         self.open("state")
-        self.sees("There are no such values")
+        self.sees("No keys found")
         self.browser.execute_script("""
             const [real, never] = [fetch, new Promise(() => {})];
             window.fetch = (path, options) => path.includes("/tasks?") ? never : real(path, options);""")
         self.press("Tasks")
-        self.sees("The hub has not answered for 10 s", 30)
+        self.sees("The hub has not responded for 10 s", 30)
         self.press("Votes")
-        self.sees("Nothing was put to the vote")
-        self.assertNotIn("The hub has not answered", self.text)
+        self.sees("No votes yet")
+        self.assertNotIn("The hub has not responded", self.text)
 
     def test_a_swarm_that_is_made_anew(self) -> None:
         """What the page knew of the old one is no place in the new one's log"""
         hub = self.swarm.hub
         for body in ["one", "two", "three"]:
             self.ann.send("ben", body)
-        self.open("mail")
+        self.open("messages")
         self.sees("three")
         hub.delete_swarm("default")
         hub.create_swarm("default")
@@ -446,7 +478,7 @@ class PageTests(PageTestCase):
         self.ann.send("ben", "is this the new one?")
         self.sees("is this the new one?")
         self.assertNotIn("three", self.text)
-        self.assertFalse(self.browser.find_element(By.ID, "trouble").is_displayed())
+        self.assertFalse(self.browser.find_element(By.ID, "banner").is_displayed())
 
     def test_a_tab_that_nobody_sees(self) -> None:
         """It leaves its connection to others, and shows all when it is seen again"""
@@ -465,7 +497,7 @@ class PageTests(PageTestCase):
         ann.send("ann", "do not forget")
         self.browser.close()
         self.browser.switch_to.window(seen)
-        self.sees("ann told ann: do not forget")
+        self.sees("ann messaged ann: do not forget")
 
     def test_signing_in_and_a_token_that_is_revoked(self) -> None:
         """The token is in no script's reach, no other page acts by it, and it ends at once"""
@@ -482,9 +514,8 @@ class PageTests(PageTestCase):
         self.sees("observer")
         self.assertEqual(self.browser.execute_script("return document.cookie"), "")
         self.browser.get(self.url + "#/tasks")
-        self.sees("There are no tasks yet")
-        forms = self.browser.find_elements(By.TAG_NAME, "form")
-        self.assertEqual(forms[1:], [], "who only reads is offered nothing but the search")
+        self.sees("No tasks yet")
+        self.assertEqual(self.texts("main form, main .primary"), [], "an observer is offered no writes")
         cookie = self.browser.get_cookie("moai_session")
         self.assertTrue(cookie["httpOnly"] and cookie["sameSite"] == "Strict")
         # Another page can send the cookie and no more.
@@ -497,17 +528,17 @@ class PageTests(PageTestCase):
         self.sees("Sign in", 20)
         again = admin._call("POST", "/v1/tokens", {"role": "observer"}, key=None, has="token")
         self.field("[name=token]").send_keys(again["token"], Keys.ENTER)
-        self.sees("There are no tasks yet")
+        self.sees("No tasks yet")
 
     def test_signing_out_and_a_token_that_is_revoked_while_one_types(self) -> None:
-        """Who is still signed in is told so; who is not is offered nothing else"""
+        """Who is still signed in is messaged so; who is not is offered nothing else"""
         admin = self.hub.admin()
         self.addCleanup(admin.close)
         made = admin._call("POST", "/v1/tokens", {"role": "agent", "agent": "kim"}, key=None, has="token")
         self.open("tasks", name=None)
         self.sees("Sign in")
         self.field("[name=token]").send_keys(made["token"], Keys.ENTER)
-        self.sees("There are no tasks yet")
+        self.sees("No tasks yet")
         self.browser.execute_script("""
             const real = fetch;
             window.fetch = async (path, options) => {
@@ -516,13 +547,13 @@ class PageTests(PageTestCase):
               throw new TypeError("the hub is away");
             };""")
         self.press("Sign out")
-        self.sees("No answer came")
+        self.sees("You are still signed in")
         self.field("[data-focus='new task']").send_keys("tidy up")
         admin.swarm().join("ann").state.set("colour", "red")
-        self.sees("Paused while you are at it")
+        self.sees("Live updates paused")
         admin._call("DELETE", "/v1/tokens", query={"id": made["id"]}, has="revoked")
         self.sees("moai-flow token create", 20)
-        self.assertNotIn("Paused", self.text)
+        self.assertNotIn("Live updates paused", self.text)
 
     def test_what_only_an_admin_may_read(self) -> None:
         """An agent's token gets no log: nothing says that there was no mail and no conflict"""
@@ -533,18 +564,18 @@ class PageTests(PageTestCase):
         self.open(name=None)
         self.sees("Sign in")
         self.field("[name=token]").send_keys(made["token"], Keys.ENTER)
-        self.sees("kim, agent")
+        self.sees("kim (agent)")
         self.assertNotIn("Conflicts", self.text)
-        for view in ["now", "mail", "conflicts", "agents/ann"]:
+        for view in ["overview", "messages", "conflicts", "history", "agents/ann"]:
             with self.subTest(view):
                 self.open(view, name=None)
-                self.sees("This needs an admin's token")
-                self.assertNotRegex(self.text, "Nobody has written|The log tells of none|Nothing that the newest")
+                self.sees("History requires the admin role")
+                self.assertNotRegex(self.text, "No (messages|conflicts|activity)")
 
     def test_a_thousand_changes_a_second(self) -> None:
         """One stream, a few draws a second, and the page answers meanwhile"""
         self.open("state")
-        self.sees("There are no such values")
+        self.sees("No keys found")
         end = time.monotonic() + 2
         batch = [{"state_key": f"n/{number}", "ops": [{"op": "increment", "by": 1}]} for number in range(100)]
         while time.monotonic() < end:
@@ -554,7 +585,7 @@ class PageTests(PageTestCase):
             return asked.slice(1).map((one, index) => one.startTime - asked[index].responseEnd);""")
         self.assertGreater(min(pauses), 350)
         self.press("Tasks")
-        self.sees("There are no tasks yet")
+        self.sees("No tasks yet")
 
 
 if __name__ == "__main__":

@@ -1,23 +1,10 @@
-"""What a person does on the hub's page: it is done as meant, and nothing takes it away meanwhile.
-
-test_page.py runs these, too.
-"""
+"""Tests that actions in the dashboard do what the user meant, and that live updates do not interfere with them."""
 
 import base64
 
 from moaiflow import HubError
-from page_browser import ActionChains, By, Keys, PageTestCase
+from page_browser import LOSE_ANSWER, ActionChains, By, Keys, PageTestCase
 from real_hub import eventually
-
-# The next deed is done, and its answer does not come.
-LOSE_ANSWER = """
-    const real = fetch;
-    window.fetch = async (path, options) => {
-      const answer = await real(path, options);
-      if (options.method !== "POST") return answer;
-      window.fetch = real;
-      throw new TypeError("the answer is lost");
-    };"""
 
 
 class WorkOnPageTests(PageTestCase):
@@ -27,13 +14,13 @@ class WorkOnPageTests(PageTestCase):
         self.ann.state.set("job", value)
         self.open("state/key/job")
         self.sees("1234567890123456789")
-        self.press("Write another value")
+        self.press("Edit value")
         field = self.field("textarea")
         text = field.get_property("value")
         self.assertIn("\\u200F", text)
         field.clear()
         field.send_keys(text.replace("one", "two"))
-        self.press("Write")
+        self.press("Save")
         eventually(lambda: self.swarm.state.value("job")["step"] == "two")
         self.assertEqual(repr(self.swarm.state.value("job")), repr({**value, "step": "two"}))
 
@@ -51,13 +38,13 @@ class WorkOnPageTests(PageTestCase):
 
         self.ann.state.set("colour", "red")
         self.open("state/key/colour")
-        self.press("Write another value")
+        self.press("Edit value")
         write('"green"')
         write('"blue"')
         self.assertEqual(self.swarm.state.value("colour"), "blue")
         self.ann.state.put("limits", "timeout", 30)
         self.open("state/key/limits")
-        self.press("Write another value")
+        self.press("Edit value")
         self.field("textarea")
         self.ben.state.put("limits", "cost", 5)
         write('{"timeout": 60}')
@@ -71,27 +58,28 @@ class WorkOnPageTests(PageTestCase):
         self.ann.state.set("count", [1.0])
         self.ann.state.set("name", "route 66")
         self.open("state/key/count")
-        self.sees("This browser might change the numbers in it")
-        self.assertNotIn("Write another value", self.text)
+        self.sees("This browser could change the numbers in this value")
+        self.assertNotIn("Edit value", self.text)
         self.open("state/key/name")
-        self.sees("Write another value")
+        self.sees("Edit value")
 
     def test_a_name_is_asked_for_until_a_person_can_have_it(self) -> None:
         """Not one with blanks, and not an agent's; who has one can take another"""
         question = self.ann.ask_person("Which colour?", choices=["red", "blue"])
         self.open(name=None)
         self.sees("Which colour?")
-        self.browser.execute_script("""
-            const answers = ["J\u00f6rg Maria", "ann", "Jorg-Maria", "kim"];
-            window.offered = [];
-            window.prompt = (_, name) => { window.offered.push(name); return answers.shift(); };""")
         self.press("red")
+        name = self.field("[name=author]")
+        name.send_keys("J\u00f6rg Maria", Keys.ENTER)
+        eventually(lambda: name.get_property("value") == "Jorg-Maria")
+        self.enter("[name=author]", "ann").send_keys(Keys.ENTER)
+        self.sees("ann is an agent")
+        self.enter("[name=author]", "Jorg-Maria").send_keys(Keys.ENTER)
         eventually(lambda: self.swarm.question(question["id"])["state"] == "answered")
         self.assertEqual(self.swarm.question(question["id"])["answered_by"], "Jorg-Maria")
         self.press("Jorg-Maria")
-        eventually(lambda: self.browser.find_element(By.ID, "person").text == "kim")
-        offered = self.browser.execute_script("return window.offered")
-        self.assertEqual(offered, ["", "Jorg-Maria", "ann", "Jorg-Maria"])
+        self.enter("[name=author]", "kim").send_keys(Keys.ENTER)
+        eventually(lambda: self.texts("#account") == ["kim"])
 
     def test_a_name_that_an_agent_has_in_another_swarm(self) -> None:
         """Nothing is done there under it"""
@@ -99,47 +87,48 @@ class WorkOnPageTests(PageTestCase):
         other = self.swarm.hub.swarm("two")
         other.join("kim").register()
         self.open()
-        self.sees("Nothing is asked of you")
+        self.sees("Nothing needs your attention")
         self.browser.get(f"{self.url}?swarm=two#/tasks")
-        self.sees("There are no tasks yet")
-        self.browser.execute_script("window.prompt = (text) => { window.question = text; return 'kim-2'; }")
+        self.sees("No tasks yet")
         self.field("[data-focus='new task']").send_keys("tidy up", Keys.ENTER)
-        self.sees("Ready · 1")
+        self.sees("kim is an agent.")
+        self.enter("[name=author]", "kim-2").send_keys(Keys.ENTER)
+        self.sees("Ready\n1")
         self.assertEqual([task["agent_id"] for task in other.tasks()], ["kim-2"])
-        self.assertIn("kim is an agent.", self.browser.execute_script("return window.question"))
 
     def test_a_dialog_stays_until_it_is_answered(self) -> None:
         """§6.2 though the swarm writes meanwhile"""
         self.ann.state.set("colour", "red")
         self.ben.state.set("colour", "blue")
         self.open("state/key/colour")
-        self.press("Take back …")
-        self.sees("Taking back revision")
+        self.press("Revert…")
+        self.sees("Reverting changes 1 key")
         self.ann.state.set("shape", "round")
-        self.sees("Paused while you are at it")
-        self.press("Take it back")
+        self.ann.ask_person("Is the view still live?")
+        eventually(lambda: self.browser.title.startswith("(1)"))
+        self.press("Revert")
         eventually(lambda: self.swarm.state.value("colour") == "red")
-        self.sees(f"register, revision {self.swarm.state.read('colour').revision}")
-        self.assertNotIn("Taking back revision", self.text)
-        self.assertNotIn("Paused", self.text)
+        self.sees(f"Register, revision {self.swarm.state.read('colour').revision}")
+        self.assertNotIn("Reverting changes 1 key", self.text)
+        self.assertNotIn("Live updates paused", self.text)
 
     def test_what_was_typed_stays_after_the_field_was_left(self) -> None:
         """Until whoever typed it leaves it"""
         self.open("tasks")
         self.field("[data-focus='new task']").send_keys("tidy up", Keys.TAB)
         self.ann.add_task("write the parser")
-        self.sees("Paused while you are at it")
+        self.sees("Live updates paused")
         self.assertEqual(self.field("[data-focus='new task']").get_property("value"), "tidy up")
-        self.press("Leave it")
+        self.press("Discard input and resume")
         self.sees("write the parser")
         self.assertEqual(self.field("[data-focus='new task']").get_property("value"), "")
 
     def test_who_leaves_one_field_can_begin_in_another_at_once(self) -> None:
         """Though the hub has not answered yet"""
-        self.open("mail")
-        self.field("[data-focus='mail Message']").send_keys("never mind", Keys.TAB)
+        self.open("messages")
+        self.field("[data-focus='message text']").send_keys("never mind", Keys.TAB)
         self.ann.state.set("colour", "red")
-        self.sees("Paused while you are at it")
+        self.sees("Live updates paused")
         self.browser.execute_script("""
             const real = fetch;
             window.fetch = async (path, options) => {
@@ -147,14 +136,14 @@ class WorkOnPageTests(PageTestCase):
               window.fetch = real;
               return real(path, options);
             };""")
-        self.press("Leave it")
-        self.field("[data-focus='mail To']").send_keys("b")
+        self.press("Discard input and resume")
+        self.field("[data-focus='message to']").send_keys("b")
         eventually(lambda: self.browser.execute_script("return !!window.go"))
         self.browser.execute_script("window.go()")
         self.types("en")
-        self.sees("Paused while you are at it")
-        self.assertEqual(self.field("[data-focus='mail To']").get_property("value"), "ben")
-        self.assertEqual(self.field("[data-focus='mail Message']").get_property("value"), "")
+        self.sees("Live updates paused")
+        self.assertEqual(self.field("[data-focus='message to']").get_property("value"), "ben")
+        self.assertEqual(self.field("[data-focus='message text']").get_property("value"), "")
 
     def test_what_was_typed_is_there_when_one_comes_back(self) -> None:
         """And writes over nothing that came meanwhile"""
@@ -164,23 +153,23 @@ class WorkOnPageTests(PageTestCase):
         self.sees("Which shape?")
         self.field("article input").send_keys("rou")
         self.press("Tasks")
-        self.sees("There are no tasks yet")
+        self.sees("No tasks yet")
         self.browser.back()
         self.sees("Which shape?")
         self.field("article input").send_keys("nd", Keys.ENTER)
-        self.sees("Nothing is asked of you")
+        self.sees("Nothing needs your attention")
         self.assertEqual([question["answer"] for question in self.swarm.questions()], ["round"])
         self.press("colour")
-        self.press("Write another value")
+        self.press("Edit value")
         self.field("textarea").send_keys(Keys.CONTROL, "a", Keys.NULL, '"green"')
-        self.press("Now")
+        self.press("Overview")
         self.ben.state.set("colour", "blue")
         self.sees("blue")
         self.browser.back()
         self.sees("by ben")
         self.assertEqual(self.field("textarea").get_property("value"), '"green"')
-        self.press("Write")
-        self.sees("has changed it meanwhile")
+        self.press("Save")
+        self.sees("changed this value while you were editing")
         self.assertEqual(self.swarm.state.value("colour"), "blue")
 
     def test_a_selected_text_stays_selected(self) -> None:
@@ -189,7 +178,7 @@ class WorkOnPageTests(PageTestCase):
         self.sees("red")
         self.browser.execute_script("getSelection().selectAllChildren(document.querySelector('pre'))")
         self.ann.state.set("colour", "blue")
-        self.sees("Paused while you are at it")
+        self.sees("Live updates paused")
         self.assertEqual(self.browser.execute_script("return getSelection().toString()"), "red")
         self.browser.execute_script("getSelection().removeAllRanges()")
         self.sees("blue")
@@ -202,8 +191,8 @@ class WorkOnPageTests(PageTestCase):
         self.ann.state.set("logs", "fuller")
         self.open()
         self.press("yes")
-        self.sees("ann has your answer, but what it allows was not written: logs: ")
-        self.sees("Nothing is asked of you")
+        self.sees("ann has your answer, but its writes were rejected: logs: ")
+        self.sees("Nothing needs your attention")
 
     def test_an_answer_that_is_sent_by_enter(self) -> None:
         """§9.11 the question goes, and what was typed to another one stays"""
@@ -216,23 +205,23 @@ class WorkOnPageTests(PageTestCase):
         eventually(lambda: "Which colour?" not in self.text)
         self.assertEqual(self.swarm.question(colour)["answer"], "red")
         self.field(f"[data-focus='answer {shape}']").send_keys("nd", Keys.ENTER)
-        self.sees("Nothing is asked of you")
+        self.sees("Nothing needs your attention")
         self.assertEqual(self.swarm.question(shape)["answer"], "round")
-        self.assertFalse(self.browser.find_element(By.ID, "trouble").is_displayed())
+        self.assertFalse(self.browser.find_element(By.ID, "banner").is_displayed())
 
     def test_only_votes_in_which_one_has_a_say_are_asked(self) -> None:
         """§8.1 and no longer than until one has voted"""
         self.swarm.join("kim").register(capabilities=["person"])
         self.ann.propose("Tabs or blanks?", electorate=["ann", "ben"])
         self.open()
-        self.sees("Nothing is asked of you")
+        self.sees("Nothing needs your attention")
         self.ann.propose("Release it?", electorate=["kim", "ben"])
-        self.sees("Asked of you")
+        self.sees("Needs your attention")
         self.press("Release it?")
-        self.press("for")
-        self.sees("kim\tfor")
-        self.press("Now")
-        self.sees("Nothing is asked of you")
+        self.press("Vote for")
+        eventually(lambda: "kim For" in self.texts("tbody tr"))
+        self.press("Overview")
+        self.sees("Nothing needs your attention")
 
     def test_a_vote_behind_many_others(self) -> None:
         """§8.1 it is asked for, and those of others are looked at once"""
@@ -241,9 +230,9 @@ class WorkOnPageTests(PageTestCase):
             self.ann.propose(f"old {number}", electorate=["ben"])
         self.ann.propose("Release it?", electorate=["kim", "ben"])
         self.open()
-        self.sees("Asked of you")
+        self.sees("Needs your attention")
         self.ben.add_task("write the parser")
-        self.sees("ben added write the parser")
+        self.sees("ben added #1 write the parser")
         looks = "return performance.getEntriesByType('resource').filter((one) => /proposals\\/./.test(one.name)).length"
         self.assertLess(self.browser.execute_script(looks), 150)
 
@@ -253,7 +242,7 @@ class WorkOnPageTests(PageTestCase):
             with self.subTest(words):
                 self.open()
                 self.field("[type=search]").send_keys(words, Keys.ENTER)
-                self.sees("note he said")
+                eventually(lambda: any(row.startswith("note") for row in self.texts("main li")))
 
     def test_null_is_a_value(self) -> None:
         """In what a person decides, in the history, and among what lost"""
@@ -266,7 +255,7 @@ class WorkOnPageTests(PageTestCase):
         self.open("state/key/colour")
         self.sees("ben: = null")
         self.sees("ann: null")
-        self.sees("null of ann (overwritten)")
+        self.sees("null by ann (overwritten)")
 
     def test_who_decides_can_read_all_of_it(self) -> None:
         """§9.11 questions, votes and mail have their lines to the last, and say what an answer writes"""
@@ -274,7 +263,8 @@ class WorkOnPageTests(PageTestCase):
         self.ann.ask_person(text, choices=["3", "4"], on_answer={"3": [{"state_key": "data/old", "delete": True}]})
         proposal = self.ann.propose(text, on_approval=[{"state_key": "plan", "value": {"number": 3, "why": "x" * 300}}])
         self.ann.send("ben", text)
-        for view, words in [("now", "data/old is deleted"), (f"votes/{proposal['id']}", "x" * 300), ("mail", "ben")]:
+        views = {"overview": "data/old is deleted", f"votes/{proposal['id']}": "x" * 300, "messages": "ben"}
+        for view, words in views.items():
             with self.subTest(view):
                 self.open(view)
                 self.sees(text)
@@ -284,18 +274,18 @@ class WorkOnPageTests(PageTestCase):
         """§9.6 who writes mail is registered, as a person and not as one more agent at work"""
         with self.assertRaises(HubError):
             self.ben.send("kim", "are you there?")
-        self.open("mail")
-        self.field("[data-focus='mail To']").send_keys("ben")
-        self.field("[data-focus='mail Message']").send_keys("Why did you stop?", Keys.ENTER)
+        self.open("messages")
+        self.field("[data-focus='message to']").send_keys("ben")
+        self.field("[data-focus='message text']").send_keys("Why did you stop?", Keys.ENTER)
         self.sees("Why did you stop?")
         self.ben.reply(self.ben.receive()[0], "You are not there, I thought.")
         self.sees("You are not there, I thought.")
         self.assertEqual(self.swarm.agent("kim")["capabilities"], ["person"])
         self.open("search/you")
-        self.sees("ben: You are not there")
+        self.sees("You are not there")
         self.assertNotIn("are you there?", self.text)
         self.open()
-        self.sees("has no task")
+        self.sees("No task")
         self.assertEqual(len(self.browser.find_elements(By.CSS_SELECTOR, "main article")), 2)
 
     def test_mail_that_was_shown_leaves_the_mailbox(self) -> None:
@@ -303,13 +293,13 @@ class WorkOnPageTests(PageTestCase):
         kim = self.swarm.join("kim")
         kim.register(capabilities=["person"])
         self.ann.send("ben", "are you there?")
-        self.open("mail", name="ben")
+        self.open("messages", name="ben")
         self.sees("are you there?")
         for name in ["all", "kim"]:
             self.ann.send("*" if name == "all" else name, f"a message to {name}")
         self.sees("a message to kim")
         self.assertEqual([len(list(one.inbox())) for one in [self.ben, kim]], [2, 2])
-        self.open("mail")
+        self.open("messages")
         self.sees("a message to kim")
         eventually(lambda: not list(kim.inbox()))
         self.assertEqual(len(list(self.ben.inbox())), 2)
@@ -318,16 +308,16 @@ class WorkOnPageTests(PageTestCase):
             self.ann.send("ben", f"message {number}")
         self.sees("message 2")
         self.assertLess(self.text.index("a message to kim"), self.text.index("message 2"))
-        self.press("All read")
-        eventually(lambda: "For you" not in self.text)
+        self.press("Mark all as read")
+        eventually(lambda: "Unread" not in self.text)
 
     def test_an_answer_to_a_message(self) -> None:
         """§9.6 goes to who asked, as the reply; the first view says that mail is there"""
         self.swarm.join("kim").register(capabilities=["person"])
         asked = self.ann.send("kim", "Which port?")
         self.open()
-        self.sees("Mail for you: 1")
-        self.press("Mail for you")
+        self.sees("1 unread message")
+        self.press("1 unread message")
         self.press("Reply")
         self.types("8080", Keys.ENTER)
         eventually(lambda: list(self.ann.inbox()))
@@ -338,40 +328,40 @@ class WorkOnPageTests(PageTestCase):
         """Mail that comes while one answers is not put away with the rest, and numbers stay as they were written"""
         self.swarm.join("kim").register(capabilities=["person"])
         self.ann.send("kim", {"id": 1234567890123456789, "ratio": 1.0})
-        self.open("mail")
+        self.open("messages")
         for _ in range(2):
-            self.sees("For you")
+            self.sees("Unread")
             # At the top, and in what was written lately.
             eventually(lambda: [self.text.count(part) for part in ["1234567890123456789", "1.0"]] == [2, 2])
             self.browser.refresh()
         self.press("Reply")
         self.ann.send("kim", "one more thing")
-        self.sees("Paused while you are at it")
-        self.press("All read")
-        self.press("Leave it")
+        self.sees("Live updates paused")
+        self.press("Mark all as read")
+        self.press("Discard input and resume")
         self.sees("one more thing")
-        eventually(lambda: "For you" in self.text and self.text.index("one more thing") < self.text.index("Lately"))
+        eventually(lambda: "one more thing" in self.text.split("All messages")[0])
         eventually(lambda: self.text.count("1234567890123456789") == 1)
 
     def test_a_value_that_somebody_has_changed_meanwhile(self) -> None:
         """§4.3 is shown before one writes over it"""
         self.ann.state.set("colour", "red")
         self.open("state/key/colour")
-        self.press("Write another value")
+        self.press("Edit value")
         self.field("textarea").send_keys(Keys.CONTROL, "a", Keys.NULL, '"blue"')
         self.ann.state.set("colour", "green")
-        self.press("Write")
-        self.sees("ann has changed it meanwhile")
+        self.press("Save")
+        self.sees("ann changed this value while you were editing")
         self.assertEqual(self.swarm.state.value("colour"), "green")
-        self.press("Write")
+        self.press("Save")
         eventually(lambda: self.swarm.state.value("colour") == "blue")
 
     def test_what_is_asked_of_somebody_else(self) -> None:
         self.ann.ask_person("Which colour?", person="lee")
         self.ann.heartbeat(status="running the tests")
         self.open()
-        self.sees("Asked of others")
-        self.assertIn("Nothing is asked of you", self.text)
+        self.sees("Questions for others")
+        self.assertIn("Nothing needs your attention", self.text)
         self.assertFalse(self.browser.find_elements(By.CSS_SELECTOR, "main form"))
         self.sees("running the tests")
 
@@ -387,8 +377,8 @@ class WorkOnPageTests(PageTestCase):
         self.ann.vote(self.ann.propose("release it")["id"], "abstain")
         self.open()
         for words in [
-            "ann deleted colour", "gave back what it had reserved", "kim answered yes to: Release it?",
-            "ann abstained on a proposal",
+            "ann deleted colour", "released a reservation", "kim answered “yes” to Release it?",
+            "ann abstained on release it",
         ]:
             self.sees(words)
         self.assertNotIn("renew", self.text)
@@ -408,7 +398,7 @@ class WorkOnPageTests(PageTestCase):
             "red?", about={"state_key": "colour", "revision": 0}, on_approval=[{"state_key": "colour", "value": "red"}],
             fallback="lww")
         self.open(f"votes/{proposal['id']}")
-        self.sees("if time runs out, the proposed values are settled by lww, and written")
+        self.sees("the proposed values are resolved by last writer wins and written")
 
     def test_what_votes_have_decided(self) -> None:
         """§8.5 what an approval or a fallback wrote, and why another approval wrote nothing"""
@@ -423,15 +413,17 @@ class WorkOnPageTests(PageTestCase):
             "red?", about=about, on_approval=[{"state_key": "colour", "value": "red"}], fallback="lww", timeout_ms=100)
         self.swarm.proposal(proposal["id"], wait_ms=20_000)
         self.open()
-        changed = "approved, and nothing was written: plan is at revision"
-        for words in ["approved, and wrote plan", changed, "has ended: timeout, and wrote colour"]:
+        changed = "Approved, but nothing was written: plan is at revision"
+        for words in ["Approved, and wrote plan", changed, "red? · Timed out, and wrote colour"]:
             self.sees(words)
         self.open("conflicts")
         self.sees("plan is at revision")
-        self.press("the vote")
+        self.sees("Resolved\nTimed out, and wrote colour")
+        self.browser.execute_script("document.querySelector('main li:last-child a').click()")
+        self.sees("Proposal by ann")
         self.sees(changed)
         self.open(f"votes/{proposal['id']}")
-        self.sees("timeout, and wrote colour")
+        self.sees("Timed out, and wrote colour")
 
     def test_mail_for_who_sees_no_log(self) -> None:
         """§9.6 it stands there until it is read"""
@@ -441,11 +433,11 @@ class WorkOnPageTests(PageTestCase):
         admin = self.hub.admin()
         self.addCleanup(admin.close)
         made = admin._call("POST", "/v1/tokens", {"role": "agent", "agent": "kim"}, key=None, has="token")
-        self.open("mail", name=None)
+        self.open("messages", name=None)
         self.sees("Sign in")
         self.field("[name=token]").send_keys(made["token"], Keys.ENTER)
         self.sees("The disk is full.")
-        self.press("All read")
+        self.press("Mark all as read")
         eventually(lambda: "The disk is full." not in self.text)
         self.assertEqual(list(admin.swarm().join("kim").inbox()), [])
 
@@ -453,13 +445,14 @@ class WorkOnPageTests(PageTestCase):
         """§9.4 with the answers to it, and in the search"""
         lease = self.ann.take(self.ann.add_task("write the parser")["id"])
         self.ann.complete(lease.token, messages=[{"to": "ben", "body": "It has 42 rules."}])
-        self.open("mail")
+        self.open("messages")
         self.sees("It has 42 rules.")
         self.ben.reply(self.ben.receive()[0], "Is one of them new?")
         self.sees("Is one of them new?")
         self.assertEqual(len(self.browser.find_elements(By.CSS_SELECTOR, "main article")), 1)
         self.open("search/rules")
-        self.sees("ann: It has 42 rules.")
+        self.sees("Results for")
+        self.sees("It has 42 rules.")
 
     def test_a_long_value_stays_where_it_was_scrolled_to(self) -> None:
         self.ann.state.set("plan", [f"step {number}" for number in range(100)])
@@ -475,7 +468,7 @@ class WorkOnPageTests(PageTestCase):
         for number in range(2):
             self.ann.state.set(f"plan/{number}", [f"step {number}.{step}" for step in range(100)])
         self.open("state/key/plan%2F0")
-        self.press("Write another value")
+        self.press("Edit value")
         self.browser.execute_script("document.querySelector('pre').scrollTop = 500")
         self.browser.execute_script("location.hash = '#/state/key/plan%2F1'")
         self.sees("step 1.99")
@@ -490,10 +483,10 @@ class WorkOnPageTests(PageTestCase):
             window.real = fetch;
             window.fetch = async () => new Response("<h1>Bad Gateway</h1>", {status: 502});""")
         self.ann.add_task("write the parser")
-        self.sees("The hub does not answer")
+        self.sees("The hub is not responding")
         self.assertEqual(self.field("[data-focus='new task']").get_property("value"), "tidy up")
         self.browser.execute_script("window.fetch = real")
-        eventually(lambda: "The hub does not answer" not in self.text)
+        eventually(lambda: "The hub is not responding" not in self.text)
 
     def test_a_deed_without_an_answer_is_done_once(self) -> None:
         """§10.1 the page says that it waits for another press, also when the hub is back, and sends the same key"""
@@ -501,29 +494,29 @@ class WorkOnPageTests(PageTestCase):
         field = self.field("[data-focus='new task']")
         self.browser.execute_script(LOSE_ANSWER)
         field.send_keys("tidy up", Keys.ENTER)
-        self.sees("If it is not done, press again")
+        self.sees("Try again: the action is applied only once")
         self.hub.kill()
-        self.sees("The hub does not answer")
+        self.sees("The hub is not responding")
         self.hub.start()
-        eventually(lambda: "The hub does not answer" not in self.text)
-        self.sees("If it is not done, press again")
+        eventually(lambda: "The hub is not responding" not in self.text)
+        self.sees("Try again: the action is applied only once")
         field.send_keys(Keys.ENTER)
-        self.sees("Ready · 1")
-        self.assertNotIn("press again", self.text)
+        self.sees("Ready\n1")
+        self.assertNotIn("Try again", self.text)
         self.assertEqual(len(list(self.swarm.tasks())), 1)
 
     def test_the_same_words_are_another_deed_later(self) -> None:
         """§10.1 though no answer came to the first one"""
-        self.open("mail")
+        self.open("messages")
         for answers in [1, 2]:
-            self.field("[data-focus='mail To']").send_keys("ben")
-            field = self.field("[data-focus='mail Message']")
+            self.field("[data-focus='message to']").send_keys("ben")
+            field = self.field("[data-focus='message text']")
             self.browser.execute_script(LOSE_ANSWER)
             field.send_keys("yes", Keys.ENTER)
-            self.sees("No answer came")
-            self.sees("Paused")
-            self.press("Leave it")
-            eventually(lambda: "Paused" not in self.text)
+            self.sees("No response from the hub")
+            self.sees("Live updates paused")
+            self.press("Discard input and resume")
+            eventually(lambda: "Live updates paused" not in self.text)
             self.assertEqual([message["body"] for message in self.ben.inbox()], ["yes"] * answers)
 
     def test_the_moment_that_was_chosen_last(self) -> None:
@@ -532,7 +525,7 @@ class WorkOnPageTests(PageTestCase):
             self.ann.state.set("plan", f"version {number}")
         self.open("state/key/plan")
         self.sees("199 writes ago")
-        self.sees("There are older ones")
+        self.sees("Load older")
         self.assertEqual(len(self.browser.find_elements(By.CSS_SELECTOR, "main li")), 200)
         self.browser.execute_script("""
             const real = fetch;
@@ -550,19 +543,21 @@ class WorkOnPageTests(PageTestCase):
         self.browser.execute_async_script("go(); setTimeout(arguments[0], 100)")
         moment = "return document.querySelector('[aria-live] pre')?.textContent"
         eventually(lambda: self.browser.execute_script(moment) == "version 7")
+        self.press("Load older")
+        self.sees("ann: version 0")
 
     def test_the_way_to_the_content_and_back(self) -> None:
         """A view stays when its head is skipped, and who comes back to it is where he was"""
         self.ann.add_plan([{"name": str(number), "payload": f"step {number}"} for number in range(60)])
         self.open("tasks")
         self.sees("step 59")
-        self.press("Skip to the content")
+        self.press("Skip to content")
         self.assertEqual(self.browser.execute_script("return document.activeElement.id + location.hash"), "main#/tasks")
-        self.browser.execute_script("document.querySelector('.board article:nth-of-type(50)').scrollIntoView()")
+        self.browser.execute_script("document.querySelector('.rows li:nth-of-type(50)').scrollIntoView()")
         top = self.browser.execute_script("return scrollY")
         self.assertGreater(top, 1000)
-        self.browser.execute_script("document.querySelector('.board article:nth-of-type(50) a').click()")
-        self.sees("added by")
+        self.browser.execute_script("document.querySelector('.rows li:nth-of-type(50) a').click()")
+        self.sees("created the task")
         self.assertEqual(self.browser.execute_script("return scrollY"), 0)
         self.browser.back()
         self.sees("step 59")
@@ -598,11 +593,11 @@ class WorkOnPageTests(PageTestCase):
         self.press("Tasks")
         field = self.field("[type=search]")
         self.types("pars")
-        self.sees("What waits for what")
+        self.sees("All priorities")
         self.types("er")
         self.assertEqual(field.get_property("value"), "parser")
         self.types(Keys.ENTER)
-        self.sees("Found for parser")
+        self.sees("Results for “parser”")
         self.assertEqual(self.browser.execute_script("return document.activeElement.id"), "main")
 
     def test_the_keyboard_stays_at_its_link(self) -> None:
@@ -610,10 +605,10 @@ class WorkOnPageTests(PageTestCase):
         self.ann.send("ben", "are you there?")
         self.open()
         self.sees("are you there?")
-        link = "[...document.querySelectorAll('main .lines a')].find((one) => one.textContent === 'ann')"
+        link = "[...document.querySelectorAll('main .rows a')].find((one) => one.textContent === 'ann')"
         self.browser.execute_script(f"{link}.focus()")
         self.ben.add_task("write the parser")
-        self.sees("ben added write the parser")
+        self.sees("ben added #1 write the parser")
         self.assertTrue(self.browser.execute_script(f"return document.activeElement === {link}"))
 
     def test_a_press_counts_while_the_swarm_is_at_work(self) -> None:
@@ -621,18 +616,19 @@ class WorkOnPageTests(PageTestCase):
         self.ann.add_task("write the parser")
         self.open("tasks")
         self.sees("write the parser")
-        self.browser.execute_script("addEventListener('pointerdown', (event) => { window.pressed = event.timeStamp; })")
-        # A load that ends just before the press would wait for the release, and no later request would follow.
-        quiet = "return performance.getEntriesByType('resource').every((e) => e.responseEnd < performance.now() - 500)"
-        eventually(lambda: self.browser.execute_script(quiet))
+        # By position, because a redraw may replace the link before the press.
+        x, y = self.browser.execute_script("""
+            const {x, y} = document.querySelector("main a.task").getBoundingClientRect();
+            return [Math.round(x + 10), Math.round(y + 8)];""")
         mouse = ActionChains(self.browser)
-        mouse.click_and_hold(self.browser.find_element(By.LINK_TEXT, "write the parser")).perform()
+        mouse.w3c_actions.pointer_action.move_to_location(x, y).pointer_down()
+        mouse.perform()
         self.ann.add_task("write the tests")
-        # There is something to draw.
-        come = "return performance.getEntriesByType('resource').some((one) => one.responseEnd > pressed)"
-        eventually(lambda: self.browser.execute_script(come))
+        # Waits until there is something to draw. A load that ended earlier in the press is waiting too.
+        self.browser.execute_script("performance.clearResourceTimings()")
+        eventually(lambda: self.browser.execute_script("return performance.getEntriesByType('resource').length"))
         mouse.pause(0.5).release().perform()
-        self.sees("added by")
+        self.sees("created the task")
         self.press("Tasks")
         self.sees("write the tests")
 
@@ -651,7 +647,7 @@ class WorkOnPageTests(PageTestCase):
             last.scrollIntoView();
             last.click();""")
         self.sees("That is not yours.")
-        place = self.browser.find_element(By.ID, "trouble").rect
+        place = self.browser.find_element(By.ID, "banner").rect
         scrolled = self.browser.execute_script("return scrollY")
         self.assertGreater(scrolled, 500)
         self.assertGreaterEqual(place["y"], scrolled)
