@@ -1,0 +1,58 @@
+// The Votes view: the newest proposals.
+import {agentChip, badge, emptyState, grow, muted, rows, viewHeader} from "./components.js";
+import {inline, plural, relativeTime} from "./format.js";
+import {link, url} from "./links.js";
+import {decisionLabels} from "./writes.js";
+
+const listLimit = 100;
+
+/**
+ * The proposal before the newest ones. The API lists the oldest first, so only the first load reads the whole list.
+ * @type {string | undefined}
+ */
+let listStart;
+
+/**
+ * @param {Context} context
+ * @returns {Promise<Proposal[]>} newest first
+ */
+async function loadNewest(context) {
+  const found =
+      (await context.swarm.list("/proposals", "proposals", {after: listStart}, Infinity)).slice(-listLimit - 1);
+  if (listStart && found.length < listLimit) {
+    // Proposals have disappeared, so the swarm was pruned or created again.
+    listStart = undefined;
+    return loadNewest(context);
+  }
+  if (found.length > listLimit) listStart = found.shift().id;
+  return found.reverse();
+}
+
+/** @param {Proposal} proposal */
+export function decisionBadge({decision}) {
+  if (!decision) return badge("info", "Open");
+  const tone = decision === "approved" ? "good" : decision === "rejected" ? "danger" : "neutral";
+  return badge(tone, decisionLabels[decision] ?? decision);
+}
+
+/** @param {Proposal} proposal */
+function summary({options, winner, votes_for: inFavor, votes_against: against, missing}) {
+  if (winner !== undefined) return ["Winner: ", inline(winner, 80)];
+  const votes = options ? plural(options.length, "option") : `${inFavor} for, ${against} against`;
+  return missing ? `${votes}, ${missing} not voted` : votes;
+}
+
+/** @type {View} */
+export const votesView = {
+  title: "Votes",
+  load: loadNewest,
+  /** @param {Proposal[]} proposals */
+  draw(proposals) {
+    const items = proposals.map((proposal) => {
+      const text = grow(link(url("votes", proposal.id), inline(proposal.body, 140)), muted(summary(proposal)));
+      return [text, decisionBadge(proposal), agentChip(proposal.agent_id), relativeTime(proposal.opened_at)];
+    });
+    const empty = emptyState("votes", "No votes yet", "Proposals from agents appear here.");
+    return [viewHeader("Votes"), items.length ? rows(items) : empty];
+  },
+};
