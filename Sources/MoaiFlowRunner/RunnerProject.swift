@@ -13,10 +13,8 @@ package struct RunnerProject: Sendable {
 
   /// Rejects everything that would make a run fail later, and then creates the target branch if it is missing.
   ///
-  /// - Parameters:
-  ///   - command: the agent's command, if there is one.
-  ///   - work: the commit that `land` is about to land.
-  package init(_ repository: ProjectRepository, settings: RunnerSettings, command: String?, work: ObjectID? = nil)
+  /// - Parameter work: the commit that `land` is about to land.
+  package init(_ repository: ProjectRepository, settings: RunnerSettings, work: ObjectID? = nil)
     throws
   {
     (self.repository, self.settings) = (repository, settings)
@@ -36,9 +34,9 @@ package struct RunnerProject: Sendable {
 
     let tip = try target.currentTip(using: repository.git)
     for commit in [tip ?? head, work].compactMap(\.self) { try repository.requireSupportedContents(of: commit) }
-    for case (let option, let script?) in [
-      ("--command", command), ("--check", settings.check), ("--setup", settings.setup),
-    ] {
+    let commands: [(String, String?)] = settings.agents.allChoices.filter { $0.kind == .command || $0.kind == .acp }
+      .map { ($0.kind == .command ? "--command" : "--with", $0.text) }
+    for case (let option, let script?) in commands + [("--check", settings.check), ("--setup", settings.setup)] {
       try repository.requireCommittedScript(in: script, option: option, at: tip ?? head, except: copied)
     }
     guard tip == nil else { return }
@@ -71,6 +69,6 @@ package struct RunnerProject: Sendable {
   func commands(in slot: Slot, logName: String, stop: StopSignal) -> CommandRunner {
     CommandRunner(
       slot: slot, logs: LogFolder(path: slots.logFolder), logName: logName, timeout: settings.timeout, stop: stop,
-      environment: repository.environment)
+      secrets: copied.values, environment: repository.environment)
   }
 }

@@ -42,7 +42,9 @@ struct MoaiFlowCommand: AsyncParsableCommand {
       CommandGroup(
         name: "Agent",
         subcommands: [Agents.self, CatchUpCommand.self, WaitCommand.self, TopologyCommand.self]),
-      CommandGroup(name: "Runner", subcommands: [RunCommand.self, LandCommand.self, AttemptsCommand.self]),
+      CommandGroup(
+        name: "Runner",
+        subcommands: [RunCommand.self, RunsCommand.self, LandCommand.self, RevertCommand.self, AttemptsCommand.self]),
       CommandGroup(
         name: "Reservation",
         subcommands: [ReserveCommand.self, ReleaseCommand.self, ReservationsCommand.self, GuardCommand.self]),

@@ -91,7 +91,7 @@ import Testing
         answer = try run(
           words.compactMap { $0.stringValue.map(expanded) }, input: list + "\n", elsewhere: index >= readme.count)
       }
-      #expect(try JSONParser().parse(answer)["result"]?["tools"]?.arrayValue?.count == 36)
+      #expect(try JSONParser().parse(answer)["result"]?["tools"]?.arrayValue?.count == 37)
     }
     #expect(commands >= 1 && urls == 1)
     #expect(!FileManager.default.fileExists(atPath: folder.path + "/home"), "all of them found the project's swarm")

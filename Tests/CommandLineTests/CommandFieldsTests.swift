@@ -18,7 +18,8 @@ import Testing
     ("post agents/{agent}/inbox/receive", "inbox", ["max": "limit", "visibility_ms": "hidden", "reply_to": "-"]),
     ("post messages", "send", [:]),
     (
-      "post proposals", "propose", ["electorate": "elector", "f": "faults", "on_approval": "write"]
+      "post proposals", "propose",
+      ["electorate": "elector", "f": "faults", "on_approval": "write", "options": "option"]
     ),
     ("post proposals/{proposal}/votes", "vote", ["signature": "key", "vote": "choice"]),
     ("post questions", "ask", ["choices": "choice", "on_answer": "-"]),

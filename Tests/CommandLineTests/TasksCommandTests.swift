@@ -150,7 +150,7 @@ struct TasksCommandTests {
     try moai("tasks", "cancel", id, "--agent", "boss").expectSuccess("\(id) is cancelled\n")
     try moai("tasks", "cancel", id, "--agent", "boss").expectFailure(1, "is cancelled")
     try moai("tasks", "show", "0000000000000001-9").expectFailure(1, "does not exist")
-    try moai("tasks", "show", "x").expectFailure(2, "is not the id of a task")
+    try moai("tasks", "show", "x").expectFailure(2, "there is no task")
     try moai("tasks", "complete", "x", "--agent", "w").expectFailure(2, "is not a lease token")
     try moai("tasks", "add", "{", "--agent", "boss").expectFailure(2, "PAYLOAD is not JSON")
     try moai("tasks", "add", "1", "--deadline", "soon", "--agent", "boss").expectFailure(
@@ -159,7 +159,7 @@ struct TasksCommandTests {
     try moai("tasks", "claim", "--lease", "5", "--agent", "w").expectFailure(
       2, "--lease must be a duration such as 500ms, 15s, 2m, 1h or 1d, not 5")
     try moai("tasks", "claim", "--lease", "99ms", "--agent", "w").expectFailure(2, "/lease_ms")
-    try moai("tasks", "list", "--state", "done").expectFailure(2, "--state")
+    try moai("tasks", "list", "--state", "over").expectFailure(2, "--state")
   }
 
   @Test(
@@ -314,7 +314,7 @@ struct TasksCommandTests {
       #expect(shown.contains(line), "\(shown)")
     }
     #expect(try moai("tasks", "list").lines == ["\(id)\twaiting\tmedium\t0/3\t-\t-\t\"x\""])
-    #expect(try moai.screen("tasks", "list").last?.hasSuffix(#" One: "x""#) == true)
+    #expect(try moai.screen("tasks", "list").last?.hasSuffix(" One") == true)
   }
 
   @Test("§9.4 a task that is requeued after its deadline is shown without one")

@@ -17,7 +17,7 @@ import Testing
       crashPoints.formUnion(world.crashPoints)
       landed += world.history.count - 1
     }
-    #expect(crashPoints.count == 16, "a runner must crash after each kind of effect: \(crashPoints.sorted())")
+    #expect(crashPoints.count == 19, "a runner must crash after each kind of effect: \(crashPoints.sorted())")
     #expect(landed > 2 * Self.seeds.count)
   }
 

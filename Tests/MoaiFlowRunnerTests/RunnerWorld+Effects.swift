@@ -23,15 +23,30 @@ extension RunnerWorld {
     case .saveWork:
       if let edit = runner.edit { saved.insert(edit) }
       return .saved(Work(commit: commit(runner.edit, on: runner.base)))
+    case .joinQueue:
+      // The real queue predicts better. The invariants must hold for any candidate on the tip, even one that never lands.
+      let candidates = commits.filter { $0.value.parent == tip && $0.value.task.map { $0 != runner.task } == true }
+      let choices = [tip] + candidates.keys.sorted()
+      return .predicted(choices[random.below(choices.count)])
+    case .awaitTurn: if isFaulty, chance(20) { return .superseded }
+    case .review(let candidate):
+      guard !isFaulty || chance(70), let edit = commits[candidate.commit]?.edits.last else {
+        return .reviewed(objection: "no")
+      }
+      reviewed.insert(edit)
+      return .reviewed(objection: nil)
     case .lock:
       guard lock == nil || lock == runner.token else { return nil }
-      lock = runner.token
-    case .unlock: if lock == runner.token { lock = nil }
+      (lock, runners[index].hasLocked) = (runner.token, true)
+    case .unlock:
+      runners[index].hasLocked = false
+      if lock == runner.token { lock = nil }
     case .writeFence:
       fence = "fence-\(newID())"
       return .fenced(fence)
     case .buildCandidate(let work, let tip): return .built(build(work, onto: tip, for: runner.task))
     case .check(let requested):
+      if isFaulty, speculates, !runner.hasLocked, chance(10) { return .superseded }
       let id = bug == .checkOnWrongCommit ? commit(runner.edit, on: runner.base) : requested
       guard commits[id]?.passes == true else { return .checked(CommandFailure(summary: "failed", log: "")) }
       checked.insert(requested)
@@ -82,9 +97,12 @@ extension RunnerWorld {
     if landed.contains(where: { $0.file == edit.file && !own.contains($0) }) {
       return .conflict(Merge(tip: tip, tree: "", conflicts: ["file-\(edit.file)"]))
     }
-    let changes = edit.isProtected ? [FileChange(path: "Makefile", old: nil, new: "\(edit.id)")] : []
+    let changes = [FileChange(path: "file-\(edit.file)", old: nil, new: "\(edit.id)")]
     let merge = Merge(tip: tip, tree: "")
-    return .candidate(Candidate(commit: commit(edit, on: tip, task: task), merge: merge, protectedChanges: changes))
+    return .candidate(
+      Candidate(
+        commit: commit(edit, on: tip, task: task), merge: merge, changes: changes,
+        protectedChanges: edit.isProtected ? changes : []))
   }
 
   private func state(after outcome: AttemptOutcome) throws(Violation) -> TaskState {
@@ -95,7 +113,7 @@ extension RunnerWorld {
       // The simulated agents always resolve their conflicts.
       guard !reason.contains("conflict") else { throw Violation(rule: "conflicts do not starve a task") }
       return mayRetry ? .ready : .dead
-    case .paused, .interrupted, .leaseLost, .halted: return .ready
+    case .paused, .outOfBudget, .interrupted, .leaseLost, .halted: return .ready
     }
   }
 }

@@ -52,6 +52,8 @@ struct RunnerWorld {
     var task = 0
     var token = 0
     var stalledUntil = 0
+    /// Whether the attempt believes that it holds the lock.
+    var hasLocked = false
     /// The agent's folder, which survives a crash.
     var base = "root"
     var edit: Edit?
@@ -61,6 +63,8 @@ struct RunnerWorld {
   private static let stepLimit = 2_000
 
   let bug: Bug?
+  let speculates: Bool
+  let needsReview: Bool
   var random: SplitMix64
   var commits = ["root": Commit(edits: [])]
   var tip = "root"
@@ -71,6 +75,7 @@ struct RunnerWorld {
   var runners = [Runner(), Runner()]
   var checked: Set<ObjectID> = []
   var approved: Set<Edit> = []
+  var reviewed: Set<Edit> = []
   var saved: Set<Edit> = []
   private(set) var step = 0
   /// The names of the effects after which a runner crashed.
@@ -80,6 +85,7 @@ struct RunnerWorld {
 
   init(seed: UInt64, faults: Faults = .random, bug: Bug? = nil) {
     (random, self.faults, self.bug) = (SplitMix64(seed: seed), faults, bug)
+    (speculates, needsReview) = (seed % 2 == 1, seed % 3 == 2)
   }
 
   /// Afterwards, agents and infrastructure behave, so that every task must end.
@@ -122,7 +128,9 @@ struct RunnerWorld {
     let token = newID()
     tasks[task] = .leased(token: token)
     (runners[index].task, runners[index].token) = (task, token)
-    runners[index].machine = AttemptMachine(rounds: 2, timeout: .seconds(60))
+    runners[index].machine = AttemptMachine(
+      rounds: 2, timeout: .seconds(60), needsReview: needsReview, speculates: speculates)
+    runners[index].hasLocked = false
   }
 
   private mutating func injectFault(after effect: AttemptEffect, into index: Int) {
@@ -159,6 +167,9 @@ struct RunnerWorld {
       }
       guard commit.edits.allSatisfy({ !$0.isProtected || approved.contains($0) }) else {
         throw Violation(rule: "a protected change needs approval")
+      }
+      guard !needsReview || commit.edits.allSatisfy(reviewed.contains) else {
+        throw Violation(rule: "every landed change was reviewed")
       }
     }
   }

@@ -54,7 +54,7 @@ final class Route: Sendable {
     pageRoutes + systemRoutes + tokenRoutes + logRoutes + operatorRoutes + swarmRoutes + stateRoutes + changesRoutes
     + historyRoutes
     + memoryRoutes + replicaRoutes + agentRoutes + taskRoutes + reservationRoutes + questionRoutes + messageRoutes
-    + proposalRoutes + overviewRoutes
+    + proposalRoutes + overviewRoutes + runRoutes
     + syncRoutes + resolveRoutes + mcpRoutes
 
   /// The path prefix of a swarm's routes.

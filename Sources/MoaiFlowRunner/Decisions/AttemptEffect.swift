@@ -17,15 +17,22 @@ package enum AttemptEffect: Equatable, Sendable {
   case saveWork(note: String)
   /// Put a merge of the agent's work with the target into the agent's folder.
   case updateFolder(Merge)
+  /// Take a place in the runner's ``CheckQueue``, and wait until the commit to build on is known. Reports `predicted`.
+  case joinQueue
+  /// Wait until all attempts ahead have left the queue. May report `superseded`.
+  case awaitTurn
   /// Wait for the target's landing lock.
   case lock
+  /// Release the landing lock, and leave the queue.
   case unlock
   /// Write a new value to the target's fence ref, which invalidates the pushes of earlier lock holders. Reports `fenced`.
   case writeFence
   /// Merge the work with the tip, and commit the result on top of the tip. Reports `built`.
   case buildCandidate(work: ObjectID, tip: ObjectID)
-  /// Run the check on a clean checkout of this commit. Reports `checked`.
+  /// Run the check on a clean checkout of this commit. Reports `checked`, or `superseded` while queued.
   case check(ObjectID)
+  /// Have the reviewer judge the candidate's changes. Reports `reviewed`.
+  case review(Candidate)
   /// Ask a person whether the candidate may change protected files. Reports `answered`.
   case askApproval(Candidate)
   /// Confirm with the hub that the task's lease is still held.
@@ -49,6 +56,12 @@ package enum AttemptEvent: Equatable, Sendable {
   /// Nil if the check passed.
   case checked(CommandFailure?)
   case answered(isApproved: Bool)
+  /// Nil if the reviewer approves.
+  case reviewed(objection: String?)
+  /// The commit that will be the tip if all attempts ahead land.
+  case predicted(ObjectID)
+  /// The prediction has changed.
+  case superseded
   /// The push failed or its result is unknown. The text is git's message.
   case pushRejected(String)
   /// The effect could not be performed, and the attempt must end with this outcome.
@@ -58,7 +71,7 @@ package enum AttemptEvent: Equatable, Sendable {
 package enum AgentEnding: Equatable, Sendable {
   /// The agent wants its work landed. It may have explained why the task needs no change.
   case finished(noChangeReason: String?)
-  /// The provider's usage limit is reached.
+  /// The provider's usage limit is reached, or the provider is unavailable.
   case limitReached
   case failed(CommandFailure)
 }
@@ -103,10 +116,11 @@ package struct Merge: Equatable, Sendable {
 package struct Candidate: Equatable, Sendable {
   package var commit: ObjectID
   package var merge: Merge
+  package var changes: [FileChange]
   package var protectedChanges: [FileChange]
 
-  package init(commit: ObjectID, merge: Merge, protectedChanges: [FileChange] = []) {
-    (self.commit, self.merge, self.protectedChanges) = (commit, merge, protectedChanges)
+  package init(commit: ObjectID, merge: Merge, changes: [FileChange] = [], protectedChanges: [FileChange] = []) {
+    (self.commit, self.merge, self.changes, self.protectedChanges) = (commit, merge, changes, protectedChanges)
   }
 }
 
@@ -133,6 +147,7 @@ package enum Feedback: Equatable, Sendable, CustomStringConvertible {
   case conflict([String])
   case checkFailed(CommandFailure)
   case hookFailed(CommandFailure)
+  case rejected(objection: String)
   case noChanges
 
   package var description: String {
@@ -140,6 +155,7 @@ package enum Feedback: Equatable, Sendable, CustomStringConvertible {
     case .conflict(let files): "merge conflict in \(files.summarized)"
     case .checkFailed(let failure): failure.text(about: "the check")
     case .hookFailed(let failure): failure.text(about: "a commit hook")
+    case .rejected(let objection): "the reviewer asked for changes: \(objection.oneLine(bytes: 500))"
     case .noChanges: "no files were changed"
     }
   }
@@ -151,14 +167,35 @@ package enum AttemptOutcome: Equatable, Sendable, CustomStringConvertible {
   case alreadyLanded(ObjectID)
   case needsNoChange(reason: String)
   case failed(String, mayRetry: Bool)
-  /// The provider's usage limit is reached. The task is released.
+  /// The provider's usage limit is reached, or the provider is unavailable. The task is released.
   case paused
+  /// The run's budget is used up. The task is released.
+  case outOfBudget
   /// The user stopped the run. The task is released.
   case interrupted
   /// The task was cancelled, or its lease expired.
   case leaseLost
   /// A problem that no task can fix. The task is released and the run stops.
   case halted(String)
+
+  /// Whether the task is completed.
+  var isCompletion: Bool {
+    switch self {
+    case .landed, .alreadyLanded, .needsNoChange: true
+    default: false
+    }
+  }
+
+  /// The outcome in one word.
+  var phase: String {
+    switch self {
+    case .landed, .alreadyLanded: "landed"
+    case .needsNoChange: "completed"
+    case .failed: "failed"
+    case .paused: "paused"
+    case .outOfBudget, .interrupted, .leaseLost, .halted: "stopped"
+    }
+  }
 
   /// The task's commit on the target, if it has one.
   package var commit: ObjectID? {
@@ -174,7 +211,8 @@ package enum AttemptOutcome: Equatable, Sendable, CustomStringConvertible {
     case .alreadyLanded(let commit): "already landed as \(commit.abbreviated)"
     case .needsNoChange(let reason): "needs no change: \(reason)"
     case .failed(let reason, _): "failed: \(reason)"
-    case .paused: "paused at the provider's usage limit"
+    case .paused: "paused until the provider accepts requests again"
+    case .outOfBudget: "stopped: the budget is used up"
     case .interrupted: "interrupted"
     case .leaseLost: "stopped: the task was cancelled or its lease expired"
     case .halted(let reason): "stopped: \(reason)"

@@ -7,11 +7,16 @@
 /// - **A replaced attempt cannot land.** The lease is verified after the fence is written, and the push is conditional on
 ///   the fence. Any later attempt writes a new fence before it lands or reports that no change is needed.
 /// - **No work is lost.** The agent's folder is saved before anything overwrites it.
+///
+/// A speculating attempt builds and checks its candidate on a predicted tip before it takes the lock. It then lands that
+/// candidate only if the prediction has come true, so speculation does not affect the invariants.
 package struct AttemptMachine: Sendable {
   /// How often in a row a push may be rejected. Races for the target are rare, because the lock orders the pushes.
   static let pushLimit = 5
   /// How many conflicts go back to the agent without using up a round.
   static let freeConflictLimit = 10
+  /// How often the same work may be reviewed because other tasks have changed its files.
+  static let reviewLimit = 10
 
   /// The effect to perform next. Nil once the attempt is over.
   package private(set) var effect: AttemptEffect?
@@ -22,6 +27,8 @@ package struct AttemptMachine: Sendable {
   private var queue: [AttemptEffect] = []
   private let hasAgent: Bool
   private let rounds: Int
+  private var needsReview = false
+  private var speculates = false
   private var roundsUsed = 0
   private var conflictCount = 0
   private var rejectedPushes = 0
@@ -30,6 +37,7 @@ package struct AttemptMachine: Sendable {
   private var hasStartedAgent = false
   /// Whether the lock may be held: from the request for it until its release is confirmed.
   private var isLocked = false
+  private var isQueued = false
   private var fence: ObjectID?
   private var work: ObjectID?
   private var noChangeReason: String?
@@ -39,13 +47,18 @@ package struct AttemptMachine: Sendable {
   private var checkFailure: CommandFailure?
   /// The changes to protected files that a person approved for ``work``.
   private var approved: [FileChange] = []
+  /// The changes that the reviewer last approved.
+  private var reviewed: [FileChange]?
+  private var reviewCount = 0
 
   /// An attempt in which an agent does the work.
   ///
   /// - Parameters:
   ///   - rounds: how often work may go back to the agent.
   ///   - timeout: the agent's total running time, over all rounds.
-  package init(rounds: Int, timeout: Duration) {
+  ///   - speculates: whether the attempt uses the runner's ``CheckQueue``.
+  package init(rounds: Int, timeout: Duration, needsReview: Bool = false, speculates: Bool = false) {
+    (self.needsReview, self.speculates) = (needsReview, speculates)
     (hasAgent, self.rounds, agentTimeLeft) = (true, rounds, timeout)
     perform([.saveLeftovers, .readTarget])
   }
@@ -60,7 +73,7 @@ package struct AttemptMachine: Sendable {
     guard let finished = effect else { preconditionFailure("the attempt is over") }
     // The final effects are independent. For example, the task is released even if the lock cannot be.
     guard outcome == nil else { return advance() }
-    if finished == .unlock, event == .done { (isLocked, fence) = (false, nil) }
+    if finished == .unlock, event == .done { (isLocked, isQueued, fence) = (false, false, nil) }
     switch (finished, event) {
     case (_, .aborted(let outcome)): finish(outcome)
     case (.readTarget, .target(let tip, let landed)): didReadTarget(tip: tip, landed: landed)
@@ -69,6 +82,10 @@ package struct AttemptMachine: Sendable {
     case (.writeFence, .fenced(let value)):
       fence = value
       advance()
+    case (.joinQueue, .predicted(let tip)): didPredict(tip)
+    case (.check, .superseded) where isSpeculating, (.awaitTurn, .superseded): perform([.joinQueue])
+    case (.buildCandidate, .built(let result)) where isSpeculating: didSpeculate(result)
+    case (.review(let candidate), .reviewed(let objection)): didReview(candidate, objection: objection)
     case (.buildCandidate, .built(let result)): didBuild(result)
     case (.check(let commit), .checked(let failure)): didCheck(commit, failure)
     case (.askApproval(let candidate), .answered(let isApproved)): didAsk(about: candidate, isApproved: isApproved)
@@ -93,7 +110,8 @@ package struct AttemptMachine: Sendable {
   }
 
   private mutating func didSave(_ saved: Work) {
-    (work, candidate, hasPassed, approved) = (saved.commit, nil, false, [])
+    (work, approved, reviewCount) = (saved.commit, [], 0)
+    setCandidate(nil)
     if saved.unresolved.isEmpty { enterQueue() } else { sendBack(.conflict(saved.unresolved), merge: nil) }
   }
 
@@ -119,19 +137,47 @@ package struct AttemptMachine: Sendable {
 
   // MARK: Landing
 
-  private mutating func enterQueue() { perform((isLocked ? [] : [.lock]) + [.writeFence, .readTarget]) }
+  private var isSpeculating: Bool { isQueued && !isLocked }
+
+  private mutating func enterQueue() {
+    perform(isLocked ? [.writeFence, .readTarget] : speculates ? [.joinQueue] : [.lock, .writeFence, .readTarget])
+  }
+
+  private mutating func awaitTurn() { perform([.awaitTurn, .lock, .writeFence, .readTarget]) }
+
+  private mutating func setCandidate(_ new: Candidate?) { (candidate, hasPassed, checkFailure) = (new, false, nil) }
+
+  /// The commit on which the next attempt in the queue should build. Nil if this attempt will not land as it is.
+  package var promisingCommit: ObjectID? { checkFailure == nil ? candidate?.commit : nil }
+
+  private mutating func didPredict(_ tip: ObjectID) {
+    guard let work else { preconditionFailure("only saved work is queued") }
+    if candidate?.merge.tip == tip, hasPassed || checkFailure != nil { return awaitTurn() }
+    perform([.buildCandidate(work: work, tip: tip)])
+  }
+
+  /// A conflict or a failure may be caused by work that never lands, so it counts only on the real tip.
+  private mutating func didSpeculate(_ result: BuildResult) {
+    guard case .candidate = result else {
+      setCandidate(nil)
+      return awaitTurn()
+    }
+    didBuild(result)
+  }
 
   private mutating func didReadTarget(tip: ObjectID, landed: ObjectID?) {
     if let landed { return finish(landed == candidate?.commit ? .landed(landed) : .alreadyLanded(landed)) }
     guard let work else { return perform([.resetFolder(to: tip), .runAgent(nil, timeout: agentTimeLeft)]) }
     if let candidate, hasPassed, candidate.merge.tip == tip { return land(candidate) }
+    if speculates, checkFailure != nil, candidate?.merge.tip == tip { return perform([.check(tip)]) }
     perform([.buildCandidate(work: work, tip: tip)])
   }
 
   private mutating func didBuild(_ result: BuildResult) {
+    setCandidate(nil)
     switch result {
     case .candidate(let built):
-      (candidate, hasPassed) = (built, false)
+      setCandidate(built)
       perform([.check(built.commit)])
     case .conflict(let merge): didConflict(merge)
     case .rejectedByHook(let merge, let failure): sendBack(.hookFailed(failure), merge: merge)
@@ -149,7 +195,7 @@ package struct AttemptMachine: Sendable {
       land(candidate)
     case (true, let failure?, _):
       checkFailure = failure
-      perform([.check(candidate.merge.tip)])
+      if isSpeculating { awaitTurn() } else { perform([.check(candidate.merge.tip)]) }
     case (false, let failure?, _): finish(.halted(AttemptMachine.brokenTarget(failure)))
     case (false, nil, let failure?): sendBack(.checkFailed(failure), merge: candidate.merge)
     case (false, nil, nil): preconditionFailure("the tip is checked only after a failure")
@@ -161,11 +207,24 @@ package struct AttemptMachine: Sendable {
   }
 
   private mutating func land(_ candidate: Candidate) {
+    if needsReview, reviewed != candidate.changes {
+      reviewCount += 1
+      guard reviewCount > AttemptMachine.reviewLimit else { return perform(unlocking + [.review(candidate)]) }
+      return finish(.failed("other tasks kept changing the reviewed files", mayRetry: true))
+    }
     guard candidate.protectedChanges.allSatisfy(approved.contains) else {
       return perform(unlocking + [.askApproval(candidate)])
     }
+    if isSpeculating { return awaitTurn() }
     guard let fence else { preconditionFailure("the fence is written before a candidate is built") }
     perform([.verifyLease, .push(candidate, fence: fence)])
+  }
+
+  private mutating func didReview(_ candidate: Candidate, objection: String?) {
+    // The candidate's parent may never land, so the folder is not updated to it.
+    if let objection { return sendBack(.rejected(objection: objection), merge: nil) }
+    reviewed = candidate.changes
+    enterQueue()
   }
 
   private mutating func didAsk(about candidate: Candidate, isApproved: Bool) {
@@ -197,7 +256,7 @@ package struct AttemptMachine: Sendable {
     perform([.report(result)] + unlocking + (hasAgent ? [.discardSavedWork] : []))
   }
 
-  private var unlocking: [AttemptEffect] { isLocked ? [.unlock] : [] }
+  private var unlocking: [AttemptEffect] { isLocked || isQueued ? [.unlock] : [] }
 
   private mutating func perform(_ effects: [AttemptEffect]) {
     queue = effects
@@ -208,6 +267,7 @@ package struct AttemptMachine: Sendable {
     effect = queue.isEmpty ? nil : queue.removeFirst()
     switch effect {
     case .lock: isLocked = true
+    case .joinQueue: isQueued = true
     case .runAgent: hasStartedAgent = true
     default: break
     }

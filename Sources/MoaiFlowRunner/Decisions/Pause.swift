@@ -1,4 +1,4 @@
-/// The pause that all runners of one command observe after the provider's usage limit is reached.
+/// The pause that all runners of one agent observe while its provider accepts no requests.
 ///
 /// When the pause ends, one attempt goes first as a probe. The other attempts follow when the probe's agent ends without
 /// reaching the limit, or has run for ``probeTime``.

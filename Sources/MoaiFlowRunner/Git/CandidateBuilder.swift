@@ -61,7 +61,8 @@ struct CandidateBuilder: Sendable {
     let changes = try changes(from: tip, to: fields[0])
     if changes.isEmpty { return .empty }
     return .candidate(
-      Candidate(commit: fields[0], merge: merge, protectedChanges: changes.filter(project.protected.covers)))
+      Candidate(
+        commit: fields[0], merge: merge, changes: changes, protectedChanges: changes.filter(project.protected.covers)))
   }
 
   private func merge(_ work: ObjectID, onto tip: ObjectID, isFromAgent: Bool) throws -> Merge {

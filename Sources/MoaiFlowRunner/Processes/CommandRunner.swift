@@ -13,7 +13,15 @@ struct CommandRunner: Sendable {
   let logName: String
   let timeout: Duration
   let stop: StopSignal
+  /// The secrets of the copied files.
+  let secrets: [String]
   var environment: [String: String]
+  /// Receives the output of the commands as they run.
+  var log: RunLog?
+  /// If this becomes true, the running command is stopped and ``Superseded`` is thrown.
+  var isSuperseded: @Sendable () -> Bool = { false }
+
+  struct Superseded: Error {}
 
   struct Result {
     let ending: CommandEnding
@@ -25,6 +33,7 @@ struct CommandRunner: Sendable {
       case .exited(126), .exited(127):
         CommandFailure(summary: "exited with \(ending), so a program is missing or not executable", log: log)
       case .exited: CommandFailure(summary: "exited with \(ending)", log: log)
+      case .stopped: CommandFailure(summary: "was stopped", log: log)
       default: CommandFailure(summary: "did not finish within --timeout", log: log)
       }
     }
@@ -38,15 +47,18 @@ struct CommandRunner: Sendable {
 
   /// Blocks until the command and all processes that it started have ended.
   ///
+  /// - Parameter step: called repeatedly while the command runs. It may block briefly. Return false to stop the command.
   /// - Throws: ``AttemptAborted`` if the attempt was stopped or the disk is full.
   func run(
     _ command: [String], in folder: String, as purpose: String, inputFile: String = "/dev/null",
-    timeout: Duration? = nil
+    timeout: Duration? = nil, step: (() -> Bool)? = nil
   ) throws -> Result {
     try stop.throwIfRaised()
+    try PrivateFiles.write(secrets.joined(separator: "\n").utf8, to: slot.path("secrets"))
     let (log, timeout) = (try logs.newLog(named: "\(logName)-\(purpose)"), max(timeout ?? self.timeout, .zero))
     let supervisor = Supervisor(
-      parent: getpid(), folder: folder, inputFile: inputFile, logFile: log, timeout: timeout, command: command)
+      parent: getpid(), folder: folder, inputFile: inputFile, logFile: log, secretsFile: slot.path("secrets"),
+      timeout: timeout, command: command)
     var options = ChildProcess.Options(output: .captured, errors: .appended(toFile: log))
     options.environment = environment.merging(slot.environment) { $1 }
     options.isDetached = true
@@ -55,14 +67,23 @@ struct CommandRunner: Sendable {
     stop.attach(process)
     defer { stop.attach(nil) }
     // The supervisor enforces the timeout. It does not count the time in which the machine is suspended.
-    let ending = CommandEnding((try? process.readLine(timeout: timeout + .seconds(7 * 86_400))) ?? "")
-    process.wait(timeout: .seconds(10))
+    let deadline = ContinuousClock.now + timeout + .seconds(7 * 86_400)
+    var (tail, isStopping) = (LogTail(path: log, kind: purpose == "agent" ? .output : .check), false)
+    while process.isRunning, ContinuousClock.now < deadline {
+      if step == nil { process.wait(timeout: .milliseconds(100)) }
+      if step?() == false || isSuperseded(), !exchange(&isStopping, with: true) { process.send(SIGTERM) }
+      tail.copy(to: self.log, isFinal: false)
+    }
+    tail.copy(to: self.log, isFinal: true)
+    let ending = CommandEnding((try? process.readLine(timeout: .seconds(1))) ?? "")
     if ending == nil {
       process.stop()
       ProcessTable.killProcesses(with: CommandRunner.markVariable, equalTo: slot.mark)
     }
     try stop.throwIfRaised()
+    if isStopping, step == nil { throw Superseded() }
     switch ending {
+    case .stopped where isStopping: return Result(ending: .stopped, log: log)
     case .diskFull: throw AttemptAborted(outcome: .halted(SlotFolder.lowSpaceMessage(folder)))
     case nil, .stopped:
       let failure = CommandFailure(summary: "lost its supervisor process", log: log)
@@ -81,6 +102,11 @@ struct LogFolder: Sendable {
     let log = PathName.of("\(milliseconds)-\(name).log", in: path)
     try PrivateFiles.write([], to: log)
     return log
+  }
+
+  /// The path of the latest log of an attempt's agent.
+  func latest(of logName: String) -> String {
+    PathName.of(PrivateFiles.names(in: path).last { $0.hasSuffix("-\(logName)-agent.log") } ?? "", in: path)
   }
 
   func deleteOldLogs() {

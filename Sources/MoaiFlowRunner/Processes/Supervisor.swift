@@ -22,21 +22,23 @@ package struct Supervisor {
   let folder: String
   let inputFile: String
   let logFile: String
+  /// Has one secret on each line. The secrets in the environment are redacted too.
+  let secretsFile: String
   let timeout: Duration
   let command: [String]
 
   var arguments: [String] {
-    [Supervisor.commandName, "\(parent)", folder, inputFile, logFile, "\(timeout.milliseconds)"] + command
+    [Supervisor.commandName, "\(parent)", folder, inputFile, logFile, secretsFile, "\(timeout.milliseconds)"] + command
   }
 
   /// The entry point. `arguments` are those after ``commandName``.
   package static func main(_ arguments: [String]) throws(WorkspaceError) -> String {
-    guard arguments.count > 5, let parent = pid_t(arguments[0]), let milliseconds = Int64(arguments[4]) else {
+    guard arguments.count > 6, let parent = pid_t(arguments[0]), let milliseconds = Int64(arguments[5]) else {
       throw WorkspaceError(.usage, "'\(commandName)' is for internal use by 'moai-flow run'")
     }
     let supervisor = Supervisor(
-      parent: parent, folder: arguments[1], inputFile: arguments[2], logFile: arguments[3],
-      timeout: .milliseconds(milliseconds), command: Array(arguments.dropFirst(5)))
+      parent: parent, folder: arguments[1], inputFile: arguments[2], logFile: arguments[3], secretsFile: arguments[4],
+      timeout: .milliseconds(milliseconds), command: Array(arguments.dropFirst(6)))
     return try supervisor.run().description
   }
 
@@ -48,7 +50,9 @@ package struct Supervisor {
       signal(number) { _ in Supervisor.isAskedToStop.store(true, ordering: .relaxed) }
     }
     guard chdir(folder) == 0 else { throw WorkspaceError("cannot enter \(folder)", code: errno) }
-    var log = try BoundedLog(path: logFile)
+    let secrets = SmallFile.text(secretsFile)?.split(separator: "\n").map(String.init) ?? []
+    var log = try BoundedLog(
+      path: logFile, redactor: Redactor(environment: ProcessInfo.processInfo.environment, secrets: secrets))
     var options = ChildProcess.Options(output: .captured, errors: .captured)
     options.inputFile = inputFile
     options.isDetached = true

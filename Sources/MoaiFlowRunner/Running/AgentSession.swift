@@ -7,16 +7,23 @@ struct AgentSession: Sendable {
   private let worker: Worker
   private let lease: Lease
   private let title: String
-  private let agent: ShellAgent
-  private let pause: SharedPause
+  private var call: AgentCall
   private let folder: WorkFolder
   /// The merge that was last put into the folder, until its conflicts are resolved.
   private var merge: Merge?
   private var landedTitles: [String] = []
 
-  init(worker: Worker, lease: Lease, title: String, agent: ShellAgent, pause: SharedPause) {
-    (self.worker, self.lease, self.title, self.agent, self.pause) = (worker, lease, title, agent, pause)
+  init(worker: Worker, lease: Lease, title: String, account: AgentAccount, context: RunContext) {
+    (self.worker, self.lease, self.title) = (worker, lease, title)
     folder = WorkFolder(in: worker.slot, of: worker.project)
+    call = AgentCall(
+      account, in: folder.checkout.folder, permissions: worker.project.settings.agents.permissions, task: lease.task,
+      on: worker, context: context)
+    call.addTools()
+    let variables = [
+      "MOAI_FLOW_TASK": "\(lease.task)", "MOAI_FLOW_TASK_TITLE": title, "MOAI_FLOW_ATTEMPT": "\(lease.attempt)",
+    ]
+    call.template.variables.merge(variables) { $1 }
   }
 
   private var attemptID: String { "\(lease.task)/\(lease.token.revision)" }
@@ -51,6 +58,9 @@ struct AgentSession: Sendable {
         try folder.update(to: merge)
         return titles
       }
+    case .review(let candidate):
+      let review = Review(context: call.context, worker: worker, lease: lease, title: title)
+      return .reviewed(objection: try await review.objection(to: candidate, with: commands))
     case .discardSavedWork:
       folder.close()
       _ = try? await onThread { try git.run(["update-ref", "-d", SavedAttempt.refPrefix + current.attemptID]) }
@@ -65,21 +75,14 @@ struct AgentSession: Sendable {
     return try git.output(["log", "-z", "-20", "--format=%s", "\(base)..\(merge.tip)", "--"] + paths).fields
   }
 
-  private func runAgent(_ feedback: Feedback?, timeout: Duration, with commands: CommandRunner) async throws
+  private mutating func runAgent(_ feedback: Feedback?, timeout: Duration, with commands: CommandRunner) async throws
     -> AttemptEvent
   {
-    let prompt = try await prompt(stop: commands.stop).text(feedback: feedback, landedTitles: landedTitles)
-    let variables = [
-      "MOAI_FLOW_TASK": "\(lease.task)", "MOAI_FLOW_TASK_TITLE": title, "MOAI_FLOW_ATTEMPT": "\(lease.attempt)",
-    ]
-    let start = SuspendingClock.now
-    let ending = try await onThread {
-      try agent.run(prompt: prompt, variables: variables, in: folder.checkout.folder, timeout: timeout, with: commands)
-    }
-    try await retryingHub(commands.stop) { _ in
-      try await ending == .limitReached ? pause.begin(by: worker.agent) : pause.endProbe(by: worker.agent)
-    }
-    return .agentEnded(ending, elapsed: .now - start)
+    let prompt = try await prompt(stop: commands.stop)
+    let result = try await call.run(
+      prompt.text(feedback: feedback, landedTitles: landedTitles),
+      followUp: feedback.map { prompt.text(of: $0, landedTitles: landedTitles) }, timeout: timeout, with: commands)
+    return .agentEnded(result.ending, elapsed: result.elapsed)
   }
 
   private func prompt(stop: StopSignal) async throws -> AgentPrompt {
@@ -94,6 +97,6 @@ struct AgentSession: Sendable {
     let saved = try await onThread { try SavedAttempt.list(of: "\(lease.task)", using: git) }
     return AgentPrompt(
       task: task, dependencies: dependencies, earlierWork: saved.last { $0.id != attemptID }?.commit,
-      check: worker.project.settings.check)
+      check: worker.project.settings.check, isClient: call.account.choice.kind != .command)
   }
 }

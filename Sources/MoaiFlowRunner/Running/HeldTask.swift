@@ -49,7 +49,7 @@ struct HeldTask: Sendable {
         case .failed(let reason, let mayRetry) where reportsFailure:
           let text = String(decoding: reason.harmless.utf8.prefix(HeldTask.reasonBytes), as: UTF8.self)
           _ = try await allocator.fail(token, reason: text, retry: mayRetry, id: id)
-        case .paused, .interrupted, .halted, .failed:
+        case .paused, .outOfBudget, .interrupted, .halted, .failed:
           if reportsFailure { _ = try await allocator.release(token, id: id) }
         case .leaseLost: break
         }

@@ -1,3 +1,4 @@
+package import MoaiFlow
 import Synchronization
 
 /// The current phases and recent events of a run. The runner writes it, and the command line polls it.
@@ -12,7 +13,12 @@ package final class RunProgress: Sendable {
   private struct State {
     var rows: [Int: Row] = [:]
     var events: [Event] = []
-    var waitingFor: String?
+    /// The reasons for waiting that were noted since an attempt last started.
+    var waitingFor: Set<String> = []
+    var questions: [QuestionID] = []
+    var acceptsTypedAnswers = false
+    var usage = Usage()
+    var hasUnknownCost = false
   }
 
   package struct Event: Sendable {
@@ -29,6 +35,26 @@ package final class RunProgress: Sendable {
   package init() {}
 
   package var rows: [Row] { state.withLock { $0.rows.values.sorted { $0.slot < $1.slot } } }
+
+  /// The runner's questions that wait for an answer, oldest first.
+  package var openQuestions: [QuestionID] { state.withLock { $0.questions } }
+
+  /// Whether the user can answer a question in the run's terminal.
+  package var acceptsTypedAnswers: Bool {
+    get { state.withLock { $0.acceptsTypedAnswers } }
+    set { state.withLock { $0.acceptsTypedAnswers = newValue } }
+  }
+
+  /// What this process's agents have spent, and whether some of them did not report it.
+  package var cost: (usage: Usage, isIncomplete: Bool) { state.withLock { ($0.usage, $0.hasUnknownCost) } }
+
+  func setOpen(_ isOpen: Bool, question: QuestionID) {
+    state.withLock { $0.questions = $0.questions.filter { $0 != question } + (isOpen ? [question] : []) }
+  }
+
+  func charge(_ usage: Usage, isUnknown: Bool) {
+    state.withLock { ($0.usage, $0.hasUnknownCost) = ($0.usage.adding(usage), $0.hasUnknownCost || isUnknown) }
+  }
 
   /// Returns the events since the last call.
   package func takeEvents() -> [Event] { state.withLock { exchange(&$0.events, with: []) } }
@@ -52,9 +78,10 @@ package final class RunProgress: Sendable {
     for line in lines { note("  | \(line.split(separator: "\t").joined(separator: "  "))") }
   }
 
-  /// Notes why no attempt can start, unless the reason is unchanged.
+  /// Notes why no attempt can start, unless that was already noted. Nil means that one has started.
   func wait(for reason: String?) {
-    if state.withLock({ exchange(&$0.waitingFor, with: reason) }) != reason, let reason { note(reason) }
+    guard let reason else { return state.withLock { $0.waitingFor = [] } }
+    if state.withLock({ $0.waitingFor.insert(reason).inserted }) { note(reason) }
   }
 
   private func add(_ event: Event) {

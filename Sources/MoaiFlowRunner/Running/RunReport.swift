@@ -14,12 +14,11 @@ package struct RunReport: Sendable {
   package private(set) var unfinished: [Unfinished]?
   /// Why the run stopped early.
   package internal(set) var ending: AttemptOutcome?
+  /// The state of the budget, such as "$7.31 of $20.00".
+  package internal(set) var budget: String?
 
   mutating func add(_ outcome: AttemptOutcome, of task: TaskID, title: String) {
-    switch outcome {
-    case .landed, .alreadyLanded, .needsNoChange: finished.append((task, title, outcome))
-    default: break
-    }
+    if outcome.isCompletion { finished.append((task, title, outcome)) }
   }
 
   /// Tasks that were cancelled before `start` are not part of the run.

@@ -1,32 +1,28 @@
 import Foundation
-package import MoaiFlow
+import MoaiFlow
 import MoaiFlowWorkspace
 import Synchronization
 
 /// Claims a swarm's tasks and runs an attempt for each, until nothing more can be done.
 package final class Runner: Sendable {
   private struct State {
-    var idle: [Worker] = []
+    var idle: [(worker: Worker, account: AgentAccount)] = []
     /// The stop signals of the running attempts, by slot.
     var running: [Int: StopSignal] = [:]
-    var awaitingApproval = 0
     var report = RunReport()
     /// The dead tasks that were requeued because their commit had landed.
     var revived: Set<TaskID> = []
   }
 
-  private let project: RunnerProject
-  private let agent: ShellAgent
-  private let connection: any SwarmConnection
-  private let progress: RunProgress
-  private let pause: SharedPause
+  private let context: RunContext
   private let stop = StopSignal()
   private let state = Mutex(State())
 
-  package init(project: RunnerProject, agent: ShellAgent, swarm: StateReader, progress: RunProgress) {
-    (self.project, self.agent, self.connection, self.progress) = (project, agent, swarm.connection, progress)
-    pause = SharedPause(command: agent.command, length: project.settings.pause, reader: swarm)
-  }
+  package init(_ context: RunContext) { self.context = context }
+
+  private var project: RunnerProject { context.project }
+  private var connection: any SwarmConnection { context.connection }
+  private var progress: RunProgress { context.progress }
 
   /// Stops all agents. ``run(watching:)`` returns when their work is saved and their tasks are released.
   package func interrupt() { stopAll(.interrupted) }
@@ -34,18 +30,27 @@ package final class Runner: Sendable {
   /// - Parameter watching: whether to keep waiting for new tasks.
   package func run(watching: Bool) async -> RunReport {
     let start = Int64(Date().timeIntervalSince1970 * 1_000)
+    let notice = StopNotice(context)
+    await notice.withdraw()
     await withDiscardingTaskGroup { attempts in
       do {
+        if let budget = context.budget { progress.note(budget.introduction(try await budget.ledger(stop: stop))) }
         try await dispatch(watching: watching, to: &attempts)
       } catch {
         stopAll((error as? AttemptAborted)?.outcome ?? .halted("\(error)"))
       }
     }
-    for worker in state.withLock({ exchange(&$0.idle, with: []) }) { await worker.leave() }
+    for (worker, _) in state.withLock({ exchange(&$0.idle, with: []) }) { await worker.leave() }
     await recoverAbandonedSlots()
     var report = state.withLock { $0.report }
     report.ending = stop.outcome
     await report.addUnfinishedTasks(since: start, connection: connection, repository: project.repository)
+    if let budget = context.budget, let agent = notice.author {
+      report.budget = (try? await budget.ledger(stop: stop)).map(budget.text)
+      // The next plan starts with a new budget.
+      if report.unfinished?.isEmpty == true { await budget.close(nil, by: agent) }
+    }
+    if case .halted(let reason) = report.ending { await notice.post(reason) }
     return report
   }
 
@@ -69,38 +74,42 @@ package final class Runner: Sendable {
   }
 
   private func dispatch(watching: Bool, to attempts: inout DiscardingTaskGroup) async throws {
-    // A task can become ready between a claim and the outlook, so the run ends only after two idle rounds in a row.
-    var (idleRounds, isTargetChecked) = (0, false)
-    while !stop.isRaised, watching || idleRounds < 2 {
-      let (running, awaiting) = state.withLock { ($0.running.count, $0.awaitingApproval) }
-      guard running - min(awaiting, RunnerLimits.waitingAttempts) < project.settings.jobs else {
+    // A task can become ready between a claim and the outlook, so the run ends only after two idle rounds for each agent.
+    var (idleRounds, isTargetChecked, turn) = (0, false, 0)
+    while !stop.isRaised, watching || idleRounds < 2 * context.accounts.count {
+      let running = state.withLock { $0.running.count }
+      let waiting = min(progress.openQuestions.count, RunnerLimits.waitingAttempts) + (context.queue?.activeCount ?? 0)
+      guard running - waiting < project.settings.jobs else {
         try await Task.sleep(for: .milliseconds(10))
         continue
       }
       await recoverAbandonedSlots()
-      let worker = try await idleWorker()
+      let account = context.accounts[turn % context.accounts.count]
+      turn += 1
+      let worker = try await idleWorker(for: account)
       if !isTargetChecked, try await outlook(of: worker).ready > 0 || watching {
         try await checkTarget(on: worker)
         isTargetChecked = true
       }
-      if isTargetChecked,
-        let lease = try await claim(for: worker, waiting: watching || running > 0 ? .milliseconds(250) : .zero)
+      if isTargetChecked, try await mayStart(account, on: worker, isIdle: running == 0),
+        let lease = try await claim(
+          for: worker, of: account, waiting: watching || running > 0 ? .milliseconds(250) : .zero)
       {
         let signal = begin(worker)
-        attempts.addTask { await self.attempt(lease, on: worker, stop: signal) }
+        attempts.addTask { await self.attempt(lease, by: account, on: worker, stop: signal) }
         idleRounds = 0
       } else if running == 0 {
-        idleRounds = try await isFinished(worker) ? idleRounds + 1 : 0
+        idleRounds = try await isFinished(worker, of: account) ? idleRounds + 1 : 0
         if watching || idleRounds == 0 { try await Task.sleep(for: .milliseconds(250)) }
       }
     }
   }
 
   /// Returns a worker that stays in the idle list.
-  private func idleWorker() async throws -> Worker {
-    if let worker = state.withLock({ $0.idle.last }) { return worker }
-    let worker = try await Worker(in: project, connection: connection, stop: stop)
-    state.withLock { $0.idle.append(worker) }
+  private func idleWorker(for account: AgentAccount) async throws -> Worker {
+    if let idle = state.withLock({ $0.idle.last { $0.account === account } }) { return idle.worker }
+    let worker = try await Worker(in: project, capability: account.choice.name, connection: connection, stop: stop)
+    state.withLock { $0.idle.append((worker, account)) }
     return worker
   }
 
@@ -108,22 +117,33 @@ package final class Runner: Sendable {
     await Worker.recoverAbandonedSlots(of: project, connection: connection, progress: progress)
   }
 
-  private func claim(for worker: Worker, waiting limit: Duration) async throws -> Lease? {
-    if let end = try await retryingHub(stop, { _ in try await pause.end() }) {
-      let time = Date(timeIntervalSince1970: Double(end / 1_000)).ISO8601Format()
-      progress.wait(
-        for:
-          "The provider's usage limit is reached. Paused until \(time). To resume earlier: moai-flow state delete \(pause.key) --agent NAME"
-      )
-      try await Task.sleep(for: .milliseconds(250))
-      return nil
+  /// Whether the provider and the budget allow another attempt. If they do not, this waits briefly.
+  ///
+  /// - Parameter isIdle: whether all attempts have saved their work, so that it is time to ask for more money.
+  private func mayStart(_ account: AgentAccount, on worker: Worker, isIdle: Bool) async throws -> Bool {
+    if let reason = try await retryingHub(stop, { _ in try await account.pause.reason() }) {
+      progress.wait(for: context.accounts.count > 1 ? "\(account.choice.name): \(reason)" : reason)
+    } else if let budget = context.budget, !budget.isAvailable(in: try await budget.ledger(stop: stop)) {
+      if isIdle, try await outlook(of: worker).ready > 0, try await budget.isUsedUp(by: worker.agent, stop: stop) {
+        guard try await budget.askForMore(with: PersonDesk(for: worker, stop: stop, progress: progress)) else {
+          throw AttemptAborted(outcome: .outOfBudget)
+        }
+        return true
+      }
+    } else {
+      return true
     }
+    try await Task.sleep(for: .milliseconds(250))
+    return false
+  }
+
+  private func claim(for worker: Worker, of account: AgentAccount, waiting limit: Duration) async throws -> Lease? {
     try project.slots.requireFreeSpace(for: project.repository)
     let leases = try await retryingHub(stop) {
       try await worker.tasks.claim(lease: project.settings.lease, waiting: limit, id: $0)
     }
     guard let lease = leases.first else { return nil }
-    guard !stop.isRaised, try await retryingHub(stop, { _ in try await pause.admit(worker.agent) }) else {
+    guard !stop.isRaised, try await retryingHub(stop, { _ in try await account.pause.admit(worker.agent) }) else {
       _ = try? await worker.tasks.release(lease.token)
       return nil
     }
@@ -136,10 +156,13 @@ package final class Runner: Sendable {
   }
 
   /// Whether no task can become available to this runner without a person's help.
-  private func isFinished(_ worker: Worker) async throws -> Bool {
+  private func isFinished(_ worker: Worker, of account: AgentAccount) async throws -> Bool {
     let outlook = try await outlook(of: worker)
     if outlook.dead > 0, try await requeueLandedTasks(worker) { return false }
-    if outlook.ready > 0, try await retryingHub(stop, { _ in try await pause.end() }) != nil { return false }
+    if outlook.ready > 0 {
+      if try await retryingHub(stop, { _ in try await account.pause.reason() }) != nil { return false }
+      if let budget = context.budget, !budget.isAvailable(in: try await budget.ledger(stop: stop)) { return false }
+    }
     let delays: [(TaskOutlook.Reason, String)] = [
       (.time, "a start time"), (.vote, "a vote"), (.files, "reserved files"),
     ]
@@ -167,32 +190,43 @@ package final class Runner: Sendable {
   private func begin(_ worker: Worker) -> StopSignal {
     let signal = StopSignal()
     state.withLock { state in
-      state.idle.removeAll { $0 === worker }
+      state.idle.removeAll { $0.worker === worker }
       state.running[worker.slot.number] = signal
     }
     if stop.isRaised { signal.raise(.interrupted) }
     return signal
   }
 
-  private func attempt(_ lease: Lease, on worker: Worker, stop: StopSignal) async {
+  private func attempt(_ lease: Lease, by account: AgentAccount, on worker: Worker, stop: StopSignal) async {
     var specification = TaskSpecification(payload: lease.payload)
     specification.title = lease.title
-    let title = specification.commitTitle
+    let (title, settings) = (specification.commitTitle, project.settings)
+    var log: RunLog?
+    do { log = try context.newLog(title: title, task: lease, by: account, on: worker) } catch {
+      stop.raise(.halted("\(error)"))
+    }
     let attempt = Attempt(
       worker: worker, title: title, message: CommitMessage(text: title, trailer: Trailer(task: lease.task)),
-      task: HeldTask(allocator: worker.tasks, token: lease.token, length: project.settings.lease),
-      session: AgentSession(worker: worker, lease: lease, title: title, agent: agent, pause: pause), stop: stop,
-      progress: progress,
-      isAwaitingApproval: { isAwaiting in self.state.withLock { $0.awaitingApproval += isAwaiting ? 1 : -1 } })
-    let (outcome, problem) = await attempt.run(
-      AttemptMachine(rounds: project.settings.rounds, timeout: project.settings.timeout))
-    progress.note("\(title): \(outcome)")
+      task: HeldTask(allocator: worker.tasks, token: lease.token, length: settings.lease),
+      session: AgentSession(worker: worker, lease: lease, title: title, account: account, context: context), stop: stop,
+      progress: progress, log: log, queue: context.queue)
+    let machine = AttemptMachine(
+      rounds: settings.rounds, timeout: settings.timeout, needsReview: settings.agents.reviewer != nil,
+      speculates: context.queue != nil)
+    let (outcome, problem) = await attempt.run(machine)
+    log?.finish(outcome.phase, outcome: outcome.description, commit: outcome.commit)
+    let cost = log.flatMap { $0.record.usage == Usage() ? nil : " (\($0.record.costText))" } ?? ""
+    progress.note("\(title): \(outcome)\(cost)")
+    if outcome.phase != "failed", let denied = log?.record.denied, !denied.isEmpty {
+      progress.note("\(title): --permissions denied: \(denied.summarized)")
+    }
+    if outcome.isCompletion { await context.budget?.close(lease.task, by: worker.agent) }
     if case .halted = outcome { stopAll(outcome) } else if let problem { stopAll(.halted(problem)) }
     LogFolder(path: project.slots.logFolder).deleteOldLogs()
     state.withLock { state in
       state.report.add(outcome, of: lease.task, title: title)
       state.running[worker.slot.number] = nil
-      state.idle.append(worker)
+      state.idle.append((worker, account))
     }
   }
 }

@@ -2,26 +2,41 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 
-/// Stores the ``Pause`` of one agent command in the swarm, where all of its runners see it.
+/// Stores the ``Pause`` of one agent in the swarm, where all of its runners see it.
 struct SharedPause: Sendable {
+  enum Cause: String {
+    case usageLimit = "The provider's usage limit is reached."
+    case outage = "The provider is unavailable."
+    case quickFailures = "The agent failed quickly three times in a row."
+  }
+
+  /// A reset time that is further away is not believed.
+  private static let longest: Int64 = 8 * 86_400_000
+
   let key: String
   private let length: Int64
   private let reader: StateReader
 
-  init(command: String, length: Duration, reader: StateReader) {
-    // The command may contain a secret, so the key has only its hash.
+  init(account: String, length: Duration, reader: StateReader) {
+    // A command may contain a secret, so the key has only its hash.
     var hash = StableHash()
-    hash.combine(bytes: Array(command.utf8))
+    hash.combine(bytes: Array(account.utf8))
     key = "runner/pause/\(String(hash.finalize(), radix: 16))"
     (self.length, self.reader) = (length.milliseconds, reader)
   }
 
   private var now: Int64 { Int64(Date().timeIntervalSince1970 * 1_000) }
 
-  /// The end of the current pause, in milliseconds since 1970. Nil if an attempt may start.
-  func end() async throws -> Int64? {
-    guard case .wait(let end) = try await read()?.pause.decide(now: now, length: length) else { return nil }
-    return end
+  /// Why and until when no attempt may start. Nil if one may.
+  ///
+  /// - Parameter includingProbe: whether the wait for another attempt's probe counts.
+  func reason(includingProbe: Bool = true) async throws -> String? {
+    guard let reading = try await reader.read(key), let pause = SharedPause.pause(in: reading.value),
+      case .wait(let end) = pause.decide(now: now, length: length), includingProbe || !pause.isProbing
+    else { return nil }
+    guard !pause.isProbing else { return "One attempt tests whether the provider accepts requests again." }
+    let time = Date(timeIntervalSince1970: Double(end / 1_000)).ISO8601Format(.init(timeZone: .current))
+    return "\(reading.value.at("cause").string) Paused until \(time). To resume earlier: moai-flow state delete \(key)"
   }
 
   /// Whether a claimed task may start. After a pause, only the first caller gets true, and becomes the probe.
@@ -34,8 +49,15 @@ struct SharedPause: Sendable {
     }
   }
 
-  func begin(by agent: AgentID) async throws {
-    _ = try await write(Pause(until: now + length), by: agent, ifRevision: nil)
+  /// - Parameter time: the provider's reset time. Without a plausible one, the pause lasts for `--pause`.
+  func begin(_ cause: Cause, until time: Int64?, by agent: AgentID) async throws {
+    let now = now
+    let end = time.flatMap { now + 1...now + SharedPause.longest ~= $0 ? $0 : nil } ?? now + length
+    _ = try await write(Pause(until: end), cause: cause, by: agent, ifRevision: nil)
+  }
+
+  func begin(_ cause: Cause, for duration: Duration, by agent: AgentID) async throws {
+    try await begin(cause, until: now + min(length, duration.milliseconds), by: agent)
   }
 
   /// Lets the other attempts start, after an agent has ended without reaching the limit.
@@ -45,16 +67,24 @@ struct SharedPause: Sendable {
   }
 
   private func read() async throws -> (pause: Pause, revision: Revision)? {
-    guard let reading = try await reader.read(key), let until = reading.value["until"]?.intValue else { return nil }
-    return (Pause(until: until, isProbing: reading.value["probing"]?.boolValue == true), reading.revision)
+    guard let reading = try await reader.read(key) else { return nil }
+    return SharedPause.pause(in: reading.value).map { ($0, reading.revision) }
+  }
+
+  private static func pause(in value: StateValue) -> Pause? {
+    value.at("until").intValue.map { Pause(until: $0, isProbing: value.at("probing") == true) }
   }
 
   /// Returns false if the key has changed since `revision`.
-  private func write(_ pause: Pause?, by agent: AgentID, ifRevision revision: Revision?) async throws -> Bool {
+  private func write(_ pause: Pause?, cause: Cause = .usageLimit, by agent: AgentID, ifRevision revision: Revision?)
+    async throws -> Bool
+  {
     let state = StateSynchronizer(connection: reader.connection, coordinator: reader.coordinator, agent: agent)
     do {
       if let pause {
-        let value: StateValue = ["until": .int(pause.until), "probing": .bool(pause.isProbing)]
+        let value: StateValue = [
+          "until": .int(pause.until), "probing": .bool(pause.isProbing), "cause": StateValue(cause.rawValue),
+        ]
         _ = try await state.set(key, to: value, ifRevision: revision, type: .register)
       } else {
         _ = try await state.delete(key, ifRevision: revision)

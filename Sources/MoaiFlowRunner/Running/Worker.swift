@@ -14,7 +14,10 @@ final class Worker: Sendable {
   let project: RunnerProject
   private let heartbeats: Task<Void, Never>
 
-  init(in project: RunnerProject, connection: any SwarmConnection, stop: StopSignal) async throws {
+  /// - Parameter capability: the name of the agent that works in this slot.
+  init(in project: RunnerProject, capability: String? = nil, connection: any SwarmConnection, stop: StopSignal)
+    async throws
+  {
     let slot = try project.slots.acquire()
     await Worker.recover(slot, in: project, connection: connection)
     let agent = try AgentID("\(project.settings.namePrefix)-\(slot.mark.prefix(6))-\(slot.number)")
@@ -23,7 +26,8 @@ final class Worker: Sendable {
     // The hub declares an agent failed after three intervals of silence.
     let interval = project.settings.lease / 3
     let profile = AgentProfile.Change(
-      capabilities: project.settings.capabilities, heartbeatInterval: interval.milliseconds,
+      capabilities: Set(project.settings.capabilities + (capability.map { [$0] } ?? [])).sorted(),
+      heartbeatInterval: interval.milliseconds,
       metadata: AgentProfile.ephemeralMetadata)
     _ = try await retryingHub(stop) { try await presence.register(profile, id: $0) }
     (self.slot, self.agent, self.connection, self.project) = (slot, agent, connection, project)

@@ -6,9 +6,11 @@ package import MoaiFlowWorkspace
 package struct OptionsFile: Equatable, Sendable {
   package enum Key: String, CaseIterable, Sendable {
     case command, check, setup, into, remote, lease, pause, timeout
-    case jobs, rounds
+    case model, permissions, wrap, stall, review, price
+    case budget, taskBudget = "task-budget"
+    case jobs, rounds, checkJobs = "check-jobs"
     case verify
-    case protect, copy, cache, union, regenerate, capability
+    case protect, copy, cache, union, regenerate, capability, with, env
   }
 
   package static let name = "moai-run.json"
@@ -42,10 +44,14 @@ package struct OptionsFile: Equatable, Sendable {
   private static func expectedType(of key: Key, insteadOf value: StateValue) -> String? {
     func isText(_ value: StateValue) -> Bool { value.stringValue?.utf8.contains(0) == false }
     return switch key {
-    case .command, .check, .setup, .into, .remote, .lease, .pause, .timeout: isText(value) ? nil : "a string"
-    case .jobs, .rounds: value.intValue != nil ? nil : "a whole number"
+    case .command, .check, .setup, .into, .remote, .lease, .pause, .timeout, .model, .permissions, .wrap, .stall,
+      .review,
+      .price:
+      isText(value) ? nil : "a string"
+    case .budget, .taskBudget: isText(value) || value.number != nil ? nil : "a number or a string"
+    case .jobs, .rounds, .checkJobs: value.intValue != nil ? nil : "a whole number"
     case .verify: value.boolValue != nil ? nil : "true or false"
-    case .protect, .copy, .cache, .union, .regenerate, .capability:
+    case .protect, .copy, .cache, .union, .regenerate, .capability, .with, .env:
       value.arrayValue?.allSatisfy(isText) == true ? nil : "a list of strings"
     }
   }
@@ -55,6 +61,8 @@ package struct OptionsFile: Equatable, Sendable {
   package subscript(key: Key) -> StateValue? { values[key.rawValue] }
 
   package func list(_ key: Key) -> [String] { self[key]?.arrayValue?.compactMap(\.stringValue) ?? [] }
+
+  package mutating func remove(_ key: Key) { values = values.removing(UTF8String(key.rawValue)) }
 
   /// Replaces the file's value with one from the command line, if there is one.
   package mutating func override(_ key: Key, with value: StateValue?) {

@@ -15,6 +15,26 @@ package enum RunnerLimits {
   package static let logCount = 500
   /// The most bytes of a check's output, or of one dependency's result, in a prompt.
   package static let promptExcerpt = 16 << 10
+  /// A transcript keeps this many bytes of an agent's and a check's output.
+  package static let transcriptBytes = 8 << 20
+  package static let transcriptEntry = 32 << 10
+  package static let transcriptDiff = 256 << 10
+  /// The transcripts of older runs are deleted.
+  package static let runCount = 500
+  /// A longer line from a client is skipped.
+  package static let messageBytes = 32 << 20
+  /// The most messages from people that wait for one agent.
+  package static let waitingMessages = 20
+
+  /// The pause after a provider's first outage. It doubles with each further one, up to `--pause`.
+  package static let firstBackoff = Duration.seconds(15)
+  /// The run stops after this many outages in a row.
+  package static let outageCount = 8
+  /// Three failures in a row within this time each count as a usage limit.
+  package static let quickFailure = Duration.seconds(10)
+
+  package static let agentCount = 4
+  package static let checkJobCount = 16
   package static let jobCount = 32
   /// The number of slots of one project on one machine, for all runners together.
   package static let slotCount = 64

@@ -25,6 +25,7 @@ package struct RunnerSettings: Sendable {
   package var branch = "moai/landed"
   package var remote: String?
   package var jobs = 3
+  package var checkJobs = 1
   package var rounds = 3
   package var lease = Duration.seconds(60)
   package var pause = Duration.seconds(900)
@@ -39,6 +40,7 @@ package struct RunnerSettings: Sendable {
   package var regenerations: [Regeneration] = []
   package var capabilities: [String] = []
   package var runsHooks = true
+  package var agents = AgentSettings()
   /// The beginning of the names under which the slots hold their leases.
   package var namePrefix = "runner"
 
@@ -48,6 +50,9 @@ package struct RunnerSettings: Sendable {
     let rules: [(isValid: Bool, message: String)] = [
       (!check.allSatisfy(\.isWhitespace), "--check cannot be empty; use 'true' to land without a check"),
       (1...RunnerLimits.jobCount ~= jobs, "--jobs must be between 1 and \(RunnerLimits.jobCount)"),
+      (
+        1...RunnerLimits.checkJobCount ~= checkJobs, "--check-jobs must be between 1 and \(RunnerLimits.checkJobCount)"
+      ),
       (0...100 ~= rounds, "--rounds must be between 0 and 100"),
       (.seconds(1)...(.seconds(86_400)) ~= lease, "--lease must be between 1s and 1d"),
       (.seconds(1)...(.seconds(604_800)) ~= pause, "--pause must be between 1s and 7d"),
@@ -59,5 +64,6 @@ package struct RunnerSettings: Sendable {
       ),
     ]
     if let broken = rules.first(where: { !$0.isValid }) { throw WorkspaceError(.usage, broken.message) }
+    try agents.validate()
   }
 }

@@ -123,6 +123,7 @@ struct Serve: AsyncParsableCommand {
     configuration.name = "\(ProcessInfo.processInfo.hostName):\(DataFolder(path: settings.data).absolutePath)"
     configuration.tokens = settings.tokens
     configuration.scratchFolder = settings.data
+    configuration.runs = FolderRunArchive(dataFolder: settings.data)
     let projectName = Project.name(ofDataFolder: settings.data)
     configuration.projectName = projectName
     // For tests, which hold both ways against the same expectations.

@@ -34,6 +34,11 @@ struct MCPCommand: AsyncParsableCommand {
   @Option(help: "How long a hub started by this command keeps running after its last client disconnects.")
   var idleExit = "10m"
 
+  @Flag(
+    help: ArgumentHelp("Omit the tools that claim and end tasks, for an agent of 'moai-flow run'.", visibility: .hidden)
+  )
+  var inRunner = false
+
   @OptionGroup(title: "Target") var target: TargetOptions
 
   /// Requests that a client sends before any conversation. They are answered without an agent.
@@ -97,10 +102,12 @@ struct MCPCommand: AsyncParsableCommand {
     return ServerAgent.Settings(
       naming: naming, capabilities: capabilities, thinkLimit: think,
       makeServer: { agent, callTool in
-        MCPServer(
+        var server = MCPServer(
           agent: agent, in: naming.swarm.name, of: naming.swarm, subscriptions: subscriptions, place: place,
           naming: { try PatternResolver(root: root()).names(of: $0, isPattern: $1) }, callTool: callTool)
-      }, root: root)
+        server.isInRunner = inRunner
+        return server
+      }, root: root, isInRunner: inRunner)
   }
 
   /// The handler for a message. Creates the agent if the message is the first that needs one.

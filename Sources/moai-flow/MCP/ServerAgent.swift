@@ -16,6 +16,8 @@ final class ServerAgent: Sendable {
     let makeServer: @Sendable (AgentID, @escaping MCPServer.CallTool) -> MCPServer
     /// The project's current root.
     let root: @Sendable () -> String?
+    /// The runner gives each agent a new name, so the hub should forget the agent when it leaves.
+    var isInRunner = false
   }
 
   let server: MCPServer
@@ -30,7 +32,8 @@ final class ServerAgent: Sendable {
     let (agent, swarm, registry) = (claim.record.agent, settings.naming.swarm, settings.naming.registry)
     if let session { registry.bind(claim.record, to: session) }
     let life = AgentKeepAlive(
-      of: agent, in: swarm, capabilities: settings.capabilities, isEphemeral: !claim.record.isNamed,
+      of: agent, in: swarm, capabilities: settings.capabilities,
+      isEphemeral: !claim.record.isNamed || settings.isInRunner,
       thinkLimit: settings.thinkLimit, activity: ActivityLog(of: agent, in: registry))
     do {
       // A shared lock means that another server of this session has registered the agent.

@@ -39,7 +39,7 @@ struct LandCommand: AsyncParsableCommand {
     }
     let name = try branch ?? repository.git.run(["rev-parse", "--abbrev-ref", "HEAD"])
     if self.task != nil { try RunnerHub.requireProjectSwarm(target) }
-    let project = try RunnerProject(repository, settings: settings, command: nil, work: commit)
+    let project = try RunnerProject(repository, settings: settings, work: commit)
     let hub = try await RunnerHub(target)
     defer { withExtendedLifetime(hub) {} }
     var task: TaskID?

@@ -97,6 +97,7 @@ extension RunnerSettings {
     branch = options[.into]?.stringValue ?? branch
     (remote, setup) = (options[.remote]?.stringValue, options[.setup]?.stringValue)
     jobs = options[.jobs]?.intValue.map { Int($0) } ?? jobs
+    checkJobs = options[.checkJobs]?.intValue.map { Int($0) } ?? checkJobs
     rounds = options[.rounds]?.intValue.map { Int($0) } ?? rounds
     lease = try duration(.lease) ?? lease
     pause = try duration(.pause) ?? pause

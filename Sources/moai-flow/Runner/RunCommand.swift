@@ -12,31 +12,41 @@ struct RunCommand: AsyncParsableCommand {
     commandName: "run",
     abstract: "Run an agent for each task, and land the work that passes a check.",
     discussion: """
-      The agent is a shell command. It runs in its own clone and reads the task from standard input. Exit code 0 submits \
-      its changes. Exit code 75 reports the provider's usage limit, and pauses the run.
+      Imports the plan, and works on all open tasks of the swarm. Each agent runs in its own clone. Each task becomes one \
+      commit on the target branch, after the check has passed on exactly that commit. A conflict or a failed check goes \
+      back to the agent. Your branch and working tree are not changed.
 
-      Each task becomes one commit on the target branch, after the check has passed on exactly that commit. A conflict or \
-      a failed check goes back to the agent. Work that does not land is saved; see 'moai-flow attempts'. Your branch and \
-      working tree are not changed.
+      'moai-flow runs' shows what the agents do. Work that does not land is saved; see 'moai-flow attempts'.
 
       Exits with 0 if all tasks are completed, and with 1 if some are not. Options are also read from moai-run.json.
 
       Example:
-        moai-flow tasks add 'Fix the login form' --agent me
+        moai-flow run PLAN.md --with claude --check 'make test' --budget 20
+        moai-flow run --goal 'Add CSV export' --with codex --check 'make test'
         moai-flow run --command 'sh agent.sh' --check 'make test'
       """)
 
-  @Option(help: "The shell command that works on a task.")
-  var command: String?
+  @Argument(help: "A plan file to import first; see 'moai-flow tasks plan --help'.", completion: .file())
+  var plan: String?
+
+  @Option(help: ArgumentHelp("Have the agent draft a plan for this goal, for you to approve.", valueName: "text"))
+  var goal: String?
 
   @Option(help: ArgumentHelp("How many tasks to work on at once (default: 3).", valueName: "count"))
   var jobs: Int?
 
   @Option(
+    help: ArgumentHelp(
+      "How many checks to run at once, each on top of the work ahead of it (default: 1).", valueName: "count"))
+  var checkJobs: Int?
+
+  @Option(
     help: ArgumentHelp("How often work may go back to the agent in one attempt (default: 3).", valueName: "count"))
   var rounds: Int?
 
-  @Option(help: ArgumentHelp("How long to pause after exit code 75 (default: 15m).", valueName: "duration"))
+  @Option(
+    help: ArgumentHelp(
+      "How long to pause at a usage limit that has no reset time (default: 15m).", valueName: "duration"))
   var pause: String?
 
   @Option(help: ArgumentHelp("Also take tasks that require this capability. Can be repeated.", valueName: "name"))
@@ -49,47 +59,98 @@ struct RunCommand: AsyncParsableCommand {
   var save = false
 
   @OptionGroup var output: OutputOptions
+  @OptionGroup(title: "Agents") var agents: AgentOptions
   @OptionGroup(title: "Landing") var landing: LandingOptions
   @OptionGroup(title: "Target") var target: TargetOptions
+
+  func validate() throws {
+    guard [plan != nil, goal != nil, save].count(where: \.self) <= 1 else {
+      throw ValidationError("give only one of a plan file, --goal and --save")
+    }
+    guard goal?.allSatisfy(\.isWhitespace) != true else { throw ValidationError("--goal cannot be empty") }
+  }
 
   func run() async throws {
     let repository = try ProjectRepository(project: target.project)
     let options = try mergedOptions(in: repository)
     var settings = try RunnerSettings(options)
+    settings.agents = try AgentSettings(options)
     if save { return try save(options, settings, in: repository) }
-    guard let command = options[.command]?.stringValue, !command.allSatisfy(\.isWhitespace) else {
-      throw Failure(.usage, "--command is missing; give the shell command that works on a task")
+
+    guard !settings.agents.choices.isEmpty else {
+      throw Failure(.usage, "--with or --command is missing; name the agent, such as --with claude")
     }
+    let environment = ProcessInfo.processInfo.environment
+    try settings.validate()
+    try settings.agents.requirePrograms(in: environment)
     settings.namePrefix = try target.agentName()?.description ?? settings.namePrefix
-    try RunnerHub.requireProjectSwarm(target)
-    let project = try RunnerProject(repository, settings: settings, command: command)
+    let document = try plan.map { try PlanFile($0).parse(try InputFile(path: $0).text()) }
+    if plan == nil, goal == nil { try RunnerHub.requireProjectSwarm(target) }
+    let project = try RunnerProject(repository, settings: settings)
+    try RunnerHub.createProjectSwarm(target, in: repository)
     let hub = try await RunnerHub(target)
     defer { withExtendedLifetime(hub) {} }
 
     let progress = RunProgress()
-    progress.note(
-      "Running \(ShellWord.quoted(command)). Work that passes \(ShellWord.quoted(settings.check)) lands on \(settings.branch)."
-    )
+    let names = settings.agents.choices.map(\.description).joined(separator: " and ")
+    progress.note("Running \(names). Work that passes \(ShellWord.quoted(settings.check)) lands on \(settings.branch).")
+    for choice in settings.agents.choices { progress.note(settings.agents.permissionText(of: choice, in: environment)) }
     if let warning = try project.warningAboutHead() { progress.note(warning) }
-    let agent = ShellAgent(command: command, environment: hub.environment)
-    let runner = Runner(project: project, agent: agent, swarm: hub.swarm.state, progress: progress)
+    if let plan, let document { try await add(document, from: plan, progress: progress) }
+    var variables = hub.environment
+    if settings.agents.passed.contains("MOAI_FLOW_TOKEN") {
+      variables["MOAI_FLOW_TOKEN"] = environment["MOAI_FLOW_TOKEN"]
+    }
+    let access = SwarmAccess(
+      environment: variables, options: hub.options, runs: try RunFolder(of: target, in: repository))
+    let context = RunContext(project: project, swarm: hub.swarm.state, access: access, progress: progress)
+    TypedAnswers.start(for: progress, in: hub.swarm, by: try? target.requiredAgentName())
+    if let goal { try await addPlan(for: goal, context, progress: progress) }
+
+    let runner = Runner(context)
     let report = await RunDisplay.showing(progress, output: output, interrupt: runner.interrupt) {
       await runner.run(watching: watch)
     }
-    let summary = RunSummary(report: report, settings: settings)
+    let summary = RunSummary(report: report, settings: settings, cost: progress.cost)
     if output.json {
       try output.write(summary.json)
     } else {
       try Terminal.write(summary.lines.map(\.harmless).joined(separator: "\n"))
     }
     if case .halted(let reason) = report.ending { throw Failure(.no, "the run stopped: \(reason)") }
+    if report.ending == .outOfBudget {
+      throw Failure(.no, "the run stopped: the budget is used up; to continue, run it again with a larger --budget")
+    }
     if report.unfinished?.isEmpty != true { throw ExitCode(Failure.Status.no.rawValue) }
+  }
+
+  private func add(_ document: PlanDocument, from path: String, named name: String? = nil, progress: RunProgress)
+    async throws
+  {
+    let result = try await PlanFile(path).importing(
+      document, named: name, by: try target.requiredAgentName(), into: target)
+    for remark in PlanReport(result, document: document, isDryRun: false).remarks { progress.note(remark) }
+  }
+
+  private func addPlan(for goal: String, _ context: RunContext, progress: RunProgress) async throws {
+    let planner = Planner(context)
+    let path = try await RunDisplay.showing(progress, output: output, interrupt: planner.interrupt) {
+      try await planner.plan(for: goal)
+    }
+    let document = try PlanFile(path).parse(try InputFile(path: path).text())
+    guard document.items.contains(where: { !$0.isDone }) else {
+      throw Failure(.no, "the plan in \(path) has no open task")
+    }
+    // The run's ID keeps two plans for the same goal apart.
+    let run = PathName.components(of: PathName.folder(of: path)).last ?? ""
+    try await add(document, from: path, named: "goal-\(run)", progress: progress)
   }
 
   private func mergedOptions(in repository: ProjectRepository) throws -> OptionsFile {
     var options = try landing.merged(in: repository)
-    options.override(.command, with: command.map { StateValue($0) })
+    agents.apply(to: &options)
     options.override(.jobs, with: jobs.map { StateValue($0) })
+    options.override(.checkJobs, with: checkJobs.map { StateValue($0) })
     options.override(.rounds, with: rounds.map { StateValue($0) })
     options.override(.pause, with: pause.map { StateValue($0) })
     options.override(.capability, with: .array(capability.map { StateValue($0) }))

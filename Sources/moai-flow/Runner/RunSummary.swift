@@ -9,8 +9,17 @@ struct RunSummary {
 
   let report: RunReport
   let settings: RunnerSettings
+  let cost: (usage: Usage, isIncomplete: Bool)
 
-  var lines: [String] { finished + unfinished + nextSteps }
+  var lines: [String] { finished + unfinished + spending + nextSteps }
+
+  private var spending: [String] {
+    let parts = [
+      cost.usage == Usage() ? nil : "This run spent \(cost.isIncomplete ? "at least " : "")\(cost.usage).",
+      report.budget.map { "Budget used: \($0)." },
+    ].compactMap(\.self)
+    return parts.isEmpty ? [] : ["", parts.joined(separator: " ")]
+  }
 
   var json: StateValue {
     let completed = report.finished.map { entry -> StateValue in
@@ -25,6 +34,8 @@ struct RunSummary {
     return [
       "branch": StateValue(settings.branch), "completed": .array(completed),
       "not_completed": open.map(StateValue.array) ?? .null,
+      "dollars": cost.usage.microdollars.map { StateValue.double(Double($0) / 1e6) } ?? .null,
+      "tokens": cost.usage.tokens.map(StateValue.int) ?? .null, "has_unknown_cost": .bool(cost.isIncomplete),
     ]
   }
 

@@ -1,5 +1,7 @@
+import Foundation
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowRunner
 import MoaiFlowWorkspace
 
 /// The swarm of a `run` or `land` command. For a data folder, it starts a hub and restarts it if it dies.
@@ -27,12 +29,28 @@ final class RunnerHub: Sendable {
     _ = try await swarm.status()
   }
 
+  /// The same as ``environment``, as options.
+  var options: [String] {
+    environment.sorted { $0.key < $1.key }.flatMap {
+      ["--" + $0.key.dropFirst("MOAI_FLOW_".count).lowercased(), $0.value]
+    }
+  }
+
+  /// Gives a repository a data folder of its own inside git's folder, unless it has a swarm. No tracked file changes.
+  static func createProjectSwarm(_ target: TargetOptions, in repository: ProjectRepository) throws(Failure) {
+    guard target.namedBy == nil, target.locatedProject.origin == .user else { return }
+    let folder = Project.repositoryDataFolder(for: repository.checkout.root, in: repository.checkout)
+    guard mkdir(folder, 0o700) == 0 || errno == EEXIST else { throw Failure(.engine, "cannot create \(folder)") }
+    CurrentProject.forget()
+  }
+
   /// All repositories without a swarm of their own share the per-user swarm, so its tasks may belong to any of them.
   static func requireProjectSwarm(_ target: TargetOptions) throws(Failure) {
     guard target.namedBy == nil, target.locatedProject.origin == .user else { return }
     throw Failure(
       .usage,
-      "this repository has no swarm of its own; run 'moai-flow init' and then add its tasks, or pass --data or --hub")
+      "this repository has no swarm of its own; run 'moai-flow init' and then add its tasks, give 'run' a plan file, or pass --data or --hub"
+    )
   }
 
   deinit { supervision?.cancel() }

@@ -22,6 +22,9 @@ enum CurrentProject {
     state.withLock { ($0.query.isForSession, $0.query.sessionFolder) = (true, folder) }
   }
 
+  /// Makes the next call search again, after a data folder was created.
+  static func forget() { state.withLock { $0.located = [:] } }
+
   /// - Parameter printingRemarks: whether to report the ignored candidates on standard error.
   static func locate(option: String?, printingRemarks: Bool = true) -> Project {
     state.withLock { state in

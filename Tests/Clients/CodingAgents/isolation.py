@@ -39,6 +39,11 @@ def programs() -> dict[str, Path]:
     }
 
 
+def acp_agent() -> Path:
+    """Mistral's Vibe, which only `make test-all` installs."""
+    return Path(os.environ.get("ACP_AGENT", REPOSITORY / ".build-acp-agent")).absolute() / "bin/vibe-acp"
+
+
 def unshare() -> list[str]:
     user = [] if os.geteuid() == 0 else ["--map-current-user", "--keep-caps"]
     return ["unshare", *user, "--net", "--pid", "--kill-child", "--mount-proc"]
@@ -79,7 +84,7 @@ def run_isolated(test: str) -> None:
     # The path must be short, because the clients create sockets below it.
     scratch = Path(tempfile.mkdtemp(prefix="agents-", dir=keep or "/tmp")).resolve()
     (scratch / "bin").mkdir()
-    for name, path in programs().items():
+    for name, path in (programs() | {"vibe-acp": acp_agent()}).items():
         (scratch / "bin" / name).symlink_to(path)
     try:
         done = subprocess.run(

@@ -28,6 +28,9 @@ class Response:
     tool: str | None = None
     arguments: Any = None
     namespace: str | None = None
+    output_tokens: int = 50
+    # An HTTP status, headers and a body, instead of a model's response.
+    error: tuple[int, dict[str, str], Any] | None = None
     id: str = dataclasses.field(default_factory=lambda: f"call_{next(CALL_NUMBERS)}")
 
 
@@ -81,6 +84,8 @@ class Conversation:
         self.role = role
         self.incoming: queue.Queue[Request] = queue.Queue()
         self.pending: Request | None = None
+        # While this is set, it is the response to every new request.
+        self.failure: Response | None = None
 
     def has_request(self, timeout: float) -> bool:
         try:
@@ -129,7 +134,7 @@ def anthropic_events(response: Response, model: str) -> list[dict[str, Any]]:
         {"type": "content_block_start", "index": 0, "content_block": block},
         {"type": "content_block_delta", "index": 0, "delta": delta},
         {"type": "content_block_stop", "index": 0},
-        {"type": "message_delta", "delta": {"stop_reason": stop_reason}, "usage": {"output_tokens": 50}},
+        {"type": "message_delta", "delta": {"stop_reason": stop_reason}, "usage": {"output_tokens": response.output_tokens}},
         {"type": "message_stop"},
     ]
 
@@ -144,7 +149,7 @@ def openai_events(response: Response) -> list[dict[str, Any]]:
         item |= {"type": "function_call", "arguments": json.dumps(response.arguments)}
     if response.namespace:
         item["namespace"] = response.namespace
-    usage = {"input_tokens": 1000, "output_tokens": 50, "total_tokens": 1050}
+    usage = {"input_tokens": 1000, "output_tokens": response.output_tokens, "total_tokens": 1000 + response.output_tokens}
     return [
         {"type": "response.created", "response": {"id": f"resp_{response.id}"}},
         {"type": "response.output_item.done", "item": item},
@@ -172,9 +177,11 @@ class Handler(BaseHTTPRequestHandler):
     def log_message(self, format: str, *arguments: Any) -> None:
         pass
 
-    def send(self, status: int, content_type: str, body: str) -> None:
+    def send(self, status: int, content_type: str, body: str, headers: dict[str, str] | None = None) -> None:
         try:
             self.send_response(status)
+            for name, value in (headers or {}).items():
+                self.send_header(name, value)
             self.send_header("content-type", content_type)
             self.send_header("content-length", str(len(body.encode())))
             self.end_headers()
@@ -194,8 +201,13 @@ class Handler(BaseHTTPRequestHandler):
             return self.send(404, "application/json", "{}")
         response = Response(text="ok")
         if role and request.is_agent_turn:
-            self.server.conversation(role).incoming.put(request)
-            response = request.response.get()
+            conversation = self.server.conversation(role)
+            if conversation.failure is None:
+                conversation.incoming.put(request)
+            response = conversation.failure or request.response.get()
+        if response.error:
+            status, headers, body = response.error
+            return self.send(status, "application/json", json.dumps(body), headers)
         is_anthropic = path.endswith("/messages")
         events = anthropic_events(response, request.body["model"]) if is_anthropic else openai_events(response)
         stream = "".join(f"event: {event['type']}\ndata: {json.dumps(event)}\n\n" for event in events)

@@ -69,7 +69,7 @@ import Testing
 
     try folder.moai("init", "--undo", "--yes").expectSuccess()
     #expect(try folder.everything() == before)
-    #expect(try folder.moai("init", "--undo", "--yes").output.contains("Nothing of 'moai-flow init' is left"))
+    #expect(try folder.moai("init", "--undo", "--yes").output.contains("There is nothing to undo"))
   }
 
   @Test("it shows what it will do, and without a terminal or --yes does nothing")

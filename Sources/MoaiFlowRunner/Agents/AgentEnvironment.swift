@@ -1,0 +1,31 @@
+/// Chooses the variables that a coding-agent client inherits.
+///
+/// A model can print its environment, so unrelated secrets and the user's SSH agent stay out of it.
+enum AgentEnvironment {
+  private static let names: Set = [
+    "HOME", "USER", "LOGNAME", "SHELL", "TERM", "LANG", "LANGUAGE", "TZ", "TMPDIR", "HTTP_PROXY", "HTTPS_PROXY",
+    "ALL_PROXY", "NO_PROXY", "SSL_CERT_FILE", "SSL_CERT_DIR", "NODE_EXTRA_CA_CERTS", "VIRTUAL_ENV", "CONDA_PREFIX",
+    "GOROOT", "CC", "CXX", "DISABLE_TELEMETRY", "DISABLE_AUTOUPDATER",
+  ]
+  private static let prefixes = ["LC_", "XDG_", "MOAI_FLOW_"]
+  /// These locate toolchains and certificates, as in `JAVA_HOME` and `GOPATH`.
+  private static let suffixes = ["PATH", "_HOME", "_ROOT", "_CA_BUNDLE"]
+  /// A client sets these for its own child processes. They would make the agent a part of the user's session.
+  private static let sessionNames: Set = [
+    "CLAUDE_CODE_SESSION_ID", "CLAUDE_CODE_ENTRYPOINT", "CLAUDE_CODE_SSE_PORT", "CODEX_THREAD_ID", "CODEX_SESSION_ID",
+    "CODEX_SANDBOX", "CODEX_SANDBOX_NETWORK_DISABLED",
+  ]
+
+  /// - Parameter passed: the names from `--env`. A name that ends in `*` is a prefix.
+  static func filter(_ environment: [String: String], for kind: AgentChoice.Kind, passing passed: [String])
+    -> [String: String]
+  {
+    let own = kind == .claude ? ["ANTHROPIC_", "CLAUDE_"] : kind == .codex ? ["OPENAI_", "CODEX_"] : []
+    let passedPrefixes = passed.filter { $0.hasSuffix("*") }.map { String($0.dropLast()) }
+    return environment.filter { name, _ in
+      guard !sessionNames.contains(name) else { return false }
+      return names.contains(name.uppercased()) || passed.contains(name) || suffixes.contains(where: name.hasSuffix)
+        || (prefixes + own + passedPrefixes).contains(where: name.hasPrefix)
+    }
+  }
+}

@@ -1,0 +1,138 @@
+import Foundation
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowWorkspace
+
+/// Runs a coding-agent client, and connects its standard streams to a ``Dialogue``.
+struct ClientAgent: AgentDriver {
+  /// A final line that starts like this explains why a task needs no change.
+  static let noChangePrefix = "NO CHANGE:"
+
+  let choice: AgentChoice
+  let settings: AgentSettings
+
+  func run(_ turn: AgentTurn, with commands: CommandRunner) throws -> TurnResult {
+    var commands = commands
+    commands.environment = AgentEnvironment.filter(commands.environment, for: choice.kind, passing: settings.passed)
+      .merging(turn.variables) { $1 }
+    var exchange = Exchange(
+      dialogue: dialogue(for: turn, in: commands.environment), pipes: try MessagePipes(in: commands.slot),
+      cap: turn.cap, stall: settings.stall, log: commands.log)
+    var ending: TurnEnding
+    do {
+      let command = exchange.pipes.redirecting(settings.wrapping(exchange.dialogue.command))
+      let result = try commands.run(
+        command, in: turn.folder, as: "agent", inputFile: exchange.pipes.inputPath, timeout: turn.timeout
+      ) { exchange.step() }
+      exchange.drain()
+      ending = exchange.ending ?? .failed(result.failure?.summary ?? "exited without a result")
+      if result.ending == .timedOut, let failure = result.failure {
+        ending = .failed(failure.summary)
+      } else if case .failed(let summary) = ending, !exchange.dialogue.state.hasResponse, !exchange.hasStalled {
+        ending = endingBeforeResponse(summary, turn, exchange.dialogue.state, errors: result.log)
+      }
+    } catch let aborted as AttemptAborted {
+      exchange.drain()
+      ending = .aborted(aborted.outcome)
+    }
+    let state = exchange.dialogue.state
+    var usage = state.usage
+    switch ending {
+    // The provider has rejected the first request, or none was sent. Otherwise each probe would use up a reservation.
+    case .limitReached, .unavailable, .needsUser, .cannotResume: if !state.hasResponse { usage = usage.adding(.zero) }
+    default: break
+    }
+    let reason = state.reply.split(whereSeparator: \.isNewline).last { $0.hasPrefix(ClientAgent.noChangePrefix) }
+    return TurnResult(
+      ending: ending, usage: usage, conversation: state.conversation, reply: state.reply,
+      noChangeReason: reason?.dropFirst(ClientAgent.noChangePrefix.count).trimmingCharacters(in: .whitespaces))
+  }
+
+  /// A client that cannot even start a conversation would use up the attempts of every task.
+  private func endingBeforeResponse(_ summary: String, _ turn: AgentTurn, _ state: DialogueState, errors: String)
+    -> TurnEnding
+  {
+    if turn.conversation != nil { return .cannotResume }
+    guard state.conversation == nil else { return .failed(summary) }
+    return .needsUser(CommandFailure(summary: summary, log: errors).text(about: "\(choice) did not start: it"))
+  }
+
+  private func dialogue(for turn: AgentTurn, in environment: [String: String]) -> any Dialogue {
+    switch choice.kind {
+    case .claude:
+      ClaudeDialogue(
+        turn, choice: choice, model: settings.model, hasSandbox: settings.hasClaudeSandbox(in: environment))
+    case .codex: CodexDialogue(turn, choice: choice, model: settings.model, price: settings.price)
+    case .acp, .command:
+      ACPDialogue(
+        turn, choice: choice, model: settings.model,
+        serverEnvironment: environment.filter { $0.key == "MOAI_FLOW_TOKEN" })
+    }
+  }
+}
+
+/// The loop of one turn: it passes messages on, and stops an agent that is silent or over its cap.
+private struct Exchange: ~Copyable {
+  var dialogue: any Dialogue
+  var pipes: MessagePipes
+  let cap: Amount?
+  let stall: Duration
+  let log: RunLog?
+  var hasStalled = false
+  var isOverCap = false
+  var lastProgress = (count: 0, time: SuspendingClock.now)
+  /// When the turn ended or was cancelled.
+  var endedAt: SuspendingClock.Instant?
+
+  var ending: TurnEnding? {
+    switch dialogue.state.ending {
+    case _ where hasStalled: .failed("was silent for longer than --stall")
+    case .failed, nil: isOverCap ? .capReached : dialogue.state.ending
+    case let ending?: ending
+    }
+  }
+
+  /// Returns false if the client must be stopped.
+  mutating func step() -> Bool {
+    _ = receive(waiting: .milliseconds(50))
+    let (now, state) = (SuspendingClock.now, dialogue.state)
+    if state.progress != lastProgress.count { lastProgress = (state.progress, now) }
+    if state.ending == nil, !isOverCap {
+      endedAt = nil
+      if let cap, state.usage[cap.unit] ?? 0 >= cap.value {
+        isOverCap = true
+        dialogue.cancel()
+      } else if pipes.isOpen {
+        for text in log?.takeMessages() ?? [] { dialogue.steer(text) }
+      }
+    } else {
+      endedAt = endedAt ?? now
+    }
+    pipes.send(Swift.exchange(&dialogue.state.outgoing, with: []))
+    if state.ending != nil, !state.awaitsUsage || now - (endedAt ?? now) > .milliseconds(500) { pipes.closeInput() }
+    // A tool may be silent for a long time, for example during a build. Only --timeout limits that.
+    if endedAt == nil, state.runningTools.isEmpty, now - lastProgress.time > stall { hasStalled = true }
+    return !hasStalled && now - (endedAt ?? now) < RunnerLimits.stopGrace
+  }
+
+  /// Reads what the client wrote just before it ended.
+  mutating func drain() {
+    for _ in 0..<64 where !receive(waiting: .zero) { return }
+  }
+
+  /// Returns whether any output arrived.
+  private mutating func receive(waiting limit: Duration) -> Bool {
+    guard let lines = pipes.receive(waiting: limit) else { return false }
+    let usage = dialogue.state.usage
+    for line in lines {
+      if let message = try? JSONParser().parse(line) {
+        dialogue.receive(message)
+      } else {
+        dialogue.state.add(.output, String(decoding: line.prefix(1_000), as: UTF8.self))
+      }
+    }
+    for entry in Swift.exchange(&dialogue.state.entries, with: []) { log?.add(entry.kind, entry.text) }
+    if dialogue.state.usage != usage { log?.showRunning(dialogue.state.usage) }
+    return true
+  }
+}

@@ -1,0 +1,204 @@
+import MoaiCRDT
+package import MoaiFlow
+
+/// Drives Codex through `codex app-server`. `codex exec` cannot be steered, and reports its usage only at the end.
+package struct CodexDialogue: Dialogue {
+  package let command: [String]
+  package var state = DialogueState()
+  private let turn: AgentTurn
+  private let choice: AgentChoice
+  private let price: TokenPrice?
+  /// The turn that is running.
+  private var turnID: StateValue?
+  /// The texts that the model has not received yet.
+  private var unsent: [String]
+  /// The messages that were sent into the running turn, by the IDs of their requests.
+  private var steered: [StateValue: String] = [:]
+  private var requestCount = 0
+  private var isCancelled = false
+  /// The running totals of each thread when it last reported. Subagents have threads of their own.
+  private var reported: [String: StateValue] = [:]
+  private var resetTime: Int64?
+  /// The IDs of the file changes that stay inside the clone.
+  private var editsInClone: Set<StateValue> = []
+
+  package init(_ turn: AgentTurn, choice: AgentChoice, model: String?, price: TokenPrice?) {
+    (self.turn, self.choice, self.price, unsent) = (turn, choice, price, [turn.prompt])
+    // JSON strings and arrays are valid TOML.
+    func toml(_ text: String) -> String { JSONWriter.text(StateValue(text)) }
+    // Without a trust level, Codex would store one for the clone in the user's configuration. In an untrusted
+    // folder it would ignore AGENTS.md. The project's hooks stay off, because they would register a second agent.
+    var settings = ["projects={\(toml(turn.folder))={trust_level=\"trusted\"}}", "features.hooks=false"]
+    if let model { settings.append("model=\(toml(model))") }
+    if let program = turn.toolServer.first {
+      settings += [
+        "command=\(toml(program))", "args=\(JSONWriter.text(StateValue(strings: turn.toolServer.dropFirst())))",
+        "default_tools_approval_mode=\"approve\"", "env_vars=[\"MOAI_FLOW_TOKEN\"]", "tool_timeout_sec=86400",
+      ].map { "mcp_servers.swarm.\($0)" }
+    }
+    command = ["codex", "app-server"] + settings.flatMap { ["-c", $0] } + ShellWord.words(of: choice.text)
+    state.usage = Usage(microdollars: price.map { _ in 0 }, tokens: 0)
+    state.request("initialize", ["clientInfo": ["name": "moai-flow", "version": StateValue(Release.version)]])
+  }
+
+  private var threadID: StateValue { StateValue(state.conversation?.id ?? "") }
+
+  package mutating func steer(_ text: String) {
+    guard let turnID else { return unsent.append(text) }
+    requestCount += 1
+    steered[StateValue("turn/steer \(requestCount)")] = text
+    state.request(
+      "turn/steer", ["threadId": threadID, "expectedTurnId": turnID, "input": Self.input(text)], number: requestCount)
+  }
+
+  package mutating func cancel() {
+    isCancelled = true
+    if let turnID { state.request("turn/interrupt", ["threadId": threadID, "turnId": turnID]) }
+  }
+
+  package mutating func receive(_ message: StateValue) {
+    let (method, parameters) = (message.at("method").string, message.at("params"))
+    if method != "error" { state.progress += 1 }
+    if let answered = message.answeredMethod { return receiveResponse(message, to: answered) }
+    if !message.at("id").isNull { return answer(method, parameters, id: message.at("id")) }
+    switch method {
+    case "thread/tokenUsage/updated": count(parameters)
+    case "account/rateLimits/updated":
+      let windows = ["primary", "secondary"].map { parameters.at("rateLimits", $0) }
+      resetTime = windows.filter { $0.at("usedPercent").number ?? 0 >= 100 }.compactMap {
+        $0.at("resetsAt").milliseconds
+      }
+      .max()
+    case "item/started": receiveItem(parameters.at("item"), isComplete: false)
+    case "item/completed": receiveItem(parameters.at("item"), isComplete: true)
+    case "error": state.add(.note, "Codex: \(parameters.at("error", "message").string)")
+    case "turn/completed" where parameters.at("threadId") == threadID: turnDidEnd(parameters.at("turn"))
+    default: break
+    }
+  }
+
+  private mutating func receiveResponse(_ message: StateValue, to method: String) {
+    let failure = message.at("error", "message").stringValue
+    switch method {
+    case "turn/steer":
+      // The turn ended before the message arrived.
+      guard let text = steered.removeValue(forKey: message.at("id")), failure != nil else { return }
+      steer(afterTurn: text)
+    case "turn/interrupt": break
+    case _ where failure != nil: state.ending = .failed("rejected \(method): \(failure ?? "")")
+    case "initialize":
+      state.notify("initialized")
+      let sandbox: StateValue =
+        turn.permissions == .read ? "read-only" : turn.permissions == .all ? "danger-full-access" : "workspace-write"
+      // With "untrusted", Codex asks before each command that is not known to be harmless.
+      var fields = StateObject.empty.setting("cwd", to: StateValue(turn.folder)).setting("sandbox", to: sandbox)
+        .setting("approvalPolicy", to: turn.permissions == .edit ? "untrusted" : "never")
+      if let id = turn.conversation?.id {
+        fields = fields.setting("threadId", to: StateValue(id)).setting("excludeTurns", to: true)
+      }
+      state.request(turn.conversation == nil ? "thread/start" : "thread/resume", .object(fields))
+    case "thread/start", "thread/resume":
+      state.conversation = Conversation(id: message.at("result", "thread", "id").string)
+      startTurn()
+    case "turn/start":
+      turnID = message.at("result", "turn", "id")
+      for text in exchange(&unsent, with: []) { steer(text) }
+    default: break
+    }
+  }
+
+  private mutating func steer(afterTurn text: String) {
+    unsent.append(text)
+    if state.ending == .finished { startTurn() }
+  }
+
+  private mutating func startTurn() {
+    requestCount += 1
+    state.ending = nil
+    let text = exchange(&unsent, with: []).joined(separator: "\n\n")
+    state.request("turn/start", ["threadId": threadID, "input": Self.input(text)], number: requestCount)
+  }
+
+  private static func input(_ text: String) -> StateValue { [["type": "text", "text": StateValue(text)]] }
+
+  /// Answers a request by Codex. Only edits inside the clone are granted.
+  private mutating func answer(_ method: String, _ parameters: StateValue, id: StateValue) {
+    switch method {
+    case "item/fileChange/requestApproval"
+    where turn.permissions == .edit && editsInClone.contains(parameters.at("itemId")):
+      state.respond(to: id, with: ["decision": "accept"])
+    case "item/commandExecution/requestApproval", "item/fileChange/requestApproval":
+      state.add(.denied, parameters.at("command").stringValue ?? "a change outside the clone")
+      state.respond(to: id, with: ["decision": "decline"])
+    default: state.respond(to: id, with: nil)
+    }
+  }
+
+  /// A resumed thread repeats its old totals, and so does a call that failed. Only a change counts.
+  private mutating func count(_ parameters: StateValue) {
+    let (total, last) = (parameters.at("tokenUsage", "total"), parameters.at("tokenUsage", "last"))
+    let thread = parameters.at("threadId").string
+    guard reported.updateValue(total, forKey: thread) != total,
+      thread != threadID.string || parameters.at("turnId") == turnID
+    else { return }
+    let (input, output) = (last.at("inputTokens").quantity, last.at("outputTokens").quantity)
+    let cost = price?.microdollars(input: input, cached: last.at("cachedInputTokens").quantity, output: output)
+    state.usage = state.usage.adding(Usage(microdollars: cost, tokens: input + output))
+  }
+
+  private mutating func receiveItem(_ item: StateValue, isComplete: Bool) {
+    let (call, result): (String, String)
+    switch item.at("type").string {
+    case "agentMessage" where isComplete:
+      (state.hasResponse, state.reply) = (true, item.at("text").string)
+      return state.add(.text, state.reply)
+    case "commandExecution": (call, result) = (item.at("command").string, item.at("aggregatedOutput").string)
+    case "fileChange":
+      let paths = item.at("changes").elements.flatMap { [$0.at("path"), $0.at("kind", "move_path")] }
+        .compactMap(\.stringValue)
+      if paths.allSatisfy({ $0.hasPrefix(turn.folder + "/") && !$0.contains("/../") }) {
+        editsInClone.insert(item.at("id"))
+      }
+      (call, result) = ("edit \(paths.joined(separator: ", "))", "")
+    case "mcpToolCall":
+      call = "\(item.at("tool").string) \(item.at("arguments").argumentText)"
+      result = item.at("error", "message").stringValue ?? item.at("result").contentText
+    default: return
+    }
+    state.hasResponse = true
+    if isComplete {
+      state.runningTools.remove(item.at("id").string)
+      state.add(.output, result)
+    } else {
+      state.runningTools.insert(item.at("id").string)
+      state.add(.tool, call)
+    }
+  }
+
+  private mutating func turnDidEnd(_ ended: StateValue) {
+    (turnID, state.runningTools) = (nil, [])
+    guard ended.at("status") == "completed" else { return state.ending = failure(ended.at("error")) }
+    if unsent.isEmpty || isCancelled { state.ending = .finished } else { startTurn() }
+  }
+
+  private func failure(_ error: StateValue) -> TurnEnding {
+    let (text, info) = (error.at("message").string, error.at("codexErrorInfo"))
+    // The information is a name, or an object with one field that has an HTTP status.
+    let detail = info.objectValue?.fields.first
+    let status = detail?.value.at("httpStatusCode").intValue
+    switch info.stringValue ?? detail?.name.string ?? "" {
+    case _ where error.isNull: return .failed("was interrupted")
+    case _ where text.contains("Quota exceeded") || status == 402:
+      return .needsUser("Codex's account has no credit; add credit, and run the command again")
+    case "usageLimitExceeded": return .limitReached(until: resetTime)
+    case let kind
+    where kind == "unauthorized" || status == 401 || text.contains(/status 401|Missing environment variable/):
+      return .needsUser("Codex cannot authenticate (\(text)); \(choice.loginAdvice)")
+    case "modelNotFound": return .needsUser("Codex cannot use the model: \(text)")
+    case "rateLimitExceeded", "serverOverloaded", "internalServerError", "flexUnavailable", "httpConnectionFailed",
+      "responseStreamConnectionFailed", "responseStreamDisconnected", "responseTooManyFailedAttempts":
+      return .unavailable(text)
+    default: return .failed("ended with an error: \(text)")
+    }
+  }
+}

@@ -1,0 +1,94 @@
+import MoaiCRDT
+package import MoaiFlow
+
+/// The runner's side of a client's protocol, in which each line is a JSON message. It performs no I/O.
+///
+/// Clients add messages and fields in every release, so a dialogue ignores what it does not know.
+package protocol Dialogue: Sendable {
+  /// The program and its arguments.
+  var command: [String] { get }
+  var state: DialogueState { get set }
+  mutating func receive(_ message: StateValue)
+  /// Passes a person's message to the agent during its turn.
+  mutating func steer(_ text: String)
+  /// Asks the agent to end its turn.
+  mutating func cancel()
+}
+
+/// What a dialogue has learned, and what it wants to send.
+package struct DialogueState: Sendable {
+  /// Messages for the client. The caller removes them.
+  package var outgoing: [StateValue] = []
+  /// New entries of the transcript. The caller removes them.
+  package var entries: [TranscriptEntry] = []
+  package var conversation: Conversation?
+  /// The usage of this turn.
+  package var usage = Usage()
+  /// Nil while the turn is running.
+  package var ending: TurnEnding?
+  package var reply = ""
+  /// The IDs of the tool calls that are running.
+  package var runningTools: Set<String> = []
+  /// Increases with each sign of progress. Retries of a failing request are none.
+  package var progress = 0
+  /// Whether the model has responded in this turn.
+  package var hasResponse = false
+  /// Whether the usage of the last model call may still arrive, although the turn has ended.
+  package var awaitsUsage = false
+
+  mutating func add(_ kind: TranscriptEntry.Kind, _ text: String) {
+    if !text.isEmpty { entries.append(TranscriptEntry(kind, text)) }
+  }
+
+  // MARK: JSON-RPC
+
+  /// The ID is the method and a number, so that a response names its request.
+  mutating func request(_ method: String, _ parameters: StateValue, number: Int = 0) {
+    outgoing.append([
+      "jsonrpc": "2.0", "id": StateValue("\(method) \(number)"), "method": StateValue(method), "params": parameters,
+    ])
+  }
+
+  mutating func notify(_ method: String, _ parameters: StateValue = [:]) {
+    outgoing.append(["jsonrpc": "2.0", "method": StateValue(method), "params": parameters])
+  }
+
+  /// - Parameter result: nil if the runner does not implement the method.
+  mutating func respond(to id: StateValue, with result: StateValue?) {
+    let error: StateValue = ["code": .int(-32_601), "message": "Method not found"]
+    outgoing.append(
+      result.map { ["jsonrpc": "2.0", "id": id, "result": $0] } ?? ["jsonrpc": "2.0", "id": id, "error": error])
+  }
+}
+
+extension StateValue {
+  /// The field at a path. Null if it is missing.
+  func at(_ path: String...) -> StateValue { path.reduce(self) { $0.objectValue?[$1] ?? .null } }
+
+  var string: String { stringValue ?? "" }
+  var elements: [StateValue] { arrayValue ?? [] }
+  var number: Double? { doubleValue ?? intValue.map(Double.init) }
+  /// A count from a client. The bound keeps sums from overflowing.
+  var quantity: Int64 { Swift.min(Swift.max(intValue ?? 0, 0), Amount.largest) }
+  /// A time in seconds since 1970, as milliseconds.
+  var milliseconds: Int64? { quantity > 0 ? quantity * 1_000 : nil }
+
+  /// The method of the request that this message responds to. See ``DialogueState/request(_:_:number:)``.
+  var answeredMethod: String? {
+    at("method").isNull ? at("id").stringValue.map { String($0.prefix { $0 != " " }) } : nil
+  }
+
+  /// The text of a string, of a content block, or of a list of blocks.
+  var contentText: String {
+    if let stringValue { return stringValue }
+    if let arrayValue { return arrayValue.map(\.contentText).filter { !$0.isEmpty }.joined(separator: "\n") }
+    return (objectValue?["text"] ?? objectValue?["content"])?.contentText ?? ""
+  }
+
+  /// The arguments of a tool call, as a person wants to read them.
+  var argumentText: String {
+    at("command").stringValue ?? at("file_path").stringValue ?? (isNull ? "" : JSONWriter.text(self, style: .spaced))
+  }
+
+  init(strings: some Sequence<String>) { self = .array(strings.map { StateValue($0) }) }
+}

@@ -1,0 +1,128 @@
+import MoaiFlow
+
+/// Has an agent answer prompts in one conversation, within the budget.
+struct AgentCall: Sendable {
+  private static let continuePrompt = "You were interrupted. Continue where you left off."
+
+  let context: RunContext
+  let account: AgentAccount
+  let worker: Worker
+  let task: TaskID?
+  /// The folder, permissions and variables of every turn.
+  var template: AgentTurn
+  private var conversation: Conversation?
+
+  init(
+    _ account: AgentAccount, in folder: String, permissions: Permissions, task: TaskID?, on worker: Worker,
+    context: RunContext
+  ) {
+    (self.context, self.account, self.worker, self.task) = (context, account, worker, task)
+    template = AgentTurn(prompt: "", folder: folder)
+    (template.permissions, template.variables) = (permissions, context.access.environment)
+  }
+
+  /// Gives the agent the swarm's tools.
+  mutating func addTools() {
+    let name = "\(account.choice.name)-\(worker.slot.mark.prefix(6))-\(worker.slot.number)"
+    template.toolServer = context.toolServer(for: name, in: template.folder)
+    if account.choice.kind != .command { template.variables["MOAI_FLOW_AGENT"] = name }
+  }
+
+  /// Runs turns until the agent finishes, fails, or must pause.
+  ///
+  /// - Parameters:
+  ///   - prompt: everything that a new conversation needs to know.
+  ///   - followUp: the prompt for a conversation that already has the rest.
+  /// - Returns: the ending, the agent's last message, and its running time.
+  mutating func run(_ prompt: String, followUp: String? = nil, timeout: Duration, with commands: CommandRunner)
+    async throws -> (ending: AgentEnding, reply: String, elapsed: Duration)
+  {
+    var (followUp, elapsed, continuations) = (followUp ?? prompt, Duration.zero, 0)
+    var messages = commands.log?.takeMessages() ?? []
+    while true {
+      var turn = template
+      turn.prompt = ([conversation == nil ? prompt : followUp] + messages).filter { !$0.isEmpty }.joined(
+        separator: "\n\n")
+      (turn.conversation, turn.timeout) = (conversation, timeout - elapsed)
+      let (result, time) = try await run(turn, continuation: continuations, with: commands)
+      (conversation, elapsed) = (result.conversation, elapsed + time)
+      let waiting = result.ending == .finished || result.ending == .capReached ? commands.log?.takeMessages() ?? [] : []
+      switch result.ending {
+      case .finished where waiting.isEmpty:
+        let reason = result.noChangeReason.flatMap {
+          $0.isEmpty ? nil : context.redactor.redact($0).prefix(bytes: 1_000)
+        }
+        return (.finished(noChangeReason: reason), context.redactor.redact(result.reply), elapsed)
+      case .finished: (followUp, messages) = ("", waiting)
+      case .capReached: (followUp, messages, continuations) = (AgentCall.continuePrompt, waiting, continuations + 1)
+      case .cannotResume:
+        conversation = nil
+        commands.log?.add(.note, "The conversation cannot be resumed, so a new one starts.")
+      case .limitReached, .unavailable: return (.limitReached, "", elapsed)
+      case .needsUser(let advice): throw AttemptAborted(outcome: .halted(context.redactor.redact(advice)))
+      case .aborted(let outcome): throw AttemptAborted(outcome: outcome)
+      case .failed(let summary):
+        let failure = CommandFailure(
+          summary: context.redactor.redact(summary).oneLine(bytes: 400), log: commands.logs.latest(of: commands.logName)
+        )
+        return (.failed(failure), "", elapsed)
+      }
+    }
+  }
+
+  /// Like ``run(_:followUp:timeout:with:)``, but waits for the end of each pause. For work that holds no task to release.
+  mutating func runWaiting(_ prompt: String, followUp: String? = nil, as subject: String, with commands: CommandRunner)
+    async throws -> String
+  {
+    while true {
+      while try await !retryingHub(commands.stop, { _ in try await account.pause.admit(worker.agent) }) {
+        try commands.stop.throwIfRaised()
+        context.progress.wait(for: try? await account.pause.reason())
+        try await Task.sleep(for: .milliseconds(500))
+      }
+      let result = try await run(prompt, followUp: followUp, timeout: commands.timeout, with: commands)
+      switch result.ending {
+      case .finished: return result.reply
+      case .failed(let failure): throw AttemptAborted(outcome: .failed(failure.text(about: subject), mayRetry: true))
+      case .limitReached: continue
+      }
+    }
+  }
+
+  /// Reserves, runs and settles one turn.
+  private func run(_ turn: AgentTurn, continuation: Int, with commands: CommandRunner) async throws
+    -> (TurnResult, Duration)
+  {
+    let (stop, budget) = (commands.stop, context.budget)
+    let reservation = try await budget?.reserve(for: task, continuation: continuation, by: worker.agent, stop: stop)
+    var capped = turn
+    capped.cap = reservation?.amount
+    commands.log?.add(.prompt, turn.prompt)
+    let start = SuspendingClock.now
+    var result: TurnResult
+    do { result = try await onThread { [account, capped] in try account.driver.run(capped, with: commands) } } catch {
+      result = TurnResult(ending: .aborted(.halted("\(error)")), usage: .zero)
+    }
+    let elapsed = SuspendingClock.now - start
+    let isUnknown = reservation.map { result.usage[$0.amount.unit] == nil } ?? (result.usage == Usage())
+    commands.log?.charge(result.usage, isUnknown: isUnknown)
+    context.progress.charge(result.usage, isUnknown: isUnknown)
+    if let reservation {
+      if isUnknown {
+        commands.log?.add(.note, "The cost is unknown, so the reserved \(reservation.amount) is charged.")
+      }
+      try await budget?.settle(reservation, usage: result.usage, by: worker.agent, stop: stop)
+    }
+    // A turn that reaches its cap at no cost would be continued for ever.
+    if result.ending == .capReached, reservation.map({ result.usage[$0.amount.unit] == 0 }) != false {
+      result.ending = .failed("reached a spending limit of its own")
+    }
+    if case .unavailable(let message) = result.ending {
+      commands.log?.add(.note, "The provider is unavailable: \(message)")
+    }
+    try await retryingHub(stop) { [result] _ in
+      try await account.learn(from: result.ending, after: elapsed, by: worker.agent)
+    }
+    return (result, elapsed)
+  }
+}

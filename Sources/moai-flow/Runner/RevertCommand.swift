@@ -1,0 +1,53 @@
+import ArgumentParser
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowRunner
+import MoaiFlowWorkspace
+
+/// `moai-flow revert`: lands a commit that undoes a task.
+struct RevertCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "revert",
+    abstract: "Undo what a task landed, if the check still passes without it.",
+    discussion: """
+      Lands a new commit on the target branch, through the same queue and check as all other work. The task stays \
+      completed. Exits with 1 if later work conflicts with the revert, or fails the check without the task.
+
+      Example:
+        moai-flow revert 12 --check 'make test'
+      """)
+
+  @Argument(help: "The task's number, name or ID.")
+  var task: String
+
+  @OptionGroup var output: OutputOptions
+  @OptionGroup(title: "Landing") var landing: LandingOptions
+  @OptionGroup(title: "Target") var target: TargetOptions
+
+  func run() async throws {
+    let repository = try ProjectRepository(project: target.project)
+    var settings = try RunnerSettings(try landing.merged(in: repository))
+    settings.namePrefix = "revert"
+    try RunnerHub.requireProjectSwarm(target)
+    let hub = try await RunnerHub(target)
+    defer { withExtendedLifetime(hub) {} }
+    let id = try await hub.swarm.taskID(task)
+    let project = try RunnerProject(repository, settings: settings)
+    guard let commit = try project.revertCommit(of: id) else {
+      throw Failure(.no, "task \(task.harmless) has no commit on \(settings.branch); --into names another target")
+    }
+
+    let (progress, name) = (RunProgress(), "The revert of task \(task.harmless)")
+    let lander = Lander(project: project, connection: hub.swarm, progress: progress)
+    let outcome = try await RunDisplay.showing(progress, output: output, interrupt: lander.interrupt) {
+      try await lander.land(commit, named: name, task: nil, callers: [])
+    }
+    guard let landed = outcome.commit else {
+      let advice =
+        "to resolve that by hand, run 'git switch -c revert \(commit.abbreviated)', '\(settings.mergeCommand)' and 'moai-flow land'"
+      throw Failure(.no, "the revert \(outcome); \(advice)")
+    }
+    if output.json { return try output.write(["commit": StateValue(landed), "branch": StateValue(settings.branch)]) }
+    try Terminal.write("\(name) \(outcome) on \(settings.branch)".harmless)
+  }
+}

@@ -1,0 +1,123 @@
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowRunner
+import Testing
+
+extension Dialogue {
+  fileprivate mutating func receive(lines: String) throws {
+    for line in lines.split(separator: "\n") { receive(try JSONParser().parse(Array(line.utf8))) }
+  }
+
+  fileprivate var sentMethods: [String] { state.outgoing.compactMap { $0["method"]?.stringValue } }
+}
+
+/// The rare orders and endings that the tests with the real clients cannot provoke.
+@Suite struct DialogueTests {
+  private let turn = AgentTurn(prompt: "go", folder: "/work")
+
+  private func claude(_ turn: AgentTurn) throws -> ClaudeDialogue {
+    ClaudeDialogue(
+      turn, choice: try AgentChoice("claude --effort 'very high'", option: ""), model: "m", hasSandbox: true)
+  }
+
+  private func startedCodex() throws -> CodexDialogue {
+    var codex = CodexDialogue(
+      turn, choice: try AgentChoice("codex", option: ""), model: nil, price: TokenPrice("2,10,1"))
+    try codex.receive(
+      lines: """
+        {"id": "initialize 0", "result": {}}
+        {"id": "thread/start 0", "result": {"thread": {"id": "t"}}}
+        {"id": "turn/start 1", "result": {"turn": {"id": "u"}}}
+        """)
+    return codex
+  }
+
+  @Test("the model and extra arguments pass through")
+  func arguments() throws {
+    #expect(try claude(turn).command.suffix(3) == ["--model=m", "--effort", "very high"])
+    #expect(try AgentChoice("acp:/opt/bin/vibe-acp --fast", option: "").name == "vibe-acp")
+    for text in ["", "gpt", "claude:opus", "acp", "acp:", "acp vibe"] {
+      #expect(throws: (any Error).self, "\(text)") { try AgentChoice(text, option: "--with") }
+    }
+  }
+
+  @Test("Claude Code's totals add up over a resume, so only their growth is charged")
+  func resumedCost() throws {
+    var resumed = turn
+    resumed.conversation = Conversation(id: "s", totals: Usage(microdollars: 250_000, tokens: 100))
+    var claude = try claude(resumed)
+    try claude.receive(
+      lines: #"{"type": "result", "is_error": false, "total_cost_usd": 1, "modelUsage": {"m": {"inputTokens": 150}}}"#)
+    #expect(claude.state.usage == Usage(microdollars: 750_000, tokens: 50))
+  }
+
+  @Test(
+    "Claude Code's endings are classified by is_error and terminal_reason",
+    arguments: [
+      ("billing_error", "api_error", "needsUser"), ("server_error", "api_error", "unavailable"),
+      ("rate_limit", "api_error", "unavailable"), ("invalid_request", "api_error", "failed"),
+      ("", "max_turns", "failed"),
+      ("", "budget_exhausted", "capReached"), ("", "a_new_reason", "failed"),
+    ])
+  func claudeEndings(error: String, reason: String, ending: String) throws {
+    var claude = try claude(turn)
+    try claude.receive(
+      lines: """
+        {"type": "a_new_event", "message": [1]}
+        {"type": "assistant", "error": "\(error)"}
+        {"type": "result", "subtype": "success", "is_error": true, "terminal_reason": "\(reason)"}
+        """)
+    #expect(claude.state.ending.map { "\($0)".hasPrefix(ending) } == true)
+    #expect(claude.state.usage.microdollars == nil)
+  }
+
+  @Test("Codex's repeated usage counts once, and its subagents count too")
+  func codexUsage() throws {
+    var codex = try startedCodex()
+    let usage =
+      #""tokenUsage": {"total": {"totalTokens": 110}, "last": {"inputTokens": 100, "cachedInputTokens": 40, "outputTokens": 10}}"#
+    for (thread, turn) in [("t", "u"), ("t", "u"), ("child", "v")] {
+      try codex.receive(
+        lines:
+          #"{"method": "thread/tokenUsage/updated", "params": {"threadId": "\#(thread)", "turnId": "\#(turn)", \#(usage)}}"#
+      )
+    }
+    #expect(codex.state.usage == Usage(microdollars: 2 * (120 + 40 + 100), tokens: 220))
+  }
+
+  @Test("a message that misses Codex's turn starts the next one", arguments: [false, true])
+  func lateMessage(isRefusedFirst: Bool) throws {
+    var codex = try startedCodex()
+    codex.steer("wait")
+    let lines = [
+      #"{"method": "turn/completed", "params": {"threadId": "t", "turn": {"status": "completed"}}}"#,
+      #"{"id": "turn/steer 2", "error": {"message": "no active turn"}}"#,
+    ]
+    try codex.receive(lines: (isRefusedFirst ? lines.reversed() : lines).joined(separator: "\n"))
+    #expect(codex.state.ending == nil)
+    #expect(codex.sentMethods.suffix(2) == ["turn/steer", "turn/start"])
+  }
+
+  @Test(
+    "an ACP agent's requests are answered by the permissions",
+    arguments: [
+      (Permissions.edit, "edit", "/work/a", true), (.edit, "edit", "/workshop/a", false),
+      (.run, "edit", "/work/../a", false), (.edit, "execute", "a", false), (.run, "execute", "a", true),
+      (.run, "fetch", "a", false), (.all, "fetch", "a", true), (.read, "edit", "a", false),
+    ])
+  func permissions(level: Permissions, kind: String, path: String, isAllowed: Bool) throws {
+    var limited = turn
+    limited.permissions = level
+    var agent = ACPDialogue(limited, choice: try AgentChoice("acp:a", option: ""), model: nil, serverEnvironment: [:])
+    let options =
+      #"[{"kind": "allow_always", "optionId": "ever"}, {"kind": "allow_once", "optionId": "yes"}, {"kind": "reject_once", "optionId": "no"}]"#
+    let call = #"{"toolCallId": "c", "kind": "\#(kind)", "locations": [{"path": "\#(path)"}]}"#
+    try agent.receive(
+      lines: """
+        {"id": "initialize 0", "result": {"protocolVersion": 1}}
+        {"id": "session/new 0", "result": {"sessionId": "s"}}
+        {"id": 1, "method": "session/request_permission", "params": {"toolCall": \(call), "options": \(options)}}
+        """)
+    #expect(agent.state.outgoing.last?["result"]?["outcome"]?["optionId"] == StateValue(isAllowed ? "yes" : "no"))
+  }
+}
