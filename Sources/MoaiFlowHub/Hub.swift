@@ -65,7 +65,7 @@ public struct Hub: Sendable {
   private func serve(_ services: ServiceGroup) async throws {
     if await context.swarms.areOver() {
       throw HubStartError(
-        "the hub's store is closed, as a hub leaves it that has ended or could not listen; open it anew, and make a new hub"
+        "the hub's store is closed, because a hub stopped or could not listen; reopen it and create a new hub"
       )
     }
     BackupFile.removeLeftovers(configuration)
@@ -146,7 +146,7 @@ extension Hub {
 
   private static func reason(_ code: CInt) -> String {
     code == EADDRINUSE
-      ? "another program does; choose another port, or 0 for a free one" : String(cString: strerror(code))
+      ? "the port is in use; choose another port, or 0 for a free one" : String(cString: strerror(code))
   }
 }
 

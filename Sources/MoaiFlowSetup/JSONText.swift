@@ -68,7 +68,7 @@ private struct JSONTextScanner {
     guard place < bytes.count else { return nil }
     let root = try value(depth: 0)
     try skipSpace()
-    guard place == bytes.count else { throw problem("something follows the end") }
+    guard place == bytes.count else { throw problem("unexpected text after the end of the document") }
     return root
   }
 
@@ -133,7 +133,7 @@ private struct JSONTextScanner {
     }
     guard byte == UInt8(ascii: "\"") else {
       place = start
-      throw problem("a text does not end")
+      throw problem("a string is not closed")
     }
     place += 1
   }
@@ -156,7 +156,7 @@ private struct JSONTextScanner {
       } else if let end = bytes.endOfComment(at: place) {
         place = end
       } else if bytes[place...].starts(with: "/*".utf8) {
-        throw problem("a comment does not end")
+        throw problem("a comment is not closed")
       } else {
         return
       }

@@ -11,7 +11,7 @@ package struct MarkedText: SetupText {
 
   package init(_ bytes: [UInt8]) throws(SetupProblem) {
     if let fault = UTF8Fault(in: bytes[...]) {
-      throw SetupProblem("is not text in UTF-8: \(fault), at \(TextPlace(of: fault.offset, in: bytes))")
+      throw SetupProblem("is not valid UTF-8: \(fault), at \(TextPlace(of: fault.offset, in: bytes))")
     }
     self.bytes = bytes
     guard let start = MarkedText.line(MarkedText.first, in: bytes, from: 0) else {

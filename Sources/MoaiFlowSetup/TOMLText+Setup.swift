@@ -26,7 +26,7 @@ extension TOMLText: SetupText {
     }
     // What is written on one line cannot go on elsewhere.
     if let whole = statements.first(where: { $0.value != nil && path.starts(with: $0.path) }) {
-      throw SetupProblem("has \(whole.path.joined(separator: ".")) on one line, to which no table can be added")
+      throw SetupProblem("has \(whole.path.joined(separator: ".")) as an inline value, which cannot be extended")
     }
     let style = TextStyle(of: bytes)
     var inline = style

@@ -134,7 +134,7 @@ private struct TOMLScanner {
   /// A text in any of the four forms.
   private mutating func text() throws(SetupProblem) -> String {
     let start = place
-    guard let quote = byte else { throw problem("a text is missing") }
+    guard let quote = byte else { throw problem("a string is missing") }
     let isLong = bytes[place...].starts(with: [quote, quote, quote])
     place += isLong ? 3 : 1
     var text: [UInt8] = []
@@ -153,12 +153,12 @@ private struct TOMLScanner {
       }
       text += try escape()
     }
-    throw problem("a text does not end", at: start)
+    throw problem("a string is not closed", at: start)
   }
 
   /// What stands behind a backslash.
   private mutating func escape() throws(SetupProblem) -> [UInt8] {
-    guard let letter = byte else { throw problem("a text does not end") }
+    guard let letter = byte else { throw problem("a string is not closed") }
     place += 1
     let digits: Int
     switch letter {
@@ -175,11 +175,11 @@ private struct TOMLScanner {
     case _ where letter.isSpace:
       while let byte, byte.isSpace { place += 1 }
       return []
-    default: throw problem("a text has an invalid escape", at: place - 2)
+    default: throw problem("a string has an invalid escape", at: place - 2)
     }
     let hexadecimal = String(decoding: bytes[place...].prefix(digits), as: UTF8.self)
     guard let scalar = UInt32(hexadecimal, radix: 16).flatMap(Unicode.Scalar.init), hexadecimal.utf8.count == digits
-    else { throw problem("a text has an invalid escape", at: place - 2) }
+    else { throw problem("a string has an invalid escape", at: place - 2) }
     place += digits
     return Array(String(scalar).utf8)
   }
@@ -205,7 +205,7 @@ private struct TOMLScanner {
         return
       }
     }
-    throw problem("a list or a table does not end")
+    throw problem("an array or a table is not closed")
   }
 
   private mutating func skipLine() {
@@ -217,7 +217,7 @@ private struct TOMLScanner {
     skipBlanks()
     if byte == UInt8(ascii: "#") { skipLine() }
     if byte == UInt8(ascii: "\r") { place += 1 }
-    guard byte == UInt8(ascii: "\n") || byte == nil else { throw problem("something follows the end") }
+    guard byte == UInt8(ascii: "\n") || byte == nil else { throw problem("unexpected text at the end of the line") }
     if byte != nil { place += 1 }
   }
 

@@ -83,7 +83,7 @@ struct HubCommandTests {
     restored.environment["MOAI_FLOW_DATA"] = folder.path + "/restored"
     try restored("restore", file).expectSuccess()
     try restored("state", "get", "c").expectSuccess("2\n")
-    try remote("token", "create", "--role", "admin").expectFailure(3, "its operator makes the first one")
+    try remote("token", "create", "--role", "admin").expectFailure(3, "create the first one with")
     let admin = try #require(try moai("token", "create", "--role", "admin").lines.first)
     try await eventually { try hub("GET", "state").status != 200 }
     try remote("state", "get", "c").expectFailure(1, "needs a token")

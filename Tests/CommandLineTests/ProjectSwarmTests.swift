@@ -175,10 +175,10 @@ import Testing
     let url = String(try hub.nextLine().trimmingPrefix("listening on "))
     #expect(try json(here)["hub"] == StateValue(url))
     let text = try here("where").lines
-    #expect(text.prefix(2) == ["folder\t\(project)/.moai-flow", "found\tupwards from \(project)/src"])
+    #expect(text.prefix(2) == ["folder\t\(project)/.moai-flow", "found\tby searching upward from \(project)/src"])
     #expect(text.contains("hub\t\(url)") && !text.contains { $0.hasPrefix("other") }, "what is not there is not named")
     try FileManager.default.createDirectory(atPath: own, withIntermediateDirectories: true)
-    #expect(try here("where").lines.contains("other\t\(own), your own, without swarms"))
+    #expect(try here("where").lines.contains("other\t\(own), the per-user folder, without swarms"))
     found = try json(here, "--hub", url)
     #expect(found["hub"] == StateValue(url) && found["folder"] == .null && found["has_swarms"] == true)
     hub.process.terminate()

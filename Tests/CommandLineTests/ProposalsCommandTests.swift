@@ -43,7 +43,7 @@ struct ProposalsCommandTests {
     let late = try moai("propose", "1", "--timeout", "200ms", "--wait", "30s", "--agent", "ann")
     #expect(late.status == 1 && late.output.contains(" is timeout "), "\(late.output)")
     let name = try #require(late.output.split(separator: " ").first)
-    #expect(late.errors == "\(name) is put to the vote\n", "whoever stops waiting can ask for it later")
+    #expect(late.errors == "\(name) is open for voting\n", "whoever stops waiting can ask for it later")
     let id = try propose("2", "--elector", "bob")
     try moai("vote", id, "against", "--agent", "bob").expectSuccess()
     #expect(try moai("proposals", "show", id, "--wait", "1s").status == 1)
@@ -80,14 +80,14 @@ struct ProposalsCommandTests {
     #expect(try moai("topology").lines.first == "ann\thealthy\tbob,cid")
     try moai("topology", "set", "star", "--center", "cid").expectSuccess()
     try moai("topology", "path", "ann", "bob").expectSuccess("ann\ncid\nbob\n")
-    try moai("topology", "path", "ann", "zoe").expectFailure(1, "no link leads from ann to zoe")
+    try moai("topology", "path", "ann", "zoe").expectFailure(1, "there is no path from ann to zoe")
     try moai("send", "bob", "1", "--routed", "--agent", "ann").expectSuccess()
     #expect(
       try moai("inbox", "--json", "--agent", "bob").json()["messages"]?.arrayValue?.first?["path"]?.arrayValue?.count
         == 3)
     #expect(try moai("topology", "--json").json()["topology"]?["center"] == "cid")
     try moai("topology", "set", "star", "--width", "1").expectFailure(2, "topology.width is 1")
-    try moai("topology", "set", "mesh", "--center", "cid").expectFailure(2, "a mesh has no centre")
+    try moai("topology", "set", "mesh", "--center", "cid").expectFailure(2, "a mesh has no center")
     #expect(try moai("topology", "set", "star", "--center", "zoe").errors.contains("agent zoe is not registered"))
   }
 

@@ -102,7 +102,7 @@ private struct SavedForm: CustomTestStringConvertible, Sendable {
       try moai("state", "set", "k", "-", input: bytes)
     }
     let settings = "{\"policies\":\n [{\"pattern\": \"grün/*\", \"crdt_type\": \"counter\"}]}\n"
-    try expect(form, of: settings, sameAs: "the settings of work are in force from revision") { path, _ in
+    try expect(form, of: settings, sameAs: "the settings of work apply from revision") { path, _ in
       try moai("swarms", "settings", "work", path)
     }
     // No hub starts with this engine, and its name says what was read.

@@ -32,7 +32,7 @@ struct SkipCommandTests {
     #expect(dry.status == 1)
     #expect(dry.output.hasPrefix("entry 2: its checksum does not match what is stored\n"))
     #expect(dry.output.contains("alice: k: whole register"))
-    #expect(dry.output.contains("checkpoints that go with it: 3"))
+    #expect(dry.output.contains("checkpoints that are deleted with it: 3"))
     #expect(dry.errors.contains("nothing was changed"))
     let json = try moai("skip", "2", "--json")
     #expect(json.status == 1)

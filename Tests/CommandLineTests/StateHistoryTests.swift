@@ -37,7 +37,7 @@ struct StateHistoryTests {
     let rest = try moai("state", "history", "config", "--before", "2", "--json").json()
     #expect(rest["changes"]?.arrayValue?.map { $0["revision"] } == [1])
     #expect(rest["changes"]?.arrayValue?[0]["created"] == true)
-    try moai("state", "history", "absent").expectFailure(1, "nothing ever changed it")
+    try moai("state", "history", "absent").expectFailure(1, "the key has never been written")
     try moai("state", "history", "config", "--before", "99").expectFailure(2, "in the future")
     try moai("state", "history", "config", "--limit", "0").expectFailure(2, "--limit must be at least 1")
     try moai("swarms", "trim", "default", "--yes").expectSuccess()
@@ -51,7 +51,7 @@ struct StateHistoryTests {
     answer.expectSuccess()
     #expect(answer.lines[0] == "config is a map of 2 fields.")
     #expect(answer.output.contains("\"timeout\": 0\n  put by mallory at revision 2, 20"))
-    #expect(answer.output.contains("\n  over 30 by alice (revision 1), which mallory had seen\n"))
+    #expect(answer.output.contains("\n  overwrote 30 by alice (revision 1), which mallory had seen\n"))
     #expect(answer.lines.allSatisfy { $0.count <= 80 })
     #expect(!answer.output.contains("\u{1B}"))
     let field = try moai("state", "explain", "config", "--field", "timeout", "--json").json()
@@ -66,7 +66,7 @@ struct StateHistoryTests {
     try moai("state", "explain", "absent").expectFailure(1, "the key never existed")
     try moai("state", "explain", "config", "--field", "a", "--element", "1").expectFailure(2, "not both")
     let gone = try moai("state", "explain", "config", "--field", "nothing")
-    #expect(gone.output.contains("\"nothing\" is not there."))
+    #expect(gone.output.contains("\"nothing\" does not exist."))
   }
 
   @Test("§6.2 §6.3 a dry run writes nothing; the rewind does what it said; rewinding it undoes it")
@@ -85,7 +85,7 @@ struct StateHistoryTests {
 
     let done = try moai("state", "rewind", "--agent", "mallory", "--since", "0")
     done.expectSuccess()
-    #expect(done.lines[0] == "Took back 2 entries of mallory; 2 keys change:")
+    #expect(done.lines[0] == "Undid 2 entries of mallory; 2 keys change:")
     #expect(done.output.contains("    \"timeout\": 0 → 30\n"))
     #expect(done.output.contains("    42 → 2\n"))
     #expect(done.output.contains("Written as revision 6;"))

@@ -56,7 +56,7 @@ struct SwarmsTests {
     try moai("swarms", "trim", "default").expectFailure(2, "cannot be undone; add --yes")
     #expect(try moai("swarms", "show", "default", "--json").json()["horizon"] == 0)
     try moai("swarms", "trim", "default", "--yes")
-      .expectSuccess("the history of default up to revision 5 is gone, 5 entries\n")
+      .expectSuccess("deleted the history of default up to revision 5 (5 entries)\n")
     try moai("swarms", "trim", "default", "--yes").expectSuccess("default has no history before revision 5\n")
     try moai("state", "get", "n").expectSuccess("5\n")
     try moai("state", "get", "n", "--at", "4").expectFailure(1, "before the horizon 5")

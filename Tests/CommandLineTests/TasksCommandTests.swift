@@ -198,7 +198,7 @@ struct TasksCommandTests {
     try moai("send", "nobody", "1", "--agent", "alice").expectFailure(
       1, "agent nobody is not registered; run 'moai-flow agents list' to see the agents")
     try moai("inbox", "--agent", "nobody").expectFailure(1, "'moai-flow agents register' to add one")
-    try moai("send", "bob", "1", "--reply-within", "200ms", "--agent", "alice").expectFailure(1, "bob has not answered")
+    try moai("send", "bob", "1", "--reply-within", "200ms", "--agent", "alice").expectFailure(1, "bob did not reply")
     try moai("inbox", "--ack", "x", "--agent", "bob").expectFailure(2, "is not the id of a message")
     try moai("inbox", "--take", "--receive", "--agent", "bob").expectFailure(2, "give only one of")
     try moai("send", "bob", "{hello}", "--agent", "alice").expectFailure(2, "BODY is not JSON")

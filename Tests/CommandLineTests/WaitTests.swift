@@ -87,7 +87,7 @@ import Testing
       (["tasks", "add", "1", "--not-before", "2s", "--agent", "bob"], "a task that you can claim. Call task_claim"),
       (
         ["ask", "Now?", "--timeout", "2s", "--default", "no", "--agent", "ann"],
-        "the answer to a question of yours. Call catch_up"
+        "an answer to your question. Call catch_up"
       ),
     ])
   func passingTime(command: [String], news: String) throws {

@@ -62,7 +62,7 @@ struct HubProtocolTests {
     // As nginx, and as Apache and Caddy do it.
     for changed in ["W/\(tag)", tag.replacing("-1\"", with: "-1-gzip\"")] {
       let detail = try #require(try write(if: changed)?.stringValue)
-      #expect(detail.hasPrefix("If-Match must name \(tag) as it is") && detail.contains("if_revision"))
+      #expect(detail.hasPrefix("If-Match must be exactly \(tag)") && detail.contains("if_revision"))
     }
     let older = try #require(try write(if: "W/\(tag.replacing("-1\"", with: "-0\""))")?.stringValue)
     #expect(older.hasSuffix("the key is at revision 1; read it and try again"))

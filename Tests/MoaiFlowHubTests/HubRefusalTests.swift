@@ -110,7 +110,7 @@ struct HubRefusalTests {
   func webPages() throws {
     #expect(try hub("GET", "state", headers: ["Host": "evil.example"]).code == "wrong_host")
     let foreign = try hub("GET", "state", headers: ["Origin": "http://evil.example"])
-    #expect(foreign.code == "wrong_origin" && foreign.body.contains("Host says 127.0.0.1:\(hub.port); serve both"))
+    #expect(foreign.code == "wrong_origin" && foreign.body.contains("(Host: 127.0.0.1:\(hub.port)); serve both"))
     #expect(try hub("GET", "state", headers: ["Origin": "http://127.0.0.1:\(hub.port)"]).status == 200)
     #expect(try hub("GET", "state", headers: ["Host": "localhost:\(hub.port)"]).status == 200)
   }

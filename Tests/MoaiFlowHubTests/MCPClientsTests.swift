@@ -154,7 +154,7 @@ import Testing
   func releasedTwice() throws {
     let token = try #require(try call("reserve", #"{"files": ["a"]}"#).content["token"]?.stringValue)
     #expect(try !call("release", #"{"token": "\#(token)"}"#).isError)
-    for (token, problem) in [(token, "nothing to give back"), ("a", "/token: must be the token that reserve gave")] {
+    for (token, problem) in [(token, "nothing to release"), ("a", "/token: must be the handle or token from reserve")] {
       let detail = try call("release", #"{"token": "\#(token)"}"#).content["detail"]?.stringValue ?? ""
       #expect(detail.contains(problem) && detail.contains("reservations_list") && !detail.contains("reserve again"))
     }

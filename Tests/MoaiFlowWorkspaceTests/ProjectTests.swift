@@ -247,7 +247,7 @@ import Testing
     #expect(find(in: "q").dataFolder == "\(root)/shared" && find(in: "q").root == "\(root)/q")
     try files.removeItem(atPath: root + "/shared")
     #expect(find(in: "q").origin == .user)
-    #expect(find(in: "q").remarks == ["\(root)/q/.moai-flow is a link that leads nowhere and is ignored"])
+    #expect(find(in: "q").remarks == ["\(root)/q/.moai-flow is a broken symbolic link and is ignored"])
     try files.removeItem(atPath: root + "/q/.moai-flow")
     try Data().write(to: URL(fileURLWithPath: root + "/q/.moai-flow"))
     #expect(find(in: "q").remarks == ["\(root)/q/.moai-flow is not a folder and is ignored"])
@@ -268,11 +268,11 @@ import Testing
       try Data(#"{"url": "http://\#(host):1", "id": "a"}"#.utf8).write(to: file)
       let found = find(in: "p")
       #expect(found.origin == .user && found.remarks.count == 1, "\(host)")
-      #expect(found.remarks[0].contains("names a hub that is not on this machine"))
+      #expect(found.remarks[0].contains("points to a hub that is not on this machine"))
     }
     try files.removeItem(at: file)
     try files.createSymbolicLink(atPath: root + "/p/.moai-flow/swarms.lock", withDestinationPath: root + "/precious")
-    #expect(find(in: "p").remarks.first?.contains("holds a link, swarms.lock") == true)
+    #expect(find(in: "p").remarks.first?.contains("contains a symbolic link, swarms.lock") == true)
   }
 
   private var hasIPv6: Bool { FileManager.default.fileExists(atPath: "/proc/net/if_inet6") }

@@ -79,7 +79,7 @@ struct Preconditions: Sendable {
     if let match, !match.contains(tag, strongly: true) {
       var problem = Problem(
         .preconditionFailed, "condition_failed",
-        changeProblem(of: tag) ?? "the key is at \(tag), which If-Match does not name")
+        changeProblem(of: tag) ?? "the key's ETag is \(tag), which does not match If-Match")
       if let cursor = Cursor(String(tag.dropFirst().dropLast())) {
         problem.members = [("current", .int(cursor.revision))]
       }
@@ -96,7 +96,7 @@ struct Preconditions: Sendable {
   func changeProblem(of tag: String) -> String? {
     guard let match, match.hasOnlyChanged(tag) else { return nil }
     return """
-      If-Match must name \(tag) as it is, and proxies that compress change it; write with if_revision in its place, or turn \
+      If-Match must be exactly \(tag), but compressing proxies change ETags; use if_revision instead, or turn \
       compression off for the hub
       """
   }
@@ -109,7 +109,7 @@ struct Preconditions: Sendable {
     var demands: [RevisionPrecondition] = []
     for (list, name) in [(match, "If-Match"), (noneMatch, "If-None-Match")] where list?.isMalformed == true {
       throw Problem(
-        .badRequest, "malformed", "\(name) must be *, or entity tags in quotes, as the ETag of a read has them",
+        .badRequest, "malformed", "\(name) must be *, or quoted entity tags from the ETag header of a response",
         field: "/\(name)")
     }
     if let match { demands.append(match.isAny ? .present : .among(match.revisions(in: epoch, strongly: true))) }

@@ -87,7 +87,7 @@ final class HTTP1RulesHandler: ChannelDuplexHandler, RemovableChannelHandler {
     case 1 where hosts[0].utf8.contains(where: notInHost.contains):
       Problem(.badRequest, "malformed", "\(hosts[0]) is not a valid Host")
     case 1: nil
-    default: Problem(.badRequest, "malformed", "the request must have one line with Host, not \(hosts.count)")
+    default: Problem(.badRequest, "malformed", "the request must have one Host header, not \(hosts.count)")
     }
   }
 }

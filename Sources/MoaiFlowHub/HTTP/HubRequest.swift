@@ -66,14 +66,15 @@ final class HubRequest: Sendable {
       guard FieldList(type, separatedBy: ";").first?.lowercased() == "application/json" else {
         var problem = Problem(
           .unsupportedMediaType, "unsupported_media_type",
-          "the hub does not take \(type); send Content-Type: application/json")
+          "the hub does not accept \(type); send Content-Type: application/json")
         problem.headers[.accept] = "application/json"
         throw problem
       }
     }
     if let coding = headers[.contentEncoding], coding.lowercased() != "identity" {
       var problem = Problem(
-        .unsupportedMediaType, "unsupported_media_type", "the hub does not take a body in \(coding); send it as it is")
+        .unsupportedMediaType, "unsupported_media_type",
+        "the hub does not accept the encoding \(coding); send the body uncompressed")
       problem.headers[.acceptEncoding] = "identity"
       throw problem
     }

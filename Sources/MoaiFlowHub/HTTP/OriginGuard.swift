@@ -35,8 +35,8 @@ struct OriginGuard {
     Problem(
       .forbidden, "wrong_origin",
       """
-      a web page from \(origin) cannot use this hub, for which Host says \(authority ?? "nothing"); serve both from one \
-      address, through a proxy that passes Host on
+      a web page from \(origin) cannot use this hub (Host: \(authority ?? "missing")); serve both from one \
+      address, through a proxy that forwards the Host header
       """)
   }
 

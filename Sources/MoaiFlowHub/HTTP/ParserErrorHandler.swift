@@ -82,8 +82,8 @@ extension Problem {
     switch error {
     case .headerOverflow:
       self.init(
-        .requestHeaderFieldsTooLarge, "headers_too_large", "the request has too many headers, or too long ones")
-    case .invalidMethod: self.init(.notImplemented, "malformed", "the hub does not know the method of the request")
+        .requestHeaderFieldsTooLarge, "headers_too_large", "the request has too many headers, or a header is too long")
+    case .invalidMethod: self.init(.notImplemented, "malformed", "the request has an unknown HTTP method")
     default: self.init(.badRequest, "malformed", "this is not an HTTP request: \(error)")
     }
   }

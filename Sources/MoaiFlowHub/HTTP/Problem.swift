@@ -61,7 +61,8 @@ extension Problem {
     case let error as JournalError: self.init(error)
     case let error as SkipRefusal: self.init(.conflict, "not_damaged", error.description)
     case let error as WireError: self.init(error)
-    default: self.init(.internalServerError, "internal", "the hub failed to answer; its log says why")
+    default:
+      self.init(.internalServerError, "internal", "the hub had an internal error; see the hub's log for the cause")
     }
   }
 

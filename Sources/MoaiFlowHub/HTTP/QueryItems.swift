@@ -19,7 +19,9 @@ struct QueryItems: Sendable {
         let value = PercentEncoding.decode(parts.count > 1 ? parts[1] : "", plusIsSpace: true)
       else { throw Problem(.badRequest, "malformed", "the query is not percent-encoded UTF-8") }
       guard names.contains(name) else { throw .invalid("/\(name)", "there is no such query parameter here") }
-      guard items.updateValue(value, forKey: name) == nil else { throw .invalid("/\(name)", "it appears twice") }
+      guard items.updateValue(value, forKey: name) == nil else {
+        throw .invalid("/\(name)", "the query parameter appears twice")
+      }
     }
   }
 

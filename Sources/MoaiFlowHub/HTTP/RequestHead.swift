@@ -41,7 +41,7 @@ extension HubContext {
       try OriginGuard.checkOrigin(of: request.headers, authority: request.authority)
     }
     if let wanted = request.headers[.hubID], wanted != id {
-      throw Problem(.misdirectedRequest, "misdirected", "the request is for another hub than this one")
+      throw Problem(.misdirectedRequest, "misdirected", "the request is addressed to a different hub")
     }
     try HubContext.checkSegments(of: request.path)
   }

@@ -30,10 +30,10 @@ package struct MCPFailure: Error {
   /// The next step after an error, in terms of the tools.
   private static let steps = [
     "unknown_key": "state_list shows the names", "unknown_agent": "agents_list shows the agents",
-    "unknown_task": "task_list shows the tasks", "wrong_state": "task_list with task shows all of it",
+    "unknown_task": "task_list shows the tasks", "wrong_state": "pass its id as task to task_list to see its state",
     "unknown_proposal": "proposals_list shows the proposals",
     "type_mismatch": """
-    state_get shows its type, which stays until state_delete; of a key that is not there, a policy of the swarm has the type. Or take \
+    state_get shows its type, which stays until state_delete; a swarm policy can set the type of a new key. Or use \
     another state_key
     """,
     "unauthorized": "the person who set up this server must give it a token, as --token or MOAI_FLOW_TOKEN",

@@ -85,11 +85,11 @@ package struct MCPRefusal: Error, Sendable {
   private static func advice(_ error: JSONError) -> String {
     switch error.reason {
     case .integerOutOfRange: "an integer must fit in 64 bits; send it as a string"
-    case .doubleOutOfRange: "the number is too large for computer arithmetic; send it as a string"
+    case .doubleOutOfRange: "the number is out of range; send it as a string"
     case .loneSurrogate:
       "the text has half of a character, such as an emoji that was cut in two; leave it out, or send all of it"
     case .controlCharacter:
-      "a control character must be escaped; write it as \\u and four digits, a line's end as \\n"
+      "a control character must be escaped; write it as \\u and four digits, and a newline as \\n"
     case .invalidUTF8: "the text is not UTF-8; send text as UTF-8, and anything else in base 64"
     case .duplicateField: "the field appears twice; send it once"
     case .overLimit(let limit): "\(limit); send it as a string of JSON, or in parts"

@@ -11,13 +11,14 @@ struct MCPPrompt {
         the cursor. Do nothing else yet.
         """),
     MCPPrompt(
-      name: "work", about: "Take tasks from the common list until it is empty",
+      name: "work", about: "Work on tasks from the shared queue until it is empty",
       text: """
-        Work through the common list: take one task with task_claim, do it, end it with task_complete (or task_fail, with the reason), \
-        and take the next one. Answer messages in between. Stop when there is nothing to do, and sum up what came of it.
+        Work through the shared queue: claim a task with task_claim, do it, finish it with task_complete (or \
+        task_fail, with the reason), and claim the next. Answer messages in between. When no task is left, \
+        summarize the results.
         """),
     MCPPrompt(
-      name: "hand_over", about: "Leave everything so that others can go on",
+      name: "hand_over", about: "Hand over your work so that other agents can continue",
       text: """
         Hand over: write down in shared values, with state_set or task_complete, what others need from our work; give \
         back tasks that are not begun with task_release; answer open messages and votes; then tell all agents with \

@@ -308,5 +308,5 @@ package struct MCPError: Error {
   }
 
   static let noSession = MCPError(
-    .invalidRequest, "a subscription needs a session, which initialize begins; call initialize again")
+    .invalidRequest, "a subscription needs a session; call initialize again to start one")
 }

@@ -111,8 +111,8 @@ extension MCPTool {
     case ("string", .string(let path)) where place.last == "file" || place.dropLast().last == "files":
       guard path.string.hasPrefix("/"), path.string.split(separator: "/").count > 1 else { return nil }
       return """
-        \(place.joined(separator: "/")) is taken from the top of the project; if it is a whole path, leave out what is above the \
-        project, as in src/a.swift
+        \(place.joined(separator: "/")) is relative to the project root; if it is an absolute path, omit the \
+        part above the project, as in src/a.swift
         """
     case ("array", .array(let elements)):
       guard let items = schema["items"] else { return nil }

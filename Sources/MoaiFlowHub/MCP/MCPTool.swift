@@ -95,7 +95,7 @@ package struct MCPTool: Sendable {
   var note: String { whole ?? (effect == .reads ? MCPTool.askAgain : MCPTool.isDone) }
 
   static let askAgain = "the same call with a larger max_bytes shows more"
-  private static let isDone = "all of it is done; only this answer is cut"
+  private static let isDone = "everything is done; only this response is truncated"
 
   /// The default size limit of a response's JSON, in bytes.
   package static let defaultBytes = CatchUpPage.defaultBytes

@@ -10,7 +10,8 @@ extension MCPToolCall {
     _ = take("field")
     let reading = try await send()
     guard let value = reading["value"]?.objectValue else {
-      throw MCPFailure(code: "type_mismatch", detail: "the value has no fields; leave field out", hasNextStep: true)
+      throw MCPFailure(
+        code: "type_mismatch", detail: "the value has no fields; omit the field argument", hasNextStep: true)
     }
     if let field = value[UTF8String(name)] { return reading.setting("value", to: field) }
     let names = value.fields.prefix(50).map(\.name.string).joined(separator: ", ")
@@ -29,8 +30,8 @@ extension MCPToolCall {
     {
       warnings.append(
         """
-        this has replaced what \(author) wrote at revision \(revision); if you had not read that, look at state_explain, \
-        and give base next time
+        this overwrote what \(author) wrote at revision \(revision); if you had not read that, call state_explain, \
+        and pass base next time
         """)
     }
     return response
@@ -130,13 +131,13 @@ extension MCPToolCall {
         let author = change["agent_id"]?.stringValue ?? "another agent"
         let time = change["timestamp"]?.stringValue.map { " at \($0)" } ?? ""
         explained.detail =
-          "it exists: \(author) wrote it\(time). Take another name, or read it and agree with \(author)"
+          "it exists: \(author) wrote it\(time). Use another key, or read it and agree with \(author)"
       } else {
         let age = MCPTool.integer(seen).map { "\(revision - $0) revisions old" } ?? "too old"
         explained.notes = failure.notes.setting("changed", to: change)
         explained.detail = """
-          you have read a value that is \(age); changed says what became of it since. Decide again, then write with \
-          if_revision \(change["deleted"] == true ? 0 : revision)
+          you have read a value that is \(age); the changed field shows the later changes. Decide again, then \
+          write with if_revision \(change["deleted"] == true ? 0 : revision)
           """
       }
       return explained

@@ -60,7 +60,7 @@ extension MCPToolCall {
     do { response = try await send() } catch var failure as MCPFailure {
       if !["lease_lost", "wrong_state", "unknown_task"].contains(failure.code) {
         failure.notes = failure.notes.setting(
-          "task", to: "the task is still yours: nothing of this call was done, so call again without what failed")
+          "task", to: "the task is still yours: this call changed nothing, so call again without the part that failed")
       }
       throw failure
     }

@@ -367,7 +367,7 @@ extension MCPTool {
     guard arguments["algorithm"] == "byzantine" else { return }
     throw WireError(
       argument: "algorithm",
-      "must be quorum or weighted; 'moai-flow propose --algorithm byzantine' opens a vote that is signed")
+      "must be quorum or weighted; 'moai-flow propose --algorithm byzantine' starts a signed vote")
   }
 
   // MARK: Schemas

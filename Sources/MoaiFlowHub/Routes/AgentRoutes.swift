@@ -18,7 +18,7 @@ extension Route {
       return .json(page.json)
     },
     Route(
-      .get, "\(swarm)/topology", "How the agents are linked, and their health; with from and to, the path between two",
+      .get, "\(swarm)/topology", "Read the topology and agent health; with from and to, the path between two agents",
       needs: .read, query: HubRequest.freshness.union(["limit", "after", "from", "to"]),
       answers: ResponseSchema(fields: TopologyPage.form.answered)
     ) { request, hub in
@@ -30,7 +30,7 @@ extension Route {
       if let sender, let recipient {
         query.journey = .init(from: sender, to: recipient)
       } else if sender != nil || recipient != nil {
-        throw Problem.invalid(sender == nil ? "/from" : "/to", "a path has two ends; name from and to")
+        throw Problem.invalid(sender == nil ? "/from" : "/to", "from and to must be given together")
       }
       guard case .topology(let page) = try await hub.answer(.topology(query), of: hub.swarm(of: request), to: request)
       else { throw Problem.mismatch }
@@ -48,7 +48,7 @@ extension Route {
       return .json(status.json)
     },
     Route(
-      .put, agent, "Register an agent: its next incarnation begins", needs: .write,
+      .put, agent, "Register an agent and start its next incarnation", needs: .write,
       takes: AgentProfile.Change.form.asked + [.author],
       answers: ResponseSchema(statuses: [200, 201], fields: AgentStatus.form.answered)
     ) { request, hub in
@@ -86,7 +86,7 @@ extension Route {
       return .json(["unregistered": true])
     },
     Route(
-      .post, "\(agent)/catch-up", "What an agent has missed, the most urgent first; acknowledges what it has read",
+      .post, "\(agent)/catch-up", "List what an agent has missed, most urgent first, and acknowledge earlier items",
       needs: .write, takes: [.text("ack"), .number("max_bytes"), .author],
       answers: ResponseSchema(fields: CatchUpPage.answered)
     ) {
@@ -101,18 +101,18 @@ extension Route {
       return .json(page.json)
     },
     Route(
-      .get, "\(agent)/notice", "How many messages, votes and tasks wait for an agent", needs: .read,
+      .get, "\(agent)/notice", "Count the messages, votes and tasks waiting for an agent", needs: .read,
       answers: ResponseSchema(fields: AgentNotice.form.answered)
     ) { request, hub in
       .json(try await AgentPresence(connection: hub.swarm(of: request), agent: request.agent()).notice().json)
     },
     Route(
-      .get, "\(agent)/concerns", "Wait for whatever concerns an agent; says of which kinds it is", needs: .read,
+      .get, "\(agent)/concerns", "Wait for events that concern an agent, and return their kinds", needs: .read,
       query: ["since", "wait_ms", "key", "include"], answers: ResponseSchema(fields: AgentConcerns.form.answered)
     ) { request, hub in
       let since = try request.query["since"].map { text throws(Problem) in
         guard let cursor = Cursor(text) else {
-          throw .invalid("/since", "must be the cursor that an earlier answer to this request gave, no other")
+          throw .invalid("/since", "must be a cursor from an earlier response of this route")
         }
         return cursor
       }
@@ -132,20 +132,21 @@ extension Route {
         })
     },
     Route(
-      .get, "\(agent)/outlook", "Why an agent finds no task to claim, and who holds what others wait for", needs: .read,
+      .get, "\(agent)/outlook", "Explain why an agent has no task to claim, and which agents are blocking others",
+      needs: .read,
       answers: ResponseSchema(fields: TaskOutlook.form.answered)
     ) { request, hub in
       .json(try await TaskAllocator(connection: hub.swarm(of: request), agent: request.agent()).outlook().json)
     },
     Route(
       .get, "\(agent)/presence",
-      "Be there for as long as the stream is open: soon after it ends others get what the agent holds",
+      "Keep an agent online while the stream is open; what it holds is released soon after it closes",
       needs: .write, answers: ResponseSchema(types: ["text/event-stream"])
     ) { request, hub in
       try await PresenceStream.open(for: request, hub)
     },
     Route(
-      .post, "\(agent)/heartbeat", "Give a sign of life", needs: .write, takes: Heartbeat.form.asked + [.author],
+      .post, "\(agent)/heartbeat", "Send a heartbeat", needs: .write, takes: Heartbeat.form.asked + [.author],
       answers: ResponseSchema(fields: AgentStatus.form.answered)
     ) { request, hub in
       _ = try request.author(as: try request.agent())
@@ -170,7 +171,7 @@ extension HubRequest {
     do { named = try body.name("agent_id") { text throws(NameError) in try AgentID(text) } } catch {
       throw Problem(error)
     }
-    guard named == nil || named == agent else { throw .invalid("/agent_id", "must be the agent of the path") }
+    guard named == nil || named == agent else { throw .invalid("/agent_id", "must match the agent in the path") }
     return agent
   }
 

@@ -15,7 +15,7 @@ enum BackupFile {
     defer { try? FileManager.default.removeItem(atPath: path) }
     try await hub.swarms.backup(to: path)
     guard let file = FileHandle(forReadingAtPath: path) else {
-      throw Problem(.internalServerError, "internal", "the copy is gone")
+      throw Problem(.internalServerError, "internal", "the temporary backup file is missing")
     }
     let stamp = hub.now()
     var response = HubResponse(

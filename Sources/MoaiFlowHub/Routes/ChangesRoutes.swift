@@ -5,7 +5,7 @@ import MoaiFlow
 extension Route {
   static let changesRoutes: [Route] = [
     Route(
-      .get, "\(swarm)/changes", "What changed since a revision; as a stream with Accept: text/event-stream",
+      .get, "\(swarm)/changes", "List changes since a revision; as a stream with Accept: text/event-stream",
       needs: .read,
       query: HubRequest.freshness.union(["since", "prefix", "limit", "max_bytes", "as", "origins"]),
       answers: ResponseSchema(fields: ChangesPage.answered, types: ["text/event-stream"], isResumed: true)

@@ -35,7 +35,7 @@ extension Route {
       return .json(AgentHistoryPage.form.json(of: page))
     },
     Route(
-      .get, "\(swarm)/state/{state_key}/explain", "Explain why a value is what it is", needs: .read,
+      .get, "\(swarm)/state/{state_key}/explain", "Explain how a key got its value", needs: .read,
       query: HubRequest.freshness.union(["limit", "field", "element"]),
       answers: ResponseSchema(fields: KeyExplanation.answered)
     ) { request, hub in
@@ -50,7 +50,7 @@ extension Route {
     },
     Route(
       .post, "\(swarm)/rewind",
-      "Take back what an agent, or one entry, wrote; agent_id is whose writes, author who asks", needs: .write,
+      "Undo the writes of an agent (agent_id) or of one entry; author is the requesting agent", needs: .write,
       takes: [
         .text("agent_id"), .reference("since"), .reference("revision"), .list("keys", of: ["type": "string"]),
         .flag("partial"), .flag("dry_run"), .text("author"),

@@ -76,7 +76,7 @@ extension HubContext {
     case .revision(let number): revision = number
     case .cursor(let cursor):
       guard cursor.epoch == swarm.epoch else {
-        throw SwarmError.trimmed("\(cursor) belongs to another epoch of this swarm; begin without since")
+        throw SwarmError.trimmed("\(cursor) belongs to another epoch of this swarm; start again without since")
       }
       revision = cursor.revision
     }

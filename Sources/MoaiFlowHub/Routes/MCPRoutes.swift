@@ -13,7 +13,7 @@ extension Route {
 
   static let mcpRoutes: [Route] = [
     Route(
-      .post, "/mcp", "A message of the Model Context Protocol, for the agent of the token", needs: .read,
+      .post, "/mcp", "Send a Model Context Protocol (MCP) message as the token's agent", needs: .read,
       query: mcpQuery,
       takes: [
         .text("jsonrpc", of: ["2.0"]).required, .anything("id"), .text("method"), .object("params"),
@@ -78,7 +78,7 @@ extension Route {
       return response
     },
     Route(
-      .get, "/mcp", "Changes of the resources that the session has subscribed to, as a stream", needs: .read,
+      .get, "/mcp", "Stream changes to the resources that an MCP session subscribes to", needs: .read,
       query: mcpQuery, answers: ResponseSchema(types: ["text/event-stream"], isResumed: true)
     ) { request, hub in
       let (owner, swarm) = try await mcpClient(of: request, hub)
@@ -105,7 +105,7 @@ extension Route {
       }
     },
     Route(
-      .delete, "/mcp", "End a session of the Model Context Protocol", needs: .read, query: mcpQuery,
+      .delete, "/mcp", "End an MCP session", needs: .read, query: mcpQuery,
       answers: [.flag("ended").required]
     ) {
       request, hub in

@@ -7,7 +7,7 @@ extension Route {
 
   static let memoryRoutes: [Route] = [
     Route(
-      .get, memory, "How much each namespace holds", needs: .read,
+      .get, memory, "List the entry count and size of each namespace", needs: .read,
       answers: [.list("namespaces", MemoryStatistics.Namespace.answered).required, .next, .revision]
     ) { request, hub in
       .json(try await hub.swarm(of: request).memory.statistics().json)

@@ -29,7 +29,8 @@ extension Route {
         status: .created)
     },
     Route(
-      .get, inbox, "Look into a mailbox", needs: .read, query: HubRequest.freshness.union(["limit", "after", "dead"]),
+      .get, inbox, "List the messages in a mailbox without receiving them", needs: .read,
+      query: HubRequest.freshness.union(["limit", "after", "dead"]),
       answers: ResponseSchema(fields: MessagePage.form.answered)
     ) { request, hub in
       let agent = try request.agent()
@@ -43,7 +44,7 @@ extension Route {
       return .json(page.json)
     },
     Route(
-      .post, "\(inbox)/receive", "Take messages out of a mailbox; waits for some if there are none", needs: .write,
+      .post, "\(inbox)/receive", "Receive messages; can wait if the mailbox is empty", needs: .write,
       takes: [
         .number("max"), .number("wait_ms"), .number("visibility_ms"), .text("reply_to"), .author,
       ], answers: [.list("messages", Message.form.answered).required]
@@ -65,7 +66,7 @@ extension Route {
       return .json(["messages": .array(messages.map(\.json))])
     },
     Route(
-      .post, "\(inbox)/ack", "Remove messages that were dealt with", needs: .write,
+      .post, "\(inbox)/ack", "Acknowledge and remove messages", needs: .write,
       takes: [.list("ids", of: ["type": "string"]).required, .author], answers: [.number("acknowledged").required]
     ) { request, hub in
       let author = try request.author(as: try request.agent())

@@ -5,14 +5,14 @@ import MoaiFlow
 extension Route {
   static let operatorRoutes: [Route] = [
     Route(
-      .post, "/v1/backup", "A copy of all swarms as one file", needs: .administer,
+      .post, "/v1/backup", "Download a backup of all swarms as one file", needs: .administer,
       answers: ResponseSchema(types: ["application/vnd.sqlite3"])
     ) { request, hub in
       try request.caller.require(nil as SwarmName?)
       return try await BackupFile.make(hub)
     },
     Route(
-      .post, "\(swarm)/skip", "Go on without an entry that cannot be read; what it did is lost", needs: .administer,
+      .post, "\(swarm)/skip", "Skip an unreadable journal entry; its changes are lost", needs: .administer,
       takes: [.number("revision").required, .text("reason"), .flag("dry_run"), .flag("even_if_intact")],
       answers: ResponseSchema(fields: SkippedLoss.answered)
     ) { request, hub in
@@ -28,7 +28,9 @@ extension Route {
         return .json(loss.json(swarm: name, isSkipped: false))
       }
       let reason = try body.text("reason").string
-      guard !reason.isEmpty else { throw Problem.invalid("/reason", "cannot be empty: it stays in the log") }
+      guard !reason.isEmpty else {
+        throw Problem.invalid("/reason", "cannot be empty, because it is recorded in the journal")
+      }
       let loss = try await hub.swarms.skip(revision, of: name, because: reason, evenIfIntact: evenIfIntact)
       return .json(loss.json(swarm: name, isSkipped: true))
     },

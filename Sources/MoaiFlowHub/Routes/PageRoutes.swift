@@ -103,27 +103,27 @@ enum PageFile {
 extension Route {
   static let pageRoutes: [Route] = [
     Route(
-      .get, "/", "The page on which people see a swarm and answer it", needs: .none, query: ["swarm"],
+      .get, "/", "Get the dashboard", needs: .none, query: ["swarm"],
       answers: ResponseSchema(types: ["text/html"], isTagged: true)
     ) { _, _ in PageFile.response(PageFile.index) },
     Route(
-      .get, "/page/{file}", "A file of that page", needs: .none,
+      .get, "/page/{file}", "Get a static file of the dashboard", needs: .none,
       answers: ResponseSchema(types: ["text/javascript", "text/css"], isTagged: true)
     ) { request, _ in
       let name = try request.segment("file")
       guard let file = PageFile.all[name] else {
-        throw Problem(.notFound, "not_found", "the page has no file \(name.prefix(64))")
+        throw Problem(.notFound, "not_found", "the dashboard has no file \(name.prefix(64))")
       }
       return PageFile.response(file)
     },
     Route(
-      .get, "/v1/session", "Whether the page needs a token, and whose it has", needs: .none,
+      .get, "/v1/session", "Check whether the dashboard needs a token, and who is signed in", needs: .none,
       answers: [
         .flag("needs_token").required, .text("role", of: roles), .text("agent_id"), .text("swarm"), .text("project"),
       ]
     ) { request, hub in .json(session(of: request.caller, hub)) },
     Route(
-      .post, "/v1/session", "Sign in on the page: the token goes into a cookie that scripts cannot read", needs: .none,
+      .post, "/v1/session", "Sign in to the dashboard; the token is stored in an HttpOnly cookie", needs: .none,
       takes: [.text("token").required],
       answers: [
         .flag("needs_token").required, .text("role", of: roles), .text("agent_id"), .text("swarm"), .text("project"),
@@ -138,7 +138,7 @@ extension Route {
       return response
     },
     Route(
-      .delete, "/v1/session", "Sign out on the page", needs: .none, answers: [.flag("needs_token").required]
+      .delete, "/v1/session", "Sign out of the dashboard", needs: .none, answers: [.flag("needs_token").required]
     ) { request, _ in
       var response = HubResponse.json(["needs_token": true])
       response.headers[.setCookie] = PageSession.setCookie(nil, isEncrypted: request.isEncrypted)

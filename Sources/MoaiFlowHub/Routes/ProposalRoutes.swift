@@ -11,7 +11,7 @@ extension Route {
 
   static let proposalRoutes: [Route] = [
     Route(
-      .get, proposals, "List proposals, oldest first, and what became of all", needs: .read,
+      .get, proposals, "List proposals, oldest first, with statistics", needs: .read,
       query: HubRequest.freshness.union(["open", "limit", "after"]),
       answers: ResponseSchema(fields: ProposalPage.form.answered)
     ) { request, hub in
@@ -24,7 +24,7 @@ extension Route {
       return .json(page.json)
     },
     Route(
-      .post, proposals, "Put something to the vote", needs: .write,
+      .post, proposals, "Create a proposal and start its vote", needs: .write,
       takes: ProposalSpecification.form.asked + [.list("on_approval", of: JSONSchema.write), .author],
       answers: ResponseSchema(statuses: [201], fields: ProposalStatus.form.answered, locates: true)
     ) { request, hub in
@@ -52,7 +52,7 @@ extension Route {
       return response
     },
     Route(
-      .get, proposal, "A proposal; waits for its decision, or, with at_least, for a revision", needs: .read,
+      .get, proposal, "Read a proposal; can wait for its decision, or, with at_least, for a revision", needs: .read,
       query: HubRequest.freshness, answers: ResponseSchema(fields: ProposalStatus.form.answered)
     ) { request, hub in
       let id = try request.proposal()
@@ -72,7 +72,7 @@ extension Route {
       return .json(status.json)
     },
     Route(
-      .post, "\(proposal)/votes", "Vote, or change a vote; says how the proposal stands then", needs: .write,
+      .post, "\(proposal)/votes", "Vote, or change a vote; returns the updated proposal", needs: .write,
       takes: [
         .text("vote", of: Choice.allCases.map(\.rawValue)), .text("option"), .text("reason"), .text("signature"),
         .author,

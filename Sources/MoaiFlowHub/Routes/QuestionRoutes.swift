@@ -11,11 +11,12 @@ extension Route {
 
   static let questionRoutes: [Route] = [
     Route(
-      .get, questions, "List what agents ask of people, oldest first", needs: .read, query: ["open", "limit", "after"],
+      .get, questions, "List agents' questions to people, oldest first", needs: .read,
+      query: ["open", "limit", "after"],
       answers: ResponseSchema(fields: QuestionPage.form.answered)
     ) { request, hub in
       let after = try request.query["after"].map { text throws(Problem) in
-        guard let id = QuestionID(text) else { throw .invalid("/after", "must be next of an earlier page") }
+        guard let id = QuestionID(text) else { throw .invalid("/after", "must be the next field of an earlier page") }
         return id
       }
       let open = try request.query.flag("open")
@@ -23,7 +24,7 @@ extension Route {
       return .json(try await reader.list(open: open, after: after, limit: try request.query.limit()).json)
     },
     Route(
-      .post, questions, "Ask a person something; with wait_ms, wait for the answer", needs: .write,
+      .post, questions, "Ask a person a question; with wait_ms, wait for the answer", needs: .write,
       takes: Question.form.asked + [
         .map("on_answer", of: ["type": "array", "items": JSONSchema.write]), .number("wait_ms"), .author,
       ],
@@ -45,7 +46,7 @@ extension Route {
       return response
     },
     Route(
-      .get, question, "A question, and what came of it; waits for its answer", needs: .read, query: ["wait_ms"],
+      .get, question, "Read a question and its outcome; can wait for the answer", needs: .read, query: ["wait_ms"],
       answers: ResponseSchema(fields: QuestionStatus.form.answered)
     ) { request, hub in
       let (id, swarm) = (try request.question(), try await hub.swarm(of: request))
@@ -64,7 +65,7 @@ extension Route {
       return .json(try await desk.answer(try request.question(), try body.text("answer").string, id: id).json)
     },
     Route(
-      .post, "\(question)/withdraw", "Take back a question of one's own", needs: .write, takes: [.author],
+      .post, "\(question)/withdraw", "Withdraw a question that you asked", needs: .write, takes: [.author],
       answers: ResponseSchema(fields: QuestionStatus.form.answered)
     ) { request, hub in
       let (desk, id) = try await desk(for: try request.optionalObject(), of: request, hub)

@@ -33,7 +33,7 @@ extension Route {
       ])
     },
     Route(
-      .get, replica, "What the journal knows of an offline replica", needs: .read, query: HubRequest.freshness,
+      .get, replica, "Read the status of an offline replica", needs: .read, query: HubRequest.freshness,
       answers: ResponseSchema(fields: ReplicaStatus.form.answered)
     ) {
       request, hub in
@@ -62,7 +62,7 @@ extension Route {
       return .json(try await ReplicaRequest(request, hub).perform(.close(replica), as: author).json)
     },
     Route(
-      .post, "\(replica)/deltas", "Send what an offline replica wrote", needs: .write,
+      .post, "\(replica)/deltas", "Upload an offline replica's writes", needs: .write,
       takes: [.list("deltas", of: JSONSchema.closed(ReplicaDelta.asked)).required, .author],
       answers: [
         .number("accepted_to").required,
@@ -73,7 +73,7 @@ extension Route {
       try await ReplicaRequest(request, hub).deltas()
     },
     Route(
-      .post, "\(replica)/announce", "Say that writes of a replica were met, up to one", needs: .write,
+      .post, "\(replica)/announce", "Report having seen a replica's writes up to a given number", needs: .write,
       takes: [.number("n").required, .author], answers: [.flag("announced").required]
     ) {
       request, hub in
@@ -82,7 +82,7 @@ extension Route {
       return .json(try await ReplicaRequest(request, hub).perform(command, as: try request.author(in: body)).json)
     },
     Route(
-      .post, "\(replica)/resolve", "Take a refused delta off the list", needs: .write,
+      .post, "\(replica)/resolve", "Mark a rejected delta as resolved", needs: .write,
       takes: [.number("n").required, .author], answers: [.flag("resolved").required]
     ) { request, hub in
       let body = try request.object()

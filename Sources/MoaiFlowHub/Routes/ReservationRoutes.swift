@@ -11,11 +11,11 @@ extension Route {
 
   static let reservationRoutes: [Route] = [
     Route(
-      .get, reservations, "List what agents have reserved; with file, only what covers that file", needs: .read,
+      .get, reservations, "List reservations; with file, only those that cover that file", needs: .read,
       query: ["file", "limit", "after"], answers: ResponseSchema(fields: ReservationPage.form.answered)
     ) { request, hub in
       let after = try request.query["after"].map { text throws(Problem) in
-        guard let id = TaskID(text) else { throw .invalid("/after", "must be next of an earlier page") }
+        guard let id = TaskID(text) else { throw .invalid("/after", "must be the next field of an earlier page") }
         return id
       }
       let reader = ReservationReader(connection: try await hub.swarm(of: request))
@@ -23,7 +23,7 @@ extension Route {
       return .json(page.json)
     },
     Route(
-      .post, reservations, "Reserve names and files; waits for its turn if others have them", needs: .write,
+      .post, reservations, "Reserve names and files; can wait if other agents hold them", needs: .write,
       takes: ReservationRequest.form.asked + [.number("wait_ms"), .author],
       answers: ResponseSchema(statuses: [201], fields: Reservation.form.answered)
     ) { request, hub in
@@ -40,7 +40,7 @@ extension Route {
       return .json(reservation.json, status: .created)
     },
     Route(
-      .post, "\(reservations)/conflicts", "Record in the log that an agent was kept from something that is reserved",
+      .post, "\(reservations)/conflicts", "Record in the log that a reservation blocked an agent",
       needs: .write, takes: ReservationRequest.form.asked + [.author], answers: [.flag("checked").required]
     ) { request, hub in
       let body = try request.object()
@@ -49,7 +49,7 @@ extension Route {
       return .json(["checked": true])
     },
     Route(
-      .post, "\(reservations)/renew", "Let the time of a reservation begin anew", needs: .write,
+      .post, "\(reservations)/renew", "Renew a reservation", needs: .write,
       takes: [.text("token").required, .number("lease_ms").required, .author],
       answers: [.text("token").required, .text("expires_at").required]
     ) { request, hub in
@@ -64,7 +64,8 @@ extension Route {
       ])
     },
     Route(
-      .post, "\(reservations)/release", "Give back what was reserved; with force, take it from an agent, as a person",
+      .post, "\(reservations)/release",
+      "Release a reservation; with force, a person can release any agent's reservation",
       needs: .write, takes: [.text("token").required, .flag("force"), .author],
       answers: [.text("token").required, .flag("released").required]
     ) { request, hub in

@@ -51,7 +51,7 @@ extension Route {
       }
     },
     Route(
-      .post, "\(swarm)/state/{state_key}/ops", "Change a value by operations", needs: .write, isConditional: true,
+      .post, "\(swarm)/state/{state_key}/ops", "Apply operations to a value", needs: .write, isConditional: true,
       takes: [
         .list("ops", of: JSONSchema.operation).required, .reference("base"), .reference("if_revision"), .crdtType,
         .strategy, .author,
@@ -153,7 +153,7 @@ struct StateWrite {
     let body = try request.object()
     let author = try request.author(in: body)
     guard request.headers[.ifMatch] == nil, request.headers[.ifNoneMatch] == nil else {
-      throw Problem(.badRequest, "malformed", "a batch cannot have a tag; give each write its if_revision")
+      throw Problem(.badRequest, "malformed", "a batch cannot have an entity tag; give each write its if_revision")
     }
     var writes: [WriteRequest] = []
     for (json, place) in try body.elements("writes", atMost: ListLimit.writes) ?? [] {
@@ -267,7 +267,7 @@ extension RevisionReference {
 }
 
 extension Problem {
-  static let mismatch = Problem(.internalServerError, "internal", "the swarm answered something else")
+  static let mismatch = Problem(.internalServerError, "internal", "the swarm returned an unexpected result")
 
   static func unknownKey(_ key: StateKey) -> Problem {
     Problem(.notFound, "unknown_key", "there is no key \(key)")

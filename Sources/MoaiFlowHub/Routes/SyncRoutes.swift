@@ -5,13 +5,13 @@ import MoaiFlow
 extension Route {
   static let syncRoutes: [Route] = [
     Route(
-      .get, "\(swarm)/agents/{agent}/events", "An agent's session, as a stream", needs: .write,
+      .get, "\(swarm)/agents/{agent}/events", "Open an agent's session as an event stream", needs: .write,
       answers: ResponseSchema(types: ["text/event-stream"], isResumed: true)
     ) { request, hub in
       try await AgentStream.open(for: request, hub)
     },
     Route(
-      .post, "\(swarm)/state/{state_key}/sync", "Ask every agent with a session for what it has of a key",
+      .post, "\(swarm)/state/{state_key}/sync", "Request every connected agent's copy of a key",
       needs: .write, takes: [.number("timeout_ms"), .number("quorum")],
       answers: ResponseSchema(fields: SyncReport.answered)
     ) {
@@ -27,7 +27,7 @@ extension Route {
       return .json(report.json)
     },
     Route(
-      .post, "\(swarm)/sync/{request_id}/responses", "Answer what a session was asked", needs: .write,
+      .post, "\(swarm)/sync/{request_id}/responses", "Respond to a sync request", needs: .write,
       takes: [
         .reference("base"), .list("ops", of: JSONSchema.operation), .anything("value"), .author,
       ],

@@ -5,13 +5,13 @@ import MoaiFlow
 extension Route {
   static let systemRoutes: [Route] = [
     Route(
-      .get, "/healthz", "Whether the process lives", needs: .none,
+      .get, "/healthz", "Check that the hub process is alive", needs: .none,
       answers: [.text("status").required, .text("id").required, .text("version").required]
     ) { _, hub in
       .json(["status": "ok", "id": StateValue(hub.id), "version": StateValue(Release.version)])
     },
     Route(
-      .get, "/readyz", "Whether every swarm has replayed its journal, and the hub is current", needs: .none,
+      .get, "/readyz", "Check that every swarm has replayed its journal and the hub is current", needs: .none,
       answers: [
         .text("status").required, .text("durability").required, .text("durability_reason"), .number("lag").required,
         .number("streams").required,
@@ -63,13 +63,13 @@ extension Route {
       return .json(fields.json)
     },
     Route(
-      .get, "/metrics", "What was counted and measured, for Prometheus", needs: .read,
+      .get, "/metrics", "Get metrics in Prometheus format", needs: .read,
       answers: ResponseSchema(types: ["text/plain"])
     ) { request, hub in
       HubResponse(body: .text(try await hub.metrics(for: request.caller), type: PrometheusText.contentType))
     },
     Route(
-      .get, "/openapi.json", "This interface, as OpenAPI 3.1", needs: .none,
+      .get, "/openapi.json", "Get this API's OpenAPI 3.1 description", needs: .none,
       answers: [.text("openapi").required, .object("info"), .object("paths").required, .object("components")]
     ) { _, _ in .json(OpenAPI.document) },
   ]

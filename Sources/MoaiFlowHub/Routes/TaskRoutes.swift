@@ -35,7 +35,7 @@ extension Route {
       return .json(page.json)
     },
     Route(
-      .post, tasks, "Add a task; with lease_ms, take it in the same entry", needs: .write,
+      .post, tasks, "Add a task; with lease_ms, claim it atomically", needs: .write,
       takes: TaskSpecification.form.asked + [.number("lease_ms"), .author],
       answers: ResponseSchema(statuses: [201], fields: TaskStatus.form.answered, locates: true)
     ) { request, hub in
@@ -72,7 +72,7 @@ extension Route {
       return response
     },
     Route(
-      .post, "\(tasks)/plan", "Add several tasks, all or none; depends_on may name others of them by their name",
+      .post, "\(tasks)/plan", "Add several tasks, all or none; depends_on can refer to them by name",
       needs: .write, takes: [.list("tasks", of: JSONSchema.closed(TaskPlan.asked)).required, .text("plan"), .author],
       answers: ResponseSchema(
         statuses: [201], fields: [.list("tasks", [.text("id").required, .text("name"), .number("number")]).required])
@@ -100,7 +100,7 @@ extension Route {
       return .json(["tasks": .array(made)], status: .created)
     },
     Route(
-      .post, "\(tasks)/claim", "Take tasks under a lease; waits for some if there are none", needs: .write,
+      .post, "\(tasks)/claim", "Claim tasks under a lease; can wait if none is ready", needs: .write,
       takes: [.number("count"), .number("lease_ms"), .number("wait_ms"), .author],
       answers: [.list("tasks", Lease.form.answered).required, .record("outlook", TaskOutlook.form.answered)]
     ) {
@@ -122,7 +122,7 @@ extension Route {
       return .json(["tasks": [], "outlook": outlook.json])
     },
     Route(
-      .post, "\(task)/claim", "Take one certain task, which must be ready", needs: .write,
+      .post, "\(task)/claim", "Claim a specific task, which must be ready", needs: .write,
       takes: [.number("lease_ms"), .author], answers: ResponseSchema(fields: Lease.form.answered)
     ) { request, hub in
       let body = try request.optionalObject()
@@ -131,7 +131,7 @@ extension Route {
         try await take(body, request, hub) { try await $0.claim(task, lease: $1, id: $2) }.json)
     },
     Route(
-      .patch, task, "Change fields of a task that nobody holds; null takes one away", needs: .write,
+      .patch, task, "Edit a task that no agent holds; null clears a field", needs: .write,
       takes: TaskSpecification.form.asked.map { .init(name: $0.name, schema: JSONSchema.orNull($0.schema)) }
         + [.number("if_revision"), .author], answers: ResponseSchema(fields: TaskStatus.form.answered)
     ) { request, hub in
@@ -147,7 +147,7 @@ extension Route {
         ).json)
     },
     Route(
-      .get, task, "A task; waits for its end, or, with at_least, for a revision", needs: .read,
+      .get, task, "Read a task; can wait for it to finish, or, with at_least, for a revision", needs: .read,
       query: HubRequest.freshness, answers: ResponseSchema(fields: TaskStatus.form.answered)
     ) { request, hub in
       let swarm = try await hub.swarm(of: request)
@@ -166,7 +166,7 @@ extension Route {
       return .json(status.json)
     },
     move(
-      "complete", "End a task, with writes and messages in the same entry",
+      "complete", "Complete a task, and apply its writes and messages atomically",
       [
         .text("token").required, .anything("result"), .list("writes", of: JSONSchema.write),
         .list("messages", of: JSONSchema.message),
@@ -180,7 +180,7 @@ extension Route {
         })
     },
     move(
-      "fail", "Say that an attempt failed",
+      "fail", "Report a failed attempt",
       [.text("token").required, .text("reason").required, .flag("retry"), .number("after_ms")]
     ) { _, body in
       .fail(
@@ -189,18 +189,18 @@ extension Route {
         afterMilliseconds: try body.integer("after_ms", in: 0...Int64.max, default: 0))
     },
     move(
-      "renew", "Renew a lease: its time begins again", [.text("token").required, .number("lease_ms")],
+      "renew", "Renew a task's lease", [.text("token").required, .number("lease_ms")],
       answers: [.text("expires_at").required]
     ) { _, body in
       .renew(
         try body.lease("token"),
         leaseMilliseconds: try body.integer("lease_ms", in: TaskCommand.leaseRange, default: 60_000))
     },
-    move("release", "Give back a task that was not begun", [.text("token").required]) { _, body in
+    move("release", "Return an unstarted task to the queue", [.text("token").required]) { _, body in
       .release(try body.lease("token"))
     },
     move("requeue", "Make a dead or cancelled task ready again", []) { task, _ in .requeue(task) },
-    move("cancel", "End a task that no agent should do any more", []) { task, _ in .cancel(task) },
+    move("cancel", "Cancel a task", []) { task, _ in .cancel(task) },
     move("unassign", "Take a task from its holder and clear its assignee", []) { task, _ in .unassign(task) },
     move("notes", "Add a note for the task's next holder", [.text("text").required]) { task, body in
       .note(task, text: try body.text("text").string)

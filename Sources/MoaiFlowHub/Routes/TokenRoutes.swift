@@ -21,7 +21,7 @@ extension Route {
       ])
     },
     Route(
-      .post, "/v1/tokens", "Make a token; its secret is shown once", needs: .administer,
+      .post, "/v1/tokens", "Create a token; its secret is shown once", needs: .administer,
       takes: [
         .text("role", of: Role.allCases.map(\.rawValue)).required, .text("swarm"), .text("agent"), .text("covers"),
         .text("note"), .number("expires_in_ms"), .number("requests_per_s"),
@@ -32,7 +32,7 @@ extension Route {
       // Whoever reaches an open hub may do everything, but not lock all others out.
       guard !hub.access.isOpen else {
         throw Problem(
-          .conflict, "no_tokens", "this hub needs no tokens; its operator makes the first one: moai-flow token create")
+          .conflict, "no_tokens", "this hub needs no tokens; create the first one with 'moai-flow token create'")
       }
       guard request.caller.governs(grant.swarm) else {
         throw Problem(.forbidden, "forbidden", "a token for one swarm can only make tokens for that swarm")

@@ -19,7 +19,7 @@ package struct ClientCheck {
   package func findings(tryGuard: (_ command: String) -> String?) -> [Finding] {
     let clients = site.clients
     if clients.isEmpty {
-      return [.bad("clients", "there is no coding agent here", "'\(initCommand) --client NAME' sets one up")]
+      return [.bad("clients", "no coding agent was found here", "run '\(initCommand) --client NAME' to set one up")]
     }
     let record: SetupRecord
     do { record = try site.record() } catch { return [.bad("setup", "\(error)", "then run '\(initCommand)'")] }
@@ -78,7 +78,7 @@ package struct ClientCheck {
     func bad(_ text: String, _ step: String) -> Finding { .bad(subject, "\(name) \(text)", step) }
     let wanted = part.value.plain
     let outdated = Finding.note(
-      subject, "\(name) is out of date, or was written with other options", "'\(initCommand)' updates it")
+      subject, "\(name) is out of date, or was written with other options", "run '\(initCommand)' to update it")
     let value: StateValue?
     do { value = try part.place.text(text).value(at: part.place) } catch {
       return bad("\(error)", "fix it, then run '\(initCommand)'")
@@ -107,13 +107,13 @@ package struct ClientCheck {
     }
     if value == wanted { return nil }
     if let other = dataFolder(of: value.command), other != site.folder {
-      return bad("names the swarm in \(other), and not \(site.folder)", again)
+      return bad("uses the swarm in \(other) instead of \(site.folder)", again)
     }
     // Editing the hook is the way to give the guard options such as --strict.
     if let own = Launcher.parse(value.command)?.arguments, let standard = Launcher.parse(wanted.command)?.arguments,
       !isOurs, standard.first == "guard", own.starts(with: standard), value["matcher"] == wanted["matcher"]
     {
-      return .note(subject, "\(name) runs the guard with its own options, so doctor does not try it")
+      return .note(subject, "\(name) runs the guard with its own options, so doctor does not test it")
     }
     return isOurs ? outdated : bad("has a modified version of \(part.place)", "if it does not work, \(again)")
   }

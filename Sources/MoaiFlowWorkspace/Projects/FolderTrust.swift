@@ -9,14 +9,16 @@ enum FolderTrust {
   ///
   /// - Parameter folder: the folder that contains it, or that contains the link to it.
   static func objection(to path: String, in folder: String) -> String? {
-    if FileKind.isForeign(path, in: folder) { return "belongs to another user, in a folder where every user may write" }
+    if FileKind.isForeign(path, in: folder) { return "belongs to another user, in a world-writable folder" }
     // A write through a link would change a file elsewhere.
     let names = (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
-    for name in names.sorted() where FileKind.isLink(PathName.of(name, in: path)) { return "holds a link, \(name)" }
+    for name in names.sorted() where FileKind.isLink(PathName.of(name, in: path)) {
+      return "contains a symbolic link, \(name)"
+    }
     if let url = SmallFile.read(PathName.of("hub.json", in: path)).flatMap({ HubNote($0, in: path) })?.url,
       !isOnThisMachine(url)
     {
-      return "names a hub that is not on this machine, \(url)"
+      return "points to a hub that is not on this machine, \(url)"
     }
     return nil
   }

@@ -101,6 +101,6 @@ package struct PatternResolver: Sendable {
     let isInProject = root.map { FileStamp(PathName.of(first, in: $0)) != nil } ?? false
     guard !isInProject, FileStamp("/" + first) != nil else { return nil }
     let place = root.map { "the project's folder, \($0)" } ?? "a project's folder"
-    throw WorkspaceError(.usage, "\(path) is not below \(place); name a file from there, such as src/a.swift")
+    throw WorkspaceError(.usage, "\(path) is not below \(place); give a path inside it, such as src/a.swift")
   }
 }

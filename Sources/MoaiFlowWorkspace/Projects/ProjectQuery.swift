@@ -46,7 +46,8 @@ package struct ProjectQuery: Sendable {
         isInAnotherClone(start, than: own)
       else { return start }
       remarks.append(
-        "--project: \(path) is another repository than \(own.folder) and is ignored; --data names any folder")
+        "--project: \(path) is not the same repository as \(own.folder) and is ignored; use --data to choose any folder"
+      )
       return own
     }
     return nil

@@ -96,9 +96,9 @@ struct ProjectSearch {
     case .none: return nil
     case .folder:
       guard let reason = FolderTrust.objection(to: path, in: folder) else { return FileKind.real(path) }
-      remarks.append("\(path) \(reason), so it is ignored; --data can still name it")
+      remarks.append("\(path) \(reason), so it is ignored; pass it with --data to use it anyway")
     case .file, .other: remarks.append("\(path) is not a folder and is ignored")
-    case .lostLink: remarks.append("\(path) is a link that leads nowhere and is ignored")
+    case .lostLink: remarks.append("\(path) is a broken symbolic link and is ignored")
     case .hidden(let reason): remarks.append("\(folder) cannot be read (\(reason)) and is ignored")
     }
     return nil

@@ -27,18 +27,18 @@ struct SetupFile {
     }
     switch status.st_mode & S_IFMT {
     case S_IFLNK:
-      let target = FileKind.real(path) ?? "a file that is not there"
+      let target = FileKind.real(path) ?? "a missing file"
       throw SetupProblem("is a link to \(target), which other programs may use, too")
     case S_IFREG: break
     default: throw SetupProblem("is not a file")
     }
     guard status.st_uid == geteuid() else { throw SetupProblem("belongs to another user") }
     guard status.st_nlink == 1 else {
-      throw SetupProblem("has a second name elsewhere, which other programs may use, too")
+      throw SetupProblem("has another hard link, which other programs may use, too")
     }
     // The system lets root write anyway.
     guard status.st_mode & S_IWUSR != 0, access(path, W_OK) == 0 else { throw SetupProblem("is read-only") }
-    guard status.st_size <= SetupFile.limit else { throw SetupProblem("has more than \(SetupFile.limit >> 20) MB") }
+    guard status.st_size <= SetupFile.limit else { throw SetupProblem("is larger than \(SetupFile.limit >> 20) MB") }
     guard let data = FileManager.default.contents(atPath: path) else { throw SetupProblem("cannot be read") }
     return Array(data)
   }
@@ -57,8 +57,10 @@ struct SetupFile {
       var status = stat()
       if lstat(folder, &status) == 0 {
         let kind = status.st_mode & S_IFMT
-        if kind == S_IFLNK { throw SetupProblem("is in \(folder), a link, which other programs may use, too") }
-        guard kind == S_IFDIR else { throw SetupProblem("cannot be made: \(folder) is not a folder") }
+        if kind == S_IFLNK {
+          throw SetupProblem("is in the linked folder \(folder), which other programs may use, too")
+        }
+        guard kind == S_IFDIR else { throw SetupProblem("cannot be created: \(folder) is not a folder") }
       }
       folder = PathName.folder(of: folder)
     }
@@ -74,13 +76,15 @@ struct SetupFile {
     if old == nil {
       let folder = PathName.folder(of: path)
       do { try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true) } catch {
-        throw SetupProblem("cannot be made: \(error.localizedDescription)")
+        throw SetupProblem("cannot be created: \(error.localizedDescription)")
       }
     }
     if let new { try writeDraft(new) }
     defer { unlink(draft) }
     // Clients write their files while they run.
-    guard try read(below: root) == old else { throw SetupProblem("has changed in the meantime; run this again") }
+    guard try read(below: root) == old else {
+      throw SetupProblem("was changed by another program; run this command again")
+    }
     guard (new == nil ? unlink(path) : rename(draft, path)) == 0 else { throw cannotWrite }
     // Some file systems know no such thing, and the file is whole either way.
     _ = DiskFlush.flush(path: PathName.folder(of: path))

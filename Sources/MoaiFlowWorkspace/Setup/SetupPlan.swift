@@ -58,7 +58,7 @@ package struct SetupPlan {
         plan.problems.append(Problem(name: wish.name, reason: "\(error)", byHand: wish.text))
       }
     }
-    plan.remark { "entries for \($0) in \($1) lead to this project now; '--undo' brings the old ones back" }
+    plan.remark { "entries for \($0) in \($1) now point to this project; '--undo' restores the old entries" }
     return plan
   }
 
@@ -91,7 +91,8 @@ package struct SetupPlan {
           replaced = DisplacedPart(of: value, from: text, leaving: rest)
           text = rest
         } else {
-          remarks.append("\(wish.name) already has \(part.place), but not as 'init' writes it: it stays as it is")
+          remarks.append(
+            "\(wish.name) already has \(part.place), which differs from what 'init' writes and was not changed")
           continue
         }
       }
@@ -151,7 +152,7 @@ package struct SetupPlan {
         plan.problems.append(Problem(name: file.name, reason: "\(error)", byHand: nil))
       }
     }
-    plan.remark { "entries in \($1) lead to \($0) again" }
+    plan.remark { "entries in \($1) point to \($0) again" }
     return plan
   }
 

@@ -64,7 +64,7 @@ package struct SetupRecord {
     if let json = SmallFile.json(path), json["version"] == 1, json["places"]?.arrayValue != nil { return json }
     throw WorkspaceError(
       .refused,
-      "\(path): this version cannot read it; remove that file: 'init' also knows without it what it has written")
+      "\(path): this version cannot read it; delete the file, because 'init' can recognize its changes without it")
   }
 
   package subscript(name: String) -> File? {

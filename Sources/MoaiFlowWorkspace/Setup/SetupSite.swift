@@ -21,7 +21,7 @@ package struct SetupSite {
     if let option = query.option, found.start?.source != .option {
       let problem =
         found.remarks.first?.replacing(" and is ignored", with: "") ?? "--project: \(option) is not a folder"
-      throw WorkspaceError(.usage, "\(problem); name a folder that is there, or make it first")
+      throw WorkspaceError(.usage, "\(problem); pass an existing folder, or create it first")
     }
     for sentence in found.remarks { remark(sentence) }
     guard let start = found.start?.folder else {
@@ -31,7 +31,10 @@ package struct SetupSite {
     guard !isTooWide(start) else {
       throw WorkspaceError(
         .usage,
-        "\(start) is not a project, and all folders below it would share its swarm; go to a project's folder, or set up all with --user"
+        """
+        \(start) is not a project, and all folders below it would share its swarm; go to a project's folder, or \
+        set up all projects with --user
+        """
       )
     }
     let project = found.root.flatMap { isTooWide($0) ? nil : $0 } ?? start
@@ -55,7 +58,7 @@ package struct SetupSite {
 
   package init(forUserWith environment: [String: String]) throws(WorkspaceError) {
     guard let folder = Project.userDataFolder(environment), let home = environment["HOME"].flatMap(FileKind.real) else {
-      throw WorkspaceError(.usage, "HOME does not name a folder, so there is nothing to set up for a user")
+      throw WorkspaceError(.usage, "HOME is not set to a folder, so --user cannot be used")
     }
     (root, project, self.folder, self.environment) = (home, nil, folder, environment)
   }
@@ -127,10 +130,10 @@ package struct SetupSite {
   package var remark: String? {
     guard let project else { return nil }
     guard let checkout = GitCheckout(containing: root) else {
-      return "This is not a git repository: the project is this folder, with all below it."
+      return "This is not a git repository: the project is this folder and its subfolders."
     }
     guard root != project, PathName.relative(root, to: project) != nil, !checkout.isLinked else { return nil }
     return
-      "It takes part in the swarm of \(project), which contains it. For its own swarm, first: mkdir \(Project.folderName)"
+      "This folder shares the swarm of \(project). For a separate swarm, first run: mkdir \(Project.folderName)"
   }
 }

@@ -23,13 +23,13 @@ extension AgentConcerns.Kind {
     switch self {
     case .task: "a task that you can claim"
     case .message: "a message"
-    case .voteWanted: "a vote that is wanted of you"
+    case .voteWanted: "a request for your vote"
     case .decision: "a decision"
-    case .outcome: "the end of a task, or one that you have lost"
-    case .answer: "the answer to a question of yours"
-    case .reservation: "something is free that you wanted to reserve"
-    case .agent: "an agent that has gone"
-    case .state: "a value that you watch"
+    case .outcome: "a finished task or a lost lease"
+    case .answer: "an answer to your question"
+    case .reservation: "a released reservation that you wanted"
+    case .agent: "an agent that left or went offline"
+    case .state: "a change to a value that you watch"
     }
   }
 }

@@ -217,7 +217,7 @@ extension CatchUpItem {
     case .task: "Your task \(content["number"]?.line ?? subject)"
     case .answer: "Your question \(subject)"
     case .decision: "The vote on proposal \(subject)"
-    case .voteWanted: "Your vote is wanted on proposal \(subject)"
+    case .voteWanted: "Your vote is requested on proposal \(subject)"
     case .message: "Message \(subject)"
     case .agent: "Agent \(content["agent_id"]?.line ?? "")"
     case .state: "Key \(content["state_key"]?.line ?? "")"

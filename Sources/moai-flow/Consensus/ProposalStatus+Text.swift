@@ -5,10 +5,11 @@ import MoaiFlow
 extension VotingRule {
   var words: String {
     switch self {
-    case .quorum(let threshold, let participation): "\(threshold) majority of heads, participation \(participation)"
+    case .quorum(let threshold, let participation):
+      "\(threshold) majority, one vote per agent, participation \(participation)"
     case .weighted(let threshold, let participation):
       "\(threshold) majority by weight, participation \(participation)"
-    case .byzantine(let faults): "signed votes, \(faults) may lie"
+    case .byzantine(let faults): "signed votes, tolerates \(faults) dishonest \(faults == 1 ? "agent" : "agents")"
     case .custom(let name): name
     }
   }

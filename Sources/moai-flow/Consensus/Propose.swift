@@ -55,7 +55,7 @@ struct Propose: SwarmCommand {
   @Option(name: .customLong("option"), help: "A named alternative to vote for. Give at least two, or none.")
   var options: [String] = []
 
-  @Flag(help: "Let agents vote that register after the proposal has opened.")
+  @Flag(help: "Also accept votes from agents that register after the proposal opens.")
   var lateVoters = false
 
   @Option(help: "How long voting stays open.")
@@ -109,7 +109,7 @@ struct Propose: SwarmCommand {
       return try Terminal.write("\(status.id)")
     }
     // Whoever does not wait to the end can ask for it later.
-    Terminal.note("\(status.id) is put to the vote")
+    Terminal.note("\(status.id) is open for voting")
     try (try await target.decision(of: status.id, within: wait) ?? status).report(output)
   }
 

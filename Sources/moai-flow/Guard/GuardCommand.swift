@@ -36,7 +36,7 @@ struct GuardCommand: AsyncParsableCommand {
   @Option(help: "Reserve each free file for this long, in all working trees: 100ms to 24h.")
   var hold: String?
 
-  @Option(help: "How long an edit keeps other sessions in the same working tree from a file. 0 turns this off.")
+  @Option(help: "How long an edit locks a file against other sessions in the same working tree. 0 turns this off.")
   var editHold = EditReservation.defaultDuration
 
   @Flag(help: "Refuse a change that cannot be read or checked.")

@@ -195,7 +195,7 @@ struct Serve: AsyncParsableCommand {
         guard case .locked(_, let holder) = error else { throw error }
         attempts -= 1
         guard attempts > 0 else {
-          throw Failure(.engine, "\(folder) is in use by \(holder); name another folder for this hub with --data")
+          throw Failure(.engine, "\(folder) is in use by \(holder); pass another folder for this hub with --data")
         }
       }
       // A command has it only for a moment.

@@ -153,7 +153,9 @@ struct ServeSettings {
 
   private static func fields(of path: String) throws(Failure) -> StateObject {
     let json = try InputFile(path: path).json()
-    guard case .object(let object) = json else { throw Failure(.usage, "\(path): must be an object") }
+    guard case .object(let object) = json else {
+      throw Failure(.usage, "\(path): the configuration must be a JSON object")
+    }
     let known = Item.allCases.map(\.rawValue)
     for field in object.fields where !known.contains(field.name.string) {
       throw Failure(
@@ -175,7 +177,7 @@ struct ServeSettings {
 
   /// For the log: where the tokens are that callers need.
   var shownAuth: String {
-    FileManager.default.fileExists(atPath: auth) ? auth : "none needed, \(auth) is not there"
+    FileManager.default.fileExists(atPath: auth) ? auth : "off (\(auth) does not exist)"
   }
 
   /// For the log, when the hub starts.
@@ -183,7 +185,7 @@ struct ServeSettings {
     [
       "data": "\(data)", "engine": "\(nats?.servers.joined(separator: ", ") ?? "sqlite")", "host": "\(host)",
       "port": "\(port)",
-      "auth": "\(nats == nil ? shownAuth : "as the servers say")",
+      "auth": "\(nats == nil ? shownAuth : "shared through the NATS servers")",
       "log_level": "\(logLevel)", "failure_detection": "\(failureDetection.rawValue)",
       "heartbeat": "\(heartbeat)", "idle_timeout": "\(idleTimeout)", "ask_after": "\(askAfter)",
       "answer_within": "\(answerWithin)",

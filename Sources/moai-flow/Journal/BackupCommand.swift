@@ -37,7 +37,7 @@ struct BackupCommand: SwarmCommand {
     case .hub(let hub):
       let bytes = try await hub.backup(to: file)
       if output.json { return try output.write(["file": StateValue(file), "bytes": .int(bytes)]) }
-      Terminal.note("saved the swarms of the hub as \(file), \(bytes) bytes")
+      Terminal.note("saved the hub's swarms to \(file), \(bytes) bytes")
     case .folder(let folder):
       try write(
         try await folder.reading { store in

@@ -86,13 +86,14 @@ extension SkippedLoss {
   fileprivate var lines: [String] {
     var lines = ["entry \(revision): \(problem)"]
     switch (payload, entry) {
-    case (nil, _): lines.append("nothing of it is left")
+    case (nil, _): lines.append("the entry's data is missing")
     case (let payload?, nil): lines.append("its \(payload.count) bytes cannot be read")
     case (let payload?, let entry?):
-      lines.append("its \(payload.count) bytes read as, which may be wrong: \(entry.author): \(entry.command.summary)")
+      lines.append(
+        "its \(payload.count) bytes may be damaged, but decode as: \(entry.author): \(entry.command.summary)")
     }
     if !checkpoints.isEmpty {
-      lines.append("checkpoints that go with it: \(checkpoints.map(String.init).joined(separator: ", "))")
+      lines.append("checkpoints that are deleted with it: \(checkpoints.map(String.init).joined(separator: ", "))")
     }
     return lines
   }

@@ -46,7 +46,7 @@ struct AgentNaming: Sendable {
       guard let claim = try await attempt(candidate, hasSession: hasSession, sharing: isRemote, for: timeout) else {
         continue
       }
-      if number > 1 { Terminal.note("\(name) is at work in another session, so this one is \(candidate)") }
+      if number > 1 { Terminal.note("\(name) is in use by another session, so this session is named \(candidate)") }
       return claim
     }
     throw Failure(

@@ -22,7 +22,8 @@ final class FolderHub: Sendable {
   private let started = Mutex<ChildProcess?>(nil)
 
   init(folder: String, token: String?, idleExit: String) throws {
-    try DataFolder(path: folder).requireFolder("start a hub with 'moai-flow serve --engine', and name it with --hub")
+    try DataFolder(path: folder).requireFolder(
+      "start a hub with 'moai-flow serve --engine', and pass its URL with --hub")
     try FolderHub.create(folder)
     self.folder = try TrackedFolder(folder)
     self.token = token
@@ -90,7 +91,7 @@ final class FolderHub: Sendable {
   private static func create(_ folder: String) throws {
     guard FileKind(at: folder) != .folder || access(folder, W_OK) == 0 else { return }
     do { try SQLiteStore.makeFolder(folder) } catch {
-      throw Failure(.engine, "\(folder) is not a folder, and cannot be made one")
+      throw Failure(.engine, "\(folder) is not a folder, and cannot be created")
     }
   }
 

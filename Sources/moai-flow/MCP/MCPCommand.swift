@@ -143,7 +143,7 @@ struct MCPCommand: AsyncParsableCommand {
     target.noteOwnFolder()
     if target.namedBy == nil, let root = target.projectRoot { Project.followRename(of: root, dataFolder: path) }
     if target.namedBy != nil, isNew {
-      Terminal.note("\(folder.path) is new: agents meet only where they name the same folder")
+      Terminal.note("\(folder.path) is new; agents must use the same data folder to share a swarm")
     }
     return (try await folder.client(), folder)
   }

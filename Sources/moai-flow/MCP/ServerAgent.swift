@@ -40,7 +40,7 @@ final class ServerAgent: Sendable {
       if claim.lock?.isShared != true || claim.record.isNamed { try await life.begin() }
     } catch {
       guard case .denied = error, !claim.record.isNamed else { throw error }
-      throw Failure(.no, "\(error); if the token stands for one agent, name it with --agent")
+      throw Failure(.no, "\(error); if the token is for one agent, pass that name with --agent")
     }
     let edits = ToolEditReservations(agent: agent, swarm: swarm, registry: registry, root: settings.root)
     server = settings.makeServer(agent) { tool, arguments in
@@ -99,8 +99,10 @@ extension HubSwarm {
       case .problem(let code, let detail): return MCPFailure(code: code, detail: detail).result()
       }
     } catch {
-      return MCPFailure(code: "unreachable", detail: "\(error); the hub may have done what you asked: look first")
-        .result()
+      return MCPFailure(
+        code: "unreachable", detail: "\(error); the request may have been applied, so check before you retry"
+      )
+      .result()
     }
   }
 }

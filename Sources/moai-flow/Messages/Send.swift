@@ -47,7 +47,7 @@ struct Send: SwarmCommand {
         throw Failure(.usage, "--reply-within needs a single agent, and cannot be combined with --reply-to")
       }
       let reply = try await ask(agent, body, try DurationText.milliseconds(replyWithin, of: "--reply-within"))
-      guard let reply else { throw Failure(.no, "\(to) has not answered within \(replyWithin)") }
+      guard let reply else { throw Failure(.no, "\(to) did not reply within \(replyWithin)") }
       return try Inbox.show([reply], output)
     }
     let message = OutgoingMessage(

@@ -69,7 +69,9 @@ struct AskCommand: SwarmCommand {
     let status = ended ?? made
     if output.json { try output.write(status.json) }
     guard let answer = status.end?.answer else {
-      throw Failure(.no, status.end == nil ? "question \(made.id) is not answered yet" : "nobody has answered in time")
+      throw Failure(
+        .no, status.end == nil ? "question \(made.id) is not answered yet" : "question \(made.id) got no answer in time"
+      )
     }
     if !output.json { try Terminal.write(Terminal.isInteractive ? answer.harmless : answer) }
   }

@@ -93,15 +93,15 @@ struct InitCommand: ParsableCommand {
     if clients.isEmpty {
       let command = (["moai-flow", "mcp"] + (site.project.map { ["--project", $0] } ?? [])).map(ShellWord.quoted)
         .joined(separator: " ")
-      try Terminal.write("No coding agent is found here; --client names one of: \(CodingAgent.names).")
-      try Terminal.write("Any other agent can start this as a server (MCP): \(command)")
+      try Terminal.write("No coding agent was found here. Choose one with --client: \(CodingAgent.names).")
+      try Terminal.write("For any other agent, add this command as an MCP server: \(command)")
     } else {
       try Terminal.write("Coding agents in \(site.root): \(clients.map(\.title).joined(separator: ", "))")
     }
     if let remark = site.remark { try Terminal.write(remark) }
     for name in wake ? [] : try site.filesThatWake() {
       try Terminal.write(
-        "\(name) wakes idle sessions, and you pay for each wake; remove its hook that runs 'moai-flow hook idle' to end that."
+        "\(name) wakes idle sessions, and you pay for each wake-up. To stop, remove its 'moai-flow hook idle' hook."
       )
     }
     try screen.show()
@@ -120,7 +120,7 @@ struct InitCommand: ParsableCommand {
     try SetupScreen.show(plan.problems + failed)
     let changed = Set(plan.changes.map(\.name))
     let doctor = "moai-flow doctor" + (site.project == nil ? " --user" : "")
-    try Terminal.write("Done. Restart your agents; '\(doctor)' says whether all is well.")
+    try Terminal.write("Done. Restart your agents, then run '\(doctor)' to check the setup.")
     for client in clients where client.files(site.scope).contains(where: { changed.contains($0.name) }) {
       try Terminal.write("  \(client.title) \(client.nextStep).")
     }
@@ -162,7 +162,8 @@ struct InitCommand: ParsableCommand {
     } else if FileKind(at: site.folder) == .folder {
       let folder = site.folder
       let advice = UnreachableHub(folder: folder) == nil ? "" : "stop its hub with 'moai-flow stop', and then "
-      try Terminal.write("The swarm stays. If you do not need it any more, \(advice)delete its folder:\n  \(folder)")
+      try Terminal.write(
+        "The swarm's data was kept. If you no longer need it, \(advice)delete its folder:\n  \(folder)")
     }
     try Terminal.write("Done.")
     try end(plan.problems + failed)

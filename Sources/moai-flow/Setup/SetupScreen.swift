@@ -44,8 +44,8 @@ struct SetupScreen {
   /// Says of files that stay as they are what is left to people.
   static func show(_ problems: [SetupPlan.Problem]) throws {
     for problem in problems {
-      let rest = problem.byHand == nil ? "." : "; put this in yourself:"
-      try Terminal.write("\(problem.name.harmless) \(problem.reason.harmless), and stays as it is" + rest)
+      let rest = problem.byHand == nil ? "." : ". Add this manually:"
+      try Terminal.write("\(problem.name.harmless) \(problem.reason.harmless), so it was not changed" + rest)
       for line in (problem.byHand ?? "").split(separator: "\n") { try Terminal.write("    \(line)") }
       try Terminal.write("")
     }

@@ -22,7 +22,7 @@ struct ExplanationText {
       for reason in explanation.parts where explanation.reading != nil { add(reason, to: &text) }
     }
     let left = explanation.partCount - explanation.parts.count + explanation.shareCount - explanation.shares.count
-    if left > 0 { text.add("… and \(left.grouped) more; --limit shows more of them", indentation: 0, isDim: true) }
+    if left > 0 { text.add("… and \(left.grouped) more; raise --limit to see them", indentation: 0, isDim: true) }
     return text.lines
   }
 
@@ -85,8 +85,8 @@ struct ExplanationText {
   private func add(_ reason: KeyExplanation.PartReason, to text: inout Paragraphs) {
     text.add("")
     guard let shown = reason.shown else {
-      text.add("\(name(of: reason.part)) is not there.", indentation: 0)
-      if reason.lost.isEmpty { text.add("no readable entry ever put it there", indentation: 2, isDim: true) }
+      text.add("\(name(of: reason.part)) does not exist.", indentation: 0)
+      if reason.lost.isEmpty { text.add("no entry in the available history added it", indentation: 2, isDim: true) }
       addLosses(of: reason, to: &text)
       return
     }
@@ -96,11 +96,11 @@ struct ExplanationText {
     case .element: text.add(Terminal.bold(name(of: reason.part)), indentation: 0)
     }
     var origin = "\(verb(for: reason.part)) by \(words(shown.author))"
-    if let rewind = shown.restoredBy { origin += ", brought back by the rewind at revision \(rewind)" }
+    if let rewind = shown.restoredBy { origin += ", restored by the rewind at revision \(rewind)" }
     text.add(origin, indentation: 2)
     for removal in reason.survived {
       text.add(
-        "stayed when \(removal.agent) removed it at revision \(removal.revision) without having seen this write",
+        "kept because \(removal.agent) removed it at revision \(removal.revision) without having seen this write",
         indentation: 2)
     }
     addLosses(of: reason, to: &text)
@@ -132,10 +132,10 @@ struct ExplanationText {
     case .smallerName: return "beats \(source): neither had seen the other; at equal times the greater name wins"
     case .smallerValue: return "beats \(source): neither had seen the other; at equal times the greater value wins"
     case .overwritten(let author):
-      guard author.agent != loss.source.author.agent else { return "over its own \(source)" }
-      return "over \(source), which \(author.agent) had seen"
+      guard author.agent != loss.source.author.agent else { return "overwrote its own \(source)" }
+      return "overwrote \(source), which \(author.agent) had seen"
     case .removed(let author): return "\(source) was removed by \(author.agent) at revision \(author.revision)"
-    case .rewound(let author): return "\(source) was taken back by \(author.agent) at revision \(author.revision)"
+    case .rewound(let author): return "\(source) was undone by \(author.agent) at revision \(author.revision)"
     }
   }
 

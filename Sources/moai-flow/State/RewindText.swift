@@ -20,7 +20,7 @@ struct RewindText {
   func lines(width: Int) -> [String] {
     var text = Paragraphs(width: width)
     if report.isEmpty, let revision = report.revision {
-      text.add("It was done before, at revision \(revision).")
+      text.add("This rewind was already applied at revision \(revision).")
       return text.lines
     }
     if report.isEmpty { return [] }
@@ -38,12 +38,12 @@ struct RewindText {
   }
 
   private func addChanges(to text: inout Paragraphs) {
-    let verb = report.revision == nil ? "Would take back" : "Took back"
+    let verb = report.revision == nil ? "Would undo" : "Undid"
     let entries = RewindText.count(report.entries, "entry", "entries")
     let what =
       switch request.target {
       case .agent(let agent, _): "\(entries) of \(agent)"
-      case .revision: "what the entry did"
+      case .revision: "the entry's writes"
       }
     let keys = RewindText.count(report.changes.count, "key changes", "keys change")
     text.add("\(verb) \(what); \(keys)\(report.changes.isEmpty ? "." : ":")")
@@ -61,8 +61,8 @@ struct RewindText {
     guard !report.unchanged.isEmpty else { return }
     text.add("")
     text.add(
-      "No longer visible, because it was overwritten or removed again since; 'moai-flow log' shows by whom, and rewinding that, too, may "
-        + "bring it back:")
+      "These keys stay unchanged, because a later write overwrote or removed the value. "
+        + "Find that write with 'moai-flow log'; rewinding it too may restore the value:")
     for key in report.unchanged.prefix(RewindText.keyLimit) { text.add(key.description.harmless, indentation: 2) }
     addRest(report.unchanged.count - RewindText.keyLimit, indentation: 2, to: &text)
   }
@@ -71,7 +71,7 @@ struct RewindText {
     guard report.dependentCount > 0 else { return }
     text.add("")
     text.add(
-      "Kept, though made after reading it (\(RewindText.count(report.dependentCount, "write", "writes"))):")
+      "Kept, but possibly based on the undone writes (\(RewindText.count(report.dependentCount, "write", "writes"))):")
     var order: [[String]] = []
     var groups: [[String]: [Revision]] = [:]
     for write in report.dependents {
@@ -113,7 +113,7 @@ extension RewindReport.Change {
   /// A line for each part that changes. A hub leaves out what a key was if that is large.
   fileprivate var words: [String] {
     switch content {
-    case .deleted: [before.map { "goes; it was \(short($0))" } ?? "goes"]
+    case .deleted: [before.map { "is deleted; it was \(short($0))" } ?? "is deleted"]
     case .value(let value): [before == nil ? "comes back: \(short(value))" : "\(short(before)) → \(short(value))"]
     case .operations(let operations):
       switch type {

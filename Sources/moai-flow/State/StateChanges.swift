@@ -56,6 +56,6 @@ struct StateChanges: SwarmCommand {
     try table.write()
     if page.isSnapshot { Terminal.note("this is a full snapshot; replace your local copy with it") }
     if let next = page.next { Terminal.note("more changes follow; continue with --since \(next)") }
-    if let cursor = page.cursor { Terminal.note("up to date; next time --since \(cursor)") }
+    if let cursor = page.cursor { Terminal.note("up to date; for later changes, pass --since \(cursor)") }
   }
 }

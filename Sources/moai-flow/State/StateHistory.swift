@@ -54,7 +54,7 @@ struct StateHistory: SwarmCommand {
       .no,
       isCutOff
         ? "\(key): nothing has changed it since revision \(page.horizon); older history is no longer kept"
-        : "\(key): nothing ever changed it")
+        : "\(key): the key has never been written")
   }
 }
 
@@ -63,7 +63,7 @@ extension HistoryPage.Change {
   fileprivate var summary: String {
     var words = content.summary
     if isCreation, case .value(let value) = content {
-      words = "\(rewind == nil ? "created as" : "came back as") \(JSONWriter.text(value, style: .spaced))"
+      words = "\(rewind == nil ? "created as" : "restored as") \(JSONWriter.text(value, style: .spaced))"
     }
     return rewind.map { "rewind \($0): \(words)" } ?? words
   }

@@ -21,7 +21,7 @@ struct SearchCommand: SwarmCommand {
   @Argument(help: "The words to find.")
   var words: [String]
 
-  @Option(help: "The most results of each kind: 1 to 1000.")
+  @Option(help: "The maximum number of results of each kind: 1 to 1000.")
   var limit = 20
 
   @OptionGroup var output: OutputOptions

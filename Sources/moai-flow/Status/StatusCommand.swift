@@ -24,7 +24,7 @@ struct StatusCommand: SwarmCommand {
   @Flag(help: "Keep the status up to date until interrupted.")
   var watch = false
 
-  @Option(help: "The most rows in each section: 1 to 1000.")
+  @Option(help: "The maximum number of rows in each section: 1 to 1000.")
   var limit = 5
 
   @OptionGroup var output: OutputOptions

@@ -40,6 +40,6 @@ struct SwarmsSettings: SwarmCommand {
       guard case .object(let object) = settings.json else { return }
       return try output.write(.object(object.setting("revision", to: .int(revision))))
     }
-    try Terminal.write("the settings of \(name) are in force from revision \(revision) on")
+    try Terminal.write("the settings of \(name) apply from revision \(revision)")
   }
 }

@@ -48,6 +48,6 @@ struct SwarmsTrim: SwarmCommand {
     }
     guard horizon > before else { return try Terminal.write("\(name) has no history before revision \(horizon)") }
     let count = horizon - before == 1 ? "1 entry" : "\(horizon - before) entries"
-    try Terminal.write("the history of \(name) up to revision \(horizon) is gone, \(count)")
+    try Terminal.write("deleted the history of \(name) up to revision \(horizon) (\(count))")
   }
 }

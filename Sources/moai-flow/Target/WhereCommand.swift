@@ -101,11 +101,11 @@ private struct DataPlace {
 
     var text: String {
       switch self {
-      case .option, .variable: "by its name"
-      case .found(.upwards(let folder)): "upwards from \(folder)"
+      case .option, .variable: "set explicitly"
+      case .found(.upwards(let folder)): "by searching upward from \(folder)"
       case .found(.worktree(let main)): "through git's main worktree \(main)"
       case .found(.repository(let folder)): "in git's folder \(folder)"
-      case .found(.user): "your own"
+      case .found(.user): "the per-user folder"
       }
     }
 

@@ -95,7 +95,7 @@ struct TopologySet: SwarmCommand {
   func validate() throws {
     guard center == nil || kind != .mesh && kind != .ring else {
       throw ValidationError(
-        "--center can only be combined with star, hierarchical and adaptive; a \(kind.rawValue) has no centre")
+        "--center can only be combined with star, hierarchical and adaptive; a \(kind.rawValue) has no center")
     }
   }
 
@@ -144,7 +144,7 @@ struct TopologyPath: SwarmCommand {
     let journey = TopologyQuery.Journey(from: try AgentID(from), to: try AgentID(to))
     let page = try await target.readingSwarm { try await $0.topology.read(TopologyQuery(journey, limit: 1)) }
     guard let path = page.path else {
-      throw Failure(.no, "no link leads from \(from) to \(to): one of them has failed, or is not registered")
+      throw Failure(.no, "there is no path from \(from) to \(to): one of them has failed, or is not registered")
     }
     if output.json { return try output.write(["path": .array(path.map { .string($0.name) })]) }
     for agent in path { try Terminal.write("\(agent)") }

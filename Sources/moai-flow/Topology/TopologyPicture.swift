@@ -28,7 +28,7 @@ struct TopologyPicture {
 
   private func drawing(of linked: [AgentID]) -> [String] {
     guard linked.count <= TopologyPicture.limit else {
-      return ["too many to be drawn; 'moai-flow topology | cat' names the links"]
+      return ["too many agents to draw; run 'moai-flow topology | cat' to list the links"]
     }
     guard let head = topology.head else { return [] }
     switch topology.shape {

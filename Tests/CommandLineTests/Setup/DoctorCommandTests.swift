@@ -52,7 +52,7 @@ import Testing
       atPath: folder.home + "/other/.moai-flow", withIntermediateDirectories: true)
     #expect(
       try problem("\"mcp\"", "\"mcp\", \"--project\", \"\(folder.home)/other\"").contains(
-        "names the swarm in \(folder.home)/other/.moai-flow"))
+        "uses the swarm in \(folder.home)/other/.moai-flow"))
     try folder.write(".mcp.json", entry)
     #expect(try problems().isEmpty)
     let instructions = try folder.text("AGENTS.md")
@@ -100,7 +100,7 @@ import Testing
     try folder.write(".moai-flow/servers.json", #"{"servers": "nats://a:4222"}"#)
     let found = try problems()
     #expect(found.count == 1 && found[0].contains("--engine nats://a:4222"), "\(found)")
-    #expect(try folder.moai("doctor").output.contains("/.moai-flow, whose hub keeps it on nats://a:4222\n"))
+    #expect(try folder.moai("doctor").output.contains("/.moai-flow, stored on the NATS servers nats://a:4222\n"))
   }
 
   @Test("a hub that wants a token, one that does not answer, and a variable that names another folder")
@@ -117,14 +117,14 @@ import Testing
     #expect(try problems().first?.contains("set MOAI_FLOW_TOKEN") == true)
     var known = folder.moai
     known.environment["MOAI_FLOW_TOKEN"] = secret
-    #expect(try problems(known).first?.contains("a write fails") == true, "the token is for another agent")
+    #expect(try problems(known).first?.contains("a test write failed") == true, "the token is for another agent")
     known.environment["MOAI_FLOW_AGENT"] = "ann"
     #expect(try problems(known).isEmpty)
     withExtendedLifetime(hub) {}
 
     moai.environment["MOAI_FLOW_DATA"] = folder.home
-    #expect(try problems(moai).first?.contains("MOAI_FLOW_DATA names") == true)
+    #expect(try problems(moai).first?.contains("MOAI_FLOW_DATA is set to") == true)
     moai.environment["MOAI_FLOW_HUB"] = "http://127.0.0.1:1"
-    #expect(try problems(moai).first?.contains("no hub answers at http://127.0.0.1:1") == true)
+    #expect(try problems(moai).first?.contains("no hub responds at http://127.0.0.1:1") == true)
   }
 }

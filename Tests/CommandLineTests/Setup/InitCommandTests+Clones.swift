@@ -61,11 +61,11 @@ extension InitCommandTests {
       try folder.json(".mcp.json")["mcpServers"]?["swarm"]?["args"]?.arrayValue?.last
     }
     let done = try folder.moai("init", "--yes")
-    #expect(done.status == 0 && done.output.contains("entries for \(shared) in .mcp.json lead to this project now"))
+    #expect(done.status == 0 && done.output.contains("entries for \(shared) in .mcp.json now point to this project"))
     #expect(try named() == "mcp")
     #expect(try folder.moai("init", "--yes").output.contains("Nothing to change"))
     let undone = try folder.moai("init", "--undo", "--yes")
-    #expect(undone.status == 0 && undone.output.contains("entries in .mcp.json lead to \(shared) again"))
+    #expect(undone.status == 0 && undone.output.contains("entries in .mcp.json point to \(shared) again"))
     #expect(try folder.everything() == before)
 
     try folder.moai("init", "--yes").expectSuccess()
@@ -76,7 +76,8 @@ extension InitCommandTests {
     let own = try folder.text(".mcp.json").replacing("\"mcp\"", with: "\"mcp\", \"--project\", \"\(shared)\"")
     try folder.write(".mcp.json", own)
     // As it is after another clone was pulled. Who means another project names it with --data.
-    #expect(try folder.moai("init", "--yes").output.contains("entries for \(shared) in .mcp.json lead to this project"))
+    #expect(
+      try folder.moai("init", "--yes").output.contains("entries for \(shared) in .mcp.json now point to this project"))
     #expect(try named() == "mcp")
     try folder.moai("init", "--undo", "--yes").expectSuccess()
     #expect(try folder.text(".mcp.json") == own)

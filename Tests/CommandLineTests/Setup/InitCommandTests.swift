@@ -91,7 +91,7 @@ import Testing
     let empty = try SetupFolder()
     let answer = try empty.moai("init", "--yes")
     answer.expectSuccess()
-    #expect(answer.output.contains("No coding agent is found") && answer.output.contains("not a git repository"))
+    #expect(answer.output.contains("No coding agent was found") && answer.output.contains("not a git repository"))
     #expect(try empty.everything().keys.sorted() == [".moai-flow", "AGENTS.md"])
     try empty.moai("init", "--undo", "--yes").expectSuccess()
     #expect(try empty.everything().isEmpty)
@@ -222,7 +222,7 @@ import Testing
     ] + (geteuid() == 0 ? [".vscode/mcp.json belongs to another user"] : []) {
       #expect(answer.output.contains(problem), "\(answer.output)")
     }
-    #expect(answer.output.contains("put this in yourself:\n    {\n      \"mcpServers\": {"))
+    #expect(answer.output.contains("Add this manually:\n    {\n      \"mcpServers\": {"))
     let after = try folder.everything()
     for name in [".mcp.json", ".cursor/mcp.json", "settings", ".gemini/settings.json"] {
       #expect(after[name] == before[name])
@@ -303,7 +303,7 @@ import Testing
     symlink("../dotfiles/mcp.json", folder.path + "/.mcp.json")
     let answer = try folder.moai("init", "--yes", "--client", "claude")
     #expect(answer.status == 1)
-    let block = try #require(answer.output.firstMatch(of: /put this in yourself:\n((?: {4}.*\n)+)/))
+    let block = try #require(answer.output.firstMatch(of: /Add this manually:\n((?: {4}.*\n)+)/))
     try folder.write("../dotfiles/mcp.json", String(block.1))
     #expect(try folder.moai("doctor").status == 0)
     let second = try folder.moai("init", "--yes", "--client", "claude")
@@ -326,7 +326,7 @@ import Testing
     for text in ["{", #"{"version": 2}"#, "[]"] {
       try folder.write(".moai-flow/setup.json", text)
       let answer = try folder.moai("init", "--yes")
-      #expect(answer.status == 1 && answer.errors.contains("setup.json") && answer.errors.contains("remove that file"))
+      #expect(answer.status == 1 && answer.errors.contains("setup.json") && answer.errors.contains("delete the file"))
     }
   }
 
@@ -384,7 +384,7 @@ import Testing
   func nowhere() throws {
     let folder = try project(with: [:])
     try folder.moai("init", "--yes", "--project", "/nowhere/p").expectFailure(
-      2, "--project: /nowhere/p is not on this machine; name a folder that is there")
+      2, "--project: /nowhere/p is not on this machine; pass an existing folder")
   }
 
   @Test("a project in another takes part in its swarm, and says so; it can have its own")
@@ -394,13 +394,13 @@ import Testing
     var moai = folder.moai
     moai.workingFolder = folder.path + "/inner/src"
     let joined = try moai("init", "--yes", "--client", "vscode")
-    #expect(joined.output.contains("takes part in the swarm of \(folder.path)"), "\(joined)")
+    #expect(joined.output.contains("shares the swarm of \(folder.path)"), "\(joined)")
     func dataFolder() throws -> StateValue? { try moai("where", "--json").json()["folder"] }
     #expect(try dataFolder() == StateValue(folder.path + "/.moai-flow"))
     try moai("init", "--undo", "--yes").expectSuccess()
     mkdir(folder.path + "/inner/.moai-flow", 0o755)
     let own = try moai("init", "--yes", "--client", "vscode")
-    #expect(!own.output.contains("takes part"))
+    #expect(!own.output.contains("shares the swarm"))
     #expect(try dataFolder() == StateValue(folder.path + "/inner/.git/moai-flow"))
   }
 

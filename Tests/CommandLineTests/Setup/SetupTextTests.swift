@@ -123,12 +123,12 @@ import Testing
     "what is no JSON is refused with the place",
     arguments: [
       ("{\"a\": 1", "line 1, column 8"), ("{\"a\" 1}", "a colon is missing"), ("{\n  \"a\": 1\n  \"b\": 2}", "line 3"),
-      ("{a: 1}", "quotation marks"), ("{\"a\": \"x\n\"}", "a text does not end"),
-      ("{} {}", "something follows the end"),
-      ("{\"a\": 'x'}", "value"), ("/* {}", "a comment does not end"), ("{\"a\": 01x}", "is not a value"),
+      ("{a: 1}", "quotation marks"), ("{\"a\": \"x\n\"}", "a string is not closed"),
+      ("{} {}", "unexpected text after the end"),
+      ("{\"a\": 'x'}", "value"), ("/* {}", "a comment is not closed"), ("{\"a\": 01x}", "is not a value"),
       ("{\"a\": .5}", "is not a value"), ("{\"a\": 1.}", "is not a value"), ("{\"a\": -}", "is not a value"),
       ("[1e]", "is not a value"),
-      ("[NaN]", "is not a value"), ("[\"a\\\n\"]", "a text does not end"),
+      ("[NaN]", "is not a value"), ("[\"a\\\n\"]", "a string is not closed"),
       (String(repeating: "[", count: 100_000), "levels"),
     ])
   func noJSON(text: String, reason: String) {

@@ -39,7 +39,7 @@ struct DoctorCommand: AsyncParsableCommand {
     var probe: GuardProbe?
     do { probe = try await GuardProbe(site) } catch {
       findings.append(
-        .note("guard", "not tried, because its test project cannot be created: \(Failure(error).message)"))
+        .note("guard", "not tested, because its test project cannot be created: \(Failure(error).message)"))
     }
     findings += ClientCheck(site).findings { probe?.problem(ofHook: $0) }
     let isWell = !findings.contains { $0.level == .wrong }

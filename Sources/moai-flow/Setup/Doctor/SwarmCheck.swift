@@ -17,8 +17,8 @@ struct SwarmCheck {
       guard note.version != Release.version else { continue }
       findings.append(
         .bad(
-          "\(note.agent)", "its server is of version \(note.version), this is \(Release.version)",
-          "restart its client"))
+          "\(note.agent)", "its MCP server runs version \(note.version), but this command is \(Release.version)",
+          "restart that coding agent"))
     }
     return findings
   }
@@ -26,7 +26,7 @@ struct SwarmCheck {
   private var folder: Finding {
     let data = TargetOptions.value(nil, or: "MOAI_FLOW_DATA")
     if let data, FileKind.real(Project.resolvingMissingLink(HomeFolder.expanding(data))) != site.folder {
-      return .bad("swarm", "MOAI_FLOW_DATA names \(data), not \(site.folder)", "remove it from the environment")
+      return .bad("swarm", "MOAI_FLOW_DATA is set to \(data), not \(site.folder)", "remove it from the environment")
     }
     if FileKind(at: site.folder) != .folder {
       return .bad(
@@ -34,9 +34,9 @@ struct SwarmCheck {
         "run 'moai-flow init'\(site.project == nil ? " --user" : "")")
     }
     if let servers = ServersNote(folder: site.folder).servers {
-      return .good("swarm", "\(site.folder), whose hub keeps it on \(servers)")
+      return .good("swarm", "\(site.folder), stored on the NATS servers \(servers)")
     }
-    return .good("swarm", site.folder + (SQLiteStore.isThere(in: site.folder) ? "" : ", where no agent has been yet"))
+    return .good("swarm", site.folder + (SQLiteStore.isThere(in: site.folder) ? "" : ", not used by any agent yet"))
   }
 
   /// Of the hub that serves a folder. The first agent starts one, so none is no fault, but one that has died with the folder in its hands is.
@@ -45,22 +45,24 @@ struct SwarmCheck {
       let answer = await ofHub(place.url)
       guard place.version != Release.version else { return [answer] }
       let version = place.version.map { "version \($0)" } ?? "an older version"
-      let old = "the one at \(place.url) is of \(version), this is \(Release.version)"
-      return [.bad("hub", old, "end its process, and the next agent starts a new one"), answer]
+      let old = "the hub at \(place.url) runs \(version), but this command is \(Release.version)"
+      return [.bad("hub", old, "run 'moai-flow stop'; the next agent starts a new hub"), answer]
     }
     if let absence = DataFolder(path: folder).absence { return [.bad("hub", absence.problem, absence.step)] }
     if let hub = UnreachableHub(folder: folder) { return [.bad("hub", hub.problem, hub.step)] }
     guard SQLiteStore.isThere(in: folder) else {
       // A write would create the swarm, and `init --undo` could then no longer remove the folder.
-      return access(folder, W_OK) == 0 ? [] : [.bad("swarm", "\(folder) is not writable", "allow writing there")]
+      return access(folder, W_OK) == 0 ? [] : [.bad("swarm", "\(folder) is not writable", "change its permissions")]
     }
     do {
       try await DataFolder(path: folder).writing(swarmName) { try await tryWrite(to: $0) }
-      return [.good("hub", "no hub runs; the next agent starts one")]
+      return [.good("hub", "no hub is running; the next agent starts one")]
     } catch JournalError.locked(_, let holder) {
-      return [.bad("hub", "\(holder) holds \(folder), and is not a hub", "try again when it has finished")]
+      return [.bad("hub", "\(folder) is locked by \(holder), which is not a hub", "try again when it has finished")]
     } catch {
-      return [.bad("swarm", Failure(error).message, "'moai-flow check --data \(ShellWord.quoted(folder))' says more")]
+      return [
+        .bad("swarm", Failure(error).message, "run 'moai-flow check --data \(ShellWord.quoted(folder))' for details")
+      ]
     }
   }
 
@@ -86,20 +88,20 @@ struct SwarmCheck {
       let hub = try await HubClient(startingAtResponsive: url, token: token, options: options)
       _ = try await hub.swarms()
       do { try await tryWrite(to: hub.swarm(swarmName)) } catch {
-        let problem = "the hub at \(url) answers, but a write fails: \(Failure(error).message)"
+        let problem = "the hub at \(url) responds, but a test write failed: \(Failure(error).message)"
         guard case SwarmError.denied = error else { return .bad("hub", problem, "see the hub's log") }
-        return .bad("token", problem, "use a token that may write, and set MOAI_FLOW_AGENT if it is for one agent")
+        return .bad("token", problem, "use a token with write access, and set MOAI_FLOW_AGENT if it is for one agent")
       }
-      return .good("hub", "a hub answers at \(url)")
+      return .good("hub", "a hub is running at \(url)")
     } catch SwarmError.denied(let reason) {
       let step =
         token == nil
-        ? "make one with 'moai-flow token create', and set MOAI_FLOW_TOKEN where the clients start"
-        : "MOAI_FLOW_TOKEN must name one that is valid"
-      return .bad("token", "the hub at \(url) does not answer without a token (\(reason))", step)
+        ? "run 'moai-flow token create', and set MOAI_FLOW_TOKEN in your coding agents' environment"
+        : "set MOAI_FLOW_TOKEN to a valid token"
+      return .bad("token", "the hub at \(url) requires a valid token (\(reason))", step)
     } catch {
       return .bad(
-        "hub", "no hub answers at \(url)",
+        "hub", "no hub responds at \(url)",
         "start it with 'moai-flow serve', or remove MOAI_FLOW_HUB from the environment"
       )
     }
