@@ -5,8 +5,11 @@ MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Repositories python3 -B -m uni
 
 import json
 import re
+import shlex
 import shutil
 import subprocess
+import sys
+import textwrap
 from pathlib import Path
 
 from workspace import TIMEOUT, WorkspaceTest, poll, skip_loudly, write
@@ -46,7 +49,43 @@ class RunnerTest(WorkspaceTest):
         return json.loads(self.moai(self.project, "tasks", "show", id, "--json"))
 
     def arguments(self, command, options, check):
-        return ["moai-flow", "run", "--command", HELPERS + command, "--check", check, *options]
+        """`command` is a shell script, or the result of `acp`."""
+        agent = ["--with", command] if command.startswith("acp:") else ["--command", HELPERS + command]
+        return ["moai-flow", "run", *agent, "--check", check, *options]
+
+    def acp(self, script, name="alpha", resume="resume"):
+        """Installs an ACP agent that runs a Python script for each prompt. See scripted_agent.py."""
+        write(self.shared / f"{name}.py", textwrap.dedent(script))
+        command = [sys.executable, "-IBS", Path(__file__).with_name("scripted_agent.py"), self.shared / name, resume]
+        write(self.program.parent / name, f"#!/bin/sh\nexec {shlex.join(map(str, command))}\n")
+        (self.program.parent / name).chmod(0o755)
+        return f"acp:{name}"
+
+    def received(self, method, name="alpha"):
+        """The parameters of the messages with this method that an ACP agent has received."""
+        return [
+            message["params"]
+            for message in map(json.loads, self.lines(f"{name}.jsonl"))
+            if message.get("method") == method
+        ]
+
+    def prompts(self, name="alpha"):
+        return [request["prompt"][0]["text"] for request in self.received("session/prompt", name)]
+
+    def lines(self, name):
+        """The lines of a file in the shared folder. Empty if it is missing."""
+        return (self.shared / name).read_text().splitlines() if (self.shared / name).exists() else []
+
+    def runs(self):
+        """The runs' records, oldest first."""
+        return json.loads(self.moai(self.project, "runs", "list", "--json"))["runs"][::-1]
+
+    def open_questions(self):
+        questions = json.loads(self.moai(self.project, "questions", "--json"))["questions"]
+        return [question for question in questions if question["state"] == "open"]
+
+    def wait_for_output(self, runner, text):
+        self.assertTrue(poll(lambda: text in runner.log.read_text()), runner.log.read_text())
 
     def run_tasks(self, command=WRITE_FILE, *options, check="true", status=0):
         result = self.attempt(self.project, *self.arguments(command, options, check))
@@ -97,12 +136,7 @@ class RunnerTest(WorkspaceTest):
 
     def question(self):
         """Waits for an open question."""
-
-        def current():
-            questions = json.loads(self.moai(self.project, "questions", "--json"))["questions"]
-            return [question for question in questions if question["state"] == "open"]
-
-        (question,) = poll(current)
+        (question,) = poll(self.open_questions)
         return question
 
     def answer(self, question, choice):
