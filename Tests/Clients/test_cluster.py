@@ -12,6 +12,7 @@ import tempfile
 import threading
 import time
 import unittest
+import unittest.mock
 import urllib.error
 import urllib.request
 
@@ -67,6 +68,26 @@ class Ports(unittest.TestCase):
         """One of them would end, and the others wait for it"""
         for _ in range(1_000):
             self.assertEqual(len(set(free_ports(9))), 9)
+
+
+class Notifications(ClusterTests):
+    def setUp(self) -> None:
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.events = pathlib.Path(folder.name, "events")
+        self.events.touch()
+        with unittest.mock.patch.dict(os.environ, MOAI_FLOW_NOTIFY=f"cat >> {self.events}"):
+            super().setUp()
+
+    def test_each_question_runs_the_command_on_one_hub(self) -> None:
+        agents = [swarm.join(name) for swarm, name in zip(self.swarms, ("ann", "ben"), strict=True)]
+        for number in range(10):
+            agents[number % 2].ask_person(f"question {number}?")
+        eventually(lambda: all(f"question {number}?" in self.events.read_text() for number in range(10)))
+        # A duplicate would arrive before the notification of a later question.
+        agents[0].ask_person("last?")
+        eventually(lambda: "last?" in self.events.read_text())
+        self.assertEqual(len(self.events.read_text().splitlines()), 11)
 
 
 class TwoHubs(ClusterTests):

@@ -55,7 +55,8 @@ import Testing
   static let others: Set<String> = [
     "serve", "mcp", "import", "restore", "token create", "demo", "demo-agent", "resolve", "bench", "bench-hello",
     "crash", "child-writer", "where", "init", "doctor", "hook", "guard", "open", "move", "run", "land",
-    "attempts list", "attempts show", "attempts restore", "attempts prune", "demo run", "stop", "notify",
+    "attempts list", "attempts show", "attempts restore", "attempts prune", "demo run", "stop", "notify", "revert",
+    "runs list", "runs show", "runs log", "runs send", "runs stop", "runs retry",
   ]
 
   private let folder: TemporaryFolder

@@ -21,7 +21,8 @@ struct HelpTests {
     ["state", "delete"], ["state", "list"], ["state", "watch"], ["state", "changes"], ["state", "sync"],
     ["state", "history"], ["state", "explain"], ["state", "rewind"],
     ["swarms", "create"], ["swarms", "list"], ["swarms", "show"], ["swarms", "settings"], ["swarms", "trim"],
-    ["swarms", "delete"], ["run"], ["land"], ["attempts"], ["status"], ["search"], ["prune"], ["stop"], ["notify"],
+    ["swarms", "delete"], ["run"], ["runs"], ["land"], ["revert"], ["attempts"], ["status"], ["search"], ["prune"],
+    ["stop"], ["notify"],
     ["tasks", "retry"], ["tasks", "note"], ["tasks", "unassign"],
   ]
 
@@ -80,19 +81,16 @@ struct HelpTests {
   }
 
   static let root = """
-    OVERVIEW: Coordinate agents through durable shared state.
+    OVERVIEW: Coordinate agents that work on the same project.
 
-    A data folder stores swarms. Each swarm has keys that many agents can write
-    concurrently. A key holds a counter, set, map or register.
-
-    Run 'moai-flow where' to see which data folder is in use. To use another
-    folder, pass --data or set MOAI_FLOW_DATA.
+    Agents in one project form a swarm. They share tasks, file reservations,
+    messages, votes and state. Run 'moai-flow where' to see where the swarm is
+    stored, and use --data or MOAI_FLOW_DATA to choose another folder.
 
     Example:
-      export MOAI_FLOW_DATA=./swarm-data MOAI_FLOW_AGENT=alice
-      moai-flow state incr requests 3
-      moai-flow state add tasks task-7
-      moai-flow state list --values
+      moai-flow init
+      moai-flow tasks plan PLAN.md
+      moai-flow status
 
     Exit codes:
       0  Success.
@@ -106,16 +104,27 @@ struct HelpTests {
       --version               Show the version.
       -h, --help              Show help information.
 
+    EVERYDAY SUBCOMMANDS:
+      status                  Show what needs you, what the agents are doing, and
+                              what is blocked.
+      tasks                   Add, claim, complete and list tasks.
+      open                    Open the dashboard and print its address.
+      questions               List the questions that agents have asked.
+      answer                  Answer an agent's question.
+      search                  Search tasks, questions, votes, messages and shared
+                              state.
+      log                     Print journal entries and their outcomes.
+
     SETUP SUBCOMMANDS:
       init                    Set up MoaiFlow for a project's coding agents.
       doctor                  Diagnose setup problems and suggest fixes.
-      open                    Open the dashboard and print its address.
+      notify                  Set the command that notifies you of questions,
+                              failed tasks and finished plans.
       demo                    Run a demo of agents sharing state through failures.
       where                   Show which data folder or hub is in use, and why.
       mcp                     Run an MCP server over standard input and output.
 
-    TASK AND AGENT SUBCOMMANDS:
-      tasks                   Add, claim, complete and list tasks.
+    AGENT SUBCOMMANDS:
       agents                  List, register and remove agents.
       catch-up                Show what an agent has missed, most urgent first.
       wait                    Wait until something needs an agent's attention.
@@ -124,7 +133,10 @@ struct HelpTests {
     RUNNER SUBCOMMANDS:
       run                     Run an agent for each task, and land the work that
                               passes a check.
+      runs                    Watch, steer and stop the agents of 'moai-flow run'.
       land                    Check a branch and land it as one commit.
+      revert                  Undo what a task landed, if the check still passes
+                              without it.
       attempts                List, show, restore and prune work that did not land.
 
     RESERVATION SUBCOMMANDS:
@@ -136,7 +148,6 @@ struct HelpTests {
     SHARED STATE SUBCOMMANDS:
       state                   Read, write and watch shared state.
       memory                  Store and retrieve named values in namespaces.
-      log                     Print journal entries and their outcomes.
       replicas                Manage offline replicas and their rejected writes.
       resolve                 Resolve conflicting versions of a key.
 
@@ -144,18 +155,18 @@ struct HelpTests {
       send                    Send a message and print its ID.
       inbox                   Show, receive or acknowledge an agent's messages.
       ask                     Ask a person a question and print its ID.
-      questions               List the questions that agents have asked.
-      answer                  Answer an agent's question.
       propose                 Start a vote and print the proposal ID.
       vote                    Vote on a proposal, or change a vote.
       proposals               List and inspect proposals.
 
     HUB SUBCOMMANDS:
       serve                   Serve the swarms of a data folder over HTTP.
+      stop                    Stop the project's hub.
       token                   Manage access tokens for a hub.
       swarms                  Create, list, configure, trim and delete swarms.
 
     MAINTENANCE SUBCOMMANDS:
+      prune                   Remove finished tasks and offline agents.
       backup                  Back up all swarms in a data folder to one file.
       restore                 Restore a data folder from a backup.
       export                  Export a swarm's journal as JSON Lines.

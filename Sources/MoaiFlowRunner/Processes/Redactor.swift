@@ -26,8 +26,12 @@ package struct Redactor: Sendable {
   package static func secrets(inFile text: String) -> [String] {
     text.split(whereSeparator: \.isNewline).flatMap { line -> [String] in
       guard let separator = line.firstIndex(where: { $0 == "=" || $0 == ":" }) else { return [] }
-      let value = line[separator...].dropFirst().trimmingCharacters(in: CharacterSet(charactersIn: " \t\"',"))
-      return secrets(named: String(line[..<separator]), value: value)
+      // A comment may follow the value, or be a part of it.
+      let rest = line[separator...].dropFirst()
+      return ([rest] + rest.split(separator: " #").prefix(1)).flatMap { value in
+        secrets(
+          named: String(line[..<separator]), value: value.trimmingCharacters(in: CharacterSet(charactersIn: " \t\"',")))
+      }
     }
   }
 

@@ -52,15 +52,17 @@ struct Attempt {
       }
     }
     progress.clear(slot: worker.slot.number)
-    return (mentioningDenials(machine.outcome ?? .interrupted), problem)
+    return (explained(machine.outcome ?? .interrupted), problem)
   }
 
-  /// A denied request is the likely reason for an agent's failure.
-  private func mentioningDenials(_ outcome: AttemptOutcome) -> AttemptOutcome {
-    guard case .failed(let reason, let mayRetry) = outcome, let denied = log?.record.denied, !denied.isEmpty else {
-      return outcome
+  /// Adds the likely causes that a failure's own text does not show.
+  private func explained(_ outcome: AttemptOutcome) -> AttemptOutcome {
+    guard case .failed(var reason, let mayRetry) = outcome, let record = log?.record else { return outcome }
+    if !record.denied.isEmpty { reason += "; --permissions denied: \(record.denied.summarized)" }
+    if record.hasUnknownCost, project.settings.agents.taskBudget != nil {
+      reason += "; an agent reported no cost, so it was charged the rest of --task-budget"
     }
-    return .failed("\(reason); --permissions denied: \(denied.summarized)", mayRetry: mayRetry)
+    return .failed(reason, mayRetry: mayRetry)
   }
 
   private func noteFailure(in event: AttemptEvent) {
@@ -121,7 +123,7 @@ struct Attempt {
       let rejection = try await onThread { try target.land(candidate, fence: fence, using: git) }
       if rejection == nil { queue?.leave(slot, landed: candidate.commit) }
       return rejection.map(AttemptEvent.pushRejected) ?? .done
-    case .report(let outcome): try await task?.report(mentioningDenials(outcome), branch: target.name, stop: stop)
+    case .report(let outcome): try await task?.report(explained(outcome), branch: target.name, stop: stop)
     }
     return .done
   }

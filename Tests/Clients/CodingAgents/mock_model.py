@@ -134,7 +134,11 @@ def anthropic_events(response: Response, model: str) -> list[dict[str, Any]]:
         {"type": "content_block_start", "index": 0, "content_block": block},
         {"type": "content_block_delta", "index": 0, "delta": delta},
         {"type": "content_block_stop", "index": 0},
-        {"type": "message_delta", "delta": {"stop_reason": stop_reason}, "usage": {"output_tokens": response.output_tokens}},
+        {
+            "type": "message_delta",
+            "delta": {"stop_reason": stop_reason},
+            "usage": {"output_tokens": response.output_tokens},
+        },
         {"type": "message_stop"},
     ]
 
@@ -149,7 +153,11 @@ def openai_events(response: Response) -> list[dict[str, Any]]:
         item |= {"type": "function_call", "arguments": json.dumps(response.arguments)}
     if response.namespace:
         item["namespace"] = response.namespace
-    usage = {"input_tokens": 1000, "output_tokens": response.output_tokens, "total_tokens": 1000 + response.output_tokens}
+    usage = {
+        "input_tokens": 1000,
+        "output_tokens": response.output_tokens,
+        "total_tokens": 1000 + response.output_tokens,
+    }
     return [
         {"type": "response.created", "response": {"id": f"resp_{response.id}"}},
         {"type": "response.output_item.done", "item": item},

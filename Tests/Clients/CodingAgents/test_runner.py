@@ -1,6 +1,7 @@
 """`moai-flow run` with the real Claude Code, the real Codex and a real ACP agent."""
 
 import json
+import shutil
 import signal
 import time
 
@@ -33,7 +34,9 @@ output_price = 25.0
 
 
 def error(status, kind, message, headers=None, **fields):
-    return Response(error=(status, headers or {}, {"type": "error", "error": {"type": kind, "message": message, **fields}}))
+    return Response(
+        error=(status, headers or {}, {"type": "error", "error": {"type": kind, "message": message, **fields}})
+    )
 
 
 class RunnerScenarios:
@@ -129,10 +132,10 @@ class RunnerScenarios:
         self.assertEqual((self.landed("src/a.py"), self.landed("src/b.py")), ("x = 5", "y = 2"))
         self.assertEqual(self.machine.run("git", "ls-tree", "-r", "--name-only", "moai/landed"), files)
         self.assertEqual([task[3] for task in self.machine.tasks()], ["1/3"] * 3)
-        costs = {run["title"]: run["dollars"] for run in self.runs()}
-        # One made three calls and Two made six, in three turns.
-        self.assertAlmostEqual(costs["Two"], 2 * costs["One"], places=5)
-        self.assertGreater(costs["One"], 0)
+        costs = {run["title"]: run["dollars"] for run in reversed(self.runs())}
+        # The last run of Three made two calls. Two made six, in three turns.
+        self.assertAlmostEqual(costs["Two"], 3 * costs["Three"], places=5)
+        self.assertGreater(costs["Three"], 0)
 
     def test_a_message_reaches_the_running_agent(self):
         one = self.start_task()
@@ -174,7 +177,9 @@ class RunnerScenarios:
 
     def test_an_outage_pauses_the_run_and_costs_no_attempt(self):
         one = self.machine.model.conversation("one")
-        one.failure = error(503, "overloaded_error", "Overloaded", {"x-should-retry": "false"}, code="server_is_overloaded")
+        one.failure = error(
+            503, "overloaded_error", "Overloaded", {"x-should-retry": "false"}, code="server_is_overloaded"
+        )
         self.start_task()
         self.wait_for("The provider is unavailable")
         one.failure = None
@@ -217,6 +222,16 @@ class ClaudeRunnerTests(RunnerScenarios, Scenario):
         headers = {"status": "rejected", "reset": str(reset), "representative-claim": "five_hour"}
         headers = {f"anthropic-ratelimit-unified-{name}": value for name, value in headers.items()}
         return error(429, "rate_limit_error", "You have reached your usage limit", headers)
+
+    def test_the_sandbox_confines_commands(self):
+        if not all(shutil.which(program) for program in ("bwrap", "socat")):
+            self.skipTest("Claude Code's sandbox needs bubblewrap and socat")
+        one = self.start_task()
+        self.shell(one, f"echo 'x = 2' > src/a.py; echo 'x = 9' > {self.project}/src/b.py")
+        one.end_turn()
+        self.assertIn("in its own sandbox", self.finish())
+        self.assertEqual((self.project / "src/b.py").read_text(), "x = 1\n")
+        self.assertEqual(self.machine.run("git", "diff", "--name-only", "HEAD", "moai/landed"), "src/a.py")
 
 
 class CodexRunnerTests(RunnerScenarios, Scenario):
