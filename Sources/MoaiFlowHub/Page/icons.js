@@ -8,6 +8,7 @@ const paths = {
   logo: "M4 14V4a2 2 0 0 1 2-2h4a2 2 0 0 1 2 2v10zM4 5.5h8M8 5.5V9M6.5 11.5h3",
   overview: "M2.5 2.5h4v6h-4zM9.5 2.5h4v3h-4zM2.5 11.5h4v2h-4zM9.5 8.5h4v5h-4z",
   tasks: "M2 4l1.2 1.2L5.5 3M8 4h6M2 11l1.2 1.2L5.5 10M8 11h6",
+  runs: "M2 3h12v10H2zM4.5 6l2 2-2 2M8.5 10h3",
   history: `${ring}M8 5v3l2 1.5`,
   state: "M3 4c0-2.5 10-2.5 10 0s-10 2.5-10 0v8c0 2.5 10 2.5 10 0V4M3 8c0 2.5 10 2.5 10 0",
   conflicts: "M8 2.5l6 11H2zM8 7v2.5M8 11.5v.1",

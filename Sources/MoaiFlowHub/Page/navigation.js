@@ -22,6 +22,7 @@ export function destinations({isAdmin, canWrite}) {
   const all = [
     {name: "overview", label: "Overview", key: "o", isAllowed: true},
     {name: "tasks", label: "Tasks", key: "t", isAllowed: true},
+    {name: "runs", label: "Runs", key: "r", isAllowed: isAdmin},
     {name: "messages", label: "Messages", key: "m", isAllowed: canWrite},
     {name: "votes", label: "Votes", key: "v", isAllowed: true},
     {name: "state", label: "State", key: "s", isAllowed: true},

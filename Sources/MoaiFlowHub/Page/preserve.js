@@ -62,6 +62,14 @@ export function isInUse(parent) {
 }
 
 /**
+ * Whether a form that stays live during redraws has text to send.
+ * @param {Element} parent
+ */
+export function hasUnsentInput(parent) {
+  return parent.querySelector("form[data-persistent] :required:valid") !== null;
+}
+
+/**
  * Unsent input from views that the user has left, by the field's `data-focus`.
  * @type {Map<string | undefined, {value: string, data: DOMStringMap}>}
  */

@@ -7,7 +7,7 @@ import {isDialogOpen} from "./dialog.js";
 import {byId, fill, h, toNodes} from "./dom.js";
 import {currentRoute} from "./links.js";
 import {markCurrentView} from "./navigation.js";
-import {discardInput, isInUse, replacePreserving, restoreDrafts, saveDrafts} from "./preserve.js";
+import {discardInput, hasUnsentInput, isInUse, replacePreserving, restoreDrafts, saveDrafts} from "./preserve.js";
 import {findView} from "./views.js";
 
 /** The minimum time between two loads, in milliseconds. */
@@ -132,7 +132,7 @@ export class Renderer {
     this.isLoading = false;
     this.loadedAt = performance.now();
     // Some changes have no log entry, such as the time since a heartbeat. Only admins can follow the log at all.
-    const pollInterval = this.context.isAdmin ? 5000 : 1500;
+    const pollInterval = this.view.pollInterval ?? (this.context.isAdmin ? 5000 : 1500);
     if (!this.isSignedOut) this.schedule(this.isStale ? minimumInterval : pollInterval);
   }
 
@@ -144,7 +144,7 @@ export class Renderer {
     pausedNotice.hidden = !this.isDrawn || !isInUse(main);
     if (!pausedNotice.hidden) return;
     const nodes = toNodes(this.view.draw(this.data, this.context));
-    if (!isDialogOpen()) forgetUnansweredWrite();
+    if (!isDialogOpen() && !hasUnsentInput(main)) forgetUnansweredWrite();
     if (this.isDrawn) return replacePreserving(main, nodes);
     this.isDrawn = true;
     fill(main, nodes);

@@ -6,6 +6,7 @@ import {icon} from "./icons.js";
 import {agentLink, link, url, withFilters} from "./links.js";
 import {markdown} from "./markdown.js";
 import {clearFields} from "./preserve.js";
+import {costText, loadRuns, taskRuns} from "./runs.js";
 import {retryButton, taskActions} from "./task-actions.js";
 import {describeBlockers, stateBadge, taskLink, taskTitle} from "./task-labels.js";
 import {TaskHistory, taskTimeline} from "./task-timeline.js";
@@ -145,22 +146,25 @@ export const taskView = {
     const task = await swarm.get(`/tasks/${encodeURIComponent(parts[0])}`);
     void history.update(task);
     const mayBeBlocked = task.state === "waiting" || task.state === "blocked";
-    const [blockers, dependents, dependencies] = await Promise.all([
+    const [blockers, dependents, dependencies, allRuns] = await Promise.all([
       mayBeBlocked ? swarm.get(`/tasks/${task.id}/blockers`) : {tasks: []},
       loadDependents(context, task.id),
       Promise.all(task.depends_on.slice(0, relatedLimit).map((id) => swarm.task(id))),
+      context.isAdmin ? loadRuns(context) : [],
     ]);
     const existing = dependencies.flatMap((dependency) => dependency ?? []);
     if (blockers.tasks.length) await markBlocked([...existing, ...dependents.tasks.slice(0, relatedLimit)], context);
-    return {task, history, blockers: blockers.tasks, dependents, dependencies: existing};
+    const runs = allRuns.filter((run) => run.task_id === task.id);
+    return {task, history, blockers: blockers.tasks, dependents, dependencies: existing, runs};
   },
-  draw({task, history, blockers, dependents, dependencies}, context) {
+  draw({task, history, blockers, dependents, dependencies, runs}, context) {
     const logLink =
         context.isAdmin && link(withFilters(url("history"), {task: String(task.number ?? task.id)}), "View in History");
     const body = [
       callout(task, blockers, context),
       description(task),
       task.result !== undefined && task.result !== null && section("Result", content(task.result)),
+      runs.length > 0 && section("Runs", taskRuns(runs), runs.length > 1 && muted(`Total cost: ${costText(runs)}`)),
       related("Depends on", dependencies, task.depends_on.length),
       related("Required by", dependents.tasks, dependents.tasks.length),
       !dependents.isComplete &&

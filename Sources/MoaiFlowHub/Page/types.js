@@ -23,6 +23,7 @@
 /**
  * @typedef {object} View
  * @property {string} title
+ * @property {number} [pollInterval] the time between loads in milliseconds, for data that is not in the log
  * @property {(context: Context) => Promise<any>} load
  * @property {(data: any, context: Context) => Child[]} draw
  */
@@ -37,6 +38,8 @@
 /** @typedef {Json & {id: string, state: string, depends_on: string[], failures: Json[], notes?: Json[]}} Task */
 /** @typedef {Json & {agent_id: string, capabilities: string[], leases: Json[]}} Agent */
 /** @typedef {Json & {id: string, electorate: Json[], votes: Json[], options?: string[]}} Proposal */
+/** @typedef {Json & {id: string, phase: string, outcome: string | null, denied: string[]}} Run */
+/** @typedef {{time: string, kind: string, text: string}} Entry an entry of a run's transcript */
 
 /**
  * @typedef {object} Overview

@@ -8,6 +8,8 @@ import {messagesView} from "./messages-view.js";
 import {overviewView} from "./overview-view.js";
 import {proposalView} from "./proposal-view.js";
 import {questionView} from "./questions.js";
+import {runView} from "./run-view.js";
+import {runsView} from "./runs-view.js";
 import {searchView} from "./search-view.js";
 import {stateView} from "./state-view.js";
 import {taskView} from "./task-view.js";
@@ -22,6 +24,8 @@ export function findView({name, parts}) {
   switch (name) {
     case "tasks":
       return ["", "board", "graph"].includes(parts[0] ?? "") ? tasksView : taskView;
+    case "runs":
+      return parts[0] ? runView : runsView;
     case "state":
       return parts[0] === "key" && parts.length > 1 ? keyView : stateView;
     case "votes":

@@ -1,0 +1,269 @@
+"""Tests the dashboard's Runs view, with real runners and scripted agents."""
+
+import fcntl
+import json
+import os
+import shlex
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any, TextIO
+
+from page_browser import HOSTILE, HOSTILE_LINE, LOSE_ANSWER, Keys, PageTestCase
+from real_hub import eventually
+
+# An agent for the Agent Client Protocol. It puts its argument into each kind of transcript entry, and into a file.
+ECHO_AGENT = """
+import json, sys
+text = json.loads(sys.argv[1])
+def send(**message):
+    print(json.dumps({"jsonrpc": "2.0", **message}), flush=True)
+def update(kind, **fields):
+    send(method="session/update", params={"sessionId": "s", "update": {"sessionUpdate": kind, **fields}})
+for line in sys.stdin:
+    request = json.loads(line)
+    if request.get("method") == "session/prompt":
+        content = {"type": "text", "text": text}
+        update("agent_message_chunk", content=content)
+        update("tool_call", toolCallId="1", title=text, status="completed", content=[{"content": content}])
+        call = {"toolCallId": "2", "title": text, "kind": "fetch"}
+        send(id="ask", method="session/request_permission", params={"toolCall": call, "options": []})
+        sys.stdin.readline()
+        with open("<img src=x onerror=hacked=1>", "w") as file:
+            file.write(text + "\\n")
+        send(id=request["id"], result={"stopReason": "end_turn"})
+    elif "method" in request and "id" in request:
+        send(id=request["id"], result={"protocolVersion": 1, "sessionId": "s"})
+"""
+# A shell function that waits until the test creates a file in $T.
+AWAIT = 'await() { for _ in $(seq 600); do [ -e "$T/$1" ] && return; sleep 0.05; done; exit 9; }\n'
+
+
+@unittest.skipUnless(sys.platform == "linux", "SKIPPED: the runner needs Linux")
+class RunTests(PageTestCase):
+    def setUp(self) -> None:
+        super().setUp()
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.root = Path(folder.name)
+        self.data = Path(self.hub.folder.name) / "data"
+
+    def start_runner(self, *options: str) -> None:
+        project = self.root / "project"
+        project.mkdir()
+        environment = {"PATH": os.environ["PATH"], "HOME": str(self.root), "T": str(self.root)}
+        (self.root / ".gitconfig").write_text("[user]\nname = Kim\nemail = kim@example.com\n")
+        for arguments in [["init", "-q"], ["commit", "-q", "--allow-empty", "-m", "Start"]]:
+            subprocess.run(["git", *arguments], cwd=project, env=environment, check=True, capture_output=True)
+        command = [os.path.abspath(os.environ["MOAI_FLOW"]), "run", "--data", str(self.data), *options]
+        with (self.root / "log").open("w") as log:
+            runner = subprocess.Popen(
+                command, cwd=project, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.addCleanup(runner.wait, 30)
+        self.addCleanup(runner.terminate)
+
+    def record(self, number: int, **fields: Any) -> TextIO:
+        """Writes a run's files as the runner would, and returns its locked transcript."""
+        folder = self.data / "runs/default" / f"r{number}"
+        folder.mkdir(parents=True)
+        transcript = (folder / "transcript.jsonl").open("w", buffering=1)
+        self.addCleanup(transcript.close)
+        fcntl.flock(transcript, fcntl.LOCK_EX)
+        time = "2026-01-01T12:00:00.000Z"
+        record = {"id": f"r{number}", "title": f"Task {number}", "driver": "command", "runner": "ann"}
+        record |= {"phase": "working", "started_at": time, "phase_started_at": time}
+        (folder / "run.json").write_text(json.dumps(record | fields))
+        return transcript
+
+    def shows(self, selector: str, *texts: str) -> None:
+        eventually(lambda: self.texts(selector) == list(texts), 15)
+
+    def test_hostile_text_stays_text(self) -> None:
+        self.ann.add_task("a", title=HOSTILE_LINE)
+        (self.root / "agent.py").write_text(ECHO_AGENT)
+        agent = shlex.join([sys.executable, str(self.root / "agent.py"), json.dumps(HOSTILE)])
+        self.open("runs")
+        self.sees("Runs started with --hub do not appear here")
+        self.start_runner("--with", f"acp:{agent}", "--check", "cat ./* || true")
+        self.sees("Landed", 30)
+        self.sees("cost unknown")
+        self.assertNotIn("$0", self.text)
+        self.assertNoInjection()
+
+        self.go("runs/r1")
+        self.sees("Denied requests")
+        for kind in ["prompt", "text", "tool", "output", "denied", "check"]:
+            self.assertIn("<script>hacked=1</script>", " ".join(self.texts(f"[data-kind={kind}]")), kind)
+        self.assertNoInjection()
+        self.press("View the latest diff")
+        self.shows(".patch code", "<img src=x onerror=hacked=1>")
+        self.assertIn("+<img src=x", self.texts(".patch .added")[0])
+        self.assertNoInjection()
+        self.press("Check output")
+        self.sees("The check passed.")
+        self.assertEqual(self.texts("[data-kind=tool]"), [])
+        self.assertNoInjection()
+        self.press("#1")
+        self.sees("Timeline")
+        self.press("Run r1")
+        self.sees("Landed as")
+
+        self.record(2, phase=HOSTILE, outcome=HOSTILE, driver=HOSTILE, commit=HOSTILE)
+        for view in ["runs", "runs/r2"]:
+            self.go(view)
+            self.sees("Task 2")
+            self.sees("<script>hacked=1</script>")
+            self.assertNoInjection()
+        self.nothingWentWrong()
+
+    def test_message_stop_and_retry(self) -> None:
+        task = self.ann.add_task("a", title="Write the parser")["id"]
+        agent = """
+            echo 0.42 > "$MOAI_FLOW_COST_FILE"
+            case "$(cat)" in
+              *"Use a table"*) echo table > parser ;;
+              *"Keep it short"*) echo "I will be brief"; await never ;;
+              *) echo "Reading"; await typing; echo "Still reading"; await sent ;;
+            esac"""
+        self.start_runner("--watch", "--command", AWAIT + agent, "--check", "true")
+        self.open("runs")
+        self.sees("Working", 30)
+        self.press("Write the parser")
+        self.sees("Reading")
+
+        self.field("main form input").send_keys("Keep it")
+        (self.root / "typing").touch()
+        self.sees("Still reading")
+        self.types(" short")
+        self.press("Diff")
+        self.sees("No diff")
+        self.press("Transcript")
+        self.sees("Still reading")
+        self.browser.execute_script(LOSE_ANSWER)
+        self.field("main form input").send_keys(Keys.ENTER)
+        self.sees("No response from the hub")
+        self.sees("Message from kim: Keep it short")
+        self.press("Send")
+        eventually(lambda: not self.field("main form input").get_property("value"), 15)
+        (self.root / "sent").touch()
+        self.sees("I will be brief")
+
+        self.press("Stop…")
+        self.press("Keep running")
+        self.dialogCloses()
+        self.press("Stop…")
+        self.press("Stop run")
+        self.sees("kim stopped the run")
+        self.press("Retry with a hint…")
+        self.assertEqual(self.texts("main form"), [])
+        self.enter("[name=hint]", "Use a table")
+        self.browser.execute_script(LOSE_ANSWER)
+        self.press("Retry task")
+        self.sees("No response from the hub")
+        self.press("Retry task")
+        self.press("latest run, r2")
+        self.sees("Landed as")
+        self.sees("in 2 runs")
+        self.assertNotIn("Retry", self.text)
+        self.assertEqual([note["text"] for note in self.swarm.task(task)["notes"]], ["Use a table"])
+        self.go("history")
+        self.sees("kim asked to stop run r1")
+        self.assertEqual(self.text.count("kim messaged the agent of run r1: Keep it short"), 1)
+        self.nothingWentWrong("/agents/kim")
+
+    def test_the_landing_queue_is_in_the_order_of_arrival(self) -> None:
+        for title in ["slow", "fast"]:
+            self.ann.add_task(title, title=title)
+        agent = 'await "$MOAI_FLOW_TASK_TITLE"; touch "$MOAI_FLOW_TASK_TITLE"'
+        check = '[ -z "$(ls)" ] || await land'
+        self.start_runner("--jobs", "2", "--command", AWAIT + agent, "--check", AWAIT + check)
+        self.open("runs")
+        self.sees("Active\n2", 30)
+        (self.root / "fast").touch()
+        self.sees("Landing queue\n1")
+        (self.root / "slow").touch()
+        self.sees("Landing queue\n2")
+        self.assertEqual(self.texts(".split > div .grow > a"), ["#2 fast", "#1 slow"])
+        (self.root / "land").touch()
+        self.sees("Finished\n2")
+
+    def test_an_unknown_cost_is_never_zero(self) -> None:
+        costs: list[dict[str, Any]] = [
+            {"dollars": 2.0}, {"dollars": 1.5, "has_unknown_cost": True}, {"dollars": 0.004}, {"tokens": 12_000},
+            {"dollars": 0, "has_unknown_cost": True}, {"dollars": 0}, {},
+        ]
+        for number, cost in enumerate(costs, 1):
+            self.record(number, phase="landed", outcome="landed", **cost)
+        self.open("runs")
+        self.shows(".cost", "$2.00", "at least $1.50", "$0.004", "12K tokens", "unknown", "$0.00", "unknown")
+        self.sees("Total for 7 runs: at least $3.50")
+
+    def test_an_old_run_that_crashes_among_many(self) -> None:
+        oldest = self.record(1)
+        for number in range(2, 41):
+            self.record(number, phase="landed", outcome="landed").close()
+        self.open("runs")
+        self.sees("Finished\n39")
+        oldest.close()
+        self.sees("Finished\n40")
+        for number in range(41, 81):
+            self.record(number, phase="landed", outcome="landed").close()
+        self.sees("Finished\n80")
+        self.assertNotIn("the runner crashed", self.text)
+        for _ in range(3):
+            self.press("Show more runs")
+        self.sees("the runner crashed")
+
+    def test_a_long_transcript(self) -> None:
+        transcript = self.record(1)
+
+        def write(text: str, kind: str = "text") -> None:
+            transcript.write(json.dumps({"time": "2026-01-01T12:00:00.000Z", "kind": kind, "text": text}) + "\n")
+
+        write("diff --git a/a b/a\n@@ -1 +1 @@\n" + "+a\n-b\n" * 40_000 + "+last line", "diff")
+        for number in range(30_000):
+            write(f"step {number}. " + "x " * 90)
+        self.open("runs/r1")
+        self.sees("step 29999.", 60)
+        self.assertEqual(len(self.texts(".transcript li")), 300)
+        distance = "const pane = document.querySelector('.transcript'); return pane.scrollHeight - pane.scrollTop"
+        write("\n".join(f"line {number}." for number in range(100)), "output")
+        self.sees("line 9.")
+        self.assertLess(self.browser.execute_script(distance + " - pane.clientHeight"), 2)
+        self.assertNotIn("line 99.", self.text)
+        self.press("Show all 100 lines")
+        self.sees("line 99.")
+
+        self.press("Show earlier entries")
+        self.sees("step 29600.")
+        self.press("Go to the start")
+        self.sees("step 0.")
+        write("the newest")
+        self.press("Show later entries")
+        self.sees("step 400.")
+        self.assertEqual(len(self.texts(".transcript li")), 300)
+        self.press("Go to the end")
+        self.sees("the newest")
+        self.press("Diff")
+        self.sees("+last line")
+        self.assertLess(self.browser.execute_script("return document.querySelectorAll('*').length"), 4000)
+        self.nothingWentWrong()
+
+    def test_only_admins_see_runs(self) -> None:
+        task = self.ann.add_task("Write the parser")["id"]
+        self.record(1, task_id=task)
+        self.open("runs/r2")
+        self.sees("there is no run r2")
+        admin = self.hub.admin()
+        self.addCleanup(admin.close)
+        made = admin._call("POST", "/v1/tokens", {"role": "observer"}, key=None, has="token")
+        self.open(f"tasks/{task}", name=None)
+        self.field("[name=token]").send_keys(made["token"], Keys.ENTER)
+        self.addCleanup(self.browser.delete_all_cookies)
+        self.sees("Timeline")
+        self.assertNotIn("Runs", self.text)
+        for view in ["runs", "runs/r1"]:
+            self.open(view, name=None)
+            self.sees("Runs require the admin role")
