@@ -43,11 +43,12 @@ class Sessions(RunnerTest):
             send(id="never asked", error={"code": 1, "message": "A response to no request"})
             update("future_update", content=7)
             update("usage_update", used=-1, cost={"amount": "much", "currency": "USD"})
-            note("code", request("fs/read_text_file", path="a.txt")["error"]["code"])
+            for method in ("fs/read_text_file", "terminal/create"):
+                note("codes", request(method)["error"]["code"])
             say("It is already done.\nNO CHANGE: a.txt has it")
             """)
         )
-        self.assertEqual(self.lines("code"), ["-32601"])
+        self.assertEqual(self.lines("codes"), ["-32601"] * 2)
         self.assertEqual(self.task(task)["result"], {"no_change": "a.txt has it"})
 
 
