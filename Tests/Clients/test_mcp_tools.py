@@ -130,6 +130,7 @@ class ToolTests(unittest.TestCase):
         proposal = ann("propose", body=long, electorate=["ann"], on_approval=writes)["id"]
         ann("vote", proposal=proposal, vote="for")
         ann("proposals_list")
+        ann("task_note", id=ann("task_add", payload="noted")["id"], text="half done")
         ann("send_message", to="ann", body=long * 3)
         ann("read_inbox", show="all")
         ann("read_inbox", ack=[ann("read_inbox")["messages"][0]["id"]])
@@ -226,7 +227,7 @@ class ToolTests(unittest.TestCase):
         for number in range(30):
             ann("reserve", files=[f"{number}/" + "x" * 200])
         seen = ann("catch_up")
-        self.assertIn({"token": small, "files": ["src/a.py"]}, seen["you_reserved"])
+        self.assertIn((small, ["src/a.py"]), [(one["token"], one["files"]) for one in seen["you_reserved"]])
         self.assertEqual(len(seen["you_reserved"]) + seen["more_in_reservations_list"], 31)
         ann("release", token=seen["you_reserved"][-1]["token"])
 
@@ -287,7 +288,7 @@ class ToolTests(unittest.TestCase):
     def test_leases(self):
         """§9.3 §9.4 short leases are held while an agent works; what it forgot it is told; a task is completed once"""
         ann, bob = self.agent("ann"), self.agent("bob", "--capability", "gpu")
-        self.assertIn("no agent will", ann("task_add", payload=0, required_capabilities=["gpu", "swift"])["warning"])
+        self.assertIn("may never be claimed", ann("task_add", payload=0, required_capabilities=["gpu", "swift"])["warning"])
         self.assertNotIn("warning", ann("task_add", payload=1, required_capabilities=["gpu"]))
         self.assertIn("is called so", ann("task_add", payload=2, assigned_to="nobody")["warning"])
         self.assertEqual(ann("task_claim")["tasks"], [])

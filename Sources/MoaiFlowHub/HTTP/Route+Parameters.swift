@@ -38,7 +38,8 @@ extension Route {
       "max_bytes": ["type": "integer", "minimum": 1, "maximum": .int(16 << 20)],
       "at": reference, "at_least": reference, "base": reference, "before": reference, "if_revision": reference,
       "dead": flag, "even_if_unknown": flag, "open": flag, "origins": flag, "persistent": flag,
-      "as": word(ChangeForm.allCases.map(\.rawValue)), "include": word(["value"]),
+      "as": word(ChangeForm.allCases.map(\.rawValue)), "include": word(["value", "events"]), "messages": flag,
+      "offset": ["type": "integer", "minimum": 0],
       "state": word(TaskState.allCases.map(\.rawValue)),
     ]
   }()

@@ -17,9 +17,14 @@ extension MCPServer {
     """
   }
 
-  /// The runner keeps its budgets and pauses in the swarm's state, where its agents must not change them.
+  /// The runner keeps its budgets and pauses in the swarm's state, and takes requests as messages. Both are
+  /// off limits for its agents.
   func refusalInRunner(of tool: MCPTool, _ arguments: StateValue) -> MCPFailure? {
-    guard isInRunner, tool.effect != .reads, MCPServer.namesRunnerKey(arguments) else { return nil }
+    guard isInRunner, tool.effect != .reads else { return nil }
+    if let body = arguments["body"], body["run"] != nil, body["stop"] ?? body["text"] != nil {
+      return MCPFailure(code: "forbidden", detail: "an agent of the runner cannot stop or steer a run")
+    }
+    guard MCPServer.namesRunnerKey(arguments) else { return nil }
     return MCPFailure(code: "forbidden", detail: "only the runner may change keys that start with runner/")
   }
 

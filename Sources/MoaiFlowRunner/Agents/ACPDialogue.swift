@@ -81,7 +81,7 @@ package struct ACPDialogue: Dialogue {
         "session/set_config_option", ["sessionId": sessionID, "configId": option.at("id"), "value": StateValue(model)])
     case "session/set_config_option": prompt()
     case "session/prompt":
-      (state.runningTools, calls, state.awaitsUsage) = ([], [:], state.usage != Usage())
+      (state.runningTools, calls, state.expectsMore) = ([], [:], state.usage != Usage())
       switch result.at("stopReason").string {
       case "end_turn" where !unsent.isEmpty && !isCancelled, "cancelled" where !unsent.isEmpty && !isCancelled: prompt()
       case "end_turn": state.ending = .finished
@@ -150,7 +150,7 @@ package struct ACPDialogue: Dialogue {
     if let total { state.conversation?.totals.microdollars = total }
     // An update before the prompt describes the loaded session.
     guard promptCount > 0 else { return }
-    if !isPrompting { state.awaitsUsage = false }
+    if !isPrompting { state.expectsMore = false }
     let growth = Usage(microdollars: total).since(Usage(microdollars: cost)).microdollars
     // The protocol reports only the size of the context. Each model call reads all of it, which gives an estimate.
     let isNewCall = growth ?? 0 > 0 || size != contextSize && state.hasResponse

@@ -22,6 +22,8 @@ package struct AgentTurn: Sendable {
   /// The variables that describe the task.
   var variables: [String: String] = [:]
   var timeout = Duration.zero
+  /// Whether the agent receives the messages that people send to its run.
+  var takesMessages = true
 
   package init(prompt: String, folder: String) { (self.prompt, self.folder) = (prompt, folder) }
 }

@@ -17,7 +17,7 @@ struct ClientAgent: AgentDriver {
       .merging(turn.variables) { $1 }
     var exchange = Exchange(
       dialogue: dialogue(for: turn, in: commands.environment), pipes: try MessagePipes(in: commands.slot),
-      cap: turn.cap, stall: settings.stall, log: commands.log)
+      cap: turn.cap, stall: settings.stall, log: commands.log, takesMessages: turn.takesMessages)
     var ending: TurnEnding
     do {
       let command = exchange.pipes.redirecting(settings.wrapping(exchange.dialogue.command))
@@ -78,6 +78,7 @@ private struct Exchange: ~Copyable {
   let cap: Amount?
   let stall: Duration
   let log: RunLog?
+  let takesMessages: Bool
   var hasStalled = false
   var isOverCap = false
   var lastProgress = (count: 0, time: SuspendingClock.now)
@@ -102,14 +103,14 @@ private struct Exchange: ~Copyable {
       if let cap, state.usage[cap.unit] ?? 0 >= cap.value {
         isOverCap = true
         dialogue.cancel()
-      } else if pipes.isOpen {
+      } else if pipes.isOpen, takesMessages {
         for text in log?.takeMessages() ?? [] { dialogue.steer(text) }
       }
     } else {
       endedAt = endedAt ?? now
     }
     pipes.send(Swift.exchange(&dialogue.state.outgoing, with: []))
-    if state.ending != nil, !state.awaitsUsage || now - (endedAt ?? now) > .milliseconds(500) { pipes.closeInput() }
+    if state.ending != nil, !state.expectsMore || now - (endedAt ?? now) > .milliseconds(500) { pipes.closeInput() }
     // A tool may be silent for a long time, for example during a build. Only --timeout limits that.
     if endedAt == nil, state.runningTools.isEmpty, now - lastProgress.time > stall { hasStalled = true }
     return !hasStalled && now - (endedAt ?? now) < RunnerLimits.stopGrace

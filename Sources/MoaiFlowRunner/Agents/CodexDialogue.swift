@@ -37,7 +37,6 @@ package struct CodexDialogue: Dialogue {
       ].map { "mcp_servers.swarm.\($0)" }
     }
     command = ["codex", "app-server"] + settings.flatMap { ["-c", $0] } + ShellWord.words(of: choice.text)
-    state.usage = Usage(microdollars: price.map { _ in 0 }, tokens: 0)
     state.request("initialize", ["clientInfo": ["name": "moai-flow", "version": StateValue(Release.version)]])
   }
 
@@ -142,6 +141,8 @@ package struct CodexDialogue: Dialogue {
       thread != threadID.string || parameters.at("turnId") == turnID
     else { return }
     let (input, output) = (last.at("inputTokens").quantity, last.at("outputTokens").quantity)
+    // A provider that reports no usage must not look free.
+    guard input + output > 0 else { return }
     let cost = price?.microdollars(input: input, cached: last.at("cachedInputTokens").quantity, output: output)
     state.usage = state.usage.adding(Usage(microdollars: cost, tokens: input + output))
   }
@@ -176,7 +177,7 @@ package struct CodexDialogue: Dialogue {
   }
 
   private mutating func turnDidEnd(_ ended: StateValue) {
-    (turnID, state.runningTools) = (nil, [])
+    (turnID, state.runningTools, state.expectsMore) = (nil, [], !steered.isEmpty)
     guard ended.at("status") == "completed" else { return state.ending = failure(ended.at("error")) }
     if unsent.isEmpty || isCancelled { state.ending = .finished } else { startTurn() }
   }

@@ -33,8 +33,8 @@ package struct DialogueState: Sendable {
   package var progress = 0
   /// Whether the model has responded in this turn.
   package var hasResponse = false
-  /// Whether the usage of the last model call may still arrive, although the turn has ended.
-  package var awaitsUsage = false
+  /// Whether a usage report or a response may still arrive, although the turn has ended. The input stays open briefly.
+  package var expectsMore = false
 
   mutating func add(_ kind: TranscriptEntry.Kind, _ text: String) {
     if !text.isEmpty { entries.append(TranscriptEntry(kind, text)) }

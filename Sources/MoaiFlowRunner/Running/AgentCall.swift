@@ -38,7 +38,8 @@ struct AgentCall: Sendable {
     async throws -> (ending: AgentEnding, reply: String, elapsed: Duration)
   {
     var (followUp, elapsed, continuations) = (followUp ?? prompt, Duration.zero, 0)
-    var messages = commands.log?.takeMessages() ?? []
+    let inbox = template.takesMessages ? commands.log : nil
+    var messages = inbox?.takeMessages() ?? []
     while true {
       var turn = template
       turn.prompt = ([conversation == nil ? prompt : followUp] + messages).filter { !$0.isEmpty }.joined(
@@ -46,7 +47,7 @@ struct AgentCall: Sendable {
       (turn.conversation, turn.timeout) = (conversation, timeout - elapsed)
       let (result, time) = try await run(turn, continuation: continuations, with: commands)
       (conversation, elapsed) = (result.conversation, elapsed + time)
-      let waiting = result.ending == .finished || result.ending == .capReached ? commands.log?.takeMessages() ?? [] : []
+      let waiting = result.ending == .finished || result.ending == .capReached ? inbox?.takeMessages() ?? [] : []
       switch result.ending {
       case .finished where waiting.isEmpty:
         let reason = result.noChangeReason.flatMap {
@@ -104,6 +105,7 @@ struct AgentCall: Sendable {
       result = TurnResult(ending: .aborted(.halted("\(error)")), usage: .zero)
     }
     let elapsed = SuspendingClock.now - start
+    if case .unavailable(let message) = result.ending { result.ending = .unavailable(context.redactor.redact(message)) }
     let isUnknown = reservation.map { result.usage[$0.amount.unit] == nil } ?? (result.usage == Usage())
     commands.log?.charge(result.usage, isUnknown: isUnknown)
     context.progress.charge(result.usage, isUnknown: isUnknown)

@@ -123,7 +123,12 @@ struct Attempt {
       let rejection = try await onThread { try target.land(candidate, fence: fence, using: git) }
       if rejection == nil { queue?.leave(slot, landed: candidate.commit) }
       return rejection.map(AttemptEvent.pushRejected) ?? .done
-    case .report(let outcome): try await task?.report(explained(outcome), branch: target.name, stop: stop)
+    case .report(let outcome):
+      // The task's next attempt starts a new conversation, and reads the notes.
+      for message in outcome.isCompletion ? [] : log?.latestMessages ?? [] {
+        if let task { _ = try? await task.allocator.addNote(message.prefix(bytes: 1_990), to: task.token.task) }
+      }
+      try await task?.report(explained(outcome), branch: target.name, stop: stop)
     }
     return .done
   }

@@ -21,6 +21,7 @@ struct Review: Sendable {
     var call = AgentCall(
       account, in: checkout.folder, permissions: .read, task: lease.task, on: worker, context: context)
     call.template.variables["MOAI_FLOW_TASK_TITLE"] = title
+    call.template.takesMessages = false
     let reply = try await call.runWaiting(prompt(diff: diff), as: "the reviewer", with: commands)
     let lines = reply.split(whereSeparator: \.isNewline).filter { !$0.allSatisfy(\.isWhitespace) }
     switch lines.last?.trimmingCharacters(in: CharacterSet(charactersIn: " \t*_`.")) {

@@ -50,7 +50,7 @@ package final class Runner: Sendable {
       // The next plan starts with a new budget.
       if report.unfinished?.isEmpty == true { await budget.close(nil, by: agent) }
     }
-    if case .halted(let reason) = report.ending { await notice.post(reason) }
+    if case .halted(let reason) = report.ending { await notice.post(context.redactor.redact(reason)) }
     return report
   }
 

@@ -14,6 +14,7 @@ final class RunLog: Sendable {
     var settled = Usage()
     var bytes = 0
     var messages: [String] = []
+    var latestMessages: [String] = []
   }
 
   let id: String
@@ -109,10 +110,14 @@ final class RunLog: Sendable {
     let isQueued = state.withLock { state in
       guard state.messages.count < RunnerLimits.waitingMessages else { return false }
       state.messages.append(message)
+      state.latestMessages = state.latestMessages.suffix(4) + [message]
       return true
     }
     if isQueued { add(.message, message) } else { add(.note, "Too many messages are waiting. One was dropped.") }
   }
+
+  /// The last five messages, also if the agent has received them.
+  var latestMessages: [String] { state.withLock { $0.latestMessages } }
 
   func takeMessages() -> [String] { state.withLock { exchange(&$0.messages, with: []) } }
 }

@@ -26,11 +26,10 @@ struct TasksList: SwarmCommand {
   /// How often the hub is asked.
   private static let interval = Duration.seconds(1)
 
-  @Option(
-    help:
-      "List only tasks in this state: waiting, ready, leased (in-progress), completed, dead (failed), cancelled or blocked.",
-    transform: TasksList.state)
-  var state: TaskState?
+  @Option(name: .customLong("state"), help: ArgumentHelp("List only tasks in this state.", valueName: "state"))
+  private var stateName: StateName?
+
+  private var state: TaskState? { stateName?.state }
 
   @Option(help: "The maximum number of tasks to list, without --watch: 1 to 1000.")
   var limit = 100
@@ -46,14 +45,6 @@ struct TasksList: SwarmCommand {
 
   func validate() throws {
     guard 1...1_000 ~= limit else { throw ValidationError("--limit must be between 1 and 1000") }
-  }
-
-  private static func state(_ word: String) throws -> TaskState {
-    let aliases: [String: TaskState] = ["failed": .dead, "in-progress": .leased, "done": .completed]
-    guard let state = TaskState(rawValue: word) ?? aliases[word] else {
-      throw ValidationError("use waiting, ready, in-progress, completed, failed, cancelled or blocked")
-    }
-    return state
   }
 
   func run() async throws {
@@ -151,5 +142,18 @@ struct TasksList: SwarmCommand {
       ])
     }
     return table
+  }
+}
+
+/// A task's state by its name in JSON, or by the word that a terminal shows.
+private struct StateName: ExpressibleByArgument {
+  private static let aliases: [String: TaskState] = ["failed": .dead, "in-progress": .leased, "done": .completed]
+  static let allValueStrings = TaskState.allCases.map(\.rawValue) + aliases.keys.sorted()
+
+  let state: TaskState
+
+  init?(argument: String) {
+    guard let state = TaskState(rawValue: argument) ?? StateName.aliases[argument] else { return nil }
+    self.state = state
   }
 }
