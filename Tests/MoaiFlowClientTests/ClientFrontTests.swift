@@ -360,7 +360,8 @@ struct ClientFrontTests {
       let second = try PlayedServer { _, _ in PlayedServer.answer("200 OK", type: Self.json, body: Self.swarms) }
       defer { withExtendedLifetime((first, second)) {} }
       #expect(try await client("\(first.url),\(second.url)", patience: .zero).swarms().count == 1)
-      #expect(first.received.count == 1)
+      // On a busy machine, the client also probes the hub's health.
+      #expect(first.received.count { $0.contains("/v1/swarms") } == 1)
     }
   }
 

@@ -41,8 +41,8 @@ struct MoveCommand: AsyncParsableCommand {
         .usage,
         """
         the swarms of \(from) are stored on NATS servers; move them with --from \
-        \(ShellWord.quoted(servers.harmless)); to move old local copies instead, delete \
-        \(ServersNote(folder: folder).path) first
+        \(ShellWord.quoted(servers.harmless)). To move older copies from the folder itself, first delete \
+        \(ServersNote(folder: folder).path), which points the folder at the servers
         """)
     }
     guard from.contains("://") || FileManager.default.fileExists(atPath: folder + "/swarms.sqlite") else {

@@ -19,7 +19,7 @@ struct AgentOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "What agents may do: edit (only edit files), run (also run commands; the default), or all (also use the "
+      "The agents' permissions: edit (only edit files), run (also run commands; the default), or all (also use the "
         + "network, without the client's sandbox).", valueName: "level"))
   var permissions: String?
 
@@ -50,7 +50,7 @@ struct AgentOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "Who must approve each change before it lands: me, claude, codex, acp:COMMAND or command:COMMAND.",
+      "The reviewer that must approve each change: me, claude, codex, acp:COMMAND or command:COMMAND.",
       valueName: "reviewer"))
   var review: String?
 

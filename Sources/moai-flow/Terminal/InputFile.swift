@@ -60,7 +60,7 @@ struct InputFile {
     var text: [UInt8] = []
     let decoder = try pieces(isJSON: isJSON) { piece throws(Failure) in
       text.append(contentsOf: piece)
-      guard text.count <= limit else { throw Failure(.usage, "\(name): more than \(limit) bytes") }
+      guard text.count <= limit else { throw Failure(.usage, "\(name) is too large: it has more than \(limit) bytes") }
     }
     return (text, decoder.encoding == .utf8 && !decoder.hadMark)
   }
