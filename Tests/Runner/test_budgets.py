@@ -142,7 +142,7 @@ class ReportedUsage(BudgetTest):
     def test_the_swarms_tools_cannot_raise_the_budget(self):
         self.add("one")
         agent = self.acp(f"""
-            arguments = dict(state_key="runner/budget/dollars/{TARGET}", value=dict(granted=99_000_000))
+            arguments = dict(state_key="runner/budget/dollars/{TARGET}", value=dict(raised_to=99_000_000))
             write("response", swarm("tools/call", name="state_set", arguments=arguments))
             spend(0.25)
             """)
