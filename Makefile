@@ -80,6 +80,8 @@ test: setup ## all that continuous integration checks: form, build, agents, page
 
 .PHONY: test-all
 test-all: test ## make test, then all slow suites: real clients, cluster faults, the sanitizer, fuzzing and packages
+	@Tools/acp-agent.sh
+	@command -v bwrap >/dev/null && command -v socat >/dev/null || Tools/apt-install.sh bubblewrap socat
 	@$(PYTHON_TESTS) discover -v -s Tests/Clients/CodingAgents
 	@$(MAKE) --no-print-directory test-clients cluster runner-chaos model crash sanitize docs
 	@$(MAKE) --no-print-directory fuzz FUZZ_SECONDS=10
@@ -167,6 +169,11 @@ bench-hooks: setup ## measure the time that the hooks add to a coding agent's to
 bench-runner: setup ## measure the runner's overhead for each landed task
 	@Tools/build --configuration release --product moai-flow
 	Tools/bench-runner .build/release/moai-flow
+
+.PHONY: bench-check-jobs
+bench-check-jobs: setup ## measure how much faster tasks land with --check-jobs 8 than with 1
+	@Tools/build --configuration release --product moai-flow
+	Tools/bench-check-jobs .build/release/moai-flow
 
 .PHONY: bench-status
 bench-status: setup ## measure moai-flow status with 10,000 tasks

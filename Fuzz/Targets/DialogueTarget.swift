@@ -18,11 +18,13 @@ package enum DialogueTarget: FuzzTarget {
       {"type": "result", "is_error": true, "terminal_reason": "api_error", "total_cost_usd": 0.5, "modelUsage": {"m": {"inputTokens": 9}}}
       """,
       """
+      {"id": "initialize 0", "result": {}}
       {"id": "thread/start 0", "result": {"thread": {"id": "t"}}}
       {"method": "thread/tokenUsage/updated", "params": {"threadId": "c", "tokenUsage": {"total": 1, "last": {"inputTokens": 9}}}}
       {"method": "turn/completed", "params": {"threadId": "t", "turn": {"error": {"codexErrorInfo": {"a": {"httpStatusCode": 401}}}}}}
       """,
       """
+      {"id": "initialize 0", "result": {"protocolVersion": 1}}
       {"id": "session/new 0", "result": {"sessionId": "s"}}
       {"method": "session/update", "params": {"update": {"sessionUpdate": "tool_call", "toolCallId": "c", "kind": "edit"}}}
       {"method": "session/update", "params": {"update": {"sessionUpdate": "usage_update", "used": 9, "cost": {"amount": 0.5, "currency": "USD"}}}}

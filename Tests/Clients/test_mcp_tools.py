@@ -288,9 +288,10 @@ class ToolTests(unittest.TestCase):
     def test_leases(self):
         """§9.3 §9.4 short leases are held while an agent works; what it forgot it is told; a task is completed once"""
         ann, bob = self.agent("ann"), self.agent("bob", "--capability", "gpu")
-        self.assertIn("may never be claimed", ann("task_add", payload=0, required_capabilities=["gpu", "swift"])["warning"])
+        added = ann("task_add", payload=0, required_capabilities=["gpu", "swift"])
+        self.assertIn("may never be claimed", added["warning"])
         self.assertNotIn("warning", ann("task_add", payload=1, required_capabilities=["gpu"]))
-        self.assertIn("is called so", ann("task_add", payload=2, assigned_to="nobody")["warning"])
+        self.assertIn("name in assigned_to", ann("task_add", payload=2, assigned_to="nobody")["warning"])
         self.assertEqual(ann("task_claim")["tasks"], [])
         token = bob("task_claim", lease_ms=2_000)["tasks"][0]["lease"]["token"]
         time.sleep(5)

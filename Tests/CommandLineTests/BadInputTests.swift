@@ -63,7 +63,7 @@ struct BadInputTests {
     (["state", "set", "k", "2", "--base", "x"], 2, "a revision is a number"),
     // usage
     (["state", "frobnicate"], 2, "Unknown command 'frobnicate'; see 'moai-flow state --help'"),
-    (["task", "list"], 2, "Unknown command 'task'. Did you mean 'tasks'?; see 'moai-flow --help'"),
+    (["task", "list"], 2, "Unknown command 'task'. Did you mean 'tasks'? See 'moai-flow --help'"),
     (["state", "icnr", "x"], 2, "Did you mean 'incr'?"),
     (["help", "sate"], 2, "Unknown command 'sate'. Did you mean 'state'?"),
     (["help", "state", "gte"], 2, "Unknown command 'gte'"),
@@ -138,11 +138,12 @@ struct BadInputTests {
     try moai("state", "get", "k").expectSuccess("1\n")
   }
 
-  @Test("a write without an author, a command that finds no folder: the error says what to give")
+  @Test("a write from an unknown agent's shell, a command that finds no folder: the error says what to give")
   func missingTarget() throws {
     var bare = moai
     bare.environment["MOAI_FLOW_AGENT"] = ""
-    try bare("state", "set", "k", "2").expectFailure(2, "--agent NAME or set MOAI_FLOW_AGENT")
+    bare.environment["CLAUDECODE"] = "1"
+    try bare("state", "set", "k", "2").expectFailure(2, "--agent")
     bare.environment["MOAI_FLOW_DATA"] = nil
     bare.workingFolder = folder.path
     try bare("state", "get", "k").expectFailure(

@@ -28,7 +28,7 @@ import Testing
     let id = try #require(line.split(separator: "\t").first.map(String.init))
     try moai("answer", id, "perhaps", "--agent", "kim").expectFailure(1, "must be one of its choices")
     try moai("answer", id, "yes", "--agent", "ann").expectFailure(1, "only a person other than the asker can answer")
-    try moai("answer", id, "yes", "--agent", "kim").expectSuccess("answered ann's question as kim\n")
+    try moai("answer", id, "Y", "--agent", "kim").expectSuccess("answered ann's question as kim\n")
     let answer = try HubAddress.parse(try waiting.readToEnd()).json()
     #expect(answer["answer"] == "yes" && answer["answered_by"] == "kim" && answer["applied"] == true)
     #expect(try hub("GET", "state/logs").json()["value"] == "gone")
@@ -100,7 +100,8 @@ import Testing
       try moai("ask", question, "--choice", "yes", "--choice", "not yet", "--role", "ops").lines.first)
     #expect(
       try moai.screen("questions") == [
-        "\(id) alice asks ops", "  May I delete the logs of all machines that nobody has used since the last",
+        "\(id.drop { $0 != "-" }.dropFirst()) alice asks ops",
+        "  May I delete the logs of all machines that nobody has used since the last",
         "    release, in March?", "  - yes", "  - not yet",
       ])
     try moai("answer", id, "yes", "--agent", "kim").expectSuccess()

@@ -206,7 +206,7 @@ struct HubSwarmTests {
         }
       }
     }
-    #expect(bodies == 43)
+    #expect(bodies == 47)
   }
 
   @Test("the document says which query parameters are integers, true or false, or one of some words")
@@ -224,7 +224,9 @@ struct HubSwarmTests {
         let words = (schema?["enum"]?.arrayValue ?? []).compactMap(\.stringValue).joined(separator: ", ")
         #expect(detail.hasSuffix("must be an integer") == (schema?["type"] == "integer"), "\(detail)")
         #expect(detail.hasSuffix("must be true or false") == (schema?["type"] == "boolean"), "\(detail)")
-        #expect((detail.contains("must be one of") || detail.hasSuffix("must be value")) == !words.isEmpty, "\(detail)")
+        #expect(
+          (detail.contains("must be one of") || detail.contains(/must be (value|events)$/)) == !words.isEmpty,
+          "\(detail)")
         #expect(words.isEmpty || detail.hasSuffix(words), "\(detail)")
       }
     }

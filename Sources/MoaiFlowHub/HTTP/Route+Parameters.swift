@@ -9,8 +9,13 @@ extension Route {
       ["name": StateValue(name), "in": place, "required": .bool(place == "path"), "schema": schema]
     }
     return segments.map { parameter($0, in: "path", Route.text) }
-      + query.sorted().map { parameter($0, in: "query", Route.querySchemas[$0] ?? Route.text) }
+      + query.sorted().map { parameter($0, in: "query", schema(of: $0)) }
       + headers.map { parameter($0.rawName, in: "header", Route.text) }
+  }
+
+  private func schema(of name: String) -> StateValue {
+    if name == "include", path.hasSuffix("/concerns") { return JSONSchema.Field.text("", of: ["events"]).schema }
+    return Route.querySchemas[name] ?? Route.text
   }
 
   private var headers: [HTTPField.Name] {
@@ -38,7 +43,8 @@ extension Route {
       "max_bytes": ["type": "integer", "minimum": 1, "maximum": .int(16 << 20)],
       "at": reference, "at_least": reference, "base": reference, "before": reference, "if_revision": reference,
       "dead": flag, "even_if_unknown": flag, "open": flag, "origins": flag, "persistent": flag,
-      "as": word(ChangeForm.allCases.map(\.rawValue)), "include": word(["value", "events"]), "messages": flag,
+      "as": word(ChangeForm.allCases.map(\.rawValue)), "include": word(["value"]),
+      "kind": word(LogFilter.Kind.allCases.map(\.rawValue)), "messages": flag,
       "offset": ["type": "integer", "minimum": 0],
       "state": word(TaskState.allCases.map(\.rawValue)),
     ]

@@ -53,12 +53,12 @@ package struct ACPDialogue: Dialogue {
   package mutating func receive(_ message: StateValue) {
     state.progress += 1
     let (method, id) = (message.at("method").string, message.at("id"))
-    if let answered = message.answeredMethod {
+    if let answered = state.answeredMethod(of: message) {
       if answered == "session/prompt" { isPrompting = false }
       endMessage()
       guard message.at("error").isNull else { return state.ending = failure(message.at("error")) }
       receiveResult(message.at("result"), of: answered)
-    } else if !id.isNull {
+    } else if !id.isNull, !method.isEmpty {
       state.respond(to: id, with: method == "session/request_permission" ? decide(message.at("params")) : nil)
     } else if method == "session/update", message.at("params", "update", "sessionUpdate") == "usage_update" {
       count(message.at("params", "update"))

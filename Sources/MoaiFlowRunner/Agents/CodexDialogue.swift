@@ -58,8 +58,8 @@ package struct CodexDialogue: Dialogue {
   package mutating func receive(_ message: StateValue) {
     let (method, parameters) = (message.at("method").string, message.at("params"))
     if method != "error" { state.progress += 1 }
-    if let answered = message.answeredMethod { return receiveResponse(message, to: answered) }
-    if !message.at("id").isNull { return answer(method, parameters, id: message.at("id")) }
+    if let answered = state.answeredMethod(of: message) { return receiveResponse(message, to: answered) }
+    if !message.at("id").isNull, !method.isEmpty { return answer(method, parameters, id: message.at("id")) }
     switch method {
     case "thread/tokenUsage/updated": count(parameters)
     case "account/rateLimits/updated":

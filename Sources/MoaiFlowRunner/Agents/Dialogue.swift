@@ -42,8 +42,17 @@ package struct DialogueState: Sendable {
 
   // MARK: JSON-RPC
 
-  /// The ID is the method and a number, so that a response names its request.
+  /// The methods of the requests that have no response yet, by their IDs.
+  private var openRequests: [String: String] = [:]
+
+  /// The method of the request that a message responds to. Nil for any other message.
+  mutating func answeredMethod(of message: StateValue) -> String? {
+    message.at("method").isNull ? openRequests.removeValue(forKey: message.at("id").string) : nil
+  }
+
+  /// - Parameter number: keeps requests of the same method apart.
   mutating func request(_ method: String, _ parameters: StateValue, number: Int = 0) {
+    openRequests["\(method) \(number)"] = method
     outgoing.append([
       "jsonrpc": "2.0", "id": StateValue("\(method) \(number)"), "method": StateValue(method), "params": parameters,
     ])
@@ -72,11 +81,6 @@ extension StateValue {
   var quantity: Int64 { Swift.min(Swift.max(intValue ?? 0, 0), Amount.largest) }
   /// A time in seconds since 1970, as milliseconds.
   var milliseconds: Int64? { quantity > 0 ? quantity * 1_000 : nil }
-
-  /// The method of the request that this message responds to. See ``DialogueState/request(_:_:number:)``.
-  var answeredMethod: String? {
-    at("method").isNull ? at("id").stringValue.map { String($0.prefix { $0 != " " }) } : nil
-  }
 
   /// The text of a string, of a content block, or of a list of blocks.
   var contentText: String {

@@ -8,14 +8,14 @@ package import MoaiFlow
 package struct BudgetLedger: Equatable, Sendable {
   /// The true cost of settled turns, and the reservations of all others.
   package private(set) var used: Int64 = 0
-  /// What a person has granted beyond the limit.
-  package var granted: Int64 = 0
+  /// The total that a person has agreed to. It counts if it is more than the runner's own limit.
+  package var raisedTo: Int64 = 0
   /// The open reservations, by the agent that holds each.
   package private(set) var holds: [String: Int64] = [:]
 
   package init() {}
 
-  package func available(of limit: Int64) -> Int64 { max(0, limit + granted - used) }
+  package func available(of limit: Int64) -> Int64 { max(0, max(limit, raisedTo) - used) }
 
   package mutating func reserve(_ amount: Int64, for holder: String) {
     used = min(used + amount, Amount.largest)
@@ -32,12 +32,12 @@ package struct BudgetLedger: Equatable, Sendable {
   package mutating func abandon(_ holder: String) { holds[holder] = nil }
 
   package init(_ json: StateValue) {
-    (used, granted) = (json.at("used").quantity, json.at("granted").quantity)
+    (used, raisedTo) = (json.at("used").quantity, json.at("raised_to").quantity)
     for field in json.at("reserved").objectValue?.fields ?? [] { holds[field.name.string] = field.value.quantity }
   }
 
   package var json: StateValue {
     let reserved = holds.reduce(StateObject.empty) { $0.setting(UTF8String($1.key), to: .int($1.value)) }
-    return ["used": .int(used), "granted": .int(granted), "reserved": .object(reserved)]
+    return ["used": .int(used), "raised_to": .int(raisedTo), "reserved": .object(reserved)]
   }
 }

@@ -42,13 +42,13 @@ struct SharedBudget: Sendable {
 
   /// Such as "$7.31 of $20.00".
   func text(of ledger: BudgetLedger) -> String {
-    "\(Amount(ledger.used, unit))" + (limit == Amount.largest ? "" : " of \(Amount(limit + ledger.granted, unit))")
+    "\(Amount(ledger.used, unit))" + (limit == Amount.largest ? "" : " of \(Amount(max(limit, ledger.raisedTo), unit))")
   }
 
   /// The line about the budget at the start of a run.
   func introduction(_ ledger: BudgetLedger) -> String {
     let limits = [
-      limit == Amount.largest ? nil : "\(Amount(limit + ledger.granted, unit)) in total",
+      limit == Amount.largest ? nil : "\(Amount(max(limit, ledger.raisedTo), unit)) in total",
       taskLimit.map { "\(Amount($0, unit)) for each task" },
     ]
     let text = "Budget: \(limits.compactMap(\.self).joined(separator: ", and "))."
@@ -117,8 +117,8 @@ struct SharedBudget: Sendable {
     let answer = try await desk.ask(text, choices: ["yes", "no"]) { isAvailable(in: try await ledger(stop: desk.stop)) }
     return try await update(nil, by: desk.agent, stop: desk.stop) { ledgers in
       // Each runner asks, but the answers to questions about the same shortage count once.
-      if answer == "yes", ledgers.run.granted == before.granted {
-        ledgers.run.granted = max(before.granted, before.used - limit) + limit
+      if answer == "yes", ledgers.run.raisedTo == before.raisedTo {
+        ledgers.run.raisedTo = before.used + limit
       }
       return isAvailable(in: ledgers.run)
     }

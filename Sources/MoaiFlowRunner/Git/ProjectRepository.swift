@@ -98,7 +98,8 @@ package struct ProjectRepository: Sendable {
         try git.output(["check-ignore", "-q", "--", path], allowing: 0...128).status == 1,
         try git.output(["cat-file", "-e", "\(commit):\(path)"], allowing: 0...128).status != 0
       else { continue }
-      let advice = "commit it and run 'moai-flow land', use its absolute path, or add --copy \(ShellWord.quoted(path))"
+      let advice =
+        "commit it (and land it, if the target exists), use its absolute path, or add --copy \(ShellWord.quoted(path))"
       throw WorkspaceError(.usage, "\(option) uses \(path), which is not on the target branch; \(advice)")
     }
   }

@@ -50,7 +50,7 @@ struct AnswerCommand: SwarmCommand {
       }
       let person =
         try named ?? TargetOptions.personNames.first { $0 == asked?.question.person } ?? target.requiredAgentName()
-      return (try await swarm.questions(of: person).answer(id, answer), person)
+      return (try await swarm.questions(of: person).answer(id, loosely: answer), person)
     }
     if output.json { return try output.write(status.json) }
     try Terminal.write("answered \(status.agent)'s question as \(person)")

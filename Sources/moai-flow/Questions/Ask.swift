@@ -114,6 +114,7 @@ struct QuestionsCommand: SwarmCommand {
     }.filter { role == nil || $0.question.role == nil || $0.question.role == role }
     if output.json { return try output.write(["questions": .array(found.map(\.json))]) }
     if Terminal.isInteractive {
+      if found.isEmpty { Terminal.note("There are no questions.") }
       for line in text(of: found).lines { try Terminal.write(line) }
       return
     }

@@ -47,6 +47,10 @@ struct RevertCommand: AsyncParsableCommand {
         "to resolve that by hand, run 'git switch -c revert \(commit.abbreviated)', '\(settings.mergeCommand)' and 'moai-flow land'"
       throw Failure(.no, "the revert \(outcome); \(advice)")
     }
+    if case .landed = outcome, let author = try? target.requiredAgentName() {
+      // The revert has landed, so a note that cannot be added is no failure.
+      _ = try? await hub.swarm.tasks(of: author).addNote("Reverted by commit \(landed).", to: id)
+    }
     if output.json { return try output.write(["commit": StateValue(landed), "branch": StateValue(settings.branch)]) }
     try Terminal.write("\(name) \(outcome) on \(settings.branch)".harmless)
   }

@@ -156,6 +156,7 @@ struct RunsCommand: ParsableCommand {
 
     @OptionGroup var argument: RunArgument
     @Argument(help: "The message.") var text: String
+    @OptionGroup var output: OutputOptions
     @OptionGroup(title: "Target") var target: TargetOptions
 
     func validate() throws {
@@ -163,7 +164,8 @@ struct RunsCommand: ParsableCommand {
     }
 
     func run() async throws {
-      try Terminal.write("Sent the message to run \(try await argument.send(.message(text), in: target).id).")
+      let record = try await argument.send(.message(text), in: target)
+      try output.json ? output.write(record.json) : Terminal.write("Sent the message to run \(record.id).")
     }
   }
 
@@ -173,9 +175,13 @@ struct RunsCommand: ParsableCommand {
       discussion: "Its task fails, and is not tried again until you retry it.")
 
     @OptionGroup var argument: RunArgument
+    @OptionGroup var output: OutputOptions
     @OptionGroup(title: "Target") var target: TargetOptions
 
-    func run() async throws { try Terminal.write("Stopping run \(try await argument.send(.stop, in: target).id).") }
+    func run() async throws {
+      let record = try await argument.send(.stop, in: target)
+      try output.json ? output.write(record.json) : Terminal.write("Stopping run \(record.id).")
+    }
   }
 
   struct Retry: AsyncParsableCommand {

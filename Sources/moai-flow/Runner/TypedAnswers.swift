@@ -20,7 +20,7 @@ enum TypedAnswers {
           continue
         }
         Task {
-          do { try await swarm.questions(of: person).answer(question, answer) } catch {
+          do { try await swarm.questions(of: person).answer(question, loosely: answer) } catch {
             progress.note(Failure(error).message)
           }
         }

@@ -40,7 +40,9 @@ struct TokenArgument: ParsableArguments {
   static func lease(_ token: String) throws(Failure) -> LeaseToken {
     guard let lease = LeaseToken(token) else {
       throw Failure(
-        .usage, "\(token.debugDescription) is not a lease token; use the token that 'moai-flow tasks claim' printed")
+        .usage,
+        "\(token.debugDescription) is not a lease token; use the token that 'moai-flow tasks claim' or 'tasks show' prints"
+      )
     }
     return lease
   }

@@ -370,7 +370,7 @@ import Testing
     moai.environment["CODEX_HOME"] = folder.home + "/codex"
     #expect(try moai("init", "--yes").errors.contains("--user"))
     let done = try moai("init", "--user", "--yes", "--client", "claude", "--client", "codex")
-    #expect(done.status == 0 && done.output.contains("'moai-flow doctor --user' says"), "\(done)")
+    #expect(done.status == 0 && done.output.contains("'moai-flow doctor --user'"), "\(done)")
     let entry = try folder.json("../home/.claude.json")["mcpServers"]?["swarm"]
     #expect(entry == ["command": "moai-flow", "args": ["mcp"]])
     #expect(try folder.text("../home/codex/config.toml").contains("[mcp_servers.swarm]"))
