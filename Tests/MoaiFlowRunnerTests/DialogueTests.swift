@@ -74,6 +74,7 @@ extension Dialogue {
   @Test("Codex's repeated usage counts once, and its subagents count too")
   func codexUsage() throws {
     var codex = try startedCodex()
+    #expect(codex.state.usage == Usage(), "without a report, the usage is unknown")
     let usage =
       #""tokenUsage": {"total": {"totalTokens": 110}, "last": {"inputTokens": 100, "cachedInputTokens": 40, "outputTokens": 10}}"#
     for (thread, turn) in [("t", "u"), ("t", "u"), ("child", "v")] {

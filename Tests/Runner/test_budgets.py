@@ -58,6 +58,16 @@ class Commands(BudgetTest):
         self.assertEqual((len(self.landed()), self.open_questions()), (5, []))
         self.assertIn("Budget used: $5.00 of $6.00.", "".join(outputs))
 
+    def test_an_earlier_extension_does_not_add_to_a_new_budget(self):
+        for number in range(4):
+            self.add(f"task{number}")
+        for budget, answers in (("1", ["y", "no"]), ("2", ["no"])):
+            runner = self.start_runner(spending("1"), "--budget", budget, "--jobs", "1")
+            for answer in answers:
+                self.answer(self.question(), answer)
+            self.finish(runner, status=1)
+        self.assertEqual(self.dollars_used(), 2)
+
     def test_a_killed_runner_leaves_its_reservation_charged(self):
         self.add("one")
         options = ["--budget", "4", "--jobs", "1"]

@@ -3,7 +3,7 @@
 import json
 import stat
 
-from runner import WRITE_FILE, RunnerTest
+from runner import HELPERS, WRITE_FILE, RunnerTest
 from workspace import TIMEOUT, poll, write
 
 
@@ -102,6 +102,21 @@ class Steering(RunnerTest):
         (self.shared / "go").touch()
         self.finish(runner)
         self.assertRegex(self.show("prompt"), r"(?s)^# Task: one.*Message from ana: Use tabs$")
+
+    def test_a_message_survives_a_pause_and_does_not_reach_the_reviewer(self):
+        self.add("one")
+        agent = "cat > prompt; if first started; then await go; exit 75; fi"
+        reviewer = 'command:cat >> "$T/review"; echo APPROVE'
+        check = HELPERS + 'if [ $(ls | wc -l) -gt 2 ]; then touch "$T/checking"; await checked; fi'
+        runner = self.start_runner(agent, "--pause", "1s", "--review", reviewer, check=check)
+        for run, moment, text, signal_file in (("r1", "started", "tabs", "go"), ("r2", "checking", "late", "checked")):
+            self.wait_for(moment)
+            self.moai(self.project, "runs", "send", run, text, "--agent", "ana")
+            self.assertTrue(poll(lambda run=run: "message Message from" in self.moai(self.project, "runs", "log", run)))
+            (self.shared / signal_file).touch()
+        self.finish(runner)
+        self.assertIn("Message from ana: tabs", self.show("prompt"))
+        self.assertNotIn("Message from ana: late", (self.shared / "review").read_text())
 
     def test_stop_saves_the_work_and_retry_passes_a_hint(self):
         task = self.add("one")

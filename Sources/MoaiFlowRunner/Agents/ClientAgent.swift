@@ -129,7 +129,8 @@ private struct Exchange: ~Copyable {
       if let message = try? JSONParser().parse(line) {
         dialogue.receive(message)
       } else {
-        dialogue.state.add(.output, String(decoding: line.prefix(1_000), as: UTF8.self))
+        // The transcript cuts the line after it has redacted it.
+        dialogue.state.add(.output, String(decoding: line.prefix(2 * RunnerLimits.transcriptEntry), as: UTF8.self))
       }
     }
     for entry in Swift.exchange(&dialogue.state.entries, with: []) { log?.add(entry.kind, entry.text) }

@@ -15,6 +15,10 @@ struct AgentPrompt: Sendable {
   func text(feedback: Feedback?, landedTitles: [String]) -> String {
     let sections =
       [description] + dependencies.map(AgentPrompt.result) + [notes, history, instructions]
+      + [
+        feedback.map { _ in "You have already worked on this task. To see your changes, run: git status; git diff HEAD"
+        }
+      ]
       + [feedback.map { text(of: $0, landedTitles: landedTitles) }]
     return sections.compactMap(\.self).joined(separator: "\n\n") + "\n"
   }
