@@ -106,9 +106,10 @@ class NotificationTests(PageTestCase):
     def test_the_title_and_the_header_name_the_project(self) -> None:
         source = """
             const real = fetch;
-            window.fetch = (path, options) => path === "/v1/session" && location.search === "?project" ?
+            window.fetch = (path, options) => path === "/v1/session" ?
                 Response.json({needs_token: false, project: "<b>shop"}) : real(path, options);"""
-        self.browser.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": source})
-        self.browser.get(f"{self.url}?project#/tasks")
+        script = self.browser.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": source})
+        self.addCleanup(self.browser.execute_cdp_cmd, "Page.removeScriptToEvaluateOnNewDocument", script)
+        self.browser.get(f"{self.url}#/tasks")
         eventually(lambda: self.browser.title == "Tasks \N{EN DASH} <b>shop \N{EN DASH} MoaiFlow")
         self.assertEqual(self.texts("#project strong"), ["<b>shop"])

@@ -167,7 +167,8 @@ class RunTests(PageTestCase):
         self.sees("Landed as")
         self.sees("in 2 runs")
         self.assertNotIn("Retry", self.text)
-        self.assertEqual([note["text"] for note in self.swarm.task(task)["notes"]], ["Use a table"])
+        notes = ["Message from kim: Keep it short", "Use a table"]
+        self.assertEqual([note["text"] for note in self.swarm.task(task)["notes"]], notes)
         self.go("history")
         self.sees("kim asked to stop run r1")
         self.assertEqual(self.text.count("kim messaged the agent of run r1: Keep it short"), 1)
