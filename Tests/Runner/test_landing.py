@@ -59,14 +59,14 @@ class Tasks(RunnerTest):
         self.assertCountEqual(self.landed(), tasks)
 
     def test_watch_takes_new_tasks_and_leaves_those_of_others(self):
-        held = self.add("held")
+        self.add("held")
         self.moai(self.project, "tasks", "claim", "--agent", "bob")
         runner = self.start_runner(WRITE_FILE, "--watch")
         self.assertTrue(poll(lambda: "Waiting for tasks that other agents hold" in runner.log.read_text()))
         task = self.add("new")
         self.assertTrue(poll(lambda: self.task(task)["state"] == "completed"))
         runner.terminate()
-        self.assertIn(f"held ({held}): held by bob", self.finish(runner, status=1))
+        self.assertIn("held (task 1): held by bob", self.finish(runner, status=1))
 
     def test_the_demo_passes_its_own_checks(self):
         self.assertIn("All 6 checks passed", self.moai(self.root, "demo", "run"))
