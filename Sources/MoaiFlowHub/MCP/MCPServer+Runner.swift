@@ -1,7 +1,7 @@
 import MoaiCRDT
 import MoaiFlow
 
-// What the server offers to an agent that `moai-flow run` has started.
+// The tools and instructions for an agent that `moai-flow run` has started.
 extension MCPServer {
   private static let hiddenInRunner: Set = [
     "task_claim", "task_complete", "task_fail", "task_release", "task_renew", "task_requeue", "task_cancel", "reserve",

@@ -46,7 +46,7 @@ package struct AgentChoice: Equatable, Sendable, CustomStringConvertible {
   /// Agents with the same key use the same account, so they share its usage limit.
   var accountKey: String { kind == .claude || kind == .codex ? kind.rawValue : text }
 
-  /// What the user must do after the provider has rejected the credentials.
+  /// The advice for the user after the provider has rejected the credentials.
   var loginAdvice: String {
     switch kind {
     case .claude: "run 'claude' and log in, or set ANTHROPIC_API_KEY"

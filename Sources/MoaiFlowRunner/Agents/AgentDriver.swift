@@ -28,7 +28,7 @@ package struct AgentTurn: Sendable {
   package init(prompt: String, folder: String) { (self.prompt, self.folder) = (prompt, folder) }
 }
 
-/// What an agent may do without asking. The runner denies every other request.
+/// The actions that an agent may take without asking. The runner denies every other request.
 package enum Permissions: String, CaseIterable, Sendable {
   /// Read files. Reviewers get this.
   case read

@@ -15,7 +15,7 @@ package protocol Dialogue: Sendable {
   mutating func cancel()
 }
 
-/// What a dialogue has learned, and what it wants to send.
+/// The results of a dialogue so far, and its unsent messages.
 package struct DialogueState: Sendable {
   /// Messages for the client. The caller removes them.
   package var outgoing: [StateValue] = []
@@ -29,7 +29,7 @@ package struct DialogueState: Sendable {
   package var reply = ""
   /// The IDs of the tool calls that are running.
   package var runningTools: Set<String> = []
-  /// Increases with each sign of progress. Retries of a failing request are none.
+  /// Increases with each sign of progress. A retry of a failing request does not count.
   package var progress = 0
   /// Whether the model has responded in this turn.
   package var hasResponse = false
