@@ -9,10 +9,10 @@ import collections
 import json
 import random
 import signal
-import tempfile
 import time
 
 from mcp_stdio import Server
+from scratch_folder import ScratchFolder
 
 DEFAULT_BYTES = 16_384
 #: Seconds that one answer may take; no call waits longer than `WAITS`.
@@ -110,7 +110,7 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     options = parser.parse_args()
     start = time.monotonic()
-    with tempfile.TemporaryDirectory() as folder:
+    with ScratchFolder(options.binary) as folder:
         server = Server([options.binary, "mcp", "--data", folder + "/data", "--agent", "z", "--idle-exit", "5s"])
         fuzzer = Fuzzer(server, random.Random(options.seed))
         outcomes = collections.Counter()

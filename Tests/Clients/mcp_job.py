@@ -11,11 +11,11 @@ they voted for happened once.
 import argparse
 import collections
 import random
-import tempfile
 import threading
 import time
 
 from mcp_stdio import Died, Server, kill_hub
+from scratch_folder import ScratchFolder
 
 TASKS = 10
 AGENTS = ("ann", "bob")
@@ -132,7 +132,7 @@ def check(server, tally):
 
 def job(binary, seed, tally):
     chance = random.Random(seed)
-    with tempfile.TemporaryDirectory() as folder:
+    with ScratchFolder(binary) as folder:
         def command(agent):
             return [binary, "mcp", "--data", folder + "/data", "--agent", agent, "--idle-exit", "1s"]
 

@@ -11,11 +11,11 @@ import pathlib
 import signal
 import statistics
 import subprocess
-import tempfile
 import threading
 import time
 import unittest
 
+from scratch_folder import ScratchFolder
 from test_mcp import PROGRAM, ServerTests, call, connected
 
 
@@ -78,7 +78,7 @@ class DepartureTests(ServerTests):
 class GuardTests(unittest.TestCase):
     def test_two_agents_edit_one_file_200_times(self) -> None:
         """§9.8 the guard before each edit lets one of them at a time"""
-        with tempfile.TemporaryDirectory() as folder:
+        with ScratchFolder(PROGRAM) as folder:
             root = pathlib.Path(folder).resolve()
             (root / "count").write_text("0")
             data = str(root / ".moai-flow")

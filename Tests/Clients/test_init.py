@@ -10,9 +10,7 @@ import json
 import os
 import pathlib
 import pty
-import signal
 import subprocess
-import tempfile
 import unittest
 
 try:
@@ -21,6 +19,7 @@ except ImportError:  # Python 3.10
     from pip._vendor import tomli as tomllib
 
 from mcp import StdioServerParameters
+from scratch_folder import ScratchFolder
 from test_mcp import PROGRAM, call, connected
 
 # Where each client keeps its servers, and how to get the command out.
@@ -37,20 +36,13 @@ ENTRIES = {
 
 class InitTests(unittest.IsolatedAsyncioTestCase):
     def setUp(self):
-        folder = tempfile.TemporaryDirectory()
+        folder = ScratchFolder(PROGRAM)
         self.addCleanup(folder.cleanup)
         root = pathlib.Path(folder.name).resolve()
         self.home, self.project = root / "home", root / "a project"
         self.home.mkdir()
         (self.project / "src").mkdir(parents=True)
         self.environment = {"HOME": str(self.home), "PATH": "/usr/bin:/bin"}
-        self.addCleanup(self.end_hub)
-
-    def end_hub(self):
-        """The hub that the first agent has started would stay for ten minutes."""
-        for lock in self.project.parent.rglob("swarms.lock"):
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(int(lock.read_text().split()[1]), signal.SIGTERM)
 
     def moai(self, *arguments):
         return subprocess.run(

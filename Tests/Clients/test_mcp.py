@@ -10,12 +10,12 @@ import contextlib
 import json
 import os
 import subprocess
-import tempfile
 import unittest
 
 from mcp import ClientSession, StdioServerParameters
 from mcp.client.stdio import stdio_client
 from mcp_stdio import Died, Server, kill_hub
+from scratch_folder import ScratchFolder
 
 try:
     from mcp import Client  # from version 2 on: it asks which era the server is of
@@ -50,7 +50,7 @@ class ServerTests(unittest.IsolatedAsyncioTestCase):
     """A hub, and servers that use it."""
 
     def setUp(self):
-        folder = tempfile.TemporaryDirectory()
+        folder = ScratchFolder(PROGRAM)
         self.addCleanup(folder.cleanup)
         self.data = folder.name + "/data"
         self.hub = subprocess.Popen(

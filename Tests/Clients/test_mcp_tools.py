@@ -12,6 +12,7 @@ import unittest
 import urllib.request
 
 from mcp_stdio import Server
+from scratch_folder import ScratchFolder
 from wrong_clock import set_wrong
 
 PROGRAM = os.path.abspath(os.environ.get("MOAI_FLOW", ".build/debug/moai-flow"))
@@ -391,7 +392,7 @@ class ToolTests(unittest.TestCase):
 
     def test_other_hub(self):
         """an agent of a folder finds its own hub again, although another one listens where that was"""
-        folder = tempfile.TemporaryDirectory()
+        folder = ScratchFolder(PROGRAM)
         self.addCleanup(folder.cleanup)
 
         def serve(name, port):
