@@ -14,9 +14,13 @@ import zlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
-import moaiflow
+import use_package  # noqa: F401
+
+# isort: split
 from impostor import answer, impostor, in_turn
 from moaiflow import Batch, Hub, HubError, Lease, NotTheHub, Unreachable
+from moaiflow._models import _clocks
+from moaiflow._responses import _parse_retry_after
 from real_hub import eventually
 
 PAGE = "<html><head><title>502 Bad\nGateway</title></head><body><center><h1>502 Bad Gateway</h1></center></body></html>"
@@ -103,7 +107,7 @@ class OthersAnswerTests(unittest.TestCase):
             "JSON that has status|\"status\": \"ok\"": answer(200, {"status": "ok"}),
             "text/plain \"404 page not found\"": answer(404, "404 page not found\n", "text/plain"),
             "Wi-Fi": answer(511, gzip.compress(b"<title>Wi-Fi</title>"), "text/html", Content_Encoding="gzip"),
-            "text/html packed with br": answer(200, b"\x1b\x02", "text/html", Content_Encoding="br"),
+            "text/html compressed with br": answer(200, b"\x1b\x02", "text/html", Content_Encoding="br"),
             "401 Authorization Required": answer(401, "<title>401 Authorization Required</title>", "text/html"),
             "application/json \"\\[\\]\"": answer(200, "[]"),
         }
@@ -145,7 +149,7 @@ class OthersAnswerTests(unittest.TestCase):
                         self.assertEqual(len(keys), 1)
 
     def test_who_speaks_no_http_is_named(self) -> None:
-        said = self.assertRaisesRegex(Unreachable, r'the answer is not HTTP, but "SSH-2.0-OpenSSH_9.2\[31m"')
+        said = self.assertRaisesRegex(Unreachable, r'the response is not HTTP: ".*SSH-2.0-OpenSSH_9.2[^\x1b]*31m')
         with impostor(in_turn(b"SSH-2.0-OpenSSH_9.2\x1b[31m\r\n")) as server, said:
             hub(self, server.url, patience=0.1).swarms()
 
@@ -158,7 +162,7 @@ class OthersAnswerTests(unittest.TestCase):
             "Fri, 99 Dec 2026 04:00:00 GMT": None,
         }.items():
             with self.subTest(text):
-                self.assertEqual(moaiflow._seconds(text, now), seconds)
+                self.assertEqual(_parse_retry_after(text, now), seconds)
 
     def test_a_proxy_whose_hub_stays_away_is_told(self) -> None:
         with impostor(in_turn(away(Retry_After="3600"))) as server:
@@ -173,7 +177,7 @@ class OthersAnswerTests(unittest.TestCase):
         """one token is made, not two; what was surely not done is tried again"""
         made = answer(201, {"token": "moai_a_b"})
         with impostor(in_turn(away(502), made)) as server:
-            with self.assertRaisesRegex(Unreachable, "it may have been done; look before you repeat it"):
+            with self.assertRaisesRegex(Unreachable, "may have been applied, so check before you repeat it"):
                 hub(self, server.url, patience=5).create_token("agent")
             self.assertEqual(len(server.asked), 1)
         busy = answer(503, {"code": "busy", "detail": "later"})
@@ -186,13 +190,13 @@ class OthersAnswerTests(unittest.TestCase):
         for refusal in refusals:
             with impostor(in_turn(None, refusal)) as server:
                 ann = hub(self, server.url, patience=0.1).swarm().join("ann")
-                with self.assertRaisesRegex(Unreachable, "503 no; .*it may have been done; look before you repeat it"):
+                with self.assertRaisesRegex(Unreachable, "503 no; .*may have been applied"):
                     ann.state.increment("n")
             with impostor(in_turn(None, refusal)) as server, self.assertRaises(HubError):
                 hub(self, server.url, patience=0.1).swarm().state.value("n")
         with impostor(in_turn(None, refusals[0])) as server:
             ann = hub(self, server.url, patience=0.1).swarm().join("ann")
-            lease = Lease("1", None, "low", 1, "1.1", "", 60_000, _asked=moaiflow._clocks())
+            lease = Lease("1", None, "low", 1, "1.1", "", 60_000, _requested_at=_clocks())
             with self.assertRaises(Unreachable), ann.working(lease):
                 pass
             self.assertEqual({asked.rpartition("/")[2] for asked in server.asked}, {"complete"})
@@ -456,7 +460,7 @@ class ValueTests(unittest.TestCase):
                 writes = [{"state_key": f"k{n}", "value": [1, value if n == 217 else 2]} for n in range(300)]
                 with self.subTest(name), self.assertRaises((TypeError, ValueError)) as refused:
                     state.batch(writes)
-                self.assertRegex(str(refused.exception), r'"k217","value":\[1,?\); times and bytes must be sent')
+                self.assertRegex(str(refused.exception), r'"k217","value":\[1,?\); send times and bytes as strings')
             self.assertEqual(server.asked, [])
 
     def test_what_is_of_another_type_is_named(self) -> None:
@@ -464,9 +468,9 @@ class ValueTests(unittest.TestCase):
             swarm = hub(self, server.url, patience=0).swarm()
             ann = swarm.join("ann")
             calls: dict[str, Callable[[], object]] = {
-                "must be text, not None": lambda: swarm.hub.swarm(None),
-                "must be text, not 5": lambda: ann.state.set(5, 1),
-                "an id must be text, not 7": lambda: ann.state.set("n", 1, id=7),
+                "must be a string, not None": lambda: swarm.hub.swarm(None),
+                "must be a string, not 5": lambda: ann.state.set(5, 1),
+                "an id must be a string, not 7": lambda: ann.state.set("n", 1, id=7),
                 "2100-01-02 must say its time zone": lambda: ann.add_task(1, deadline=datetime.date(2100, 1, 2)),
                 "4102444800.5 must say its time zone": lambda: ann.add_task(1, not_before=4102444800.5),
             }

@@ -14,9 +14,13 @@ import traceback
 import unittest
 from collections.abc import Callable
 
+import use_package  # noqa: F401
+
+# isort: split
 import moaiflow
 from impostor import answer, impostor, in_turn
 from moaiflow import Answer, Hub, HubError, Lease, LeaseLost, Member, Swarm, Unreachable
+from moaiflow._sync.transport import _is_quiet
 from real_hub import HubTests, RealHub, eventually, together
 
 VERSION = {"state_key": "n", "value": 1, "version": 1, "timestamp": "2026-01-01T00:00:00Z", "agent_id": "ann"}
@@ -73,10 +77,10 @@ class ForkTests(HubTests):
     def test_a_connection_of_the_parent_outlives_the_child(self) -> None:
         """that closes it, and ends"""
         self.alice.state.set("n", 1)
-        sock = self.swarm.hub._local.connection.sock
+        sock = self.swarm.hub._runtime.transport._local.connection.sock
         forked(lambda: (self.alice.state.set("n", 2), self.swarm.hub.close()))()
         self.assertEqual(self.alice.state.value("n"), 2)
-        self.assertIs(self.swarm.hub._local.connection.sock, sock)
+        self.assertIs(self.swarm.hub._runtime.transport._local.connection.sock, sock)
 
     def test_each_process_reads_the_whole_of_a_stream(self) -> None:
         """that was opened before they parted"""
@@ -228,8 +232,8 @@ class RestTests(unittest.TestCase):
         for name, call in calls.items():
             with self.subTest(name):
                 ann.state.value("n")
-                sock = admin._local.connection.sock
-                eventually(lambda sock=sock: not moaiflow._is_quiet(sock))
+                sock = admin._runtime.transport._local.connection.sock
+                eventually(lambda sock=sock: not _is_quiet(sock))
                 call()
 
     def test_who_answers_syncs_goes_on_after_a_pause(self) -> None:
@@ -257,7 +261,7 @@ class RestTests(unittest.TestCase):
             eventually(lambda: time.monotonic() - away > 2)
             self.hub.start()
             eventually(lambda: answered("good"))
-        self.assertIn("bob's answer for bad was not taken: 4", "".join(logged.output))
+        self.assertIn("bob's answer for bad was not accepted: 4", "".join(logged.output))
 
 
 class HalfAnswerTests(unittest.TestCase):
@@ -293,7 +297,7 @@ class HalfAnswerTests(unittest.TestCase):
             state = hub.swarm().state
             self.assertEqual(state.value("n"), 0)
             sent.set()
-            eventually(lambda: not moaiflow._is_quiet(hub._local.connection.sock))
+            eventually(lambda: not _is_quiet(hub._runtime.transport._local.connection.sock))
             self.assertEqual(state.value("n"), 2)
 
     def test_an_interrupted_call_leaves_nothing_behind(self) -> None:
@@ -375,7 +379,7 @@ class RenewalTests(HubTests):
             hub = Hub(server.url, patience=0.1)
             self.addCleanup(hub.close)
             work = moaiflow.Work(hub.swarm().join("bob"), lease)
-            self.assertGreater(work._beat(), 0)
+            self.assertGreater(work._keep_alive(), 0)
             self.assertFalse(work.lost)
 
     def test_a_lock_is_renewed_on_after_every_error_that_passes(self) -> None:

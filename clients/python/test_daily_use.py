@@ -2,6 +2,9 @@
 
 import unittest
 
+import use_package  # noqa: F401
+
+# isort: split
 from moaiflow import HubError, LeaseLost
 from real_hub import HubTests
 

@@ -7,6 +7,9 @@ import tempfile
 import threading
 import unittest
 
+import use_package  # noqa: F401
+
+# isort: split
 from moaiflow import HubError
 from real_hub import HubTests, eventually, together
 

@@ -8,9 +8,12 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import use_package  # noqa: F401
+
+# isort: split
 import moaiflow
 
-FOLDER = Path(moaiflow.__file__).parent
+FOLDER = Path(__file__).resolve().parent
 # What `make lint` has installed.
 TOOLS = FOLDER.parent.parent / ".build-python" / "bin"
 
@@ -61,7 +64,7 @@ class PackageTests(unittest.TestCase):
         """and `import *` brings it"""
         public = {
             name for name, value in vars(moaiflow).items()
-            if getattr(value, "__module__", None) == "moaiflow" and not name.startswith("_")}
+            if getattr(value, "__module__", "").startswith("moaiflow") and not name.startswith("_")}
         self.assertEqual(sorted(public), sorted(moaiflow.__all__))
         self.assertEqual([name for name in public if not getattr(moaiflow, name).__doc__], [])
 

@@ -12,11 +12,14 @@ import urllib.request
 from collections.abc import Callable
 from pathlib import Path
 
+import use_package  # noqa: F401
+
+# isort: split
 import moaiflow
 from moaiflow import Answer, Hub, HubError, NotTheHub, Unreachable, WaitEnded
 from real_hub import HubTests, eventually, free_ports, together
 
-TOOLS = Path(moaiflow.__file__).parent.parent.parent / ".build-tools" / "bin"
+TOOLS = Path(__file__).resolve().parent.parent.parent / ".build-tools" / "bin"
 
 # nginx's own defaults, but for the places that its package makes. Of a variable in `proxy_pass` it takes the path as it
 # came; else it would decode it, and a key with a slash would be another path.
@@ -192,10 +195,10 @@ class ProxyTests(HubTests):
         with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=f"{self.folder}/cert"):
             client = self.client()
             client.swarms()
-            sock = client._local.connection.sock
+            sock = client._runtime.transport._local.connection.sock
             for number in range(3):
                 client.swarm().join("ann").state.set("n", number)
-                self.assertIs(client._local.connection.sock, sock)
+                self.assertIs(client._runtime.transport._local.connection.sock, sock)
                 # A forked process closes its copy without a word to the other side.
                 if (process := os.fork()) == 0:
                     client.close()
@@ -203,7 +206,7 @@ class ProxyTests(HubTests):
                 os.waitpid(process, 0)
             self.assertIn("n", [change.key for change in next(client.swarm().state.follow()).changes])
         self.url = f"https://127.0.0.1:{self.hub.port}"
-        with self.assertRaisesRegex(Unreachable, "https:// is for a proxy that speaks TLS"):
+        with self.assertRaisesRegex(Unreachable, "https:// only with a TLS proxy"):
             self.client(patience=60).swarms()
 
 

@@ -10,6 +10,9 @@ import time
 import unittest
 import unittest.mock
 
+import use_package  # noqa: F401
+
+# isort: split
 from moaiflow import Hub, HubError, Lease, LeaseLost, Member, State, Unreachable
 from real_hub import HubTests, eventually, together
 
@@ -200,7 +203,7 @@ class TaskTests(HubTests):
             eventually(lambda: len(hub.keys["/claim"]) >= 3)
             self.alice.add_task("late")
 
-        with unittest.mock.patch("moaiflow._LONGEST_WAIT_MS", 50):
+        with unittest.mock.patch("moaiflow._waits._MAX_WAIT_MS", 50):
             together(lambda: got.extend(bob.claim(wait_ms=60_000)), add)
             self.assertEqual([lease.payload for lease in got], ["late"])
             keys = hub.keys["/claim"]
@@ -386,7 +389,7 @@ class TaskTests(HubTests):
             eventually(lambda: len(hub.keys["?wait_ms=50"]) >= 3)
             self.bob.complete(self.claim(self.bob).token, "answer")
 
-        with unittest.mock.patch("moaiflow._LONGEST_WAIT_MS", 50):
+        with unittest.mock.patch("moaiflow._waits._MAX_WAIT_MS", 50):
             together(lambda: seen.append(hub.swarm().task(id, wait_ms=60_000)), complete)
         self.assertEqual((seen[0]["state"], seen[0]["result"]), ("completed", "answer"))
 
@@ -465,7 +468,7 @@ class TaskTests(HubTests):
             self.assertEqual((work.lease.payload, work.token), ({"q": 1}, task["lease"]["token"]))
             eventually(lambda: self.swarm.task(task["id"])["lease"]["expires_at"] > task["lease"]["expires_at"])
         self.assertEqual(self.state(task["id"]), "completed")
-        with self.assertRaisesRegex(ValueError, "nobody holds task"), self.alice.working(self.alice.add_task("free")):
+        with self.assertRaisesRegex(ValueError, "has no lease"), self.alice.working(self.alice.add_task("free")):
             self.fail("there is no lease")
 
     def test_working_outlasts_a_hub_that_is_away_for_longer_than_the_lease(self) -> None:

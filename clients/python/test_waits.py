@@ -10,6 +10,9 @@ import threading
 import time
 import unittest
 
+import use_package  # noqa: F401
+
+# isort: split
 from impostor import answer, impostor
 from moaiflow import Hub, Lease, Unreachable, WaitEnded
 from real_hub import HubTests, eventually
@@ -61,7 +64,7 @@ class WaitTests(HubTests):
         self.addCleanup(hub.end_waits)
         waits = [pool.submit(call) for call in calls]
         with self.alice.working(held) as work:
-            eventually(lambda: len(hub._waits._ends) == len(calls))
+            eventually(lambda: len(hub._runtime.waits._interrupts) == len(calls))
             self.waiting(posts=3)
             with self.assertNoLogs("moaiflow"):
                 hub.end_waits()

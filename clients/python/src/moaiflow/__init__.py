@@ -1,0 +1,54 @@
+"""The Python client for a MoaiFlow hub: shared state, tasks and votes for swarms of agents.
+
+    from moaiflow import Hub
+
+    swarm = Hub("http://127.0.0.1:8420").swarm()
+    alice = swarm.join("alice")
+    alice.state.increment("requests", 3)
+    alice.add_task({"url": "https://example.org"}, priority="high")
+    alice.work(lambda task: len(task.payload["url"]), until_empty=True)
+
+    for batch in swarm.state.follow():      # the current state, then each change
+        print(batch.changes)
+
+`Hub` blocks, and needs only the standard library. `AsyncHub` has the same methods for asyncio. It is part of the
+installed package, and needs `pip install 'moaiflow[async]'`.
+
+Every write carries an idempotency key. If a response is lost, the client retries and the hub applies the write once.
+While the hub is down or busy, or a proxy responds in its place, the client retries with backoff for `patience` seconds
+and then raises the last error. A stream resumes automatically. Once it has been open, it retries for as long as you
+read it.
+
+You can share a client between threads, and with processes that you fork or pass it to. Each gets its own connections.
+The client ignores HTTP_PROXY and HTTPS_PROXY, because a hub is usually on the local network.
+"""
+
+from ._async.hub import AsyncHub
+from ._async.member import AsyncMember
+from ._async.memory import AsyncMemory, AsyncMemoryReader
+from ._async.state import AsyncState, AsyncStateReader
+from ._async.swarm import AsyncSwarm
+from ._async.work import AsyncWork
+from ._encoding import ballot
+from ._errors import HubError, LeaseLost, NotTheHub, Unreachable, WaitEnded
+from ._models import JSON as JSON
+from ._models import Answer, Batch, Change, Lease, Reading, Written
+from ._sync.hub import Hub
+from ._sync.member import Member
+from ._sync.memory import Memory, MemoryReader
+from ._sync.state import State, StateReader
+from ._sync.swarm import Swarm
+from ._sync.work import Work
+
+__all__ = [
+    "Answer", "AsyncHub", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState", "AsyncStateReader",
+    "AsyncSwarm", "AsyncWork", "Batch", "Change", "Hub", "HubError", "Lease", "LeaseLost", "Member", "Memory",
+    "MemoryReader", "NotTheHub", "Reading", "State", "StateReader", "Swarm", "Unreachable", "WaitEnded", "Work",
+    "Written", "ballot",
+]
+
+__version__ = "0.2.0"
+
+# Tracebacks and pickles use the public names, as they do with the single file.
+for _class in (Answer, Batch, Change, HubError, Lease, LeaseLost, NotTheHub, Reading, Unreachable, WaitEnded, Written):
+    _class.__module__ = __name__

@@ -1,0 +1,6 @@
+"""The async client, which is also the source of the sync client.
+
+`Tools/generate-python` derives the modules in `_sync` from these by removing `async`, `await` and the prefix `Async`.
+Only `transport` and `concurrency` are written separately for each client. The other modules must not use asyncio
+directly, and their docstrings must be true for both clients.
+"""

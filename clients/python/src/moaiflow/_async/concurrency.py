@@ -1,0 +1,205 @@
+"""The asyncio versions of the primitives in which the clients differ. `_sync/concurrency.py` has the same interface."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import inspect
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from .._errors import WaitEnded, _log
+from .._undelivered import _Undelivered
+from .._waits import _EXIT_TIMEOUT, _Waits
+
+if TYPE_CHECKING:
+    from .transport import _AsyncTransport
+
+_T = TypeVar("_T")
+
+# Seconds that `close` waits for cancelled calls to return what they acquired.
+_CLOSE_TIMEOUT = 5.0
+
+
+class _AsyncRuntime:
+    """A client's state that belongs to one process: its connections, waits and background tasks."""
+
+    def __init__(self, *, can_fail_over: bool) -> None:
+        from .transport import _AsyncTransport  # Only AsyncHub needs aiohttp.
+
+        self.transport: _AsyncTransport = _AsyncTransport(can_fail_over=can_fail_over)
+        self.waits = _Waits()
+        self.undelivered = _Undelivered()
+        self._tasks: set[asyncio.Task[Any]] = set()
+
+    async def close(self) -> None:
+        self.waits.end()
+        loop = asyncio.get_running_loop()
+        tasks = [task for task in list(self._tasks) if task.get_loop() is loop]
+        try:
+            if tasks:
+                await asyncio.wait(tasks, timeout=_CLOSE_TIMEOUT)
+        finally:
+            for task in tasks:
+                task.cancel()
+            await self.transport.close()
+
+    async def sleep(self, seconds: float, waits: _Waits | None = None) -> bool:
+        """Sleeps between attempts, and returns whether to continue. Raises WaitEnded as soon as `waits` ends."""
+        if waits is None:
+            await asyncio.sleep(seconds)
+            return True
+        inbox = _AsyncInbox()
+        with waits.on_end(inbox.wake):
+            await inbox.wait(seconds)
+        waits.check()
+        return True
+
+    async def run_blocking(self, function: Callable[[], _T]) -> _T:
+        return await asyncio.to_thread(function)
+
+    @staticmethod
+    def call_if_sync(function: Callable[[], object]) -> None:
+        """Does nothing, because a property cannot await a request."""
+
+    async def acquire(
+        self, attempt: Callable[[_Waits], Coroutine[Any, Any, _T]], undo: Callable[[_T], Awaitable[object]]
+    ) -> _T:
+        """Runs a call that takes something from the hub. If the caller is cancelled, passes the result to `undo`.
+
+        Dropping the request would not be enough, because the hub may have granted it already. So the call runs in its
+        own task, and cancellation only ends its wait. The caller waits briefly for the cleanup, which then continues
+        in the background.
+        """
+        waits = _Waits(self.waits)
+        call = self._spawn(attempt(waits))
+        try:
+            return await asyncio.shield(call)
+        except asyncio.CancelledError:
+            waits.end()
+            await asyncio.wait([self._spawn(_undo_when_done(call, undo))], timeout=_EXIT_TIMEOUT)
+            raise
+
+    async def finish(self, cleanup: Callable[[], Coroutine[Any, Any, _T]]) -> _T:
+        """Runs a cleanup call, which continues in the background if the caller is cancelled."""
+        return await asyncio.shield(self._spawn(cleanup()))
+
+    @contextlib.asynccontextmanager
+    async def repeating(
+        self, name: str, delay: float, step: Callable[[], Awaitable[float | None]]
+    ) -> AsyncIterator[None]:
+        """Calls `step` in the background during the block. It returns the seconds until its next call, or None."""
+        async def run() -> None:
+            next_delay: float | None = delay
+            while next_delay is not None:
+                await asyncio.sleep(next_delay)
+                try:
+                    next_delay = await step()
+                except Exception as error:  # noqa: BLE001, because a lease or an agent depends on this loop
+                    _log.warning("%s continues after %r", name, error)
+                    next_delay = 1.0
+
+        task = asyncio.create_task(run(), name=name)
+        try:
+            yield
+        finally:
+            task.cancel()
+
+    def _spawn(self, coroutine: Coroutine[Any, Any, _T]) -> asyncio.Task[_T]:
+        task = asyncio.create_task(coroutine)
+        self._tasks.add(task)
+        task.add_done_callback(self._forget)
+        return task
+
+    def _forget(self, task: asyncio.Task[Any]) -> None:
+        self._tasks.discard(task)
+        if not task.cancelled():
+            task.exception()  # Keeps asyncio from logging an error whose caller was cancelled.
+
+
+async def _undo_when_done(call: asyncio.Task[_T], undo: Callable[[_T], Awaitable[object]]) -> None:
+    try:
+        result = await call
+    except (Exception, WaitEnded) as error:  # noqa: BLE001, because the caller has left
+        _log.debug("a cancelled call ended with %r", error)
+        return
+    try:
+        await undo(result)
+    except Exception as error:  # noqa: BLE001, because the caller has left
+        _log.warning("could not release what a cancelled call acquired (%s); it is held until it expires", error)
+
+
+class _AsyncInbox:
+    """Passes callbacks to the one coroutine that owns some state, so that it runs them in order."""
+
+    def __init__(self) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._callbacks: list[Callable[[], None]] = []
+        self._waiter: asyncio.Future[None] | None = None
+
+    def put(self, callback: Callable[[], None]) -> None:
+        self._callbacks.append(callback)
+        self._end_wait()
+
+    def wake(self) -> None:
+        """Ends the current or next wait. Other threads and signal handlers may call this."""
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            self._loop.call_soon_threadsafe(self.put, lambda: None)
+
+    async def wait(self, timeout: float) -> None:
+        """Waits for at least one callback or the timeout, then runs all callbacks that have arrived."""
+        if not self._callbacks:
+            self._waiter = self._loop.create_future()
+            timer = self._loop.call_later(timeout, self._end_wait)
+            try:
+                await self._waiter
+            finally:
+                timer.cancel()
+        callbacks, self._callbacks = self._callbacks, []
+        for callback in callbacks:
+            callback()
+
+    def _end_wait(self) -> None:
+        if self._waiter is not None and not self._waiter.done():
+            self._waiter.set_result(None)
+
+
+class _AsyncExecutor:
+    """Runs functions concurrently as tasks, and reports their outcomes to an inbox."""
+
+    def __init__(self, runtime: _AsyncRuntime, inbox: _AsyncInbox) -> None:
+        self._inbox = inbox
+        self._tasks: dict[asyncio.Task[Any], Callable[[Any, BaseException | None], None]] = {}
+
+    @staticmethod
+    def adapt(handler: Callable[[_T], Any]) -> Callable[[_T], Awaitable[Any]]:
+        """Prepares a user's handler for this client. A plain function runs on the event loop."""
+        if inspect.iscoroutinefunction(handler):
+            return handler
+
+        async def call(argument: _T) -> Any:
+            result = handler(argument)
+            return await result if inspect.isawaitable(result) else result
+
+        return call
+
+    def start(
+        self, function: Callable[[], Coroutine[Any, Any, Any]], done: Callable[[Any, BaseException | None], None]
+    ) -> Callable[[], bool]:
+        """Starts `function`. The inbox later calls `done` with its result and its error.
+
+        Returns a function that tries to cancel it, and returns whether that is possible.
+        """
+        task = asyncio.create_task(function())
+        self._tasks[task] = done
+        task.add_done_callback(self._report)
+        return task.cancel
+
+    def close(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+
+    def _report(self, task: asyncio.Task[Any]) -> None:
+        error = asyncio.CancelledError() if task.cancelled() else task.exception()
+        self._inbox.put(functools.partial(self._tasks.pop(task), task.result() if error is None else None, error))

@@ -1,0 +1,96 @@
+"""An agent's complete API."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import TYPE_CHECKING
+
+from .._models import JSON, Lease
+from .locks import _AsyncLocks
+from .mail import _AsyncMail
+from .memory import AsyncMemory
+from .presence import _AsyncPresence
+from .replicas import _AsyncReplicas
+from .state import AsyncState
+from .tasks import _AsyncTasks
+from .votes import _AsyncVotes
+from .work import AsyncWork
+from .worker import _AsyncWorker, _StopEvent
+
+if TYPE_CHECKING:
+    from .swarm import AsyncSwarm
+
+
+class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVotes, _AsyncReplicas):
+    """An agent in a swarm. All its writes carry its name. Get it from `AsyncSwarm.join`.
+
+    `state` reads and writes the shared state, and `memory` reads and writes named values in namespaces.
+    """
+
+    def __init__(self, swarm: AsyncSwarm, agent: str) -> None:
+        super().__init__(swarm, agent)
+        self.state = AsyncState(swarm, agent)
+        self.memory = AsyncMemory(swarm, agent)
+
+    @contextlib.asynccontextmanager
+    async def working(self, lease: Lease | dict[str, JSON]) -> AsyncIterator[AsyncWork]:
+        """Renews a lease in the background, after each third of its length, and ends the task when the block ends.
+
+        It accepts a `Lease`, or the result of `add_task` with `lease_ms`.
+
+        The task is completed unless the block has ended it. An exception fails the task, and is raised again.
+        KeyboardInterrupt, SystemExit and cancellation release the task without using an attempt. So put a time limit
+        such as `asyncio.timeout` inside the block. Around the block, it would retry a slow task forever.
+
+        `lost` and `check` report a lost lease. At the latest, the end of the block raises `LeaseLost`. Hub downtime
+        does not count against the lease.
+        """
+        if isinstance(lease, dict):
+            if not lease.get("lease"):
+                raise ValueError(f"task {lease.get('id')} has no lease; claim it, or add it with lease_ms")
+            lease = Lease._from_json(lease)
+        runtime = self.swarm.hub._runtime
+        work = AsyncWork(self, lease)
+        # A process that is forked within the block also leaves the block, but must not end the task.
+        process = os.getpid()
+        async with runtime.repeating(f"moaiflow-{self.agent}-{lease.id}", work._renewal_delay(), work._keep_alive):
+            try:
+                yield work
+                if os.getpid() == process:
+                    await runtime.finish(work._complete_after_block)
+            except BaseException as error:
+                if os.getpid() == process:
+                    await runtime.finish(functools.partial(work._end_after, error))
+                raise
+
+    async def work(
+        self, handler: Callable[[Lease], Awaitable[JSON]], *, concurrency: int = 1, lease_ms: int = 60_000,
+        until_empty: bool = False, stop: _StopEvent | None = None, grace_ms: int = 30_000, handle_signals: bool = True,
+    ) -> None:
+        """Claims tasks and runs `handler(task)` for each, at most `concurrency` at a time, until it is stopped.
+
+        The handler's return value becomes the task's result, and an exception fails the attempt. The worker renews
+        leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
+        cancelled. A sync handler runs in a thread, and continues to its end.
+
+        SIGINT, SIGTERM, `stop`, `end_waits` and cancellation start a graceful shutdown. The worker stops claiming,
+        gives running handlers `grace_ms` to finish, and releases the remaining tasks without using an attempt. A second
+        signal or cancellation skips the grace period.
+
+        Args:
+            until_empty: Returns once no handler is running and no task is ready for this agent.
+            stop: A `threading.Event` or `asyncio.Event`, which is checked ten times per second.
+            handle_signals: Pass False to leave SIGINT and SIGTERM alone. The worker never replaces a handler that
+                your program has installed.
+
+        Raises:
+            Unreachable: The hub did not respond to the first claim.
+            HubError: The hub rejected a claim, for example because the token was revoked.
+        """
+        worker = _AsyncWorker(
+            self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,
+            grace_ms=grace_ms)
+        await worker.run(handle_signals=handle_signals)

@@ -1,0 +1,158 @@
+"""Sends a worker's renewals and task outcomes to the hub."""
+
+from __future__ import annotations
+
+import collections
+import functools
+import json
+from collections.abc import Callable, Coroutine
+from typing import TYPE_CHECKING, Any
+
+from .._encoding import _encode_json, _idempotency_key
+from .._errors import HubError, NotTheHub, Unreachable, _failure_reason, _log
+from .._models import JSON, Lease
+from .concurrency import _AsyncExecutor
+
+if TYPE_CHECKING:
+    from .member import AsyncMember
+
+# The hub's limit for the tasks in one claim or batch completion.
+_MAX_BATCH_TASKS = 1000
+# The hub accepts bodies of 4 MiB, but proxies commonly accept only 1 MiB.
+_MAX_BATCH_BYTES = 1_000_000
+# The most concurrent requests for single tasks in one queue.
+_MAX_PARALLEL_REQUESTS = 16
+# Seconds between a request whose retries ran out and the next try.
+_OUTAGE_DELAY = 1.0
+
+_Done = Callable[[Any, BaseException | None], None]
+
+
+def _is_outage(error: BaseException | None) -> bool:
+    """Whether the hub is down or overloaded, as opposed to rejecting one request."""
+    return isinstance(error, Unreachable) or (isinstance(error, HubError) and error.status in (408, 429, 503))
+
+
+class _AsyncRequestQueue:
+    """Starts requests in order, with a limit on how many are in flight."""
+
+    def __init__(self, executor: _AsyncExecutor) -> None:
+        self._executor = executor
+        self._queued: collections.deque[tuple[Callable[[], Coroutine[Any, Any, Any]], _Done]] = collections.deque()
+        self._in_flight = 0
+
+    def add(self, request: Callable[[], Coroutine[Any, Any, Any]], done: _Done) -> None:
+        self._queued.append((request, done))
+        self._start_next()
+
+    def _start_next(self) -> None:
+        if self._queued and self._in_flight < _MAX_PARALLEL_REQUESTS:
+            request, done = self._queued.popleft()
+            self._in_flight += 1
+            self._executor.start(request, functools.partial(self._finished, done))
+
+    def _finished(self, done: _Done, result: Any, error: BaseException | None) -> None:
+        self._in_flight -= 1
+        self._start_next()
+        done(result, error)
+
+
+class _AsyncReporter:
+    """Completes, fails and releases tasks. Calls `settled` with each lease once nothing more will be sent for it.
+
+    One batch of completions is in flight at a time. The next batch holds the results that accumulated meanwhile, so a
+    single result is sent without delay. During an outage, requests are repeated until the worker exits.
+    """
+
+    def __init__(self, member: AsyncMember, executor: _AsyncExecutor, settled: Callable[[Lease], None]) -> None:
+        self._member = member
+        self._executor = executor
+        self._settled = settled
+        self._singles = _AsyncRequestQueue(executor)
+        # Each lease with its encoded item for the batch request.
+        self._completions: collections.deque[tuple[Lease, bytes]] = collections.deque()
+        self._is_batch_in_flight = False
+        self._hub_has_batches = True
+
+    def complete(self, lease: Lease, item: bytes) -> None:
+        """Queues a completion for the next `flush`. `item` is the JSON object with its token and result."""
+        if self._hub_has_batches:
+            self._completions.append((lease, item))
+        else:
+            self._complete_alone(lease, item)
+
+    def fail(self, lease: Lease, error: BaseException) -> None:
+        _log.warning("task %s failed on attempt %d", lease.id, lease.attempt, exc_info=error)
+        self._end(lease, functools.partial(self._member.fail, lease.token, _failure_reason(error)))
+
+    def release(self, lease: Lease) -> None:
+        self._end(lease, functools.partial(self._member.release, lease.token))
+
+    def flush(self) -> None:
+        """Sends the queued completions, unless a batch is in flight."""
+        if self._is_batch_in_flight or not self._completions:
+            return
+        batch = [self._completions.popleft()]
+        size = len(batch[0][1])
+        while self._completions and len(batch) < _MAX_BATCH_TASKS:
+            size += len(self._completions[0][1]) + 1
+            if size > _MAX_BATCH_BYTES:
+                break
+            batch.append(self._completions.popleft())
+        items = b",".join([item for _, item in batch])
+        body = b'{"agent_id":%s,"completions":[%s]}' % (_encode_json(self._member.agent), items)
+        request = functools.partial(
+            self._member.swarm._call, "POST", "/tasks/complete", body, key=_idempotency_key(), has="results")
+        self._is_batch_in_flight = True
+        self._executor.start(functools.partial(self._persist, request), functools.partial(self._batch_sent, batch))
+
+    def _batch_sent(self, batch: list[tuple[Lease, bytes]], response: JSON, error: BaseException | None) -> None:
+        self._is_batch_in_flight = False
+        if error is None:
+            for (lease, item), outcome in zip(batch, response["results"], strict=True):
+                if "error" not in outcome:
+                    self._settled(lease)
+                elif _is_outage(rejection := HubError(outcome["error"]["status"], outcome["error"])):
+                    self._complete_alone(lease, item)
+                else:
+                    self._completion_sent(lease, None, rejection)
+            return
+        if isinstance(error, HubError) and not isinstance(error, NotTheHub) and error.status in (404, 405):
+            # Hubs before 0.3.0 do not have the route.
+            self._hub_has_batches = False
+            batch += self._completions
+            self._completions.clear()
+        # One invalid result rejects the whole batch. Sending each alone finds it.
+        for lease, item in batch:
+            self._complete_alone(lease, item)
+
+    def _complete_alone(self, lease: Lease, item: bytes) -> None:
+        async def request() -> dict[str, JSON]:
+            return await self._member.complete(**json.loads(item))
+
+        self._singles.add(functools.partial(self._persist, request), functools.partial(self._completion_sent, lease))
+
+    def _completion_sent(self, lease: Lease, _: object, error: BaseException | None) -> None:
+        if isinstance(error, HubError) and error.code in ("lease_lost", "wrong_state", "unknown_task"):
+            _log.warning("the result of task %s was discarded: %s", lease.id, error)
+        elif isinstance(error, Exception):
+            self.fail(lease, error)
+            return
+        self._settled(lease)
+
+    def _end(self, lease: Lease, command: Callable[..., Coroutine[Any, Any, dict[str, JSON]]]) -> None:
+        def done(_: object, error: BaseException | None) -> None:
+            if error is not None and not (isinstance(error, HubError) and error.code in ("lease_lost", "wrong_state")):
+                _log.warning("could not end task %s (%r); its lease will expire", lease.id, error)
+            self._settled(lease)
+
+        request = functools.partial(command, id=_idempotency_key())
+        self._singles.add(functools.partial(self._persist, request), done)
+
+    async def _persist(self, request: Callable[[], Coroutine[Any, Any, dict[str, JSON]]]) -> dict[str, JSON]:
+        while True:
+            try:
+                return await request()
+            except (HubError, Unreachable) as error:
+                if not _is_outage(error) or not await self._member.swarm.hub._runtime.sleep(_OUTAGE_DELAY):
+                    raise

@@ -1,0 +1,61 @@
+"""Proposals and votes."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Callable
+
+from .._encoding import _quote, _without_none, ballot
+from .._models import JSON
+from .agent import _AsyncAgent
+
+
+class _AsyncVotes(_AsyncAgent):
+    """A member's calls for proposals and votes."""
+
+    async def propose(
+        self, body: JSON, *, algorithm: str | None = None, f: int | None = None,
+        threshold: str | list[int] | None = None, participation: str | list[int] | None = None,
+        electorate: list[str] | None = None, timeout_ms: int | None = None, about: dict[str, JSON] | None = None,
+        on_approval: list[dict[str, JSON]] | None = None, fallback: str | None = None, id: str | None = None,
+        options: list[str] | None = None, late_voters: bool = False,
+    ) -> dict[str, JSON]:
+        """Opens a proposal and returns it. Agents vote on it by its `id`.
+
+        Args:
+            algorithm: quorum (the default), weighted, or byzantine, where votes are signed and `f` agents may lie.
+            threshold: simple (more than half of the votes for and against), supermajority, strong, unanimous, or a
+                ratio such as [3, 5].
+            participation: The share of the electorate that must vote for or against, written like `threshold`.
+            about: The key that the proposal is about, as {"state_key": …, "revision": …}.
+            on_approval: Writes as in `AsyncState.batch`. They are applied atomically with the approval, unless the key
+                in `about` has changed.
+            fallback: lww, vector or crdt. After a timeout, this strategy merges the values proposed for that key.
+            options: 2 to 16 named alternatives. The proposal is approved if one option alone reaches the threshold, and
+                `winner` then names it.
+            late_voters: Also lets agents vote that register after the proposal has opened.
+        """
+        fields = _without_none(
+            algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
+            timeout_ms=timeout_ms, about=about, on_approval=on_approval, fallback=fallback, options=options,
+            late_voters=late_voters or None)
+        return await self._post("/proposals", fields | {"body": body}, id, has="decision")
+
+    async def vote(
+        self, proposal: str, vote: str, *, sign: Callable[[bytes], bytes] | None = None, id: str | None = None,
+        option: str | None = None, reason: str | None = None,
+    ) -> dict[str, JSON]:
+        """Casts or changes a vote (for, against or abstain), and returns the updated proposal.
+
+        If votes are signed, `sign` must make an Ed25519 signature that matches the agent's registered public key. An
+        example is `Ed25519PrivateKey.sign` from the package cryptography.
+
+        A vote for a proposal with options must name one as `option`. `reason` is a text of at most 1,000 bytes that
+        others can read. A signed vote can have neither.
+        """
+        path = f"/proposals/{_quote(proposal)}"
+        fields = _without_none(vote=vote, option=option, reason=reason)
+        if sign is not None:
+            current = await self.swarm._call("GET", path, has="body")
+            fields["signature"] = base64.b64encode(sign(ballot(self.swarm.name, current, self.agent, vote))).decode()
+        return await self._post(f"{path}/votes", fields, id, has="decision")

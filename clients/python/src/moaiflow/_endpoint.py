@@ -1,0 +1,66 @@
+"""Validates the addresses of hubs and access tokens."""
+
+from __future__ import annotations
+
+import math
+import re
+import time
+import urllib.parse
+
+# Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
+# drop it after a few minutes without any notice.
+_MAX_IDLE = 60.0
+# With several hubs: the seconds of silence after which a hub is probed, and the seconds that it has to respond.
+_PROBE_AFTER = 1.5
+_PROBE_TIMEOUT = 2.0
+
+
+class _Endpoint:
+    """The address of one hub. A URL with parts that the client would ignore is rejected."""
+
+    def __init__(self, url: str) -> None:
+        url = url.strip()
+        # Error messages must not reveal a password or token.
+        redacted, has_user = re.subn(r"^(\w+://)?[^/]*@", r"\1…@", url)
+        redacted, has_query = re.subn(r"[?#].*", "?…", redacted, flags=re.DOTALL)
+        try:
+            parts = urllib.parse.urlsplit(url)
+            port = parts.port
+        except ValueError:
+            parts, port = urllib.parse.urlsplit(""), 0
+        if has_user:
+            raise ValueError(f"{redacted!r} cannot have a user or password; pass a token instead: Hub(url, token=…)")
+        if has_query:
+            raise ValueError(f"{redacted!r} cannot have a query or fragment; remove everything after the path")
+        if parts.scheme not in ("http", "https") or not parts.hostname or port == 0:
+            raise ValueError(f"{redacted!r} is not the URL of a hub; it must have the form http://127.0.0.1:8420")
+        self.url = url.rstrip("/")
+        self.scheme = parts.scheme
+        self.host = parts.hostname
+        self.port = port or (443 if parts.scheme == "https" else 80)
+        self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
+        self._ready_at = -math.inf
+
+    @property
+    def was_just_ready(self) -> bool:
+        """Whether the hub passed a probe so recently that another is not needed."""
+        return time.monotonic() - self._ready_at < _PROBE_AFTER / 3
+
+    def record_probe(self, status: int) -> bool:
+        """Returns whether a status from /readyz means ready. A proxy that does not forward the path counts as ready."""
+        if 502 <= status <= 504:
+            return False
+        self._ready_at = time.monotonic()
+        return True
+
+
+def _parse_endpoints(urls: str) -> list[_Endpoint]:
+    return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
+
+
+def _clean_token(token: str | None) -> str | None:
+    """Strips the line break and byte-order mark that a token has when it is read from a file."""
+    token = (token or "").strip("\ufeff \t\r\n")
+    if not (token.isascii() and token.isprintable()) or " " in token:
+        raise ValueError("the token contains invalid characters; use the output of 'moai-flow token create'")
+    return token or None

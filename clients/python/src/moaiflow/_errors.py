@@ -1,0 +1,67 @@
+"""The exceptions that the clients raise, and the logger for errors that they handle."""
+
+from __future__ import annotations
+
+import logging
+import traceback
+from typing import Any
+
+from ._models import JSON
+
+_log = logging.getLogger("moaiflow")
+
+# The hub's limit for the reason of a task's failure.
+_MAX_REASON_BYTES = 1024
+
+
+class HubError(Exception):
+    """The hub rejected a request. The attributes come from its problem details (RFC 9457)."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        self.status = status
+        # A stable error code for programs to check.
+        self.code: str = problem.get("code", "unknown")
+        self.detail: str = problem.get("detail", "")
+        # A JSON Pointer to the invalid field.
+        self.field: str | None = problem.get("field")
+        self.problem = problem
+        # The request's method and URL.
+        self.request = request
+        # Whether an earlier attempt of this request may have been applied.
+        self._was_retried = False
+        location = f"{self.field}: " if self.field and self.field not in self.detail else ""
+        super().__init__(f"{status} {self.code}: {location}{self.detail}" + (f" ({request})" if request else ""))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # By default, unpickling passes only the message to __init__. That fails, and breaks a process pool.
+        return type(self), (self.status, self.problem, self.request)
+
+
+class LeaseLost(HubError):
+    """The lease expired, its agent failed, or its task ended. The hub rejects all further requests with its token."""
+
+
+class NotTheHub(HubError):
+    """Something else responded at the hub's address, such as a redirect, a login page or another server.
+
+    If the request was a write, check whether it was applied. A hub behind that server may have received it.
+    """
+
+
+class Unreachable(Exception):
+    """The retries ran out. A write may or may not have been applied, and is safe to repeat with the same `id`."""
+
+
+class WaitEnded(BaseException):
+    """`end_waits` interrupted the call. This is not an `Exception`, so it also ends loops that ignore all errors."""
+
+
+def _is_transient(error: HubError | Unreachable) -> bool:
+    """Whether the same request may succeed later. Only the hub itself can reject a request for good."""
+    return isinstance(error, (NotTheHub, Unreachable)) or error.status in (408, 429) or error.status >= 500
+
+
+def _failure_reason(error: BaseException) -> str:
+    """Describes an exception within the hub's limit for the reason of a failure."""
+    reason = "".join(traceback.format_exception_only(error)).strip()
+    return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")

@@ -1,0 +1,145 @@
+"""The values that the clients return and accept."""
+
+from __future__ import annotations
+
+import math
+import time
+from dataclasses import dataclass, field
+from typing import Any
+
+JSON = Any
+# A task's id, its number, its name, or "PLAN/NAME".
+_TaskRef = str | int
+# The name, id and data of a server-sent event.
+_Event = tuple[str, str | None, dict[str, JSON]]
+
+
+def _clocks() -> tuple[float, float]:
+    """Both clocks, because the monotonic clock stops while the machine sleeps and the wall clock can be set."""
+    return time.monotonic(), time.time()
+
+
+@dataclass(frozen=True)
+class Reading:
+    """A key's value and metadata."""
+
+    key: str
+    value: JSON
+    type: str
+    strategy: str
+    version: int
+    revision: int
+    # The swarm's position at the time of the read. Pass it as `base` to a write.
+    cursor: str
+    timestamp: str
+    agent: str
+    siblings: JSON = None
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> Reading:
+        return Reading(
+            body["state_key"], body["value"], body["crdt_type"], body["strategy"], body["version"], body["revision"],
+            body["cursor"], body["timestamp"], body["agent_id"], body.get("siblings"))
+
+
+@dataclass(frozen=True)
+class Written:
+    """The result of a write: the key's new state, and the writes that it overwrote."""
+
+    key: str
+    revision: int
+    version: int
+    cursor: str
+    # None if the key is absent.
+    reading: Reading | None
+    overwrote: list[dict[str, JSON]]
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> Written:
+        reading = Reading._from_json(body) if body.get("crdt_type") else None
+        return Written(
+            body["state_key"], body["revision"], body["version"], body["cursor"], reading, body.get("overwrote", []))
+
+
+@dataclass(frozen=True)
+class Change:
+    """A change to one key. Apply `ops` to your copy if they are present, or else replace it with `value`."""
+
+    key: str
+    revision: int
+    agent: str
+    timestamp: str
+    type: str
+    deleted: bool = False
+    ops: list[dict[str, JSON]] | None = None
+    value: JSON = None
+
+    @staticmethod
+    def _from_json(change: dict[str, JSON]) -> Change:
+        delta = change.get("delta", {})
+        return Change(
+            change["state_key"], change["revision"], change["agent_id"], change["timestamp"], change["crdt_type"],
+            change.get("deleted", False), delta.get("ops"), change.get("value", delta.get("replace")))
+
+
+@dataclass(frozen=True)
+class Batch:
+    """The changes of one journal entry, or the changes that a reader missed."""
+
+    changes: list[Change]
+    # The reader's position after this batch. None on all pages of a catch-up except the last.
+    cursor: str | None
+    # Whether the batch is the complete state, which replaces the reader's copy.
+    snapshot: bool = False
+    # The entry's author. None for missed changes.
+    agent: str | None = None
+
+
+@dataclass(frozen=True)
+class Lease:
+    """A claimed task, which the agent holds until the lease ends."""
+
+    # The task's id.
+    id: str
+    # JSON fields are left out of the hash, because they can contain lists and objects.
+    payload: JSON = field(hash=False)
+    priority: str
+    # Starts at 1.
+    attempt: int
+    # Proves the lease. It is valid only for the agent that claimed the task.
+    token: str
+    # By the hub's clock.
+    expires_at: str
+    lease_ms: int
+    title: str | None = None
+    # The files that are reserved with the lease.
+    files: tuple[str, ...] = ()
+    # The agent, reason and time of the previous attempt's failure.
+    last_failure: dict[str, JSON] | None = field(default=None, hash=False)
+    # The local clocks when the claim was sent. The lease lasts at least `lease_ms` from then.
+    _requested_at: tuple[float, float] = field(default=(-math.inf, -math.inf), repr=False, compare=False)
+    # The short id that people see. None for a task of an earlier release, until the next task is added.
+    number: int | None = None
+    # Notes from earlier holders and from people, oldest first: `agent_id`, `text` and `time`.
+    notes: tuple[dict[str, JSON], ...] = field(default=(), hash=False)
+    # The tasks that it depends on: `id`, `number`, `title`, and `result` or, above 2,000 bytes, `result_preview`.
+    # Only claims fill it in.
+    dependencies: tuple[dict[str, JSON], ...] = field(default=(), hash=False)
+
+    @staticmethod
+    def _from_json(task: dict[str, JSON], requested_at: tuple[float, float] = (-math.inf, -math.inf)) -> Lease:
+        lease = task["lease"]
+        return Lease(
+            task["id"], task["payload"], task["priority"], task["attempt"], lease["token"], lease["expires_at"],
+            lease["lease_ms"], task.get("title"), tuple(task.get("files", ())), task.get("last_failure"), requested_at,
+            task.get("number"), tuple(task.get("notes", ())), tuple(task.get("dependencies", ())))
+
+
+@dataclass(frozen=True)
+class Answer:
+    """An agent's copy of a key, for a full sync: its operations since `base`, its value, or nothing new."""
+
+    base: str | int | None = None
+    ops: list[dict[str, JSON]] | None = None
+    value: JSON = field(default=None)
+    has_value: bool = False

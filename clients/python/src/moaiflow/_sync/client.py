@@ -1,0 +1,192 @@
+# Generated from _async/client.py by Tools/generate-python. Do not edit.
+"""Sends requests with retries and failover."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+from collections.abc import Generator
+from typing import TYPE_CHECKING, Any
+
+from .._consistency import _Consistency
+from .._encoding import _encode_json, _query_string
+from .._endpoint import _PROBE_TIMEOUT, _clean_token, _Endpoint, _parse_endpoints
+from .._errors import HubError
+from .._models import JSON
+from .._responses import _Head, _Response
+from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
+from .._waits import _LongPoll, _Waits
+from .concurrency import _Runtime
+
+if TYPE_CHECKING:
+    from .transport import _Download
+
+_PAGE_SIZE = 1000
+# The most bytes that are read of a response that was expected to be a stream, but is not.
+_MAX_ERROR_BYTES = 1 << 20
+
+
+class _Client:
+    """The configuration of a client, and the request methods on which its API is built."""
+
+    def __init__(
+        self, url: str = "http://127.0.0.1:8420", *, token: str | None = None, timeout: float = 30.0,
+        patience: float = 30.0, consistency: str = "session",
+    ) -> None:
+        self._consistency = _Consistency(consistency)
+        self._endpoints = _parse_endpoints(url)
+        # The hub that gets the next request.
+        self._endpoint = self._endpoints[0]
+        self._token = _clean_token(token)
+        # Seconds that a hub may be silent, in addition to a request's `wait_ms`.
+        self.timeout = timeout
+        # Seconds for which a request is retried, counted from its first failure.
+        self.patience = patience
+        self._runtime = _Runtime(can_fail_over=len(self._endpoints) > 1)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {name: value for name, value in vars(self).items() if name != "_runtime"}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        self._runtime = _Runtime(can_fail_over=len(self._endpoints) > 1)
+
+    def _call(
+        self, method: str, path: str, body: JSON = None, *, query: dict[str, Any] | None = None,
+        key: str | None = None, timeout: float | None = None, patience: float | None = None, wait_ms: int = 0,
+        waits: _Waits | None = None, is_read_only: bool = False, has: str | None = None,
+    ) -> dict[str, JSON]:
+        """Sends a request, and retries it until the hub responds.
+
+        `body` is a value, or bytes that are already encoded. `has` names a field that a hub's response contains.
+        `wait_ms` is the time that the request asks the hub to wait, and `waits` is the group that can interrupt it.
+
+        A POST is retried if it has an idempotency `key` or is read-only. Any other POST is retried only if it certainly
+        had no effect, so it uses a new connection instead of an idle one that the hub may be about to close.
+        """
+        path += _query_string(query)
+        headers = {}
+        data = None
+        if body is not None:
+            data = body if isinstance(body, bytes) else _encode_json(body)
+            headers["Content-Type"] = "application/json"
+        if key is not None:
+            headers["Idempotency-Key"] = key
+        is_idempotent = is_read_only or key is not None or method != "POST"
+        is_write = method != "GET" and not is_read_only
+        waits = (waits or self._runtime.waits) if wait_ms else None
+        timeout = (timeout or self.timeout) + wait_ms / 1000
+        patience = self.patience if patience is None else patience
+        backoff = _Backoff(patience)
+        was_retried = is_ambiguous = False
+        while True:
+            endpoint = self._endpoint
+            try:
+                return self._attempt(
+                    endpoint, method, path, data, headers, timeout=timeout, waits=waits, reuse=is_idempotent, has=has)
+            except _AttemptFailed as failure:
+                if waits:
+                    waits.check()
+                is_ambiguous = is_ambiguous or (is_write and failure.is_ambiguous)
+                is_final = failure.is_permanent or not (is_idempotent or failure.had_no_effect)
+                if is_final or not self._fail_over(endpoint, failure, backoff, waits):
+                    raise failure.final_error(
+                        method, endpoint, path, patience=0.0 if is_final else patience, timeout=self.timeout,
+                        is_ambiguous=is_ambiguous) from failure.error
+                was_retried = was_retried or not failure.had_no_effect
+            except HubError as error:
+                error._was_retried = was_retried
+                raise
+
+    def _pages(
+        self, path: str, name: str, query: dict[str, Any] | None = None, limit: int | None = None
+    ) -> Generator[dict[str, JSON], None, None]:
+        """Yields the items of a paginated list, which each page has in its field `name`."""
+        query = dict(query or {})
+        remaining = math.inf if limit is None else limit
+        while remaining > 0:
+            page = self._call("GET", path, query=query | {"limit": int(min(remaining, _PAGE_SIZE))}, has=name)
+            for item in page[name]:
+                yield item
+            remaining -= len(page[name])
+            query["after"] = page["next"]
+            if page["next"] is None:
+                return
+
+    def _long_poll(self, wait_ms: float) -> _LongPoll:
+        return _LongPoll(wait_ms, self._runtime.waits)
+
+    def _fail_over(
+        self, failed: _Endpoint, failure: _AttemptFailed, backoff: _Backoff, waits: _Waits | None, *,
+        is_endless: bool = False,
+    ) -> bool:
+        """Sleeps after a failed attempt and switches to the next hub. Returns False if there is no time left."""
+        attempt = backoff.next_attempt(self._endpoints, failed, failure.retry_after, is_endless=is_endless)
+        if attempt is None or not self._runtime.sleep(attempt[1], waits):
+            return False
+        # A concurrent call may have switched already.
+        if self._endpoint is failed:
+            self._endpoint = attempt[0]
+        return True
+
+    def _final_error(self, method: str, endpoint: _Endpoint, path: str, failure: _AttemptFailed) -> Exception:
+        return failure.final_error(
+            method, endpoint, path, patience=self.patience, timeout=self.timeout, is_ambiguous=False)
+
+    def _attempt(
+        self, endpoint: _Endpoint, method: str, path: str, data: bytes | None, headers: dict[str, str], *,
+        timeout: float, has: str | None, waits: _Waits | None = None, reuse: bool = True,
+    ) -> dict[str, JSON]:
+        """Sends a request once. Raises HubError if the hub rejects it, and _AttemptFailed for any other failure."""
+        try:
+            response = self._exchange(method, path, data, headers, endpoint, timeout, waits, reuse)
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+        return response.result(method, endpoint.url, path, has)
+
+    def _exchange(
+        self, method: str, path: str, data: bytes | None, headers: dict[str, str], endpoint: _Endpoint, timeout: float,
+        waits: _Waits | None, reuse: bool,
+    ) -> _Response:
+        head, body = self._runtime.transport.request(
+            endpoint, method, path, data, headers | self._common_headers(method, path), timeout=timeout,
+            connect_timeout=self._connect_timeout(timeout), waits=waits, reuse=reuse)
+        response = _Response.decode(head, body)
+        self._record(path, head)
+        return response
+
+    def _download(
+        self, endpoint: _Endpoint, method: str, path: str, content_type: str, headers: dict[str, str], timeout: float
+    ) -> _Download:
+        """Sends a request once, and returns a response of `content_type` that the caller must read and close."""
+        try:
+            download = self._runtime.transport.open(
+                endpoint, method, path, headers | self._common_headers(method, path), timeout=timeout,
+                connect_timeout=self._connect_timeout(timeout), waits=self._runtime.waits)
+            head = download.head
+            self._record(path, head)
+            if head.status == 200 and head.content_type == content_type and head.is_decodable:
+                return download
+            body = b""
+            with contextlib.closing(download):
+                while len(body) < _MAX_ERROR_BYTES and (chunk := download.read(timeout)):
+                    body += chunk
+            # Only the expected content type counts as success, so JSON is accepted only as an error.
+            response = _Response.decode(head, body, expects_json=head.status >= 300)
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+        raise response.error(method, endpoint.url, path)
+
+    def _connect_timeout(self, timeout: float) -> float:
+        return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
+
+    def _common_headers(self, method: str, path: str) -> dict[str, str]:
+        headers = self._consistency.headers(method, path)
+        if self._token:
+            headers["Authorization"] = f"Bearer {self._token}"
+        return headers
+
+    def _record(self, path: str, head: _Head) -> None:
+        stale_ms = head.header("Moai-Stale") or ""
+        self._runtime.transport.staleness = int(stale_ms) / 1000 if stale_ms.isdecimal() else None
+        self._consistency.record(path, head.header("Moai-Cursor"))

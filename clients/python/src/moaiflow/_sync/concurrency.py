@@ -1,0 +1,176 @@
+"""The thread versions of the primitives in which the clients differ. `_async/concurrency.py` has the same interface."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import inspect
+import os
+import queue
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import Any, TypeVar
+
+from .._errors import _log
+from .._undelivered import _Undelivered
+from .._waits import _EXIT_TIMEOUT, _Waits
+from .transport import _Transport
+
+_T = TypeVar("_T")
+
+
+class _Runtime:
+    """A client's state that belongs to one process: its connections, waits and background threads."""
+
+    def __init__(self, *, can_fail_over: bool) -> None:
+        self.transport = _Transport(can_fail_over=can_fail_over)
+        self.waits = _Waits()
+        self.undelivered = _Undelivered()
+        # In a background thread, `stopped` is the event that ends its retries.
+        self._local = threading.local()
+
+    def close(self) -> None:
+        self.transport.close()
+
+    def sleep(self, seconds: float, waits: _Waits | None = None) -> bool:
+        """Sleeps between attempts, and returns whether to continue. Raises WaitEnded as soon as `waits` ends."""
+        if waits is not None:
+            inbox = _Inbox()
+            with waits.on_end(inbox.wake):
+                inbox.wait(seconds)
+            waits.check()
+        elif stopped := getattr(self._local, "stopped", None):
+            return not stopped.wait(seconds)
+        else:
+            time.sleep(seconds)
+        return True
+
+    def run_blocking(self, function: Callable[[], _T]) -> _T:
+        return function()
+
+    @staticmethod
+    def call_if_sync(function: Callable[[], object]) -> None:
+        function()
+
+    def acquire(self, attempt: Callable[[_Waits], _T], undo: Callable[[_T], object]) -> _T:
+        """Runs a call that takes something from the hub. A thread cannot be cancelled, so `undo` is not needed."""
+        return attempt(self.waits)
+
+    def finish(self, cleanup: Callable[[], _T]) -> _T:
+        return cleanup()
+
+    @contextlib.contextmanager
+    def repeating(self, name: str, delay: float, step: Callable[[], float | None]) -> Iterator[None]:
+        """Calls `step` in the background during the block. It returns the seconds until its next call, or None.
+
+        The end of the block interrupts the thread's sleeps and retries, and waits only briefly for a request in flight.
+        A process that is forked within the block has no such thread.
+        """
+        stopped = threading.Event()
+        process = os.getpid()
+
+        def run() -> None:
+            next_delay: float | None = delay
+            while next_delay is not None and not stopped.wait(next_delay):
+                try:
+                    next_delay = step()
+                except Exception as error:  # noqa: BLE001, because a lease or an agent depends on this loop
+                    _log.warning("%s continues after %r", name, error)
+                    next_delay = 1.0
+
+        thread = self.start_thread(name, run, stopped)
+        try:
+            yield
+        finally:
+            # The thread may have held the event's lock at the time of a fork.
+            if os.getpid() == process:
+                stopped.set()
+                thread.join(_EXIT_TIMEOUT)
+
+    def start_thread(self, name: str, function: Callable[[], None], stopped: threading.Event) -> threading.Thread:
+        """Starts a daemon thread, whose requests are no longer retried once `stopped` is set."""
+        def run() -> None:
+            self._local.stopped = stopped
+            with contextlib.closing(self.transport):
+                function()
+
+        thread = threading.Thread(target=run, name=name, daemon=True)
+        thread.start()
+        return thread
+
+
+class _Inbox:
+    """Passes callbacks to the one thread that owns some state, so that it needs no locks."""
+
+    def __init__(self) -> None:
+        self._callbacks: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
+
+    def put(self, callback: Callable[[], None]) -> None:
+        self._callbacks.put(callback)
+
+    def wake(self) -> None:
+        """Ends the current or next wait. Other threads and signal handlers may call this."""
+        self.put(lambda: None)
+
+    def wait(self, timeout: float) -> None:
+        """Waits for at least one callback or the timeout, then runs all callbacks that have arrived."""
+        with contextlib.suppress(queue.Empty):
+            self._callbacks.get(timeout=timeout)()
+            while True:
+                self._callbacks.get_nowait()()
+
+
+class _Executor:
+    """Runs functions concurrently in reused threads, and reports their outcomes to an inbox.
+
+    Unlike those of ThreadPoolExecutor, the threads do not keep the program from exiting while a function is stuck.
+    """
+
+    def __init__(self, runtime: _Runtime, inbox: _Inbox) -> None:
+        self._runtime = runtime
+        self._inbox = inbox
+        # None tells a thread to exit.
+        self._jobs: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
+        self._closed = threading.Event()
+        self._threads = self._busy = 0
+
+    @staticmethod
+    def adapt(handler: Callable[[_T], Any]) -> Callable[[_T], Any]:
+        """Prepares a user's handler for this client."""
+        if inspect.iscoroutinefunction(handler):
+            raise TypeError("the handler is an async function; use AsyncHub to run it")
+        return handler
+
+    def start(
+        self, function: Callable[[], Any], done: Callable[[Any, BaseException | None], None]
+    ) -> Callable[[], bool]:
+        """Starts `function`. The inbox later calls `done` with its result and its error.
+
+        Returns a function that tries to cancel it, and returns whether that is possible.
+        """
+        def report(result: Any, error: BaseException | None) -> None:
+            self._busy -= 1
+            done(result, error)
+
+        def run() -> None:
+            try:
+                self._inbox.put(functools.partial(report, function(), None))
+            except BaseException as error:  # noqa: BLE001, because `done` handles it
+                self._inbox.put(functools.partial(report, None, error))
+
+        self._busy += 1
+        if self._busy > self._threads:
+            self._threads += 1
+            self._runtime.start_thread(f"moaiflow-worker-{self._threads}", self._serve, self._closed)
+        self._jobs.put(run)
+        return lambda: False
+
+    def close(self) -> None:
+        self._closed.set()
+        for _ in range(self._threads):
+            self._jobs.put(None)
+
+    def _serve(self) -> None:
+        while job := self._jobs.get():
+            job()

@@ -1,0 +1,143 @@
+# Generated from _async/hub.py by Tools/generate-python. Do not edit.
+"""The entry point of the client, and the calls that do not belong to one swarm."""
+
+from __future__ import annotations
+
+import os
+from typing import IO
+
+from .._encoding import _idempotency_key, _quote, _without_none
+from .._errors import HubError
+from .._models import JSON
+from .streams import _StreamingClient
+from .swarm import Swarm
+
+
+class Hub(_StreamingClient):
+    """A client for the hub at a URL, which may have a path: `https://example.org/moai`.
+
+    For a cluster, separate the URLs with commas. If one hub does not respond, the client fails over to the next.
+
+    `timeout` is the number of seconds that a hub may be silent, in addition to a call's `wait_ms`. `patience` is the
+    number of seconds for which a failed request is retried.
+
+    `consistency` says what a read from a cluster reflects. With "session", that is everything that this client has
+    written or read, and all writes more than about 3 s old. With "linearizable", it is every acknowledged write, at the
+    cost of a write. With "stale", a hub responds even while it is cut off, and `staleness` says so.
+    """
+
+    def __enter__(self) -> Hub:  # noqa: PYI034, because Python 3.10 has no Self
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @property
+    def staleness(self) -> float | None:
+        """The maximum age in seconds of the latest response in this thread or task, if the hub marked it as stale."""
+        return self._runtime.transport.staleness
+
+    def swarm(self, name: str = "default") -> Swarm:
+        """Returns a handle for a swarm, without sending a request."""
+        return Swarm(self, name)
+
+    def swarms(self) -> list[str]:
+        """Returns the names of all swarms."""
+        return [swarm["swarm"] for swarm in self._pages("/v1/swarms", "swarms")]
+
+    def create_swarm(self, name: str, settings: dict[str, JSON] | None = None) -> dict[str, JSON]:
+        """Creates a swarm. If it exists and you pass `settings`, they replace its settings."""
+        return self._call("PUT", f"/v1/swarms/{_quote(name)}", settings, key=_idempotency_key(), has="epoch")
+
+    def delete_swarm(self, name: str) -> None:
+        """Deletes a swarm with all its history."""
+        try:
+            self._call("DELETE", f"/v1/swarms/{_quote(name)}", key=_idempotency_key(), has="deleted")
+        except HubError as error:
+            # After a restart, the hub does not remember that an earlier attempt deleted the swarm.
+            if not (error._was_retried and error.code == "unknown_swarm"):
+                raise
+
+    def tokens(self) -> list[dict[str, JSON]]:
+        """Returns the tokens that the caller may revoke, without their secrets. Needs the admin role."""
+        return [token for token in self._pages("/v1/tokens", "tokens")]
+
+    def create_token(
+        self, role: str, *, swarm: str | None = None, agent: str | None = None, covers: str | None = None,
+        note: str | None = None, expires_in_ms: int | None = None, requests_per_s: int | None = None,
+    ) -> dict[str, JSON]:
+        """Creates a token. `token` in the result is its secret, which is shown only once. Needs the admin role.
+
+        The request is not retried if its response is lost. In that case, find the token with `tokens` and revoke it.
+        """
+        body = _without_none(
+            role=role, swarm=swarm, agent=agent, covers=covers, note=note, expires_in_ms=expires_in_ms,
+            requests_per_s=requests_per_s)
+        return self._call("POST", "/v1/tokens", body, has="token")
+
+    def revoke_token(self, id: str) -> bool:
+        """Revokes a token and closes its streams. Returns False if there is no such token. Needs the admin role."""
+        try:
+            self._call("DELETE", "/v1/tokens", query={"id": id}, has="revoked")
+        except HubError as error:
+            if error.code == "unknown_token":
+                return error._was_retried
+            raise
+        return True
+
+    def backup(self, path: str | os.PathLike[str]) -> int:
+        """Saves all swarms to a new file, and returns its size in bytes. Needs the admin role.
+
+        If `path` is a folder or ends in a slash, the file is `swarms.sqlite` in it, and a hub can serve that folder.
+        An incomplete file is removed. Each attempt may take 10 minutes, however short `timeout` is.
+        """
+        path = _backup_path(os.fspath(path))
+        with _create_file(path) as file:
+            try:
+                return self._download_backup(file)
+            except BaseException:
+                file.close()
+                os.unlink(path)
+                raise
+
+    def resolve(self, strategy: str, versions: list[dict[str, JSON]], key: str | None = None) -> dict[str, JSON]:
+        """Merges versions of one key, without a swarm. `key` defaults to the first key that a version names."""
+        if key is None:
+            key = next((version["state_key"] for version in versions if "state_key" in version), None)
+        body = _without_none(strategy=strategy, versions=versions, state_key=key)
+        return self._call("POST", "/v1/resolve", body, is_read_only=True, has="value")
+
+    def conflicts(self, versions: list[dict[str, JSON]], strategy: str | None = None) -> list[str]:
+        """Returns the keys whose versions conflict."""
+        body = _without_none(versions=versions, strategy=strategy)
+        response = self._call("POST", "/v1/detect", body, is_read_only=True, has="conflicts")
+        return list(response["conflicts"])
+
+    def close(self) -> None:
+        """Closes the client's connections.
+
+        The sync client closes the calling thread's connection, and reconnects for the next request. The async client
+        ends all waits, lets cancelled calls release what they acquired, and cannot be used afterwards.
+        """
+        self._runtime.close()
+
+    def end_waits(self) -> None:
+        """Interrupts all waiting calls in this process, so that the program can exit. A signal handler may call this.
+
+        Current and future streams, backups and calls with `wait_ms` raise `WaitEnded`, and workers shut down. A call
+        that has just acquired something returns it. Calls that do not wait still work, so you can complete or release
+        tasks. A call that is connecting may continue to do so for `timeout`. To wait again, create another client.
+        """
+        self._runtime.waits.end()
+
+
+def _backup_path(path: str) -> str:
+    if path.endswith("/") or os.path.isdir(path):
+        os.makedirs(path, exist_ok=True)
+        return os.path.join(path, "swarms.sqlite")
+    return path
+
+
+def _create_file(path: str) -> IO[bytes]:
+    """Opens a new file, without a thread, so that a cancelled call cannot leave it behind."""
+    return open(path, "x+b")

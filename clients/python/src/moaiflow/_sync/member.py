@@ -1,0 +1,97 @@
+# Generated from _async/member.py by Tools/generate-python. Do not edit.
+"""An agent's complete API."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+from collections.abc import Iterator, Callable
+from typing import TYPE_CHECKING
+
+from .._models import JSON, Lease
+from .locks import _Locks
+from .mail import _Mail
+from .memory import Memory
+from .presence import _Presence
+from .replicas import _Replicas
+from .state import State
+from .tasks import _Tasks
+from .votes import _Votes
+from .work import Work
+from .worker import _Worker, _StopEvent
+
+if TYPE_CHECKING:
+    from .swarm import Swarm
+
+
+class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
+    """An agent in a swarm. All its writes carry its name. Get it from `Swarm.join`.
+
+    `state` reads and writes the shared state, and `memory` reads and writes named values in namespaces.
+    """
+
+    def __init__(self, swarm: Swarm, agent: str) -> None:
+        super().__init__(swarm, agent)
+        self.state = State(swarm, agent)
+        self.memory = Memory(swarm, agent)
+
+    @contextlib.contextmanager
+    def working(self, lease: Lease | dict[str, JSON]) -> Iterator[Work]:
+        """Renews a lease in the background, after each third of its length, and ends the task when the block ends.
+
+        It accepts a `Lease`, or the result of `add_task` with `lease_ms`.
+
+        The task is completed unless the block has ended it. An exception fails the task, and is raised again.
+        KeyboardInterrupt, SystemExit and cancellation release the task without using an attempt. So put a time limit
+        such as `asyncio.timeout` inside the block. Around the block, it would retry a slow task forever.
+
+        `lost` and `check` report a lost lease. At the latest, the end of the block raises `LeaseLost`. Hub downtime
+        does not count against the lease.
+        """
+        if isinstance(lease, dict):
+            if not lease.get("lease"):
+                raise ValueError(f"task {lease.get('id')} has no lease; claim it, or add it with lease_ms")
+            lease = Lease._from_json(lease)
+        runtime = self.swarm.hub._runtime
+        work = Work(self, lease)
+        # A process that is forked within the block also leaves the block, but must not end the task.
+        process = os.getpid()
+        with runtime.repeating(f"moaiflow-{self.agent}-{lease.id}", work._renewal_delay(), work._keep_alive):
+            try:
+                yield work
+                if os.getpid() == process:
+                    runtime.finish(work._complete_after_block)
+            except BaseException as error:
+                if os.getpid() == process:
+                    runtime.finish(functools.partial(work._end_after, error))
+                raise
+
+    def work(
+        self, handler: Callable[[Lease], JSON], *, concurrency: int = 1, lease_ms: int = 60_000,
+        until_empty: bool = False, stop: _StopEvent | None = None, grace_ms: int = 30_000, handle_signals: bool = True,
+    ) -> None:
+        """Claims tasks and runs `handler(task)` for each, at most `concurrency` at a time, until it is stopped.
+
+        The handler's return value becomes the task's result, and an exception fails the attempt. The worker renews
+        leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
+        cancelled. A sync handler runs in a thread, and continues to its end.
+
+        SIGINT, SIGTERM, `stop`, `end_waits` and cancellation start a graceful shutdown. The worker stops claiming,
+        gives running handlers `grace_ms` to finish, and releases the remaining tasks without using an attempt. A second
+        signal or cancellation skips the grace period.
+
+        Args:
+            until_empty: Returns once no handler is running and no task is ready for this agent.
+            stop: A `threading.Event` or `asyncio.Event`, which is checked ten times per second.
+            handle_signals: Pass False to leave SIGINT and SIGTERM alone. The worker never replaces a handler that
+                your program has installed.
+
+        Raises:
+            Unreachable: The hub did not respond to the first claim.
+            HubError: The hub rejected a claim, for example because the token was revoked.
+        """
+        worker = _Worker(
+            self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,
+            grace_ms=grace_ms)
+        worker.run(handle_signals=handle_signals)

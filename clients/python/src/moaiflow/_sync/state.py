@@ -1,0 +1,231 @@
+# Generated from _async/state.py by Tools/generate-python. Do not edit.
+"""Reads and writes the shared state."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Generator
+from typing import TYPE_CHECKING
+
+from .._encoding import _idempotency_key, _quote, _without_none
+from .._errors import HubError
+from .._models import JSON, Batch, Change, Reading, Written
+from .client import _PAGE_SIZE
+
+if TYPE_CHECKING:
+    from .swarm import Swarm
+
+
+class StateReader:
+    """Reads the shared state. Get it from `Swarm.state`."""
+
+    def __init__(self, swarm: Swarm) -> None:
+        self._swarm = swarm
+
+    def read(
+        self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None
+    ) -> Reading | None:
+        """Returns a key's value and metadata, now or `at` a revision. Returns None if the key is absent.
+
+        With `at_least`, it first waits up to `wait_ms` for the swarm to reach that revision.
+        """
+        poll = self._swarm.hub._long_poll(wait_ms or 0)
+        while True:
+            wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
+            query = {"at": at, "at_least": at_least, "wait_ms": wait}
+            try:
+                return Reading._from_json(self._swarm._call(
+                    "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
+            except HubError as error:
+                if error.code == "unknown_key":
+                    return None
+                if error.code != "not_reached" or poll.is_over:
+                    raise
+
+    def value(self, key: str, default: JSON = None) -> JSON:
+        """Returns a key's value, or `default` if the key is absent."""
+        reading = self.read(key)
+        return default if reading is None else reading.value
+
+    def keys(self, prefix: str = "") -> Generator[str, None, None]:
+        """Yields the keys that start with `prefix`, in byte order."""
+        for item in self._swarm._pages("/state", "keys", {"prefix": prefix}):
+            yield item["state_key"]
+
+    def items(self, prefix: str = "") -> Generator[tuple[str, JSON], None, None]:
+        """Yields the keys that start with `prefix` with their values, in byte order."""
+        for item in self._swarm._pages("/state", "keys", {"prefix": prefix, "include": "value"}):
+            yield item["state_key"], item["value"]
+
+    def changes(self, since: str | int | None = None, prefix: str = "", *, whole: bool = False) -> Batch:
+        """Returns each key that changed since a cursor once, in the order of its last change.
+
+        With `whole`, the changes have values instead of operations.
+        """
+        changes: dict[str, Change] = {}
+        snapshot_start: int | None = None
+        while True:
+            query = {"since": since, "prefix": prefix, "limit": _PAGE_SIZE, "as": "value" if whole else None}
+            page = self._swarm._call("GET", "/changes", query=query, has="changes")
+            # If history is pruned between two pages, the hub starts a new snapshot.
+            start = page.get("began", 0) if page["snapshot"] else None
+            if start != snapshot_start:
+                changes, snapshot_start = {}, start
+            for change in map(Change._from_json, page["changes"]):
+                # A key that changes between two pages appears again, as a whole value or as deleted.
+                changes.pop(change.key, None)
+                changes[change.key] = change
+            if not page["more"]:
+                return Batch(list(changes.values()), page["cursor"], page["snapshot"])
+            since = page["next"]
+
+    def follow(self, since: str | int | None = None, prefix: str = "") -> Generator[Batch, None, None]:
+        """Yields the changes since a cursor, then each new change. Ends when the swarm is deleted."""
+        if since == "head":
+            # Resolve the position now, so that a reconnect before the first event misses nothing.
+            status = self._swarm.status()
+            since = status["cursor"]
+        snapshot: dict[str, Change] = {}
+        snapshot_start: int | None = None
+        events = self._swarm.hub._events(
+            f"{self._swarm._path}/changes", {"since": since, "prefix": prefix}, resumes=True)
+        with contextlib.closing(events):
+            for name, _, data in events:
+                if name not in ("change", "snapshot"):
+                    continue
+                changes = [Change._from_json(change) for change in data["changes"]]
+                if name == "snapshot":
+                    # Hold a snapshot back until it is complete. If history is pruned, the hub starts a new one.
+                    if data.get("began") != snapshot_start:
+                        snapshot, snapshot_start = {}, data.get("began")
+                    snapshot |= {change.key: change for change in changes}
+                    if data.get("cursor") is None:
+                        continue
+                    changes, snapshot = list(snapshot.values()), {}
+                yield Batch(changes, data.get("cursor"), name == "snapshot", data.get("agent_id"))
+
+    def history(self, key: str, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+        """Returns a page of a key's changes with their authors, newest first."""
+        query = {"limit": limit, "before": before}
+        return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+
+    def explain(self, key: str) -> dict[str, JSON]:
+        """Returns the writes that make up a key's current value."""
+        return self._swarm._call("GET", f"/state/{_quote(key)}/explain", has="parts")
+
+    def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> dict[str, JSON]:
+        """Asks every agent with an open session for its copy of a key, and merges the answers."""
+        body = _without_none(timeout_ms=timeout_ms, quorum=quorum)
+        return self._swarm._call(
+            "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
+            timeout=self._swarm.hub.timeout + timeout_ms / 1000)
+
+
+class State(StateReader):
+    """Reads and writes the shared state as an agent. Get it from `Member.state`.
+
+    A write that you repeat with the same `id` is applied once. If you pass a task's token as `lease`, the write is
+    applied only while you hold the task, and otherwise raises `LeaseLost`.
+    """
+
+    def __init__(self, swarm: Swarm, agent: str) -> None:
+        super().__init__(swarm)
+        self.agent = agent
+
+    def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
+        """Adds to a counter."""
+        return self.perform(key, [{"op": "increment", "by": by}], lease=lease, id=id)
+
+    def add(self, key: str, element: JSON, *, lease: str | None = None, id: str | None = None) -> Written:
+        """Adds an element to a set."""
+        return self.perform(key, [{"op": "add", "element": element}], lease=lease, id=id)
+
+    def remove(
+        self, key: str, element: JSON, *, base: str | int | None = None, lease: str | None = None, id: str | None = None
+    ) -> Written:
+        """Removes an element from a set."""
+        return self.perform(key, [{"op": "remove", "element": element}], base=base, lease=lease, id=id)
+
+    def put(
+        self, key: str, name: str, value: JSON, *, base: str | int | None = None, lease: str | None = None,
+        id: str | None = None,
+    ) -> Written:
+        """Sets one field of a map."""
+        return self.perform(key, [{"op": "put", "field": name, "value": value}], base=base, lease=lease, id=id)
+
+    def remove_field(
+        self, key: str, name: str, *, base: str | int | None = None, lease: str | None = None, id: str | None = None
+    ) -> Written:
+        """Removes one field of a map."""
+        return self.perform(key, [{"op": "remove_field", "field": name}], base=base, lease=lease, id=id)
+
+    def perform(
+        self, key: str, ops: list[dict[str, JSON]], *, base: str | int | None = None,
+        if_revision: str | int | None = None, lease: str | None = None, id: str | None = None,
+    ) -> Written:
+        """Applies several operations to one key atomically. `if_revision` works as in `set`."""
+        body = _without_none(agent_id=self.agent, ops=ops, base=base, if_revision=if_revision, lease=lease)
+        return Written._from_json(self._swarm._call(
+            "POST", f"/state/{_quote(key)}/ops", body, key=_idempotency_key(id), has="overwrote"))
+
+    def set(
+        self, key: str, value: JSON, *, type: str | None = None, strategy: str | None = None,
+        base: str | int | None = None, if_revision: str | int | None = None, replace: bool = False,
+        lease: str | None = None, id: str | None = None,
+    ) -> Written:
+        """Writes a whole value.
+
+        For a set or map, this adds the value's elements or fields. With `base`, it also removes those that the key had
+        at that cursor and that the value lacks.
+
+        With `if_revision`, the write succeeds only if the key is still at that `Reading.revision`. Use 0 for an absent
+        key. Do not pass a `cursor`, which counts the writes to all keys.
+        """
+        body = _without_none(
+            agent_id=self.agent, crdt_type=type, strategy=strategy, base=base, if_revision=if_revision, lease=lease)
+        body["value"] = value
+        if replace:
+            body["replace"] = True
+        return Written._from_json(self._swarm._call(
+            "PUT", f"/state/{_quote(key)}", body, key=_idempotency_key(id), has="overwrote"))
+
+    def delete(
+        self, key: str, *, base: str | int | None = None, if_revision: str | int | None = None,
+        lease: str | None = None, id: str | None = None,
+    ) -> bool:
+        """Deletes a key. Returns False if it was absent. `if_revision` works as in `set`."""
+        if lease is not None:
+            # Only a batch accepts a lease for a deletion.
+            write = _without_none(state_key=key, delete=True, base=base, if_revision=if_revision)
+            response = self.batch([write], lease=lease, id=id)
+            return bool(response["keys"][0]["changed"] or response["keys"][0]["revision"] > 0)
+        query = {"agent_id": self.agent, "base": base, "if_revision": if_revision}
+        try:
+            self._swarm._call(
+                "DELETE", f"/state/{_quote(key)}", query=query, key=_idempotency_key(id), has="revision")
+        except HubError as error:
+            if error.code == "unknown_key":
+                return False
+            raise
+        return True
+
+    def batch(
+        self, writes: list[dict[str, JSON]], *, lease: str | None = None, id: str | None = None
+    ) -> dict[str, JSON]:
+        """Applies several writes atomically."""
+        body = _without_none(agent_id=self.agent, writes=writes, lease=lease)
+        return self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
+
+    def rewind(
+        self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
+        keys: list[str] | None = None, partial: bool = False, dry_run: bool = False, id: str | None = None,
+    ) -> dict[str, JSON]:
+        """Reverts an agent's writes since a revision, or the writes of one journal entry.
+
+        Each item in `changes` has `before` and `after`. They are None for an absent key, and are omitted for a value of
+        more than 4,096 bytes.
+        """
+        body = _without_none(
+            agent_id=agent, since=since, revision=revision, keys=keys, author=self.agent, partial=partial,
+            dry_run=dry_run)
+        return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")

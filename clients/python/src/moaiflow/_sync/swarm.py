@@ -1,0 +1,247 @@
+# Generated from _async/swarm.py by Tools/generate-python. Do not edit.
+"""The calls that read a swarm or change its settings."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+from collections.abc import Generator, Callable
+from typing import TYPE_CHECKING, Any
+
+from .._encoding import _idempotency_key, _query_flag, _quote, _task_path, _timestamp, _without_none
+from .._errors import HubError
+from .._models import JSON, _TaskRef
+from .client import _PAGE_SIZE
+from .member import Member
+from .memory import MemoryReader
+from .state import StateReader
+
+if TYPE_CHECKING:
+    from .hub import Hub
+
+
+class Swarm:
+    """One swarm of a hub. To write to it, `join` it as an agent.
+
+    `state` reads the shared state, and `memory` reads named values in namespaces.
+    """
+
+    def __init__(self, hub: Hub, name: str) -> None:
+        self.hub = hub
+        self.name = name
+        self._path = f"/v1/swarms/{_quote(name)}"
+        self.state = StateReader(self)
+        self.memory = MemoryReader(self)
+
+    def join(self, agent: str) -> Member:
+        """Returns a handle that acts as `agent`, without sending a request."""
+        return Member(self, agent)
+
+    def status(self) -> dict[str, JSON]:
+        """Returns the swarm's position and settings."""
+        return self._call("GET", "", has="epoch")
+
+    def overview(self, limit: int = 20) -> dict[str, JSON]:
+        """Returns what `moai-flow status` shows. Each list has at most `limit` items.
+
+        The result has the `counts` of tasks by state, the open `questions`, the `failed`, `working`, `next` and
+        `blocked` tasks, and the progress of `plans`.
+        """
+        return self._call("GET", "/overview", query={"limit": limit}, has="counts")
+
+    def search(self, query: str, limit: int = 20, *, messages: bool = True) -> dict[str, JSON]:
+        """Finds the tasks, questions, proposals, messages and keys that contain all words of `query`, ignoring case.
+
+        `results` has at most `limit` matches of each kind, and `more` says whether any were omitted. With tokens, only
+        an admin's search includes messages.
+        """
+        parameters = {"q": query, "limit": limit, "messages": None if messages else "false"}
+        return self._call("GET", "/search", query=parameters, has="results")
+
+    def log(
+        self, since: str | int | None = None, limit: int = 100, *, before: str | int | None = None,
+        agent: str | None = None, task: _TaskRef | None = None, key: str | None = None, kind: str | None = None,
+        from_time: str | datetime.datetime | None = None, until: str | datetime.datetime | None = None,
+    ) -> tuple[list[dict[str, JSON]], str | None]:
+        """Returns a page of journal entries, and the cursor of the next page or None. Needs the admin role.
+
+        Entries are oldest first. With `before`, which can be "head", they are newest first. `agent`, `task`, `key`,
+        `kind` ("conflict" or "message"), `from_time` and `until` filter them. A filtered page can be empty although
+        more pages follow.
+        """
+        query = _log_filter(agent, task, key, kind, from_time, until)
+        query |= {"since": since, "before": before, "limit": limit}
+        page = self._call("GET", "/log", query=query, has="entries")
+        return page["entries"], page["next"]
+
+    def follow_log(
+        self, since: str | int | None = None, *, agent: str | None = None, task: _TaskRef | None = None,
+        key: str | None = None, kind: str | None = None, from_time: str | datetime.datetime | None = None,
+        until: str | datetime.datetime | None = None,
+    ) -> Generator[dict[str, JSON], None, None]:
+        """Yields the journal entries after `since`, then each new entry. Takes the same filters as `log`."""
+        query = _log_filter(agent, task, key, kind, from_time, until) | {"since": since}
+        with contextlib.closing(self.hub._events(f"{self._path}/log", query, resumes=True)) as events:
+            for name, _, data in events:
+                if name == "entry":
+                    yield data
+
+    def skip(
+        self, revision: int, reason: str, *, dry_run: bool = False, even_if_intact: bool = False
+    ) -> dict[str, JSON]:
+        """Skips a journal entry that cannot be read. The entry's changes are lost."""
+        body = {"revision": revision, "reason": reason, "dry_run": dry_run, "even_if_intact": even_if_intact}
+        return self._call("POST", "/skip", body, is_read_only=dry_run, has="revision")
+
+    def replicas(self) -> list[dict[str, JSON]]:
+        """Returns the offline replicas that the journal knows."""
+        return [replica for replica in self._pages("/replicas", "replicas")]
+
+    def replica(self, id: str) -> dict[str, JSON] | None:
+        """Returns an offline replica, or None if it is unknown."""
+        return self._find(f"/replicas/{_quote(id)}", "unknown_replica", has="replica")
+
+    def agents(self) -> list[dict[str, JSON]]:
+        """Returns the registered agents with their health, sorted by name."""
+        return [agent for agent in self._pages("/agents", "agents")]
+
+    def agent(self, name: str) -> dict[str, JSON] | None:
+        """Returns an agent with its health, or None if it is not registered."""
+        return self._find(f"/agents/{_quote(name)}", "unknown_agent", has="agent_id")
+
+    def agent_history(self, name: str, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+        """Returns a page of an agent's journal entries, newest first. Needs the admin role."""
+        query = {"limit": limit, "before": before}
+        return self._call("GET", f"/agents/{_quote(name)}/history", query=query, has="events")
+
+    def task_history(self, id: _TaskRef, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+        """Returns a page of a task's changes, newest first."""
+        query = {"limit": limit, "before": before}
+        return self._call("GET", f"{_task_path(id)}/history", query=query, has="events")
+
+    def tasks(
+        self, state: str | None = None, *, after: _TaskRef | None = None, limit: int | None = None,
+        plan: str | None = None,
+    ) -> Generator[dict[str, JSON], None, None]:
+        """Yields at most `limit` tasks that were added after the task `after`, oldest first.
+
+        Filter by `state` (waiting, ready, leased, completed, dead, cancelled or blocked) or by `plan`, but not by both.
+        Each task appears as it was when its page was read.
+        """
+        return self._pages("/tasks", "tasks", {"state": state, "plan": plan, "after": after}, limit)
+
+    def task(self, id: _TaskRef, *, wait_ms: int = 0) -> dict[str, JSON] | None:
+        """Returns a task, after waiting up to `wait_ms` for it to be completed, dead or cancelled.
+
+        Returns None if the task does not exist or ended long ago.
+        """
+        try:
+            return self._poll(
+                _task_path(id), wait_ms, "state", lambda state: state in ("completed", "dead", "cancelled"))
+        except HubError as error:
+            if error.code == "unknown_task":
+                return None
+            raise
+
+    def blockers(self, task: _TaskRef) -> list[dict[str, JSON]]:
+        """Returns the root causes that keep a task from ever becoming ready, such as a dead indirect dependency.
+
+        Each has an `id`, a `number`, a `title`, a `state` and possibly a `reason`. The list is empty if the task only
+        has to wait.
+        """
+        response = self._call("GET", f"{_task_path(task)}/blockers", has="tasks")
+        return list(response["tasks"])
+
+    def reservations(self, file: str | None = None) -> Generator[dict[str, JSON], None, None]:
+        """Yields all reservations, oldest first, or those that cover `file`, a path from the project's root."""
+        return self._pages("/reservations", "reservations", {"file": file})
+
+    def questions(self, *, open: bool | None = None) -> Generator[dict[str, JSON], None, None]:
+        """Yields the agents' questions to people, oldest first. `open` selects only the open or the closed ones."""
+        return self._pages("/questions", "questions", {"open": _query_flag(open)})
+
+    def question(self, id: str, *, wait_ms: int = 0) -> dict[str, JSON]:
+        """Returns a question, after waiting up to `wait_ms` for its answer.
+
+        Its `state` is open, answered, expired or withdrawn.
+        """
+        return self._poll(f"/questions/{_quote(id)}", wait_ms, "state", lambda state: state != "open")
+
+    def proposals(
+        self, *, open: bool | None = None, after: str | None = None
+    ) -> Generator[dict[str, JSON], None, None]:
+        """Yields the proposals without their votes, oldest first. `open` selects only the open or the decided ones."""
+        return self._pages("/proposals", "proposals", {"open": _query_flag(open), "after": after})
+
+    def proposal(self, id: str, *, wait_ms: int = 0) -> dict[str, JSON] | None:
+        """Returns a proposal, after waiting up to `wait_ms` for its decision.
+
+        Its `decision` is None, approved, rejected or timeout, and `applied` says whether its writes were made. Returns
+        None if the proposal does not exist or was decided long ago.
+        """
+        try:
+            return self._poll(f"/proposals/{_quote(id)}", wait_ms, "decision", bool)
+        except HubError as error:
+            if error.code == "unknown_proposal":
+                return None
+            raise
+
+    def topology(self) -> dict[str, JSON]:
+        """Returns the topology's `shape`, and the `agents` with their `links` and health."""
+        found = self._call("GET", "/topology", query={"limit": _PAGE_SIZE}, has="shape")
+        while found["next"] is not None:
+            query = {"limit": _PAGE_SIZE, "after": found["next"]}
+            page = self._call("GET", "/topology", query=query, has="shape")
+            found = page | {"agents": found["agents"] + page["agents"]}
+        return found
+
+    def set_topology(self, kind: str, *, center: str | None = None, width: int | None = None) -> None:
+        """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
+        status = self.status()
+        settings = {name: status[name] for name in status if name in ("policies", "limits", "retention", "quorum")}
+        settings["topology"] = _without_none(kind=kind, center=center, width=width)
+        self._call("PUT", "", settings, key=_idempotency_key(), has="epoch")
+
+    def path(self, sender: str, recipient: str) -> list[str] | None:
+        """Returns the route from one agent to another along the topology's links, or None if there is no route."""
+        query = {"from": sender, "to": recipient, "limit": 1}
+        response = self._call("GET", "/topology", query=query, has="shape")
+        return response.get("path")
+
+    def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> dict[str, JSON]:
+        return self.hub._call(method, self._path + path, body, **options)
+
+    def _pages(
+        self, path: str, name: str, query: dict[str, Any] | None = None, limit: int | None = None
+    ) -> Generator[dict[str, JSON], None, None]:
+        return self.hub._pages(self._path + path, name, query, limit)
+
+    def _find(self, path: str, missing_code: str, *, has: str) -> dict[str, JSON] | None:
+        """Reads a resource. Returns None if the hub responds with `missing_code`."""
+        try:
+            return self._call("GET", path, has=has)
+        except HubError as error:
+            if error.code == missing_code:
+                return None
+            raise
+
+    def _poll(
+        self, path: str, wait_ms: int, name: str, is_final: Callable[[JSON], bool], query: dict[str, Any] | None = None
+    ) -> dict[str, JSON]:
+        """Reads a resource with long polls until its field `name` has a final value, or `wait_ms` has passed."""
+        poll = self.hub._long_poll(wait_ms)
+        while True:
+            wait = poll.next_wait_ms()
+            found = self._call("GET", path, query=(query or {}) | {"wait_ms": wait}, wait_ms=wait, has=name)
+            if is_final(found[name]) or poll.is_over:
+                return found
+
+
+def _log_filter(
+    agent: str | None, task: _TaskRef | None, key: str | None, kind: str | None,
+    from_time: str | datetime.datetime | None, until: str | datetime.datetime | None,
+) -> dict[str, Any]:
+    return {
+        "agent": agent, "task": task, "key": key, "kind": kind, "from": _timestamp(from_time),
+        "until": _timestamp(until),
+    }

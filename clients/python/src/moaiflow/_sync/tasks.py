@@ -1,0 +1,210 @@
+# Generated from _async/tasks.py by Tools/generate-python. Do not edit.
+"""Adds, claims and ends tasks."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+import math
+from collections.abc import Generator, Sequence
+from typing import Any
+
+from .._encoding import _idempotency_key, _task_path, _timestamp, _with_timestamps, _without_none
+from .._errors import LeaseLost
+from .._models import JSON, Lease, _clocks, _TaskRef
+from .._waits import _LongPoll, _Waits
+from .agent import _Agent
+
+
+class _Tasks(_Agent):
+    """A member's calls for tasks. A call with the token of a lease that has ended raises `LeaseLost`."""
+
+    def add_task(
+        self, payload: JSON, *, priority: str | None = None, required_capabilities: list[str] | None = None,
+        depends_on: Sequence[_TaskRef] | None = None, not_before: str | datetime.datetime | None = None,
+        deadline: str | datetime.datetime | None = None, max_attempts: int | None = None, id: str | None = None,
+        title: str | None = None, assigned_to: str | None = None, files: list[str] | None = None,
+        approval: str | None = None, lease_ms: int | None = None, name: str | None = None, plan: str | None = None,
+    ) -> dict[str, JSON]:
+        """Adds a task and returns it. Other calls accept its `id`, its `number` or its `name`.
+
+        Args:
+            priority: critical, high, medium (the default), low or background.
+            depends_on: The tasks that must be completed first.
+            not_before: An RFC 3339 string, or a datetime with a time zone.
+            deadline: The time at which the task becomes dead, even if an agent holds it.
+            max_attempts: How often the task can be claimed. The default is 3.
+            assigned_to: The only agent that may claim it.
+            files: Patterns as in `.gitignore`, which are reserved for the task's holder.
+            approval: The id of a proposal that must be approved first.
+            lease_ms: Claims the task in the same step. Pass the result to `working`, or use the token in its `lease`.
+            name: A name that is unique within the task's `plan`.
+        """
+        fields = _without_none(
+            priority=priority, required_capabilities=required_capabilities, depends_on=depends_on,
+            not_before=_timestamp(not_before), deadline=_timestamp(deadline), max_attempts=max_attempts, title=title,
+            assigned_to=assigned_to, files=files, approval=approval, lease_ms=lease_ms, name=name, plan=plan)
+        fields["payload"] = payload
+        if lease_ms is None:
+            return self._post("/tasks", fields, id, has="id")
+        return self.swarm.hub._runtime.acquire(
+            lambda _: self._post("/tasks", fields, id, has="id"), lambda task: self.release(task["lease"]["token"]))
+
+    def add_plan(
+        self, tasks: list[dict[str, JSON]], *, plan: str | None = None, id: str | None = None
+    ) -> list[str]:
+        """Adds several tasks atomically, and returns their ids.
+
+        Each task has a `payload` and any arguments of `add_task`. Its `depends_on` can use the `name` of another task
+        in the list. `plan` names the group, so that `Swarm.overview` shows its progress.
+        """
+        fields = _without_none(tasks=[_with_timestamps(task) for task in tasks], plan=plan)
+        response = self._post("/tasks/plan", fields, id, has="tasks")
+        return [str(task["id"]) for task in response["tasks"]]
+
+    def change_task(
+        self, task: _TaskRef, changes: dict[str, JSON], *, if_revision: int | None = None, id: str | None = None
+    ) -> dict[str, JSON]:
+        """Changes a task that no agent holds. `changes` uses the names of `add_task`, and None clears a field.
+
+        With `if_revision`, the call fails if the task has changed since that revision.
+        """
+        body = _with_timestamps(changes) | _without_none(agent_id=self.agent, if_revision=if_revision)
+        return self.swarm._call("PATCH", _task_path(task), body, key=_idempotency_key(id), has="id")
+
+    def claim(
+        self, count: int = 1, *, lease_ms: int = 60_000, wait_ms: int = 0, id: str | None = None
+    ) -> list[Lease]:
+        """Claims up to `count` tasks that this agent can do, the most urgent first.
+
+        It waits up to `wait_ms` if no task is ready, or if the agent holds as many as its registered `capacity`. A
+        cancelled call takes nothing, or releases its tasks without using an attempt.
+
+        All leases start now, so claim only as many tasks as you start at once. `lease_ms` is 100 ms to one day. A short
+        lease passes a crashed worker's tasks on sooner, but needs more renewals. The same `id` returns the same leases.
+        """
+        return self._claim(count, lease_ms, wait_ms, id)
+
+    def claims(self, *, lease_ms: int = 60_000, wait_ms: int | None = None) -> Generator[Lease, None, None]:
+        """Claims and yields one task per iteration. Ends if no task arrives within `wait_ms`, by default never."""
+        while leases := self._claim(1, lease_ms, math.inf if wait_ms is None else wait_ms, None):
+            yield leases[0]
+
+    def take(self, task: _TaskRef, *, lease_ms: int = 60_000, id: str | None = None) -> Lease:
+        """Claims a specific task, which must be ready."""
+        def attempt(_: _Waits) -> Lease:
+            requested_at = _clocks()
+            claimed = self._post(f"{_task_path(task)}/claim", {"lease_ms": lease_ms}, id, has="lease")
+            return Lease._from_json(claimed, requested_at)
+
+        return self.swarm.hub._runtime.acquire(attempt, lambda lease: self.release(lease.token))
+
+    def leases(self) -> list[Lease]:
+        """Returns this agent's leases, including those from before a restart. Reads all leased tasks to find them."""
+        tasks = self.swarm.tasks("leased")
+        return [Lease._from_json(task) for task in tasks if task["lease"]["agent_id"] == self.agent]
+
+    def outlook(self) -> dict[str, JSON]:
+        """Explains why a claim finds nothing.
+
+        The result has a sentence in `detail`, the number of tasks in each state, the number of tasks for each of the
+        `reasons`, and in `holdings` the held tasks that others depend on.
+        """
+        return self.swarm._call("GET", f"{self._agent_path}/outlook", has="detail")
+
+    def renew(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> dict[str, JSON]:
+        """Extends a lease to `lease_ms` from now. `expires_at` in the result is its new end."""
+        return self._lease_command(token, "renew", {"lease_ms": lease_ms}, id)
+
+    def complete(
+        self, token: str, result: JSON = None, *, writes: list[dict[str, JSON]] | None = None,
+        messages: list[dict[str, JSON]] | None = None, id: str | None = None,
+    ) -> dict[str, JSON]:
+        """Completes a task, applies `writes` (as in `State.batch`) and sends `messages`, all atomically.
+
+        A repeated call with the same token has no further effect, so it is safe after `Unreachable`.
+        """
+        fields = _without_none(result=result, writes=writes, messages=messages)
+        return self._lease_command(token, "complete", fields, id)
+
+    def complete_many(self, completions: Sequence[dict[str, JSON]]) -> list[dict[str, JSON]]:
+        """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
+
+        Each item has a `token`, and optionally the `result`, `writes` and `messages` of `complete`. Items succeed or
+        fail independently. A failed item's outcome has an `error` with a `code`, such as `lease_lost`. A malformed item
+        raises `HubError`, and then no task is completed. The call is safe to repeat. It needs a hub of version 0.3.0 or
+        later.
+        """
+        if not completions:
+            return []
+        fields = {"completions": [_without_none(**completion) for completion in completions]}
+        response = self._post("/tasks/complete", fields, has="results")
+        return list(response["results"])
+
+    def fail(
+        self, token: str, reason: str, *, retry: bool = True, after_ms: int = 0, id: str | None = None
+    ) -> dict[str, JSON]:
+        """Reports a failed attempt, with a reason of at most 1,024 bytes.
+
+        The task is ready again after `after_ms`. It becomes dead if this was its last attempt or `retry` is False.
+        """
+        fields = _without_none(reason=reason, retry=retry, after_ms=after_ms)
+        return self._lease_command(token, "fail", fields, id)
+
+    def release(self, token: str, *, id: str | None = None) -> dict[str, JSON]:
+        """Returns a task to the queue without using an attempt."""
+        return self._lease_command(token, "release", {}, id)
+
+    def requeue(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+        """Makes a dead or cancelled task ready again, with all its attempts."""
+        return self._post(f"{_task_path(task)}/requeue", {}, id, has="state")
+
+    def cancel(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+        """Cancels a task. Its holder loses the lease."""
+        return self._post(f"{_task_path(task)}/cancel", {}, id, has="state")
+
+    def unassign(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+        """Takes a task from its holder and clears its assignee, so that any agent can claim it. No attempt is used."""
+        return self._post(f"{_task_path(task)}/unassign", {}, id, has="state")
+
+    def add_note(self, task: _TaskRef, text: str, *, id: str | None = None) -> dict[str, JSON]:
+        """Adds a note of at most 2,000 bytes to a task that is not completed. A claim includes the last ten notes."""
+        return self._post(f"{_task_path(task)}/notes", {"text": text}, id, has="state")
+
+    def prune(self, ended_by: str | datetime.datetime, *, dry_run: bool = False, id: str | None = None) -> int:
+        """Removes the completed and cancelled tasks that ended by a time, and returns their number.
+
+        It keeps dead tasks, the tasks of unfinished plans and the dependencies of unfinished tasks. `dry_run` only
+        counts. Needs the admin role.
+        """
+        response = self._post("/prune", {"ended_by": _timestamp(ended_by), "dry_run": dry_run}, id, has="tasks")
+        return int(response["tasks"])
+
+    def _claim(self, count: int, lease_ms: int, wait_ms: float, id: str | None) -> list[Lease]:
+        def attempt(waits: _Waits) -> list[Lease]:
+            poll = _LongPoll(wait_ms, waits)
+            while True:
+                leases = self._claim_once(count, lease_ms, poll.next_wait_ms(), waits, id)
+                if leases or poll.is_over:
+                    return leases
+
+        def undo(leases: list[Lease]) -> None:
+            for lease in leases:
+                with contextlib.suppress(LeaseLost):
+                    self.release(lease.token)
+
+        return self.swarm.hub._runtime.acquire(attempt, undo)
+
+    def _claim_once(self, count: int, lease_ms: int, wait_ms: int, waits: _Waits, id: str | None) -> list[Lease]:
+        """Sends one claim. Its retries share an idempotency key, so they get the leases of a lost response."""
+        requested_at = _clocks()
+        response = self._post_and_wait(
+            "/tasks/claim", {"count": count, "lease_ms": lease_ms}, id, wait_ms=wait_ms, waits=waits, has="tasks")
+        return [Lease._from_json(task, requested_at) for task in response["tasks"]]
+
+    def _lease_command(
+        self, token: str, command: str, fields: dict[str, JSON], id: str | None, **limits: Any
+    ) -> dict[str, JSON]:
+        # A token starts with its task's id.
+        path = f"{_task_path(token.partition('.')[0])}/{command}"
+        return self._post(path, {"token": token} | fields, id, has="state", **limits)

@@ -1,0 +1,298 @@
+# Generated from _async/worker.py by Tools/generate-python. Do not edit.
+"""Runs a handler for each claimed task.
+
+One loop owns all state. Handlers and requests run concurrently, and report their outcomes to the loop through an inbox.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import math
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Protocol
+
+from .._encoding import _encode_json, _idempotency_key
+from .._errors import HubError, Unreachable, WaitEnded, _is_transient, _log
+from .._models import JSON, Lease
+from .._signals import _on_stop_signal
+from .._waits import _EXIT_TIMEOUT, _LongPoll, _Waits
+from .concurrency import _Executor, _Inbox
+from .reporter import _MAX_BATCH_TASKS, _OUTAGE_DELAY, _Reporter, _RequestQueue
+from .work import Work
+
+if TYPE_CHECKING:
+    from .member import Member
+
+# Seconds between checks of the stop event.
+_STOP_CHECK_INTERVAL = 0.1
+# Seconds after the grace period for which the worker waits for the hub to acknowledge another outcome.
+_REPORT_TIMEOUT = 5.0
+
+
+class _StopEvent(Protocol):
+    def is_set(self) -> bool: ...
+
+
+@dataclass
+class _HeldTask:
+    """A task from its claim until the hub has acknowledged its outcome."""
+
+    work: Work
+    # Infinite while a renewal is in flight, and after the lease has ended.
+    renew_at: float
+    # Cancels the handler. None if the worker no longer needs the handler's outcome.
+    cancel: Callable[[], bool] | None = None
+
+
+@dataclass
+class _Claim:
+    """A claim request. After an outage it is repeated unchanged, to get any leases whose response was lost."""
+
+    count: int
+    key: str
+    # Whether the worker held no tasks when it first sent the claim.
+    was_idle: bool
+    is_repeated: bool = False
+    # The claim's wait. None while the claim is not in flight.
+    waits: _Waits | None = None
+
+
+class _Worker:
+    """One call of `Member.work`."""
+
+    def __init__(
+        self, member: Member, handler: Callable[[Lease], JSON], *, concurrency: int, lease_ms: int,
+        until_empty: bool, stop: _StopEvent | None, grace_ms: int,
+    ) -> None:
+        if not callable(handler):
+            raise TypeError(f"the handler must be a function, not {handler!r}")
+        if not isinstance(concurrency, int) or concurrency < 1:
+            raise ValueError(f"concurrency must be an integer of at least 1, not {concurrency!r}")
+        self._member = member
+        self._runtime = member.swarm.hub._runtime
+        self._handler = _Executor.adapt(handler)
+        self._concurrency = concurrency
+        self._lease_ms = lease_ms
+        self._scan_interval = min(lease_ms / 12_000, 1.0)
+        self._until_empty = until_empty
+        self._stop_event = stop
+        self._grace = grace_ms / 1000
+
+        self._inbox = _Inbox()
+        self._handlers = _Executor(self._runtime, self._inbox)
+        self._requests = _Executor(self._runtime, self._inbox)
+        self._renewals = _RequestQueue(self._requests)
+        self._reporter = _Reporter(member, self._requests, self._settled)
+
+        # The held tasks by token, and the number of running handlers.
+        self._held: dict[str, _HeldTask] = {}
+        self._running = 0
+        self._next_renewal_scan = 0.0
+        self._last_settled_at = -math.inf
+
+        self._claim: _Claim | None = None
+        self._claim_not_before = 0.0
+        self._has_reached_hub = False
+        self._was_queue_empty = False
+
+        self._stop_requests = 0
+        # The end of the grace period. None until the shutdown starts.
+        self._grace_ends_at: float | None = None
+        # The error that `run` raises after the shutdown.
+        self._error: BaseException | None = None
+        self._has_cancelled_handlers = False
+
+    def run(self, *, handle_signals: bool) -> None:
+        with (
+            _on_stop_signal(self._request_stop) if handle_signals else contextlib.nullcontext(),
+            self._runtime.waits.on_end(self._inbox.wake),
+            contextlib.closing(self._requests),
+            contextlib.closing(self._handlers),
+        ):
+            while True:
+                try:
+                    timeout = self._advance()
+                    if timeout is None:
+                        break
+                    self._inbox.wait(timeout)
+                except (Exception, GeneratorExit):
+                    raise
+                except BaseException as interrupt:
+                    # Cancellation and KeyboardInterrupt are raised after the shutdown, or at once the third time.
+                    if self._stop_requests >= 2:
+                        raise
+                    self._stop_requests += 1
+                    self._error = interrupt
+        if self._error is not None:
+            raise self._error
+
+    def _request_stop(self) -> None:
+        self._stop_requests += 1
+        self._inbox.wake()
+
+    def _advance(self) -> float | None:
+        """Starts everything that is due. Returns the seconds until the next call is needed, or None to exit."""
+        now = time.monotonic()
+        if self._is_asked_to_stop():
+            self._begin_shutdown()
+        if self._grace_ends_at is None:
+            self._claim_if_due(now)
+        elif self._continue_shutdown(now, self._grace_ends_at):
+            return None
+        self._reporter.flush()
+        if self._held and now >= self._next_renewal_scan:
+            self._renew_due_leases(now)
+        is_polling = self._stop_event is not None or self._grace_ends_at is not None or now < self._claim_not_before
+        timeout = _STOP_CHECK_INTERVAL if is_polling else 60.0
+        return min(timeout, self._next_renewal_scan - now) if self._held else timeout
+
+    # Claiming
+
+    def _claim_if_due(self, now: float) -> None:
+        claim = self._claim
+        if claim is not None and claim.waits is not None:
+            if self._until_empty and self._was_queue_empty and not self._held and not claim.was_idle:
+                # The last task has ended, so replace the waiting claim with a final check.
+                claim.waits.end()
+            return
+        if now < self._claim_not_before:
+            return
+        if claim is None:
+            # Unacknowledged results do not occupy a slot, but they are limited too, in case the hub is slow.
+            count = min(self._concurrency - self._running, 2 * self._concurrency - len(self._held), _MAX_BATCH_TASKS)
+            if count <= 0:
+                return
+            claim = self._claim = _Claim(count, _idempotency_key(), was_idle=not self._held)
+        claim.waits = _Waits(self._runtime.waits)
+        # The hub serves a claim faster if it does not ask to wait.
+        should_wait = self._was_queue_empty and not (self._until_empty and claim.was_idle)
+        self._requests.start(
+            functools.partial(self._send_claim, claim, claim.waits, should_wait),
+            functools.partial(self._claim_finished, claim))
+
+    def _send_claim(self, claim: _Claim, waits: _Waits, should_wait: bool) -> list[Lease]:
+        wait_ms = _LongPoll(math.inf if should_wait else 0, waits).next_wait_ms()
+        return self._member._claim_once(claim.count, self._lease_ms, wait_ms, waits, claim.key)
+
+    def _claim_finished(self, claim: _Claim, leases: list[Lease], error: BaseException | None) -> None:
+        self._claim, claim.waits = None, None
+        if error is not None:
+            self._claim_failed(claim, error)
+            return
+        self._has_reached_hub = True
+        self._was_queue_empty = not leases
+        if not leases and self._until_empty and claim.was_idle:
+            self._begin_shutdown()
+        if not self._held:
+            self._next_renewal_scan = time.monotonic() + self._scan_interval
+        for lease in leases:
+            # A lease from a repeated claim may be old, so the next scan renews it.
+            renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
+            task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
+            if self._grace_ends_at is None and not self._is_asked_to_stop():
+                self._running += 1
+                task.cancel = self._handlers.start(
+                    functools.partial(self._handle, lease), functools.partial(self._handler_finished, task))
+            else:
+                self._reporter.release(lease)
+
+    def _claim_failed(self, claim: _Claim, error: BaseException) -> None:
+        if isinstance(error, WaitEnded) or self._grace_ends_at is not None:
+            return
+        if self._has_reached_hub and isinstance(error, (HubError, Unreachable)) and _is_transient(error):
+            if not claim.is_repeated:
+                _log.warning("%s cannot claim tasks (%s); retrying", self._member.agent, error)
+            claim.is_repeated = True
+            self._claim, self._claim_not_before = claim, time.monotonic() + _OUTAGE_DELAY
+        else:
+            self._begin_shutdown(error)
+
+    # Handling
+
+    def _handle(self, lease: Lease) -> bytes:
+        """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
+        result = self._handler(lease)
+        return _encode_json({"token": lease.token} if result is None else {"token": lease.token, "result": result})
+
+    def _handler_finished(self, task: _HeldTask, completion: bytes, error: BaseException | None) -> None:
+        self._running -= 1
+        if task.cancel is None:
+            return
+        task.cancel, task.work._is_ending = None, True
+        lease = task.work.lease
+        if error is None:
+            self._reporter.complete(lease, completion)
+        elif isinstance(error, (SystemExit, KeyboardInterrupt)):
+            self._begin_shutdown(error)
+            self._reporter.release(lease)
+        elif not isinstance(error, Exception) and (self._grace_ends_at is not None or self._is_asked_to_stop()):
+            # The shutdown interrupted the handler.
+            self._reporter.release(lease)
+        else:
+            self._reporter.fail(lease, error)
+
+    def _settled(self, lease: Lease) -> None:
+        del self._held[lease.token]
+        self._last_settled_at = time.monotonic()
+
+    # Renewing
+
+    def _renew_due_leases(self, now: float) -> None:
+        """One periodic scan serves all leases, so a short task needs neither a timer nor a request."""
+        self._next_renewal_scan = now + self._scan_interval
+        for task in self._held.values():
+            if task.renew_at <= now:
+                task.renew_at = math.inf
+                self._renewals.add(functools.partial(self._renew, task), functools.partial(self._renewed, task))
+
+    def _renew(self, task: _HeldTask) -> float | None:
+        # The task may have ended while this request was queued.
+        return task.work._keep_alive() if task.work.token in self._held else None
+
+    def _renewed(self, task: _HeldTask, delay: float | None, error: BaseException | None) -> None:
+        if delay is not None or error is not None:
+            task.renew_at = time.monotonic() + (delay or 0.0)
+        elif task.cancel is not None:
+            # The lease is lost. The handler keeps its slot until it has ended.
+            task.cancel()
+            task.cancel = None
+            self._settled(task.work.lease)
+
+    # Shutting down
+
+    def _is_asked_to_stop(self) -> bool:
+        is_event_set = self._stop_event is not None and self._stop_event.is_set()
+        return self._stop_requests > 0 or self._runtime.waits.is_ended or is_event_set
+
+    def _begin_shutdown(self, error: BaseException | None = None) -> None:
+        self._error = self._error or error
+        if self._grace_ends_at is None:
+            self._grace_ends_at = time.monotonic() + self._grace
+            if self._claim is not None and self._claim.waits is not None:
+                self._claim.waits.end()
+
+    def _continue_shutdown(self, now: float, grace_ends_at: float) -> bool:
+        """Cancels and releases the tasks that outlast the grace period. Returns whether the worker can exit."""
+        if self._stop_requests >= 2 or not (self._held or self._running):
+            self._grace_ends_at = grace_ends_at = min(grace_ends_at, now)
+        if now < grace_ends_at:
+            return False
+        if not self._held and (self._claim is None or self._claim.waits is None):
+            return True
+        for task in self._held.values():
+            if task.cancel is None:
+                continue
+            # A cancelled handler gets a moment to clean up, so that it does not overlap with the task's next holder.
+            is_ending = now < grace_ends_at + _EXIT_TIMEOUT if self._has_cancelled_handlers else task.cancel()
+            if not is_ending:
+                task.cancel, task.work._is_ending = None, True
+                self._reporter.release(task.work.lease)
+        self._has_cancelled_handlers = True
+        if now < max(grace_ends_at, self._last_settled_at) + _REPORT_TIMEOUT:
+            return False
+        if self._held:
+            _log.warning("could not report %d tasks to the hub; their leases will expire", len(self._held))
+        return True
