@@ -1,7 +1,8 @@
-"""The store for LangGraph against the real package and a real hub, and against the package's own store as its model.
+"""Tests `SwarmStore` on a real hub, and compares it with LangGraph's `InMemoryStore`.
 
-    export MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=clients/python:Examples/Python
-    .build-python/bin/python -m unittest Tests/Clients/test_langgraph.py
+    MOAI_FLOW=.build/debug/moai-flow .build-python/bin/python -m unittest Tests/Clients/test_langgraph.py
+
+Tests/Frameworks has the tests of the checkpointer.
 """
 
 import contextlib
@@ -10,17 +11,22 @@ import json
 import os
 import random
 import subprocess
+import sys
 import tempfile
 import threading
 import types
 import unittest
+from pathlib import Path
 from typing import TypedDict
 
 from langgraph.graph import END, START, StateGraph
 from langgraph.store.base import BaseStore, PutOp
 from langgraph.store.memory import InMemoryStore
-from langgraph_store import SwarmStore
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "clients/python/src"))
+
 from moaiflow import Hub
+from moaiflow.langgraph import SwarmStore
 
 PROGRAM = os.path.abspath(os.environ.get("MOAI_FLOW", ".build/debug/moai-flow"))
 
@@ -150,6 +156,11 @@ class StoreTests(unittest.TestCase):
                 self.store.batch([*good, PutOp(("a",), "bad", value)])
         self.assertEqual(self.store.search(()), [])
         self.store.put(("a",), "good", deep | {"min": -1 << 63})
+
+    def test_the_stored_format_is_that_of_the_former_example(self):
+        self.store.put(("a/b", "100%"), "k", {"n": (1, 2)})
+        stored = self.swarm.state.read("langgraph/a%2Fb/100%25/k")
+        self.assertEqual((stored.type, stored.value), ("register", {"n": [1, 2]}))
 
     def test_another_values_key(self):
         """what is no item is not taken for one"""

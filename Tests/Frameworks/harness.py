@@ -1,0 +1,129 @@
+"""Fixtures for the tests of the framework integrations. Import this module before `moaiflow`.
+
+    Tools/python.sh && Tools/coding-agents.sh
+    MOAI_FLOW=.build/debug/moai-flow .build-python/bin/python -B -m unittest discover -s Tests/Frameworks
+
+MOAI_FLOW_THOROUGH=1 adds the slow tests. No test here starts Claude Code.
+"""
+
+import asyncio
+import itertools
+import json
+import os
+import random
+import sys
+import unittest
+from pathlib import Path
+from unittest import mock
+
+ROOT = Path(__file__).resolve().parents[2]
+CLIENT = ROOT / "clients" / "python"
+sys.path.insert(0, str(CLIENT / "src"))
+# The Claude Agent SDK is installed there without its dependencies, which .build-python has.
+sys.path += [str(CLIENT), *map(str, ROOT.glob(".build-coding-agents/lib/python*/site-packages"))]
+
+from moaiflow import AsyncHub  # noqa: E402
+from real_hub import RealHub  # noqa: E402
+
+IS_THOROUGH = os.environ.get("MOAI_FLOW_THOROUGH") == "1"
+thorough = unittest.skipUnless(IS_THOROUGH, "set MOAI_FLOW_THOROUGH=1 to run it")
+
+
+def noise(size, seed=0):
+    """Bytes that do not compress."""
+    return random.Random(seed).randbytes(size)
+
+
+class Crash(BaseException):
+    """Stops an operation as the death of its process would."""
+
+
+class ObservedState:
+    """A member's real state. It counts calls and bytes, and can run a function before one call."""
+
+    def __init__(self, state):
+        self._state = state
+        self.reset()
+
+    def reset(self, before_call=None, interruption=None, only_writes=False):
+        self._only_writes = only_writes
+        self.calls = self.received = self.sent = 0
+        self._before_call, self._interruption = before_call, interruption
+        self.was_interrupted = False
+
+    def _count(self, is_write=False):
+        if self._only_writes and not is_write:
+            return
+        if self.calls == self._before_call:
+            self.was_interrupted = True
+            self._interruption()
+        self.calls += 1
+
+    def read(self, key):
+        self._count()
+        reading = self._state.read(key)
+        self.received += len(json.dumps(reading and reading.value))
+        return reading
+
+    def keys(self, prefix):
+        self._count()
+        keys = list(self._state.keys(prefix))
+        self.received += len(json.dumps(keys))
+        return iter(keys)
+
+    def items(self, prefix):
+        self._count()
+        items = list(self._state.items(prefix))
+        self.received += len(json.dumps(items))
+        return iter(items)
+
+    def batch(self, writes):
+        self._count(is_write=True)
+        self.sent += len(json.dumps(writes))
+        return self._state.batch(writes)
+
+
+def crash():
+    raise Crash
+
+
+class HubTestCase(unittest.IsolatedAsyncioTestCase):
+    """The tests of a class share a hub, and each has its own swarm."""
+
+    numbers = itertools.count()
+
+    @classmethod
+    def setUpClass(cls):
+        cls.hub = RealHub()
+        cls.addClassCleanup(cls.hub.close)
+        cls.url = f"http://127.0.0.1:{cls.hub.port}"
+
+    def setUp(self):
+        self.client = self.hub.client
+        self.addCleanup(self.client.close)
+        self.swarm = self.client.swarm(self.unique())
+        self.client.create_swarm(self.swarm.name)
+        self.member = self.swarm.join("ann")
+        self.observed = self.swarm.join("bob")
+        self.observed.state = ObservedState(self.observed.state)
+
+    async def asyncSetUp(self):
+        # Debug mode is slow, and warns about the blocking calls with which the tests inspect the swarm.
+        asyncio.get_running_loop().set_debug(False)
+
+    def unique(self):
+        return f"test-{next(self.numbers)}"
+
+    def async_member(self):
+        hub = AsyncHub(self.url)
+        self.addAsyncCleanup(hub.close)
+        return hub.swarm(self.swarm.name).join("carol")
+
+    def keys(self, prefix=""):
+        return list(self.swarm.state.keys(prefix))
+
+    def use_small_requests(self):
+        """With `value_bytes=1024`, a few kilobytes then need several requests."""
+        patch = mock.patch("moaiflow._blobs._MAX_WRITES", 6)
+        patch.start()
+        self.addCleanup(patch.stop)

@@ -1,0 +1,124 @@
+"""Real LangGraph graphs on the checkpointer."""
+
+import operator
+from typing import Annotated, TypedDict
+
+from harness import HubTestCase
+from langgraph.channels import DeltaChannel
+from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.graph import START, StateGraph
+from langgraph.types import Command, Send, interrupt
+from moaiflow.langgraph import SwarmSaver, SwarmStore
+from real_hub import eventually
+
+THREAD = {"configurable": {"thread_id": "t"}}
+
+
+def concatenate(state, writes):
+    return [*state, *(item for write in writes for item in write)]
+
+
+class Log(TypedDict):
+    log: Annotated[list, operator.add]
+
+
+class DeltaLog(TypedDict):
+    log: Annotated[list, DeltaChannel(concatenate, snapshot_frequency=5)]
+
+
+def counting_graph(saver):
+    builder = StateGraph(DeltaLog).add_node("count", lambda state: {"log": [len(state["log"])]})
+    return builder.add_edge(START, "count").compile(checkpointer=saver)
+
+
+def asking_graph(saver):
+    """Runs three subgraphs in parallel, and then asks a question."""
+    inner = StateGraph(Log).add_node("double", lambda state: {"log": [state["log"][0] * 2]})
+    builder = StateGraph(Log).add_node("inner", inner.add_edge(START, "double").compile())
+    builder.add_node("ask", lambda state: {"log": [interrupt("continue?")]}).add_edge("inner", "ask")
+    builder.add_conditional_edges(START, lambda state: [Send("inner", {"log": [letter * 50]}) for letter in "abc"])
+    return builder.compile(checkpointer=saver)
+
+
+class GraphTests(HubTestCase):
+    def test_interrupts_subgraphs_and_time_travel_match_the_reference_checkpointer(self):
+        def history(saver, durability):
+            graph = asking_graph(saver)
+            graph.invoke({"log": []}, THREAD, durability=durability)
+            paused = graph.get_state(THREAD).config
+            graph.invoke(Command(resume="yes"), THREAD, durability=durability)
+            fork = graph.update_state(paused, {"log": ["edited"]}, as_node="inner")
+            graph.invoke(None, fork, durability=durability)
+            graph.invoke(Command(resume="no"), THREAD, durability=durability)
+            return [(state.values, state.next, state.metadata) for state in graph.get_state_history(THREAD)]
+
+        for durability in ("sync", "async", "exit"):
+            with self.subTest(durability):
+                found = history(SwarmSaver(self.member, durability), durability)
+                self.assertEqual(found[0][0]["log"][-2:], ["edited", "no"])
+                self.assertEqual(found, history(InMemorySaver(), durability))
+
+    async def test_an_async_graph_is_resumed_by_a_blocking_one(self):
+        await asking_graph(SwarmSaver(self.async_member())).ainvoke({"log": []}, THREAD)
+        result = asking_graph(SwarmSaver(self.member)).invoke(Command(resume="yes"), THREAD)
+        self.assertEqual(result["log"], [*(letter * size for letter in "abc" for size in (50, 100)), "yes"])
+
+    async def test_a_blocking_node_of_an_async_graph_can_use_the_store(self):
+        def remember(state, *, store):
+            store.put(("notes",), "first", {"n": 1})
+            return {"log": [item.key for item in store.search(("notes",))]}
+
+        builder = StateGraph(Log).add_node(remember).add_edge(START, "remember")
+        graph = builder.compile(store=SwarmStore(self.async_member()))
+        self.assertEqual(await graph.ainvoke({"log": []}), {"log": ["first"]})
+
+    def test_a_finished_node_does_not_run_again_after_its_sibling_failed(self):
+        saver, runs = SwarmSaver(self.member), []
+
+        def steady(state):
+            runs.append(1)
+            return {"log": ["steady"]}
+
+        def graph(is_broken):
+            def flaky(state):
+                if is_broken:
+                    # The failure must come after the sibling's result is stored.
+                    eventually(lambda: "['steady']" in str(saver.get_tuple(THREAD)))
+                    raise OSError
+                return {"log": ["flaky"]}
+
+            builder = StateGraph(Log).add_node(flaky).add_node(steady)
+            return builder.add_edge(START, "flaky").add_edge(START, "steady").compile(saver)
+
+        with self.assertRaises(OSError):
+            graph(is_broken=True).invoke({"log": []}, THREAD)
+        self.assertEqual(graph(is_broken=False).invoke(None, THREAD), {"log": ["flaky", "steady"]})
+        self.assertEqual(runs, [1])
+
+    def test_prune_and_copy_keep_what_a_delta_channel_needs(self):
+        for durability in ("async", "exit"):
+            saver = SwarmSaver(self.member, durability)
+            graph = counting_graph(saver)
+            lengths = []
+            for turn in range(9):
+                if turn % 4 == 3:
+                    graph.update_state(THREAD, {"log": [2 * turn, 2 * turn + 1]})
+                else:
+                    graph.invoke({"log": [2 * turn]}, THREAD, durability=durability)
+                saver.prune(["t"])
+                self.assertEqual(graph.get_state(THREAD).values["log"], list(range(2 * turn + 2)))
+                lengths.append(len(list(saver.list(THREAD))))
+            self.assertLess(min(lengths[3:]), max(lengths), "nothing was pruned")
+            saver.copy_thread("t", "copy")
+            self.assertEqual(graph.get_state({"configurable": {"thread_id": "copy"}}).values["log"], list(range(18)))
+
+    def test_a_run_that_a_delta_channel_needs_is_not_deleted(self):
+        saver = SwarmSaver(self.member)
+        graph = counting_graph(saver)
+        for turn in range(2):
+            graph.invoke({"log": [2 * turn]}, THREAD | {"metadata": {"run_id": f"run-{turn}"}})
+        with self.assertRaisesRegex(ValueError, "rebuild the channel 'log'"):
+            saver.delete_for_runs(["run-0"])
+        self.assertEqual(graph.get_state(THREAD).values["log"], [0, 1, 2, 3])
+        saver.delete_for_runs(["run-1"])
+        self.assertEqual(graph.get_state(THREAD).values["log"], [0, 1])

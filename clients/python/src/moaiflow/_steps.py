@@ -1,0 +1,145 @@
+"""Runs one definition of storage logic on either a `Member` or an `AsyncMember`.
+
+The logic is written as generators that yield calls and receive their results. A `Runner` performs the calls.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import AsyncIterator, Callable, Generator, Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from moaiflow import Batch, Member, Reading
+
+if TYPE_CHECKING:
+    from moaiflow import AsyncMember
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class _Request:
+    # Takes a `State` or an `AsyncState`.
+    send: Callable[[Any], Any]
+    # If the call returns an iterator, this selects the items to collect.
+    keep: Callable[[Any], bool] | None = None
+
+
+@dataclass(frozen=True)
+class _Pause:
+    seconds: float
+
+
+Steps = Generator[_Request | _Pause, Any, T]
+
+
+def read(key: str) -> Steps[Reading | None]:
+    reading: Reading | None = yield _Request(lambda state: state.read(key))
+    return reading
+
+
+def keys(prefix: str, keep: Callable[[str], bool] = lambda key: True) -> Steps[list[str]]:
+    """Lists keys in byte order. A long listing takes several requests, so it is not a snapshot."""
+    found: list[str] = yield _Request(lambda state: state.keys(prefix), keep)
+    return found
+
+
+def items(prefix: str) -> Steps[list[tuple[str, Any]]]:
+    """Like `keys`, with each key's value."""
+    found: list[tuple[str, Any]] = yield _Request(lambda state: state.items(prefix), lambda item: True)
+    return found
+
+
+def snapshot(prefix: str) -> Steps[Batch]:
+    """Reads all values under a prefix, oldest first. The hub scans every key of the swarm for this."""
+    found: Batch = yield _Request(lambda state: state.changes(prefix=prefix, whole=True))
+    return found
+
+
+def write(writes: list[dict[str, Any]]) -> Steps[int]:
+    """Applies the writes atomically, and returns the revision of their journal entry."""
+    response = yield _Request(lambda state: state.batch(writes))
+    return int(response["revision"])
+
+
+def pause(seconds: float) -> Steps[None]:
+    yield _Pause(seconds)
+
+
+class Runner:
+    """Performs steps from blocking or async code, with either kind of member."""
+
+    def __init__(self, member: Member | AsyncMember) -> None:
+        self._state = member.state
+        self._is_blocking = isinstance(member, Member)
+        # The loop that an `AsyncMember` was last used on.
+        self._loop = _running_loop()
+
+    def run(self, steps: Steps[T]) -> T:
+        if self._is_blocking:
+            return self._run_blocking(steps)
+        # LangGraph runs the synchronous nodes of an async graph in threads, where they can call blocking methods.
+        if self._loop is None or not self._loop.is_running() or self._loop is _running_loop():
+            raise RuntimeError(
+                "a blocking method was called with an AsyncMember; use the async methods, such as 'ainvoke' and "
+                "'aget_state', or pass a Member from 'Hub' instead")
+        return asyncio.run_coroutine_threadsafe(self._run_async(steps), self._loop).result()
+
+    async def arun(self, steps: Steps[T]) -> T:
+        if self._is_blocking:
+            return await asyncio.to_thread(self._run_blocking, steps)
+        self._loop = asyncio.get_running_loop()
+        return await self._run_async(steps)
+
+    def _run_blocking(self, steps: Steps[T]) -> T:
+        try:
+            step = next(steps)
+            while True:
+                try:
+                    result = self._perform_blocking(step)
+                except Exception as error:  # noqa: BLE001, the steps handle or raise it
+                    step = steps.throw(error)
+                else:
+                    step = steps.send(result)
+        except StopIteration as end:
+            value: T = end.value
+            return value
+
+    async def _run_async(self, steps: Steps[T]) -> T:
+        try:
+            step = next(steps)
+            while True:
+                try:
+                    result = await self._perform_async(step)
+                except Exception as error:  # noqa: BLE001, the steps handle or raise it
+                    step = steps.throw(error)
+                else:
+                    step = steps.send(result)
+        except StopIteration as end:
+            value: T = end.value
+            return value
+
+    def _perform_blocking(self, step: _Request | _Pause) -> Any:
+        if isinstance(step, _Pause):
+            return time.sleep(step.seconds)
+        if step.keep is None:
+            return step.send(self._state)
+        items: Iterator[Any] = step.send(self._state)
+        return [item for item in items if step.keep(item)]
+
+    async def _perform_async(self, step: _Request | _Pause) -> Any:
+        if isinstance(step, _Pause):
+            return await asyncio.sleep(step.seconds)
+        if step.keep is None:
+            return await step.send(self._state)
+        items: AsyncIterator[Any] = step.send(self._state)
+        return [item async for item in items if step.keep(item)]
+
+
+def _running_loop() -> asyncio.AbstractEventLoop | None:
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None

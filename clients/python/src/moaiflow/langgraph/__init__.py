@@ -1,0 +1,31 @@
+"""A checkpointer and a long-term memory store for LangGraph. Install them with `pip install 'moaiflow[langgraph]'`.
+
+    graph = builder.compile(checkpointer=SwarmSaver(member), store=SwarmStore(member))
+
+`SwarmStore` keeps each item in the key `PREFIX/NAMESPACE/…/KEY`.
+
+`SwarmSaver` keeps each thread under these keys, where RECORDS is `PREFIX/data/THREAD/records/GENERATION`:
+
+    PREFIX/heads/THREAD                          the format version and the current generation
+    RECORDS/latest/NAMESPACE                     the ID of the newest checkpoint
+    RECORDS/checkpoints/NAMESPACE/CHECKPOINT     a checkpoint, its metadata and references to its channel values
+    RECORDS/writes/NAMESPACE/CHECKPOINT/TASK     the pending writes of one task
+    RECORDS/runs/NAMESPACE/CHECKPOINT/RUN        an index entry for `delete_for_runs`
+    PREFIX/data/THREAD/blobs/…, …/uploads/…      chunks of channel values, and of records larger than one value
+
+Names are percent-encoded, and long names are hashed. A checkpoint shares the blobs of unchanged channels with its
+parent. Blobs are stored before, or together with, the record that refers to them.
+"""
+
+try:
+    import langgraph.checkpoint.base
+    import langgraph.store.base  # noqa: F401
+except ImportError as error:
+    raise ImportError(
+        f"moaiflow.langgraph needs LangGraph ({error}); run: pip install 'moaiflow[langgraph]'") from error
+
+from .._blobs import StorageError
+from ._saver import SwarmSaver
+from ._store import SwarmStore
+
+__all__ = ["StorageError", "SwarmSaver", "SwarmStore"]
