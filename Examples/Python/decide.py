@@ -1,5 +1,4 @@
-"""Agents that want different things agree on one; where they do not, the newest wish holds; who was away takes what it
-missed:
+"""Agents vote on competing plans. If a vote times out, the latest proposal wins. An offline agent then catches up.
 
     moai-flow serve --data swarm-data &
     PYTHONPATH=clients/python python3 Examples/Python/decide.py http://127.0.0.1:8420
@@ -12,8 +11,8 @@ from typing import Any
 from moaiflow import Hub, Member, Swarm
 
 
-def wish(member: Member, plan: dict[str, Any], revision: int) -> str:
-    """Proposes a plan in place of the one at a revision."""
+def propose(member: Member, plan: dict[str, Any], revision: int) -> str:
+    """Proposes to replace the plan, provided that it is still at `revision`."""
     proposal = member.propose(
         plan, about={"state_key": "plan", "revision": revision}, on_approval=[{"state_key": "plan", "value": plan}],
         electorate=["ann", "bob", "cid"], fallback="lww", timeout_ms=1000)
@@ -21,7 +20,7 @@ def wish(member: Member, plan: dict[str, Any], revision: int) -> str:
 
 
 def decision(swarm: Swarm, id: str) -> str:
-    """What was decided, or will be."""
+    """Waits for a proposal's decision."""
     proposal = swarm.proposal(id, wait_ms=30_000)
     return str(proposal["decision"]) if proposal else "long ago"
 
@@ -32,23 +31,23 @@ def main(url: str) -> None:
     for member in (ann, bob, cid):
         member.register()
     plan = ann.state.set("plan", {"model": "small", "tests": True}, type="map")
-    away_since = plan.cursor                     # what cid has seen when it leaves
+    offline_since = plan.cursor                  # cid goes offline here
 
-    # Both want another model. Two of three votes decide, and write the plan in the same entry.
-    large = wish(ann, {"model": "large", "tests": True}, plan.revision)
-    wish(bob, {"model": "medium", "tests": True}, plan.revision)
+    # ann and bob propose different models. Two of three votes approve a proposal, which writes the plan atomically.
+    large = propose(ann, {"model": "large", "tests": True}, plan.revision)
+    propose(bob, {"model": "medium", "tests": True}, plan.revision)
     ann.vote(large, "for")
     bob.vote(large, "for")
     print("voted:", decision(swarm, large), swarm.state.value("plan")["model"])
 
-    # Now nobody votes. When the time is over the newest wish holds, whoever looks.
+    # This time no agent votes. After the timeout, the fallback strategy picks the latest proposal.
     voted = swarm.state.read("plan") or plan
-    wish(ann, {"model": "tiny", "tests": True}, voted.revision)
-    last = wish(bob, {"model": "medium", "tests": False}, voted.revision)
+    propose(ann, {"model": "tiny", "tests": True}, voted.revision)
+    last = propose(bob, {"model": "medium", "tests": False}, voted.revision)
     print("not voted:", decision(swarm, last), swarm.state.value("plan")["model"])
 
-    # cid comes back and takes the difference, not the plan.
-    for change in swarm.state.changes(since=away_since, prefix="plan").changes:
+    # cid reconnects, and fetches only the changes instead of the whole plan.
+    for change in swarm.state.changes(since=offline_since, prefix="plan").changes:
         print("missed:", change.ops)
 
 

@@ -1,10 +1,10 @@
-"""A worker that shares a counter and a map with others, in whatever language they are written:
+"""A worker that shares a counter and a map with other workers, which can be written in any language.
 
     moai-flow serve --data swarm-data &
     PYTHONPATH=clients/python python3 Examples/Python/worker.py http://127.0.0.1:8420 bob 5 5
 
-It does 5 pieces of work, and waits until 5 are done by all together. Two workers that wait for each other are both
-started with 5 10.
+This does 5 pieces of work, then waits until all workers together have done 5. To make two workers wait for each
+other, start both with `5 10`. For a worker that processes the task queue, see docs/Python.md.
 """
 
 import os
@@ -17,8 +17,8 @@ def main(url: str, name: str, pieces: int, total: int) -> None:
     swarm = Hub(url, token=os.environ.get("MOAI_FLOW_TOKEN")).swarm()
     me = swarm.join(name)
     for piece in range(pieces):
-        # Each worker puts fields of its own and increments the same counter: nobody waits, and nothing is lost. A hub
-        # that is killed meanwhile only makes this take longer.
+        # Each worker sets its own fields and increments the same counter, without locks or lost updates. If the hub
+        # restarts, the client retries.
         me.state.put("results", f"{name}-{piece}", piece * piece)
         me.state.increment("done")
     for _ in swarm.state.follow(prefix="done"):

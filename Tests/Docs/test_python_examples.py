@@ -1,4 +1,4 @@
-"""Runs the Python examples of the manual against a real hub. MOAI_FLOW names the binary.
+"""Runs the Python examples of the manual against a real hub. MOAI_FLOW names the binary. They need aiohttp.
 
 The ```python blocks of a page run in order, as one program. A comment after `print(…)` is the expected output.
 """
@@ -19,25 +19,10 @@ from real_hub import RealHub  # noqa: E402
 
 REFERENCE = "reference/Python.md"
 PAGES = [
-    REFERENCE, "reference/HTTP.md", "Install.md", "Hub.md", "Security.md", "Cluster.md", "Guarantees.md",
+    REFERENCE, "Python.md", "reference/HTTP.md", "Install.md", "Hub.md", "Security.md", "Cluster.md", "Guarantees.md",
     "Performance.md", "Dashboard.md",
 ]
 DOCUMENTED_ADDRESS = "http://127.0.0.1:8420"
-
-# The reference defines `claim` but does not call it.
-CANCEL_A_CLAIM = """
-async def cancel_a_claim():
-    claiming = asyncio.ensure_future(claim(swarm.join("carol")))
-    await asyncio.sleep(0.1)
-    claiming.cancel()
-    task = alice.add_task("late")
-    await asyncio.wait([claiming])
-    assert claiming.cancelled()
-    assert swarm.task(task["id"])["state"] == "ready", swarm.task(task["id"])
-    assert [lease.id for lease in await claim(alice)] == [task["id"]]
-
-asyncio.run(cancel_a_claim())
-"""
 
 
 def program(page: str) -> str:
@@ -56,7 +41,7 @@ def program(page: str) -> str:
 class PythonExampleTests(unittest.TestCase):
     def check(self, source: str) -> None:
         # An example that relied on the default address would reach the developer's own hub.
-        for arguments in re.findall(r"\bHub\((.*)", source):
+        for arguments in re.findall(r"\b(?:Async)?Hub\((.*)", source):
             self.assertTrue(arguments.startswith(f'"{DOCUMENTED_ADDRESS}"'), f"Hub({arguments}")
         hub = RealHub()
         self.addCleanup(hub.close)
@@ -64,7 +49,7 @@ class PythonExampleTests(unittest.TestCase):
             script = Path(folder, "example.py")
             script.write_text(source.replace(DOCUMENTED_ADDRESS, f"http://127.0.0.1:{hub.port}"), encoding="utf-8")
             result = subprocess.run(
-                [sys.executable, script], cwd=folder, env={**os.environ, "PYTHONPATH": str(CLIENT)},
+                [sys.executable, script], cwd=folder, env={**os.environ, "PYTHONPATH": str(CLIENT / "src")},
                 capture_output=True, text=True, timeout=120, check=False)
         self.assertEqual(result.returncode, 0, result.stderr)
         self.assertEqual(result.stdout.splitlines(), re.findall(r"^ *print\(.*\) +# (.*)$", source, re.MULTILINE))
@@ -76,9 +61,6 @@ class PythonExampleTests(unittest.TestCase):
             if source.strip():
                 with self.subTest(page=page):
                     self.check(source)
-
-    def test_a_cancelled_claim_releases_a_late_task(self) -> None:
-        self.check(program(REFERENCE) + CANCEL_A_CLAIM)
 
 
 if __name__ == "__main__":

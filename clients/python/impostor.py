@@ -25,6 +25,8 @@ class Impostor:
     def __init__(self, script: Script) -> None:
         self.asked: list[str] = []
         self.headers: list[dict[str, str]] = []
+        # The `headers` and `body` of the request that the script is answering.
+        self.current = threading.local()
         impostor = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -33,7 +35,8 @@ class Impostor:
             def respond(self) -> None:
                 impostor.asked.append(f"{self.command} {self.path}")
                 impostor.headers.append(dict(self.headers))
-                self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                impostor.current.headers = dict(self.headers)
+                impostor.current.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 said = script(self.command, self.path)
                 if said is not None:
                     self.wfile.write(said)

@@ -1,5 +1,7 @@
 """Task numbers, notes, the overview, search and vote options, against a real hub: MOAI_FLOW names the program."""
 
+import contextlib
+import datetime
 import unittest
 
 import use_package  # noqa: F401
@@ -112,6 +114,48 @@ class VoteOptionTests(HubTests):
         self.assertEqual(
             (decided["decision"], decided["winner"], decided["option_votes"]), ("approved", "SQLite", [2, 0]))
         self.assertEqual([vote.get("reason") for vote in decided["votes"]], ["It needs no server", None])
+
+
+class ListingTests(HubTests):
+    def test_items_yields_keys_with_values_across_pages(self) -> None:
+        values = {f"k/{number:04}": None if number == 7 else number for number in range(1000)}
+        self.alice.state.batch([{"state_key": key, "value": value} for key, value in values.items()])
+        self.alice.state.batch([{"state_key": "k/last", "value": [1]}, {"state_key": "other", "value": 1}])
+        self.assertEqual(list(self.swarm.state.items("k/")), [*values.items(), ("k/last", [1])])
+
+    def test_claims_takes_one_task_per_iteration(self) -> None:
+        self.alice.add_plan([{"payload": number} for number in range(3)])
+        claims = self.bob.claims(wait_ms=0)
+        self.assertEqual(next(claims).payload, 0)
+        self.assertEqual(len(self.bob.leases()), 1)
+        self.assertEqual([lease.payload for lease in claims], [1, 2])
+
+    def test_prune_removes_the_tasks_that_have_ended(self) -> None:
+        self.alice.cancel(self.alice.add_task("ended")["id"])
+        self.alice.add_task("open")
+        now = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=1)
+        self.assertEqual(self.alice.prune("2020-01-01T00:00:00Z"), 0)
+        self.assertEqual(self.alice.prune(now, dry_run=True), 1)
+        self.assertEqual(self.alice.prune(now), 1)
+        self.assertEqual([task["payload"] for task in self.swarm.tasks()], ["open"])
+
+    def test_the_log_can_be_filtered(self) -> None:
+        self.alice.state.set("a", 1)
+        self.bob.state.set("b", 1)
+        task = self.alice.add_task("work")
+        self.bob.register()
+        self.alice.send("bob", "hello")
+        past = datetime.datetime(2020, 1, 1, tzinfo=datetime.timezone.utc)
+        for filters, revisions in [
+            ({"agent": "bob"}, [2, 4]), ({"key": "a"}, [1]), ({"task": task["number"]}, [3]),
+            ({"kind": "message"}, [5]), ({"until": past}, []), ({"from_time": "2100-01-01T00:00:00Z"}, []),
+            ({"from_time": past, "agent": "bob"}, [2, 4]), ({"before": 3}, [2, 1]),
+            ({"before": "head", "limit": 1}, [5]),
+        ]:
+            with self.subTest(filters):
+                self.assertEqual([entry["revision"] for entry in self.swarm.log(**filters)[0]], revisions)
+        with contextlib.closing(self.swarm.follow_log(0, agent="bob")) as entries:
+            self.assertEqual([next(entries)["revision"] for _ in range(2)], [2, 4])
 
 
 if __name__ == "__main__":

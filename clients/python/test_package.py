@@ -1,5 +1,6 @@
-"""The client is one file to copy, and a package with types where it is installed."""
+"""The client as a generated single file, and as an installed package with types."""
 
+import inspect
 import re
 import shutil
 import subprocess
@@ -12,15 +13,37 @@ import use_package  # noqa: F401
 
 # isort: split
 import moaiflow
+from real_hub import RealHub
 
 FOLDER = Path(__file__).resolve().parent
-# What `make lint` has installed.
-TOOLS = FOLDER.parent.parent / ".build-python" / "bin"
+ROOT = FOLDER.parent.parent
+# The tools that `make lint` installs.
+TOOLS = ROOT / ".build-python" / "bin"
+BUILD_OUTPUT = shutil.ignore_patterns("build", "*.egg-info", "__pycache__")
+
+SINGLE_FILE_PROGRAM = """
+import sys
+
+ann = Hub(sys.argv[1]).swarm().join("ann")
+task = ann.add_task("hello")
+ann.work(lambda lease: lease.payload.upper(), until_empty=True)
+print(ann.swarm.task(task["id"])["result"])
+"""
 
 PROGRAM = """
 from collections.abc import Iterator
 
-from moaiflow import Answer, Batch, Hub, HubError, Lease, LeaseLost, Member, Reading, Swarm, Unreachable, Work, Written
+from moaiflow import AsyncHub, Batch, Hub, HubError, Lease, LeaseLost, Member, Reading, Swarm, Unreachable, Written
+
+
+async def handle(lease: Lease) -> int:
+    return lease.attempt
+
+
+async def first_key() -> str:
+    async with AsyncHub() as hub:
+        await hub.swarm().join("ann").work(handle, until_empty=True)
+        return await anext(hub.swarm().state.keys())
 
 
 def batches(swarm: Swarm) -> Iterator[Batch]:
@@ -48,17 +71,72 @@ def run(*command: object, **options: object) -> subprocess.CompletedProcess[str]
     return subprocess.run([str(part) for part in command], capture_output=True, text=True, check=False, **options)
 
 
+def interpreters() -> list[str]:
+    """This Python, and each other supported version that is on the PATH and works."""
+    others = [shutil.which(f"python3.{minor}") for minor in range(10, 15) if minor != sys.version_info.minor]
+    return [sys.executable, *(path for path in others if path and run(path, "-V").returncode == 0)]
+
+
+def source_files(folder: Path) -> set[Path]:
+    files = [*folder.glob("moaiflow/**/*.py"), *folder.glob("moaiflow/py.typed")]
+    return {path.relative_to(folder) for path in files}
+
+
 class PackageTests(unittest.TestCase):
     def setUp(self) -> None:
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.folder = Path(folder.name)
 
-    def test_the_file_alone_is_the_client(self) -> None:
+    def test_the_generated_files_are_up_to_date(self) -> None:
+        checked = run(sys.executable, ROOT / "Tools/generate-python", "--check")
+        self.assertEqual(checked.returncode, 0, checked.stderr)
+
+    def test_the_drift_check_notices_an_edit_and_the_generator_undoes_it(self) -> None:
+        shutil.copytree(FOLDER, self.folder / "clients/python", ignore=BUILD_OUTPUT)
+        (self.folder / "Tools").mkdir()
+        generator = shutil.copy(ROOT / "Tools/generate-python", self.folder / "Tools")
+        for name in ("moaiflow.py", "src/moaiflow/_sync/tasks.py"):
+            edited = self.folder / "clients/python" / name
+            edited.write_text("EDITED = True\n")
+            self.assertIn(name, run(sys.executable, generator, "--check").stderr)
+            self.assertEqual(run(sys.executable, generator).returncode, 0)
+            self.assertEqual(edited.read_bytes(), (FOLDER / name).read_bytes())
+
+    def test_the_single_file_is_the_sync_client_and_needs_only_the_standard_library(self) -> None:
         shutil.copy(FOLDER / "moaiflow.py", self.folder)
-        names = ", ".join(moaiflow.__all__)
-        done = run(sys.executable, "-S", "-B", "-c", f"from moaiflow import {names}", cwd=self.folder)
-        self.assertEqual(done.returncode, 0, done.stderr)
+        names = ", ".join(name for name in moaiflow.__all__ if not name.startswith("Async"))
+        hub = RealHub()
+        self.addCleanup(hub.close)
+        program = f"from moaiflow import {names}\n{SINGLE_FILE_PROGRAM}"
+        for python in interpreters():
+            with self.subTest(python):
+                done = run(python, "-E", "-S", "-B", "-c", program, f"http://127.0.0.1:{hub.port}", cwd=self.folder)
+                self.assertEqual((done.stderr, done.stdout), ("", "HELLO\n"))
+
+    def test_only_the_async_client_needs_the_extra(self) -> None:
+        program = "import moaiflow; moaiflow.Hub(); print('imported'); moaiflow.AsyncHub()"
+        for python in interpreters():
+            with self.subTest(python):
+                done = run(python, "-E", "-S", "-B", "-c", program, cwd=FOLDER / "src")
+                self.assertEqual(done.stdout, "imported\n", done.stderr)
+                self.assertRegex(done.stderr, r"ImportError: .*pip install 'moaiflow\[async\]'\n$")
+
+    def test_both_clients_have_the_same_methods_and_arguments(self) -> None:
+        def interface(cls: type) -> dict[str, list[str]]:
+            methods = inspect.getmembers(cls, inspect.isfunction)
+            return {name: list(inspect.signature(method).parameters) for name, method in methods if name[0] != "_"}
+
+        for name in moaiflow.__all__:
+            if name.startswith("Async"):
+                twin = getattr(moaiflow, name.removeprefix("Async"))
+                self.assertEqual(interface(getattr(moaiflow, name)), interface(twin))
+
+    @unittest.skipUnless((TOOLS / "mypy").exists(), "`make lint` was not run, so the single file was NOT type-checked")
+    def test_the_single_file_passes_a_strict_type_check(self) -> None:
+        shutil.copy(FOLDER / "moaiflow.py", self.folder)
+        checked = run(TOOLS / "mypy", "--strict", "moaiflow.py", cwd=self.folder)
+        self.assertEqual(checked.returncode, 0, checked.stdout)
 
     def test_help_shows_all_that_is_there_for_users(self) -> None:
         """and `import *` brings it"""
@@ -73,7 +151,7 @@ class PackageTests(unittest.TestCase):
         """that a user's own `mypy --strict` takes, and uses"""
         # Building leaves files beside the sources.
         source = self.folder / "source"
-        shutil.copytree(FOLDER, source, ignore=shutil.ignore_patterns("build", "*.egg-info", "__pycache__"))
+        shutil.copytree(FOLDER, source, ignore=BUILD_OUTPUT)
         made = run(TOOLS / "python", "-m", "venv", "--without-pip", self.folder / "user")
         self.assertEqual(made.returncode, 0, made.stderr)
         packages = next((self.folder / "user").glob("lib/python*/site-packages"))
@@ -81,8 +159,7 @@ class PackageTests(unittest.TestCase):
             TOOLS / "pip", "install", "--no-index", "--no-deps", "--no-build-isolation", "--target", packages, source)
         self.assertEqual(installed.returncode, 0, installed.stderr)
         self.assertNotIn("eprecat", installed.stdout + installed.stderr)
-        files = sorted(path.name for path in (packages / "moaiflow").iterdir() if path.is_file())
-        self.assertEqual(files, ["__init__.py", "py.typed"])
+        self.assertEqual(source_files(packages), source_files(FOLDER / "src"))
         python = self.folder / "user" / "bin" / "python"
         self.assertEqual(run(python, "-c", "import moaiflow", cwd=self.folder).returncode, 0)
         program = self.folder / "program.py"

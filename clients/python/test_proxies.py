@@ -195,19 +195,25 @@ class ProxyTests(HubTests):
         with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=f"{self.folder}/cert"):
             client = self.client()
             client.swarms()
-            sock = client._runtime.transport._local.connection.sock
-            for number in range(3):
-                client.swarm().join("ann").state.set("n", number)
-                self.assertIs(client._runtime.transport._local.connection.sock, sock)
-                # A forked process closes its copy without a word to the other side.
-                if (process := os.fork()) == 0:
-                    client.close()
-                    os._exit(0)
-                os.waitpid(process, 0)
+            self.check_reuse(client)
             self.assertIn("n", [change.key for change in next(client.swarm().state.follow()).changes])
         self.url = f"https://127.0.0.1:{self.hub.port}"
         with self.assertRaisesRegex(Unreachable, "https:// only with a TLS proxy"):
             self.client(patience=60).swarms()
+
+    def check_reuse(self, client: Hub) -> None:
+        """A TLS connection is reused, also after a forked process has closed its copy."""
+        client.swarm().join("ann").state.set("n", 0)
+        if type(client) is not moaiflow._sync.hub.Hub:
+            return  # async_tests runs this file with the async client.
+        sock = client._runtime.transport._local.connection.sock
+        for number in range(3):
+            client.swarm().join("ann").state.set("n", number)
+            self.assertIs(client._runtime.transport._local.connection.sock, sock)
+            if (process := os.fork()) == 0:
+                client.close()
+                os._exit(0)
+            os.waitpid(process, 0)
 
 
 class NginxTests(ProxyTests):

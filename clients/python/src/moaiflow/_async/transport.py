@@ -7,6 +7,7 @@ import contextlib
 import contextvars
 import functools
 import http.client
+import io
 import math
 import socket
 import ssl
@@ -30,6 +31,7 @@ _T = TypeVar("_T")
 # The limit for concurrent requests that do not wait, so that a large `gather` does not run out of file descriptors.
 # Long polls and streams are not counted, so they cannot starve other calls.
 _MAX_ACTIVE_REQUESTS = 100
+_MAX_SINGLE_WRITE = 1 << 20
 
 _current_exchange: contextvars.ContextVar[_Exchange | None] = contextvars.ContextVar("exchange", default=None)
 # The transport that last received a stale response in this task, and the response's age.
@@ -199,10 +201,12 @@ class _Exchange:
         connect_timeout: float, *, reuse: bool,
     ) -> None:
         self._timeout = timeout
+        # aiohttp sends a file in chunks, and warns about large bodies that it has to send in one piece.
+        body = io.BytesIO(data) if data is not None and len(data) > _MAX_SINGLE_WRITE else data
         token = _current_exchange.set(self)
         try:
             self._response = await self._guard(self._pool.request(
-                self._endpoint, method, path, reuse=reuse, data=data, headers=headers,
+                self._endpoint, method, path, reuse=reuse, data=body, headers=headers,
                 timeout=aiohttp.ClientTimeout(connect=connect_timeout)))
         finally:
             with contextlib.suppress(ValueError):  # The garbage collector closes coroutines in another context.

@@ -1,0 +1,45 @@
+"""Runs the sync client's behavioural tests against the async client, through blocking.py."""
+
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+
+class SharedTests(unittest.TestCase):
+    def check(self, module: str, *excluded: str) -> None:
+        command = [sys.executable, "-B", Path(__file__).with_name("blocking.py"), module, *excluded]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=900, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_responses_retries_and_failover(self) -> None:
+        self.check("test_answers")
+
+    def test_daily_use(self) -> None:
+        self.check("test_daily_use")
+
+    def test_mail_and_votes(self) -> None:
+        self.check("test_mail_and_votes")
+
+    def test_proxies(self) -> None:
+        self.check("test_proxies")
+
+    def test_state(self) -> None:
+        # This test makes a blocking call from within the client.
+        self.check("test_moaiflow", "test_following_from_the_head_misses_nothing_before_the_stream_is_there")
+
+    def test_tasks(self) -> None:
+        # One test forks, and the other raises KeyboardInterrupt within the client, which stops an event loop.
+        self.check(
+            "test_tasks", "test_a_block_whose_task_another_process_completes_ends_quietly",
+            "test_who_is_stopped_while_a_completion_is_answered_leaves_it")
+
+    def test_waits(self) -> None:
+        self.check("test_waits")
+
+    def test_worker(self) -> None:
+        self.check("test_worker", "SignalTests", "SyncOnlyTests")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,41 @@
+"""A proxy in front of a real hub, which lets a test replace, delay or lose responses."""
+
+import contextlib
+import http.client
+import json
+import unittest
+
+from impostor import Impostor, answer
+
+
+class Relay:
+    """Records each request in `requests` as its path's last segment and its body.
+
+    `intercept(path, body, forward)` returns the bytes of the response, or None to close the connection without one.
+    """
+
+    def __init__(self, test: unittest.TestCase, port: int, intercept=lambda _path, _body, forward: forward()) -> None:
+        self.requests: list[tuple[str, dict]] = []
+        self._port = port
+        self._intercept = intercept
+        self._server = Impostor(self._respond)
+        self.url = self._server.url
+        test.addCleanup(self._server.close)
+
+    def bodies(self, name: str) -> list[dict]:
+        return [body for segment, body in self.requests if segment == name]
+
+    def _respond(self, method: str, path: str) -> bytes | None:
+        body = json.loads(self._server.current.body or "{}")
+        self.requests.append((path.rpartition("/")[2], body))
+        return self._intercept(path, body, lambda: self._forward(method, path))
+
+    def _forward(self, method: str, path: str) -> bytes | None:
+        request = self._server.current
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self._port)) as connection:
+            try:
+                connection.request(method, path, request.body, request.headers)
+                response = connection.getresponse()
+                return answer(response.status, response.read())
+            except (OSError, http.client.HTTPException):
+                return None
