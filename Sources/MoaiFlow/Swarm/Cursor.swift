@@ -19,14 +19,22 @@ extension Cursor: CustomStringConvertible {
   public var description: String { "\(epoch)-\(revision)" }
 
   /// Reads ``description`` back; nil for any other text.
-  public init?(_ text: String) {
-    let parts = text.utf8.split(separator: UInt8(ascii: "-"), omittingEmptySubsequences: false)
-    guard parts.count == 2, let epoch = Epoch(digits: parts[0]), let revision = Revision(digits: parts[1]) else {
+  public init?(_ text: String) { self.init(canonical: Array(text.utf8)[...]) }
+
+  /// Each cursor has one spelling, so this rejects capital letters and leading zeros.
+  init?(canonical bytes: ArraySlice<UInt8>) {
+    guard bytes.dropFirst(16).first == UInt8(ascii: "-"), let revision = Revision(canonical: bytes.dropFirst(17)) else {
       return nil
     }
-    self.init(epoch: epoch, revision: revision)
-    // One place has one text: no capitals, no leading zeros.
-    guard description.utf8.elementsEqual(text.utf8) else { return nil }
+    var epoch: UInt64 = 0
+    for byte in bytes.prefix(16) {
+      switch byte {
+      case UInt8(ascii: "0")...UInt8(ascii: "9"): epoch = epoch << 4 | UInt64(byte - UInt8(ascii: "0"))
+      case UInt8(ascii: "a")...UInt8(ascii: "f"): epoch = epoch << 4 | UInt64(byte - UInt8(ascii: "a") + 10)
+      default: return nil
+      }
+    }
+    self.init(epoch: Epoch(epoch), revision: revision)
   }
 }
 
@@ -132,10 +140,19 @@ extension Epoch {
 
 extension Revision {
   /// Decimal digits only, without a sign; less than 2^47.
-  fileprivate init?(digits: Substring.UTF8View) {
-    guard !digits.isEmpty, digits.allSatisfy({ (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }),
-      let value = Int64(String(Substring(digits))), value < 1 << 47
-    else { return nil }
-    self = value
+  fileprivate init?(digits: some Collection<UInt8>) {
+    guard !digits.isEmpty else { return nil }
+    self = 0
+    for digit in digits {
+      guard UInt8(ascii: "0")...UInt8(ascii: "9") ~= digit else { return nil }
+      self = self * 10 + Int64(digit - UInt8(ascii: "0"))
+      guard self < 1 << 47 else { return nil }
+    }
+  }
+
+  /// Like `init(digits:)`, but rejects leading zeros.
+  init?(canonical digits: ArraySlice<UInt8>) {
+    guard digits.count == 1 || digits.first != UInt8(ascii: "0") else { return nil }
+    self.init(digits: digits)
   }
 }

@@ -17,15 +17,18 @@ public struct TaskID: Sendable, Hashable, CustomStringConvertible {
   }
 
   /// Nil for anything that ``description`` does not write.
-  public init?(_ text: String) {
-    let parts = text.split(separator: "-", omittingEmptySubsequences: false)
-    guard let cursor = Cursor(parts.prefix(2).joined(separator: "-")), cursor.revision > 0 else { return nil }
+  public init?(_ text: String) { self.init(canonical: Array(text.utf8)[...]) }
+
+  fileprivate init?(canonical bytes: ArraySlice<UInt8>) {
+    // The first dash is the cursor's own, after the 16 digits of the epoch.
+    let dash = bytes.dropFirst(17).firstIndex(of: UInt8(ascii: "-"))
+    guard let cursor = Cursor(canonical: bytes[..<(dash ?? bytes.endIndex)]), cursor.revision > 0 else { return nil }
     var index = 0
-    if parts.count > 2 {
-      guard parts.count == 3, let place = Int(parts[2]), 1..<TaskID.indexLimit ~= place, "\(place)" == parts[2] else {
+    if let dash {
+      guard let place = Int64(canonical: bytes[(dash + 1)...]), 1..<Int64(TaskID.indexLimit) ~= place else {
         return nil
       }
-      index = place
+      index = Int(place)
     }
     self.init(epoch: cursor.epoch, revision: cursor.revision, index: index)
   }
@@ -59,9 +62,9 @@ public struct LeaseToken: Sendable, Hashable, CustomStringConvertible {
 
   /// Nil for anything that ``description`` does not write.
   public init?(_ text: String) {
-    let parts = text.split(separator: ".", omittingEmptySubsequences: false)
-    guard parts.count == 2, let task = TaskID(String(parts[0])), let lease = Cursor(String(parts[1])),
-      lease.revision > 0
+    let bytes = Array(text.utf8)
+    guard let dot = bytes.firstIndex(of: UInt8(ascii: ".")), let task = TaskID(canonical: bytes[..<dot]),
+      let lease = Cursor(canonical: bytes[(dot + 1)...]), lease.revision > 0
     else { return nil }
     self.init(task: task, epoch: lease.epoch, revision: lease.revision)
   }

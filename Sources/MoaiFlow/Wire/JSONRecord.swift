@@ -16,12 +16,19 @@ package struct JSONForm<Value: Sendable>: Sendable {
 /// Readings, changes, operations, writes and their results have writers by hand, because a hub writes a hundred thousand of them a second.
 package struct JSONRecord<Value: Sendable>: Sendable {
   /// What an answer has.
-  package let answered: [JSONSchema.Field]
+  package private(set) var answered: [JSONSchema.Field]
   /// What a request may have.
-  package let asked: [JSONSchema.Field]
-  fileprivate let write: @Sendable (Value, inout WireFields) -> Void
-  /// Reads an object. Fields that the record does not know are ignored here: a request with one was refused before.
-  package let read: @Sendable (WireObject) throws(WireError) -> Value
+  package private(set) var asked: [JSONSchema.Field]
+  private var writers: [@Sendable (Value, inout WireFields) -> Void]
+  /// Reads the members that the initializer was given.
+  private let make: @Sendable (WireObject) throws(WireError) -> Value
+  /// Reads the members that ``adding(_:_:)`` added.
+  private var assignments: [Assignment] = []
+
+  /// Swift 6.3 crashes on an array of bare closures of this type.
+  private struct Assignment: Sendable {
+    let run: @Sendable (inout Value, WireObject) throws(WireError) -> Void
+  }
 
   /// - Parameter make: makes the value of its members, in their order.
   init<each Part: Sendable>(
@@ -29,14 +36,27 @@ package struct JSONRecord<Value: Sendable>: Sendable {
   ) {
     var answered: [JSONSchema.Field] = []
     var asked: [JSONSchema.Field] = []
+    var writers: [@Sendable (Value, inout WireFields) -> Void] = []
     for member in repeat each members {
       answered += member.answered
       asked += member.asked
+      writers.append(member.write)
     }
     self.answered = answered
     self.asked = asked
-    write = { value, fields in for member in repeat each members { member.write(value, &fields) } }
-    read = { object throws(WireError) in make(repeat try (each members).read(object)) }
+    self.writers = writers
+    self.make = { object throws(WireError) in make(repeat try (each members).read(object)) }
+  }
+
+  /// Reads an object. It ignores unknown fields, because a request that has any was rejected earlier.
+  package func read(_ object: WireObject) throws(WireError) -> Value {
+    var value = try make(object)
+    for assignment in assignments { try assignment.run(&value, object) }
+    return value
+  }
+
+  fileprivate func write(_ value: Value, _ fields: inout WireFields) {
+    for write in writers { write(value, &fields) }
   }
 
   package var names: Set<UTF8String> { Set(asked.map { UTF8String($0.name) }) }
@@ -45,7 +65,7 @@ package struct JSONRecord<Value: Sendable>: Sendable {
 
   /// The same, for callers that add fields.
   package func fields(of value: Value) -> WireFields {
-    var fields = WireFields()
+    var fields = WireFields(room: answered.count)
     write(value, &fields)
     return fields
   }
@@ -64,11 +84,14 @@ extension JSONRecord {
     _ part: any WritableKeyPath<Value, Part> & Sendable,
     _ member: (any KeyPath<Value, Part> & Sendable) -> JSONMember<Value, Part>
   ) -> JSONRecord {
-    JSONRecord(.all(self), member(part)) { (value: Value, field: Part) in
-      var value = value
-      value[keyPath: part] = field
-      return value
-    }
+    let member = member(part)
+    var record = self
+    record.answered += member.answered
+    record.asked += member.asked
+    record.writers.append(member.write)
+    record.assignments.append(
+      Assignment { value, object throws(WireError) in value[keyPath: part] = try member.read(object) })
+    return record
   }
 }
 
