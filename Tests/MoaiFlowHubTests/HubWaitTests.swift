@@ -41,6 +41,9 @@ struct HubWaitTests {
     ("tasks/claim", #"{"wait_ms": 60000}"#), ("agents/w/inbox/receive", #"{"wait_ms": 60000}"#),
   ]
 
+  /// The same with an escape in the field's name, which must not slip onto the fast path.
+  private static let escaped = waits.map { ($0.0, #"{"\u0077ait_ms": 60000}"#) }
+
   /// The same by the tools for language models.
   private static let tools = ["task_claim", "read_inbox"].map { tool in
     let call = #"{"name": "\#(tool)", "arguments": {"wait_ms": 50000}}"#
@@ -48,7 +51,8 @@ struct HubWaitTests {
   }
 
   @Test(
-    "§9.2 §9.7 whoever has left takes nothing: the task and the message go to who is there", arguments: [waits, tools])
+    "§9.2 §9.7 whoever has left takes nothing: the task and the message go to who is there",
+    arguments: [waits, escaped, tools])
   func departure(requests: [(String, String)]) async throws {
     let worker = try token("w")
     try hub("PUT", "agents/w", "{}", headers: worker.bearer)

@@ -4,7 +4,7 @@ import MoaiFlowHTTPParser
 import NIOCore
 
 /// Serves simple requests directly from the socket's bytes, because SwiftNIO's parser and the router cost more than
-/// most of them. A request qualifies if ``FastRequestHead`` parses it, its body is short and its route does not wait.
+/// most of them. A request qualifies if ``FastRequestHead`` parses it, its body is short and it does not wait.
 /// Both paths share the routes, tokens, limits, errors, metrics and log.
 ///
 /// Responses stay in request order: while either path serves a request, later bytes are buffered. If this handler
@@ -149,6 +149,10 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
       return true
     }
     guard unread.readableBytes >= length else { return false }
+    if place.route.takesWait, unread.mayAskToWait(in: head.headBytes..<length) {
+      giveToRouter(length, context)
+      return true
+    }
     unread.moveReaderIndex(forwardBy: head.headBytes)
     let body = unread.readSlice(length: head.bodyBytes) ?? ByteBuffer()
     if unread.readableBytes == 0 { unread = ByteBuffer() }
@@ -276,6 +280,19 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
 extension ChannelHandlerContext {
   /// The bytes that have not been written to the socket yet.
   fileprivate var unsentBytes: Int { (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
+}
+
+extension ByteBuffer {
+  /// Whether a range of the readable bytes may name `wait_ms`, literally or with a JSON escape. Only the router ends a
+  /// wait when the client disconnects or the hub shuts down.
+  fileprivate func mayAskToWait(in range: Range<Int>) -> Bool {
+    withUnsafeReadableBytes { bytes in
+      range.contains { start in
+        bytes[start] == UInt8(ascii: "\\")
+          || bytes[start] == UInt8(ascii: "w") && bytes[start..<range.upperBound].starts(with: "wait_ms".utf8)
+      }
+    }
+  }
 }
 
 extension RequestHead {

@@ -24,8 +24,10 @@ final class Route: Sendable {
   let names: Set<UTF8String>
   /// The names of the path parameters, in order.
   let segments: [String]
-  /// Whether the fast path may serve it: it responds with JSON only, and its body cannot ask it to wait.
+  /// Whether the fast path may serve it: it responds with JSON only, and waits only if the request has `wait_ms`.
   let isFastPathEligible: Bool
+  /// Whether the body may have `wait_ms`.
+  let takesWait: Bool
 
   init(
     _ method: HTTPRequest.Method, _ path: String, _ summary: String, needs permission: Permission,
@@ -46,8 +48,8 @@ final class Route: Sendable {
       $0.hasPrefix("{") ? String($0.dropFirst().dropLast()) : nil
     }
     isFastPathEligible =
-      answers.fields != nil && answers.types.isEmpty && names.isDisjoint(with: ["wait_ms", "timeout_ms"])
-      && path != "/mcp"
+      answers.fields != nil && answers.types.isEmpty && !names.contains("timeout_ms") && path != "/mcp"
+    takesWait = names.contains("wait_ms")
   }
 
   static let all: [Route] =
