@@ -11,6 +11,10 @@ extension Swarm {
     case done(Answer)
     /// The operation's entry has been queued.
     case writing(Promise<Result<Aftermath, SwarmError>>)
+
+    var promise: Promise<Result<Aftermath, SwarmError>>? {
+      if case .writing(let promise) = self { promise } else { nil }
+    }
   }
 
   /// Runs an operation's steps, and does the I/O and waiting between them.
@@ -51,6 +55,38 @@ extension Swarm {
         (operation, event, mayBeCausedByLag) = (initial, .begun, false)
       }
     }
+  }
+
+  /// Performs independent requests, and returns their results in order. All entries are queued before any is awaited,
+  /// so that they share one commit.
+  package func perform(each requests: [Request]) async -> [Result<Outcome, SwarmError>] {
+    var queued: [Promise<Result<Aftermath, SwarmError>>?] = []
+    var known = Revision(0)
+    for request in requests {
+      var operation = RequestOperation(request, id: request.id ?? options.makeCommandID())
+      let progress = try? await proceed(with: &operation, .begun, nil, .continuous, since: &known)
+      queued.append(progress?.promise)
+    }
+    return await results(of: requests, queued)
+  }
+
+  /// A request that queued no entry is a retry or was rejected. It runs again by itself, because that also checks
+  /// whether this hub lags behind the journal.
+  private nonisolated func results(
+    of requests: [Request], _ queued: [Promise<Result<Aftermath, SwarmError>>?]
+  ) async -> [Result<Outcome, SwarmError>] {
+    var results: [Result<Outcome, SwarmError>] = []
+    results.reserveCapacity(requests.count)
+    for (request, promise) in zip(requests, queued) {
+      if let promise {
+        results.append(await promise.value.map(\.outcome))
+      } else {
+        do throws(SwarmError) { results.append(.success(try await perform(request))) } catch {
+          results.append(.failure(error))
+        }
+      }
+    }
+    return results
   }
 
   /// Runs steps until one yields a result or an entry. It must not suspend between a step and its wait, or it could

@@ -217,4 +217,9 @@ public struct TaskAllocator: Sendable {
 extension Swarm {
   /// Tasks for reading.
   public nonisolated var tasks: TaskReader { TaskReader(connection: self) }
+
+  /// The revisions at which tasks ended. Nil for a task that has not ended or is no longer kept.
+  package func endRevisions(of tasks: [TaskID]) -> [Revision?] {
+    step { machine in tasks.map { machine.core.tasks[$0]?.end?.revision } }
+  }
 }

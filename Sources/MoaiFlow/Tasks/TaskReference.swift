@@ -102,7 +102,7 @@ extension TaskSpecification {
   /// Whether a text can name a task. It must not look like a number, an ID or one of the routes below `tasks/`.
   package static func isValidName(_ text: String) -> Bool {
     isValidPlanName(text) && !text.allSatisfy { $0.isASCII && $0.isNumber } && TaskID(text) == nil
-      && !["plan", "claim"].contains(text)
+      && !["plan", "claim", "complete"].contains(text)
   }
 
   private static func isNameCharacter(_ character: Character) -> Bool {
@@ -114,7 +114,7 @@ extension TaskSpecification {
     let form = "must have 1 to \(Self.nameBytes) bytes of letters, digits, '.', '_' and '-'"
     if let plan, !Self.isValidPlanName(plan) { throw .invalid(field: "/plan", form) }
     if let name, !Self.isValidName(name) {
-      throw .invalid(field: "/name", "\(form), and cannot be a number, 'plan' or 'claim'")
+      throw .invalid(field: "/name", "\(form), and cannot be a number, 'plan', 'claim' or 'complete'")
     }
   }
 }

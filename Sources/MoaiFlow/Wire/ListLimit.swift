@@ -5,6 +5,7 @@ import MoaiCRDT
 package enum ListLimit {
   package static let writes = StatePlanner.keyLimit
   package static let tasks = TaskPlan.sizeRange.upperBound
+  package static let completions = 1_000
   package static let messages = MessageID.indexRange.count
   package static let acknowledgements = MessageCommand.acknowledgeLimit
   /// For lists of names. Their own limits are checked later, because duplicates do not count.

@@ -155,10 +155,7 @@ struct StateWrite {
     guard request.headers[.ifMatch] == nil, request.headers[.ifNoneMatch] == nil else {
       throw Problem(.badRequest, "malformed", "a batch cannot have an entity tag; give each write its if_revision")
     }
-    var writes: [WriteRequest] = []
-    for (json, place) in try body.elements("writes", atMost: ListLimit.writes) ?? [] {
-      writes.append(try WriteRequest(json: json, at: place))
-    }
+    let writes = try body.writes()
     let swarm = try await hub.swarm(of: request)
     let command = try await command(writes, of: author, in: swarm, under: try body.optionalLease("lease"))
     let outcome: Outcome

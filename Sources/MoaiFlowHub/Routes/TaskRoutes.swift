@@ -166,19 +166,10 @@ extension Route {
       return .json(status.json)
     },
     move(
-      "complete", "Complete a task, and apply its writes and messages atomically",
-      [
-        .text("token").required, .anything("result"), .list("writes", of: JSONSchema.write),
-        .list("messages", of: JSONSchema.message),
-      ], answers: [.list("keys", KeyResult.answered)]
-    ) {
-      _, body in
-      .complete(
-        try body.lease("token"), result: body.object["result"], writes: [],
-        messages: try (body.elements("messages", atMost: ListLimit.messages) ?? []).map {
-          try OutgoingMessage(json: $0.value, at: $0.place)
-        })
-    },
+      "complete", "Complete a task, and apply its writes and messages atomically", TaskCommand.completionFields,
+      answers: [.list("keys", KeyResult.answered)]
+    ) { _, body in try .complete(body, under: try body.lease("token")) },
+    batchCompletion,
     move(
       "fail", "Report a failed attempt",
       [.text("token").required, .text("reason").required, .flag("retry"), .number("after_ms")]
@@ -237,16 +228,13 @@ extension Route {
       guard command.token.map({ $0.task == id }) ?? true else {
         throw Problem.invalid("/token", "must be a token for task \(id)")
       }
-      var writes: [WriteRequest] = []
-      for (json, place) in try body.elements("writes", atMost: ListLimit.writes) ?? [] {
-        writes.append(try WriteRequest(json: json, at: place))
-      }
+      let writes = try body.writes()
       let (outcome, revision) = try await Problem.naming(command.messages, at: .root.appending("messages")) {
         try await swarm.perform(command, writes, as: author, of: request)
       }
       var answer = WireFields()
       answer.add("id", text: id.description)
-      answer.add("revision", integer: try await swarm.revision(of: outcome, at: revision))
+      answer.add("revision", integer: await swarm.revision(of: outcome, at: revision))
       switch outcome {
       case .moved(_, let state): answer.add("state", text: state.rawValue)
       case .completed(_, let keys):
@@ -280,8 +268,8 @@ extension Swarm {
   }
 
   /// The entry that an outcome is of. An end that was asked for twice at once was one entry.
-  fileprivate func revision(of outcome: TaskOutcome, at revision: Revision) async throws -> Revision {
+  fileprivate func revision(of outcome: TaskOutcome, at revision: Revision) -> Revision {
     guard case .completed(let task, _) = outcome else { return revision }
-    return try await tasks.status(of: task)?.record.end?.revision ?? revision
+    return endRevisions(of: [task])[0] ?? revision
   }
 }

@@ -53,7 +53,7 @@ package struct PlanDocument: Sendable {
     var places: [String: String] = [:]
     for item in items {
       guard TaskSpecification.isValidName(item.name) else {
-        let rule = "use letters, digits, '.', '_' and '-', but not only digits, 'plan' or 'claim'"
+        let rule = "use letters, digits, '.', '_' and '-', but not only digits, 'plan', 'claim' or 'complete'"
         throw PlanError(item.place, "\(quoted(item.name)) cannot be the name of a task; \(rule)")
       }
       if let first = places.updateValue(item.place, forKey: item.name) {
