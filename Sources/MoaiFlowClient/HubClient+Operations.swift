@@ -55,7 +55,8 @@ extension HubClient {
       try await transport.download(HubCall(.post, ["v1", "backup"]), to: draft.handle)
       let bytes = Int64(try draft.handle.offset())
       guard !FileManager.default.fileExists(atPath: path) else {
-        throw SwarmError.engine(.invalid("\(path) is there since a moment ago; a backup cannot replace it"))
+        throw SwarmError.engine(
+          .invalid("\(path) was created while the backup was running; a backup cannot replace it"))
       }
       try draft.finish(as: path)
       return bytes

@@ -35,7 +35,8 @@ public struct HubClient: Sendable {
   package static func secret(_ token: String?) throws(SwarmError) -> String? {
     let token = token?.trimmingCharacters(in: CharacterSet(charactersIn: "\u{FEFF} \t\r\n")) ?? ""
     guard token.utf8.allSatisfy({ 0x21...0x7E ~= $0 }) else {
-      throw .invalid(field: "/token", "cannot have such characters; it must be what 'moai-flow token create' printed")
+      throw .invalid(
+        field: "/token", "contains invalid characters; use the token exactly as 'moai-flow token create' printed it")
     }
     return token.isEmpty ? nil : token
   }

@@ -88,7 +88,7 @@ extension HubSwarm {
         after = answer.fields.optional("next")?.stringValue
       } while after != nil
       return .replicas(replicas)
-    default: throw .engine(.failed("this client cannot ask a hub for that"))
+    default: throw .engine(.failed("this client does not support this query on a hub"))
     }
   }
 }

@@ -26,7 +26,7 @@ public struct NATSOptions: Sendable, Hashable {
   public init(_ text: String) throws(JournalError) {
     let parts = text.split(separator: ",", omittingEmptySubsequences: false).map(String.init)
     guard let scheme = ["nats://", "tls://"].first(where: text.hasPrefix) else {
-      throw .invalid("the address of NATS must begin with nats:// or tls://, not \(text)")
+      throw .invalid("a NATS address must begin with nats:// or tls://, not \(text)")
     }
     var servers: [String] = []
     for part in parts {
@@ -40,7 +40,7 @@ public struct NATSOptions: Sendable, Hashable {
         )
       }
       guard !address.isEmpty, !address.contains(where: { $0 == "/" || $0.isWhitespace }) else {
-        throw .invalid("the addresses of NATS must have the form nats://HOST:PORT,HOST:PORT, not \(text)")
+        throw .invalid("the NATS addresses must have the form nats://HOST:PORT,HOST:PORT, not \(text)")
       }
       servers.append(scheme + address)
     }

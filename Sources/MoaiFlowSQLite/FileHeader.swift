@@ -45,7 +45,7 @@ struct FileHeader {
       throw .notOurs("\(path) belongs to another program (application id \(application))")
     }
     try checkVersion(path: path)
-    guard version > 0 else { throw .damaged("\(path) has version \(version), which no release wrote") }
+    guard version > 0 else { throw .damaged("\(path) has the unknown format version \(version)") }
     // The page count is kept current while the two counters agree. Pages that are still in the log may be missing here.
     let pages = Int64(number(at: 28))
     if isLogEmpty, number(at: 24) == number(at: 92), fileSize < pages * pageSize {

@@ -194,7 +194,7 @@ class ClusterStorage(unittest.TestCase):
             said = shown.stderr.splitlines()[-1]
             self.assertEqual(shown.returncode, 3, said)
             self.assertRegex(said, "a majority of (the servers|them) must be running")
-            self.assertNotRegex(said, r"unreachable\(|(the engine failed|the outcome is unknown).*\1")
+            self.assertNotRegex(said, r"unreachable\(|(the storage backend failed|the outcome is unknown).*\1")
         for index in (1, 2):
             servers.start(index)
         eventually(lambda: status()["status"] == "ready", 60)

@@ -161,7 +161,7 @@ struct ExportImportTests {
     let extra = lines[1].replacingOccurrences(of: "\"revision\"", with: "\"revison\"")
     try importing([lines[0], extra]).expectFailure(2, "line 2: /revison: there is no such field")
     try importing([lines[0]] + lines[2...]).expectFailure(2, "line 2: /revision: must be 1, not 2")
-    try importing(lines + ["{}"]).expectFailure(2, "line 9: something follows")
+    try importing(lines + ["{}"]).expectFailure(2, "line 9: unexpected text after the last line")
     try moai("import", "-", "--swarm", "copy").expectFailure(2, "standard input: the file is empty")
     #expect(try content(in: folder) == before)
   }

@@ -94,7 +94,7 @@ struct HubCommandTests {
     let agent = try #require(try known("token", "create", "--role", "agent", "--as", "w-*").lines.first)
     try remote("state", "incr", "c", "--agent", "w-1", "--token", agent).expectSuccess("3\n")
     for moai in [remote, moai] {
-      try moai("state", "get", "c", "--token", "a b").expectFailure(2, "/token: cannot have such characters")
+      try moai("state", "get", "c", "--token", "a b").expectFailure(2, "/token: contains invalid characters")
     }
     try remote("state", "incr", "c", "--token", agent).expectFailure(
       1, "the token is for w-*, and may not act as alice")

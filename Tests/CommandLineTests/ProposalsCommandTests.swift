@@ -61,7 +61,7 @@ struct ProposalsCommandTests {
     #expect(permissions == 0o600)
     let id = try propose("1", "--algorithm", "byzantine", "--faults", "1")
     try moai("vote", id, "for", "--agent", "ann").expectFailure(
-      2, "must have a signature: 'moai-flow vote \(id) for --key FILE --agent ann'")
+      2, "must have a signature; to sign it, run 'moai-flow vote \(id) for --key FILE --agent ann'")
     try moai("vote", id, "for", "--agent", "ann", "--key", files[1]).expectFailure(2, "must be ann's signature")
     for (name, file) in [("ann", files[0]), ("bob", files[1]), ("cid", files[2])] {
       try moai("vote", id, "for", "--agent", name, "--key", file).expectSuccess()

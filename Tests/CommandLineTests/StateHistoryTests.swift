@@ -85,7 +85,7 @@ struct StateHistoryTests {
 
     let done = try moai("state", "rewind", "--agent", "mallory", "--since", "0")
     done.expectSuccess()
-    #expect(done.lines[0] == "Undid 2 entries of mallory; 2 keys change:")
+    #expect(done.lines[0] == "Undid 2 entries by mallory; 2 keys change:")
     #expect(done.output.contains("    \"timeout\": 0 → 30\n"))
     #expect(done.output.contains("    42 → 2\n"))
     #expect(done.output.contains("Written as revision 6;"))

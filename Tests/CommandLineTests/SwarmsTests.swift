@@ -59,7 +59,7 @@ struct SwarmsTests {
       .expectSuccess("deleted the history of default up to revision 5 (5 entries)\n")
     try moai("swarms", "trim", "default", "--yes").expectSuccess("default has no history before revision 5\n")
     try moai("state", "get", "n").expectSuccess("5\n")
-    try moai("state", "get", "n", "--at", "4").expectFailure(1, "before the horizon 5")
+    try moai("state", "get", "n", "--at", "4").expectFailure(1, "history is trimmed to revision 5")
     try moai("export").expectFailure(1, "use 'moai-flow backup' instead")
     #expect(try moai("state", "changes", "--since", "2", "--json").json()["snapshot"] == true)
     try moai("state", "set", "n", "2", "--base", "3").expectFailure(1, "history is trimmed to revision 5")

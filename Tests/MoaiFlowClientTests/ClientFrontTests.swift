@@ -46,7 +46,7 @@ struct ClientFrontTests {
       await failure { try await hub.backup(to: NSTemporaryDirectory() + "/\(UUID().uuidString)") },
     ] {
       let text = error?.description ?? "no error"
-      #expect(text.contains("\(front.url) points to https://hub.example; use that"), "\(text)")
+      #expect(text.contains("\(front.url) redirects to https://hub.example; use that"), "\(text)")
     }
     #expect(front.received.count == 6, "nothing is tried again")
   }
@@ -81,7 +81,7 @@ struct ClientFrontTests {
       Issue.record("a read")
       return
     }
-    #expect(why.contains("\(front.url) answers 502 (nginx)"))
+    #expect(why.contains("\(front.url) responded with 502 (nginx)"))
     let member = try hub.swarm().join(as: "ann")
     guard case .outcomeUnknown? = await failure({ try await member.state.increment("n") }) else {
       Issue.record("a write may have come through")
@@ -257,7 +257,7 @@ struct ClientFrontTests {
         PlayedServer.answer("200 OK", body: "<html><head><TITLE>\n Sign in\n</TITLE></head></html>"),
         #"200 with text/html, "Sign in""#
       ),
-      (PlayedServer.answer("200 OK", type: ""), "200 with nothing"),
+      (PlayedServer.answer("200 OK", type: ""), "200 with no content type"),
       (
         PlayedServer.answer("404 Not Found", type: Self.json, body: #"{"error": "no such app"}"#),
         "404 with application/json"
@@ -275,7 +275,7 @@ struct ClientFrontTests {
         await failure { for try await _ in member.state.follow(since: cursor) {} },
       ] {
         let text = error?.description ?? "no error"
-        #expect(text.contains("the server at \(front.url) is not a hub: it answers \(name)"), "\(text)")
+        #expect(text.contains("the server at \(front.url) is not a hub: it returned \(name)"), "\(text)")
       }
       #expect(front.received.count == 3)
     }
@@ -308,7 +308,7 @@ struct ClientFrontTests {
     ] {
       let text = error?.description ?? "no error"
       #expect(
-        text.contains("the server at \(front.url) is not a hub: it answers 200 (other) with application/json"),
+        text.contains("the server at \(front.url) is not a hub: it returned 200 (other) with application/json"),
         "\(text)")
     }
     #expect(front.received.count == 5)
@@ -321,7 +321,7 @@ struct ClientFrontTests {
     }
     defer { withExtendedLifetime(front) {} }
     let text = await failure { try await client(front.url).swarms() }?.description ?? "no error"
-    #expect(text.contains("the answer of \(front.url) cannot be read: "), "\(text)")
+    #expect(text.contains("the response from \(front.url) cannot be read: "), "\(text)")
   }
 
   @Test("of several hubs the next one is asked where the first is away, also for what is asked for once only")

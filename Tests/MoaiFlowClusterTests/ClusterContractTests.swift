@@ -225,7 +225,7 @@ import Testing
       do throws(SwarmError) { _ = try await swarm.state.read("k") } catch { problem = error }
       return problem != nil
     }
-    #expect(problem == .corrupt(revision: revision, "a newer MoaiFlow wrote it; upgrade this one"))
+    #expect(problem == .corrupt(revision: revision, "a newer MoaiFlow wrote it; upgrade MoaiFlow"))
     #expect(await #expect(throws: SwarmError.self) { try await Swarm.open("upgraded", in: older) } == problem)
     try await other.join(as: "ann").state.set("k", to: 2)
     let stored = try await newer.open(SwarmName("upgraded")).read(after: revision - 1, entryLimit: 9, byteLimit: .max)

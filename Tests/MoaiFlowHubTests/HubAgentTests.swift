@@ -232,7 +232,7 @@ struct HubAgentTests {
     try await eventually { try watching.nextLine().hasSuffix("reading") }
     kill(watching.process.processIdentifier, SIGINT)
     #expect(watching.waitForEnd() == 0)
-    try moai("agents", "remove", "w-1").expectSuccess("w-1 is no longer a member\n")
+    try moai("agents", "remove", "w-1").expectSuccess("w-1 was removed from the swarm\n")
     try moai("agents", "remove", "w-1").expectFailure(1, "is not registered")
     try moai("agents", "register", "no good").expectFailure(2, "has a character")
     try moai("agents", "register", "w", "--interval", "soon").expectFailure(2, "--interval must be a duration")

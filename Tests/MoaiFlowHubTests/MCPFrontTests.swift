@@ -40,7 +40,7 @@ import Testing
       ["mcp", "--hub", front.url, "--agent", "ann"], input: Array(lines.joined(separator: "\n").utf8))
     answers.expectSuccess()
     #expect(answers.lines.count == lines.count)
-    let complaint = "the server at \(front.url) is not a hub: it answers 200 (other) with application/json"
+    let complaint = "the server at \(front.url) is not a hub: it returned 200 (other) with application/json"
     for line in answers.lines {
       let answer = try JSONParser().parse(line)
       let tool = Self.calls[Int(answer["id"]?.intValue ?? 0)].0

@@ -32,8 +32,8 @@ extension DecodingFailure: CustomStringConvertible {
   public var description: String {
     let what =
       switch reason {
-      case .truncated: "the input ends here"
-      case .trailingBytes: "bytes follow the end"
+      case .truncated: "unexpected end of input"
+      case .trailingBytes: "unexpected bytes after the end"
       case .malformed(let text): text
       case .notCanonical(let text): "not canonical: \(text)"
       case .overLimit(let text): "over the limit: \(text)"

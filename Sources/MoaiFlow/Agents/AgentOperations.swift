@@ -48,8 +48,11 @@ extension SwarmOperation {
       switch command {
       case .register(_, let change): return RemoteRequest(method: .put, path: path, body: change.json)
       case .unregister: return RemoteRequest(method: .delete, path: path, requiredFields: ["unregistered"])
-      case .fail, .recover: throw .denied("health is declared by the hub, from silence and signs of life")
-      case .acknowledge: throw .denied("an agent must acknowledge what it has read by catching up")
+      case .fail, .recover:
+        throw .denied(
+          "a client cannot mark an agent as failed or recovered; the hub does that from the agent's heartbeats")
+      case .acknowledge:
+        throw .denied("a client cannot send this command directly; pass the cursor as ack in the next catch-up request")
       }
     } decode: { fields in
       guard case .register = command else { return Outcome(revision: 0, agent: .unregistered) }

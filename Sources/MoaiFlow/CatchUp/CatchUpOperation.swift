@@ -36,7 +36,9 @@ struct CatchUpOperation: LocalOperation {
       guard let cursor, cursor.epoch == swarm.epoch, cursor.position != swarm.core.roster.catchUps[reader].position
       else { break }
       guard cursor.position.isReached(by: swarm.core.revision), cursor.belongs(to: reader) else {
-        throw .invalid(field: "/ack", "\(cursor) is not a cursor that this swarm gave to \(reader)")
+        throw .invalid(
+          field: "/ack",
+          "\(cursor) is not a catch-up cursor of \(reader) in this swarm; use the cursor from its last catch-up")
       }
       let request = Request(author: reader, via: via, body: .agent(.acknowledge(reader, cursor.position)))
       let command = Command.agent(.acknowledge(reader, cursor.position))

@@ -44,7 +44,7 @@ extension ConsensusCommand {
       guard let bytes = reason?.utf8.count, !(1...Vote.reasonBytes ~= bytes) else { return }
       throw .invalid(field: "/reason", "must have 1 to \(Vote.reasonBytes) bytes, not \(bytes)")
     case .decide(_, .timeout):
-      throw .invalid(field: "/decision", "a proposal whose time is over is settled, not decided")
+      throw .invalid(field: "/decision", "cannot be timeout; use the settle command for a proposal that has timed out")
     case .settle, .decide: return
     }
   }

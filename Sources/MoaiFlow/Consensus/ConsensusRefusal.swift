@@ -56,7 +56,7 @@ extension ConsensusRefusal: FacetRefusal, CustomStringConvertible {
       wait until one is decided
       """
     case .counterFallback(let key):
-      "\(key) is a counter, so it cannot have a fallback: a value that was never decided would be counted"
+      "\(key) is a counter, so it cannot have a fallback: a value that was never approved would be added to the counter"
     }
   }
 

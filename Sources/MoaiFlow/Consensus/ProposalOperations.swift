@@ -38,7 +38,8 @@ extension SwarmOperation {
           "reason": reason.map { StateValue($0) },
         ])
         return .post("proposals", "\(proposal)", "votes", by: agent, fields)
-      case .settle, .decide: throw .denied("a request cannot decide a proposal: time and rules decide it")
+      case .settle, .decide:
+        throw .denied("a client cannot decide a proposal; the swarm decides it from the votes, or at its deadline")
       }
     } decode: { fields in
       guard case .propose = command else {

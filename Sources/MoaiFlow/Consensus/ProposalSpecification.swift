@@ -72,7 +72,7 @@ extension ProposalSpecification {
     }
     if let electorate {
       guard !electorate.isEmpty else {
-        throw .invalid(field: "/electorate", "name at least one agent, or leave it out")
+        throw .invalid(field: "/electorate", "name at least one agent, or omit the field")
       }
       guard electorate.count <= ProposalSpecification.electorateLimit else {
         throw .invalid(

@@ -31,9 +31,11 @@ extension SwarmMachine {
       try specification.check()
       switch specification.rule {
       case .byzantine where options.signatureVerifier == nil:
-        throw .invalid(field: "/algorithm", "this swarm was opened without a verifier of signatures")
+        throw .invalid(
+          field: "/algorithm", "this swarm cannot check signed votes; open it with a signatureVerifier in its options")
       case .custom(let name) where options.votingRules[name] == nil:
-        throw .invalid(field: "/algorithm", "this process does not know the rule \(name)")
+        throw .invalid(
+          field: "/algorithm", "the voting rule \(name) is unknown; add it to votingRules in the swarm's options")
       case .quorum, .weighted, .byzantine, .custom: break
       }
       if let subject = specification.subject {
@@ -56,7 +58,8 @@ extension SwarmMachine {
       try verify(nil, of: choice, on: id, by: agent)
       try core.proposals[id]?.specification.check(choice, option: option)
       return .consensus(command, epoch)
-    case .settle, .decide: throw .denied("a request cannot decide a proposal: time and rules decide it")
+    case .settle, .decide:
+      throw .denied("a client cannot decide a proposal; the swarm decides it from the votes, or at its deadline")
     }
   }
 
@@ -89,11 +92,12 @@ extension SwarmMachine {
       return
     }
     guard let verifier = options.signatureVerifier else {
-      throw .invalid(field: "/signature", "this swarm was opened without a verifier of signatures")
+      throw .invalid(
+        field: "/signature", "this swarm cannot check signed votes; open it with a signatureVerifier in its options")
     }
     guard let signature, let key = record.elector(agent)?.publicKey else {
       let command = "moai-flow vote \(id) \(choice.rawValue) --key FILE --agent \(agent)"
-      throw .invalid(field: "/signature", "a vote on this proposal must have a signature: '\(command)' gives it one")
+      throw .invalid(field: "/signature", "a vote on this proposal must have a signature; to sign it, run '\(command)'")
     }
     let ballot = SignedBallot(
       swarm: name, proposal: id, agent: agent, choice: choice,

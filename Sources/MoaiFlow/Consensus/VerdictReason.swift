@@ -31,7 +31,7 @@ extension VerdictReason: CustomStringConvertible {
     case .settled(let proposal): "settled when proposal \(proposal) ended"
     case .overtaken(let proposal): "proposal \(proposal) about the same key was approved"
     case .counter(let key): ConsensusRefusal.counterFallback(key).description
-    case .noCommonValue: "the key cannot hold the value that the proposed values make together"
+    case .noCommonValue: "the key cannot hold the result of merging the proposed values"
     case .told(let text): text.string
     }
   }

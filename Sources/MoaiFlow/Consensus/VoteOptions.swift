@@ -32,7 +32,8 @@ extension ProposalSpecification {
       throw .invalid(field: "/option", "must be one of \(options.map { StateValue($0).line }.joined(separator: ", "))")
     }
     if !needsOption, option != nil {
-      throw .invalid(field: "/option", options.isEmpty ? "this proposal has no options" : "needs the vote 'for'")
+      throw .invalid(
+        field: "/option", options.isEmpty ? "this proposal has no options" : "can only be combined with the vote 'for'")
     }
   }
 }

@@ -43,7 +43,7 @@ extension JournalError: CustomStringConvertible {
     case .uncertain(let what): "the outcome is unknown: \(what)"
     case .invalid(let what): what
     case .closed: "the store is closed"
-    case .failed(let what): "the engine failed: \(what)"
+    case .failed(let what): "the storage backend failed: \(what)"
     }
   }
 }

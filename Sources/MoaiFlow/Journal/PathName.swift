@@ -29,6 +29,6 @@ package enum PathName {
   /// another file than the one that was named would be opened.
   package static func problem(with path: String) -> String? {
     if path.isEmpty { return "a path cannot be empty" }
-    return path.utf8.contains(0) ? "a path cannot hold a zero byte" : nil
+    return path.utf8.contains(0) ? "a path cannot contain a null byte" : nil
   }
 }

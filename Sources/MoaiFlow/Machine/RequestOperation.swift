@@ -193,7 +193,9 @@ extension SwarmMachine {
       case .register(_, let change): try change.check()
       case .unregister, .acknowledge: break
       // Only the failure detector issues these.
-      case .fail, .recover: throw .denied("health is declared by the hub, from silence and signs of life")
+      case .fail, .recover:
+        throw .denied(
+          "a client cannot mark an agent as failed or recovered; the hub does that from the agent's heartbeats")
       }
       return .agent(command)
     case .task(let command, let writes):
@@ -221,7 +223,9 @@ extension SwarmMachine {
     _ writes: [WriteRequest], _ past: inout PastValues, in place: String? = nil
   ) throws(SwarmError) -> [KeyWrite] {
     guard writes.count <= StatePlanner.keyLimit else {
-      throw .invalid(field: place ?? "/writes", "\(writes.count) writes, at most \(StatePlanner.keyLimit) in one entry")
+      throw .invalid(
+        field: place ?? "/writes",
+        "one request can have at most \(StatePlanner.keyLimit) writes, not \(writes.count); split it")
     }
     let planner = StatePlanner(
       state: core.state, agents: core.agents, settings: core.settings.settings, epoch: epoch, head: core.revision,
@@ -247,7 +251,7 @@ extension SwarmMachine {
       }
       operations += keyWrite.operations.count
       guard operations <= StatePlanner.operationLimit else {
-        throw .invalid(field: field, "more than \(StatePlanner.operationLimit) operations in one entry")
+        throw .invalid(field: field, "one request can have at most \(StatePlanner.operationLimit) operations; split it")
       }
       planned.append(keyWrite)
       if isRepeating {

@@ -48,7 +48,8 @@ extension SwarmMachine {
       // The pass may have begun on a hub that is ahead of this one.
       guard began <= head else { throw .futureRevision(began, head: head) }
       guard since <= position, since <= began else {
-        throw .invalid(field: "/since", "\(token) is no page of this swarm")
+        throw .invalid(
+          field: "/since", "\(token) is not a page token of this swarm; use the next field of an earlier response")
       }
       // The horizon has overtaken the pass, and tombstones may be gone, so restart with a snapshot.
       if (since == 0 ? began : since) < horizon {

@@ -77,7 +77,7 @@ extension SwarmMachine {
     guard 0...answered ~= known || core.remembered.isShared && known > 0, 1...batch.count ~= appended.count else {
       throw .corrupt(
         revision: core.revision + 1,
-        "the engine stored \(appended.count) of \(batch.count) entries from revision \(appended.firstRevision) on")
+        "\(appended.count) of \(batch.count) entries were stored, starting at revision \(appended.firstRevision)")
     }
     // Callers resume on another thread. Replying to all of them together wakes it once instead of once per entry.
     var answers: [CommandQueue.Answer] = []

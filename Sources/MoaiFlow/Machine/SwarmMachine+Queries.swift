@@ -60,7 +60,7 @@ extension SwarmMachine {
   func resolve(_ reference: RevisionReference, field: String = "/at") throws(SwarmError) -> Revision {
     switch reference {
     case .cursor(let cursor) where cursor.epoch != epoch:
-      throw .trimmed("\(cursor) belongs to another epoch of this swarm; read again")
+      throw .trimmed("\(cursor) belongs to another epoch of this swarm (for example, before a restore); read again")
     case .cursor(let cursor): return try resolve(.revision(cursor.revision), field: field)
     case .revision(let revision):
       guard revision <= core.revision else { throw .futureRevision(revision, head: core.revision) }
@@ -72,7 +72,7 @@ extension SwarmMachine {
   /// - Throws: `.trimmed` for a revision before the horizon.
   func requireKept(_ revision: Revision) throws(SwarmError) {
     guard revision >= horizon else {
-      throw .trimmed("revision \(revision) lies before the horizon \(horizon); what was then is no longer kept")
+      throw .trimmed("revision \(revision) is no longer kept, because history is trimmed to revision \(horizon)")
     }
   }
 }
@@ -85,7 +85,7 @@ struct FreshnessOperation: LocalOperation {
     let revision: Revision
     switch reference {
     case .cursor(let cursor) where cursor.epoch != swarm.epoch:
-      throw .trimmed("\(cursor) belongs to another epoch of this swarm; read again")
+      throw .trimmed("\(cursor) belongs to another epoch of this swarm (for example, before a restore); read again")
     case .cursor(let cursor): revision = cursor.revision
     case .revision(let number): revision = number
     }

@@ -19,7 +19,7 @@ public struct MemoryName: Hashable, Sendable {
     do {
       stateKey = try StateKey(MemoryName.prefix(of: namespace) + key)
     } catch {
-      throw .invalid(field: "/key", "as the state key memory/NAMESPACE/KEY: \(error.problem)")
+      throw .invalid(field: "/key", "the resulting state key memory/NAMESPACE/KEY is invalid: \(error.problem)")
     }
     self.namespace = UTF8String(namespace)
     self.key = UTF8String(key)
@@ -50,7 +50,7 @@ public struct MemoryName: Hashable, Sendable {
     do {
       _ = try StateKey(prefix(of: namespace) + "k")
     } catch {
-      throw .invalid(field: "/namespace", "as the state key memory/NAMESPACE/KEY: \(error.problem)")
+      throw .invalid(field: "/namespace", "the resulting state key memory/NAMESPACE/KEY is invalid: \(error.problem)")
     }
   }
 }

@@ -72,7 +72,9 @@ public actor Replica {
     do { name = try SwarmName(swarm) } catch { throw .invalid(field: "/swarm", error.problem) }
     if let state = try await load(store) {
       guard state.agent == agentID, state.swarm == name else {
-        throw .invalid(field: "/agent_id", "the store holds the replica of \(state.agent) in \(state.swarm)")
+        throw .invalid(
+          field: "/agent_id",
+          "the store holds the replica of \(state.agent) in \(state.swarm); use those names, or another store")
       }
       return Replica(store: store, sources: sources, state: state)
     }

@@ -32,7 +32,7 @@ extension ReplicaError: CustomStringConvertible {
     switch self {
     case .invalid(let field, let problem): "\(field): \(problem)"
     case .typeMismatch(let key, let holds, let asked):
-      "\(key): it holds a \(holds.rawValue), this writes a \(asked.rawValue)"
+      "\(key): the key holds a \(holds.rawValue), but this write is for a \(asked.rawValue)"
     case .noRights(let key, let has):
       "\(key): the counter is bounded, and this replica has reserved only \(has); reserve more while online"
     case .store(let error): "\(error)"

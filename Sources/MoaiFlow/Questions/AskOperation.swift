@@ -53,7 +53,8 @@ struct AskOperation: LocalOperation {
   private func checkPerson(in swarm: SwarmMachine) throws(SwarmError) {
     guard let person = question.person else { return }
     guard person != author else {
-      throw .invalid(field: "/person", "cannot be who asks; name somebody else, or nobody")
+      throw .invalid(
+        field: "/person", "cannot be the agent that asks the question; name another person, or omit the field")
     }
     guard swarm.core.roster.isPerson(person) else {
       throw .invalid(

@@ -69,7 +69,7 @@ extension FilePattern {
     var scalars = Array(text.unicodeScalars)
     if scalars.count > 2, scalars[0].isASCII, scalars[0].properties.isAlphabetic, scalars[1] == ":", scalars[2] == "\\"
     {
-      throw refusal("must be a path from the top of the project, without a drive letter")
+      throw refusal("must be relative to the project root, without a drive letter")
     }
     while scalars.last == " ", scalars.dropLast().last != "\\" { scalars.removeLast() }
     // A backslash before an ordinary character escapes nothing, so it separates folders.

@@ -38,20 +38,22 @@ public struct FilePattern: Sendable, Hashable, CustomStringConvertible {
   /// answer for ever.
   init(stored text: String) throws(NameError) {
     func refuse(_ problem: String) -> NameError { NameError(kind: "file pattern", problem: problem) }
-    guard !text.isEmpty, text != "/" else { throw refuse("must name a file or a folder below the project") }
+    guard !text.isEmpty, text != "/" else { throw refuse("must name a file or a folder inside the project") }
     guard text.utf8.count <= FilePattern.byteLimit else {
       throw refuse("must have at most \(FilePattern.byteLimit) bytes, not \(text.utf8.count)")
     }
     guard text.utf8.count(where: { $0 == UInt8(ascii: "*") }) <= FilePattern.starLimit else {
       throw refuse("must have at most \(FilePattern.starLimit) stars")
     }
-    guard !text.hasPrefix("!") else { throw refuse("cannot begin with !: a reservation takes nothing back") }
+    guard !text.hasPrefix("!") else {
+      throw refuse("cannot begin with !, because reservations do not support negated patterns")
+    }
     guard !text.unicodeScalars.contains(where: { $0.properties.generalCategory == .control }) else {
       throw refuse("cannot have control characters")
     }
     let segments = text.split(separator: "/")
     guard !segments.isEmpty, !segments.contains(where: { $0 == ".." || $0 == "." }) else {
-      throw refuse("must be a path from the top of the project, without . and ..")
+      throw refuse("must be relative to the project root, without . and ..")
     }
     self.text = UTF8String(text)
     automaton = PathAutomaton(text)

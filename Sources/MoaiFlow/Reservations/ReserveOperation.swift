@@ -37,7 +37,7 @@ struct ReserveOperation: LocalOperation {
       guard request.milliseconds != nil || request.lease != nil || swarm.core.roster[author] != nil else {
         throw .invalid(
           field: "/lease_ms",
-          "must say for how long: \(author) is not registered, and nobody would notice that it has gone")
+          "is required because \(author) is not a registered agent; give a duration, or register the agent")
       }
     case .read: break
     case .woken:

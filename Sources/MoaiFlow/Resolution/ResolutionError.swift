@@ -59,7 +59,8 @@ extension ResolutionError {
   public var detail: String {
     switch reason {
     case .noVersions: "there are no versions to resolve"
-    case .anotherKey(let key, let expected): "the version is of \"\(key)\", but the others are of \"\(expected)\""
+    case .anotherKey(let key, let expected):
+      "the version is for the key \"\(key)\", but the others are for \"\(expected)\""
     case .typesDiffer(let found, let expected):
       "the version declares \(found.rawValue), but another one declares \(expected.rawValue)"
     case .misfit(let type): "a contribution to a \(type.rawValue) must be \(type.expectation)"

@@ -171,7 +171,8 @@ extension SwarmError {
     case .corrupt(let revision, let how): self = .corrupt(revision: revision, how)
     case .uncertain(let what): self = .outcomeUnknown(what)
     case .closed: self = .closed
-    case .trimmed(let horizon): self = .trimmed("what lies before the horizon \(horizon) is no longer kept; read again")
+    case .trimmed(let horizon):
+      self = .trimmed("history up to revision \(horizon) is no longer kept; read the current state again")
     default: self = .engine(error)
     }
   }

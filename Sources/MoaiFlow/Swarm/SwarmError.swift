@@ -45,15 +45,15 @@ extension SwarmError: CustomStringConvertible {
     case .notReached(let revision, let head):
       "revision \(revision) was not reached in time; the swarm is at revision \(head)"
     case .trimmed(let what): what
-    case .memoryFull(let what): "\(what); delete some, or store persistently"
+    case .memoryFull(let what): "\(what); delete some entries, or store this one persistently"
     case .busy: "too many commands or reads are in progress; try again"
-    case .outcomeUnknown(let what): "the outcome is unknown (\(what)); repeating under the same id is safe"
+    case .outcomeUnknown(let what): "the outcome is unknown (\(what)); it is safe to retry with the same command id"
     case .cancelled: "the call was cancelled while it was waiting for a response"
     case .corrupt(let revision, let how): "the swarm stopped at revision \(revision): \(how)"
     case .engine(let error): error.description
     case .closed: "the swarm is closed"
     case .notCurrent:
-      "the hub cannot confirm that it is current; a majority of the servers must be running, and its log has the cause"
+      "the hub cannot confirm that it is current; a majority of the NATS servers must be running; see the hub's log"
     case .denied(let why), .unreachable(let why): why
     case .quorumNotReached(let report):
       "quorum not reached: \(report.responders.count) of \(report.asked) answered, \(report.quorum) needed"

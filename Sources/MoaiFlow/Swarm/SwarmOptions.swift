@@ -88,7 +88,7 @@ public struct SwarmOptions: Sendable {
   /// Why an entry of so many bytes is never written; nil: it may be.
   func refusal(ofBytes bytes: Int) -> SwarmError? {
     guard bytes <= pendingBytes else {
-      return .invalid(field: "", "the command has \(bytes) bytes, at most \(pendingBytes)")
+      return .invalid(field: "", "the command has \(bytes) bytes, but the limit is \(pendingBytes)")
     }
     return entryRefusal(bytes).map { .engine($0) }
   }

@@ -49,7 +49,7 @@ extension JournalEntry {
       return try Entry(decoding: payload)
     } catch {
       let isNewer = if case .unknownVersion = error.reason { true } else { false }
-      throw .corrupt(revision: self.revision, isNewer ? "a newer MoaiFlow wrote it; upgrade this one" : "\(error)")
+      throw .corrupt(revision: self.revision, isNewer ? "a newer MoaiFlow wrote it; upgrade MoaiFlow" : "\(error)")
     }
   }
 }

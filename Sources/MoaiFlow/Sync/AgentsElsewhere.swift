@@ -186,11 +186,11 @@ actor AgentsElsewhere {
 
   private func pass(_ reply: AgentReply, of agent: AgentID, to request: CommandID) {
     guard case .state(let response) = reply else {
-      return send(.answer(request, agent, .missing("it answered something else")))
+      return send(.answer(request, agent, .missing("it sent an unexpected response")))
     }
     let message = GossipMessage.sync(.answer(request, agent, .state(response))).encoded()
     guard message.count > neighbours.messageLimit else { return neighbours.send(message) }
-    let reason = "its answer has \(message.count) bytes, and hubs pass on \(neighbours.messageLimit) at most"
+    let reason = "its response has \(message.count) bytes, but hubs forward at most \(neighbours.messageLimit)"
     send(.answer(request, agent, .missing(reason)))
   }
 }

@@ -53,7 +53,7 @@ struct FullSync: Sendable {
       if case .state = reply {
         responders.append(agent)
       } else {
-        missing[agent] = .declined("it answered something else")
+        missing[agent] = .declined("it sent an unexpected response")
       }
     }
     let report = SyncReport(

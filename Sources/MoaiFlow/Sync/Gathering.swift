@@ -73,7 +73,7 @@ actor Gathering {
         if isClosed { continuation.resume() } else { reader = continuation }
       }
     } onCancel: {
-      Task { await giveUp(because: "who asked was cancelled") }
+      Task { await giveUp(because: "the request was cancelled") }
     }
     if missing.values.allSatisfy({ $0 != .deadline }) { timer.cancel() }
     return GatheredAnswers(answers: answers, missing: missing)

@@ -78,7 +78,9 @@ extension TaskCommand {
       try specification.check()
       try TaskCommand.check(lease)
       guard specification.notBefore == nil, specification.dependencies.isEmpty, specification.approval == nil else {
-        throw .invalid(field: "/depends_on", "cannot be given for a task that is begun at once")
+        throw .invalid(
+          field: "/depends_on",
+          "a task that is claimed as it is added cannot have dependencies, an approval or a start time")
       }
     case .complete(_, let result, _, let messages):
       try messages.check("/messages")

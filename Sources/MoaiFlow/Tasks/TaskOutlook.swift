@@ -77,7 +77,7 @@ extension TaskOutlook: CustomStringConvertible {
         "\(tasks(first.waiting)) \(first.waiting == 1 ? "waits" : "wait") for \(first.quotedTitle), which \(first.holder)"
       )
     } else if let first = holdings.first {
-      parts.append("others are at tasks such as \(first.quotedTitle), which \(first.holder)")
+      parts.append("other agents are working on tasks such as \(first.quotedTitle), which \(first.holder)")
     }
     if let absentAssignee {
       parts.append(
@@ -102,13 +102,13 @@ extension TaskOutlook.Reason {
     return switch self {
     case .assigned: "\(are) assigned to others"
     case .capabilities: "\(need) capabilities that you do not have"
-    case .capacity: "\(are) ready, but you hold as many as you may"
-    case .files: "\(need) files that others have"
+    case .capacity: "\(are) ready, but you have reached your task limit"
+    case .files: "\(need) files that other agents have reserved"
     case .own: "\(wait) for what you hold"
     case .vote: "\(wait) for a vote"
     case .time: "\(wait) for a later time"
     case .rejected: "\(are) blocked by a proposal that was not approved"
-    case .dependency: "\(are) blocked by one that died or was cancelled"
+    case .dependency: "\(are) blocked by a dead or cancelled task"
     }
   }
 }

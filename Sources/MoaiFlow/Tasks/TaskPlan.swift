@@ -57,7 +57,9 @@ extension TaskPlan {
         throw .invalid(field: field, "must name at most \(TaskSpecification.dependencyLimit) tasks, not \(count)")
       }
     }
-    if let place = firstInCircle { throw .invalid(field: "/tasks/\(place)/depends_on", "the task waits for itself") }
+    if let place = firstInCircle {
+      throw .invalid(field: "/tasks/\(place)/depends_on", "the task depends on itself, directly or indirectly")
+    }
   }
 
   /// A task that could never begin. O(tasks and what they need).

@@ -123,7 +123,7 @@ extension AgentCommand: FacetCommand {
     case .unregister(let agent): "unregister \(agent)"
     case .fail(let agent, let incarnation, _): "\(agent) has failed (incarnation \(incarnation))"
     case .recover(let agent, let incarnation): "\(agent) has recovered (incarnation \(incarnation))"
-    case .acknowledge(let agent, _): "\(agent) has read what concerns it"
+    case .acknowledge(let agent, _): "\(agent) has acknowledged a catch-up"
     }
   }
 

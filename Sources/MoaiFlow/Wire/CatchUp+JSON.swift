@@ -236,7 +236,7 @@ extension WireObject {
   package func catchUpCursor(_ name: String) throws(WireError) -> CatchUpCursor? {
     guard optional(name) != nil else { return nil }
     guard let cursor = CatchUpCursor(try text(name).string) else {
-      throw WireError(place.appending(name), "must be a cursor of catch-up, which its answers have in \"cursor\"")
+      throw WireError(place.appending(name), "must be the \"cursor\" field of a catch-up response")
     }
     return cursor
   }

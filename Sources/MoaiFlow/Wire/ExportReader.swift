@@ -27,7 +27,7 @@ package struct ExportReader: Sendable {
   /// - Throws: `WireError` naming the field; the reader is of no use afterwards.
   package mutating func take(_ line: [UInt8]) throws(WireError) {
     guard line.contains(where: { $0 != 0x20 && $0 != 0x09 && $0 != 0x0D }) else { return }
-    guard !isComplete else { throw WireError(.root, "something follows the last line") }
+    guard !isComplete else { throw WireError(.root, "unexpected text after the last line of the export") }
     // A header has three values for each epoch that the swarm had before, in at least 36 bytes: its length alone limits how many.
     let elements = header == nil ? 64 + line.count / 12 : 64
     let json: StateValue
@@ -87,7 +87,7 @@ package struct ExportReader: Sendable {
         JSONPointer("revision"),
         state.revision < header.head
           ? "must be \(state.revision + 1), not \(revision)"
-          : "\(revision) is beyond the head \(header.head)")
+          : "\(revision) is greater than the last revision in the header, \(header.head)")
     }
     guard let payload = Base64.bytes(try fields.text("payload").string) else {
       throw WireError(JSONPointer("payload"), "must be Base64")
@@ -113,13 +113,13 @@ package struct ExportReader: Sendable {
     guard count == state.revision, count == header.head else {
       throw WireError(
         JSONPointer("count"),
-        "the file has \(state.revision) entries, its header names \(header.head) and its last line \(count)")
+        "the file has \(state.revision) entries, but its header says \(header.head) and its last line says \(count)")
     }
     guard try fields.hash("hash") == hash else {
       throw WireError(JSONPointer("hash"), "the file does not match its hash")
     }
     guard try fields.hash("chain") == state.chain else {
-      throw WireError(JSONPointer("chain"), "applying the entries gives another chain hash than the swarm had")
+      throw WireError(JSONPointer("chain"), "the chain hash of the entries does not match that of the exported swarm")
     }
     isComplete = true
   }

@@ -48,7 +48,7 @@ extension JSONForm where Value == [TaskOutlook.Reason: Int] {
 }
 
 extension JSONForm where Value == Cursor {
-  static var cursor: JSONForm { .name("must be a cursor from an answer") { Cursor($0) } }
+  static var cursor: JSONForm { .name("must be a cursor from a response") { Cursor($0) } }
 }
 
 extension AgentConcerns {

@@ -28,7 +28,7 @@ extension TaskPlan {
         try WireObject.text(json, place.appending("name"))
       }
       if let name, places.updateValue(tasks.count, forKey: name) != nil {
-        throw WireError(place.appending("name"), "is the name of another task of the plan, too")
+        throw WireError(place.appending("name"), "is also the name of another task of the plan")
       }
       tasks.append((fields, name?.string))
     }

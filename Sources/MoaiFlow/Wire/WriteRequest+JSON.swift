@@ -97,12 +97,13 @@ extension RewindRequest {
       guard fields.optional("agent_id") == nil, fields.optional("since") == nil else {
         throw WireError(
           fields.place.appending("revision"),
-          "cannot be combined with agent_id or since, which say whose writes are taken back; who asks is author")
+          "cannot be combined with agent_id or since, which select what to undo; name the requesting agent in author")
       }
       target = .revision(revision)
     } else {
       guard let agent = try fields.name("agent_id", { name throws(NameError) in try AgentID(name) }) else {
-        throw WireError(fields.place.appending("agent_id"), "the field is missing; or give revision")
+        throw WireError(
+          fields.place.appending("agent_id"), "the field is missing; give agent_id and since, or revision")
       }
       guard let since = try fields.reference("since") else {
         throw WireError(fields.place.appending("since"), "the field is missing")

@@ -82,7 +82,7 @@ struct HubSuccess: Sendable {
       return try read(fields)
     } catch {
       throw .engine(
-        .failed("the answer of \(place) cannot be read: \(error); is it a hub, and one of this version?"))
+        .failed("the response from \(place) cannot be read: \(error); check that it is a hub of a compatible version"))
     }
   }
 }

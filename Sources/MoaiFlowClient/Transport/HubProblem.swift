@@ -22,7 +22,7 @@ struct HubProblem: Error, Sendable {
   init(status: Int, _ fields: WireObject, retryAfter: Duration?) {
     let code = fields.optional("code")?.stringValue ?? ""
     self.code = code
-    detail = fields.optional("detail")?.stringValue ?? "the hub answered \(status)"
+    detail = fields.optional("detail")?.stringValue ?? "the hub responded with status \(status)"
     isPassing = HubProblem.passing.contains(code)
     self.retryAfter = retryAfter
     isAbsence =
@@ -40,7 +40,7 @@ struct HubProblem: Error, Sendable {
   }
 
   private static func error(status: Int, code: String, _ fields: WireObject) -> SwarmError {
-    let detail = fields.optional("detail")?.stringValue ?? "the hub answered \(status)"
+    let detail = fields.optional("detail")?.stringValue ?? "the hub responded with status \(status)"
     switch code {
     case "invalid", "malformed", "unsupported_media_type", "too_large":
       let field = fields.optional("field")?.stringValue ?? ""

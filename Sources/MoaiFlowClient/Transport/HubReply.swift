@@ -39,7 +39,8 @@ enum HubReply {
     }
     if parsed == nil, head.isJSON, 200..<300 ~= head.status {
       // The server disconnected in the middle of the body, so retry.
-      self = .away("the answer of \(place) is cut off: its \(body.readableBytes) bytes are not JSON", retryAfter: nil)
+      self = .away(
+        "the response from \(place) is truncated: its \(body.readableBytes) bytes are not JSON", retryAfter: nil)
       return
     }
     self.init(
@@ -52,12 +53,13 @@ enum HubReply {
     if 300..<400 ~= head.status, let location = head.location {
       self = .stranger(.invalid(field: "/hub", HubReply.redirect(from: place, to: location, target)))
     } else if HubReply.isPassing(head.status) {
-      self = .away("\(place) answers \(said): the hub behind it is away", retryAfter: head.retryAfter)
+      self = .away(
+        "\(place) responded with \(said): the hub behind this proxy is unavailable", retryAfter: head.retryAfter)
     } else {
-      let type = head.type.isEmpty ? "nothing" : head.type
+      let type = head.type.isEmpty ? "no content type" : head.type
       let title = HubReply.title(of: page).map { ", \"\($0)\"" } ?? ""
       self = .stranger(
-        .invalid(field: "/hub", "the server at \(place) is not a hub: it answers \(said) with \(type)\(title)"))
+        .invalid(field: "/hub", "the server at \(place) is not a hub: it returned \(said) with \(type)\(title)"))
     }
   }
 
@@ -70,8 +72,8 @@ enum HubReply {
   /// Redirects are not followed, because the token would be dropped and a POST would become a GET.
   private static func redirect(from place: String, to location: String, _ target: String) -> String {
     let whole = URL(string: location, relativeTo: URL(string: place + target))?.absoluteString ?? location
-    guard whole.hasSuffix(target) else { return "\(place) points to \(whole), which is not the address of a hub" }
-    return "\(place) points to \(whole.dropLast(target.count)); use that as the hub's address"
+    guard whole.hasSuffix(target) else { return "\(place) redirects to \(whole), which is not the address of a hub" }
+    return "\(place) redirects to \(whole.dropLast(target.count)); use that as the hub's address"
   }
 
   /// An HTML page's title, on one line.

@@ -244,7 +244,7 @@ final class HubTransport: Sendable {
       if staleness != nil { options.whenStale?() }
       let reply = HubReply(response.hubHead, body, at: base, call)
       if case .problem(let problem) = reply, problem.code == HubTransport.misdirected {
-        return .unreached("another hub listens at \(base)")
+        return .unreached("a different hub is now listening at \(base)")
       }
       return .reply(reply)
     } catch  where Task.isCancelled {
@@ -262,10 +262,10 @@ final class HubTransport: Sendable {
     } catch let error as IOError where [ECONNREFUSED, EHOSTUNREACH, ENETUNREACH].contains(error.errnoCode) {
       return .unreached("\(base) cannot be reached: \(String(cString: strerror(error.errnoCode)))")
     } catch let error as IOError {
-      return .cut("the connection to \(base) broke: \(error)")
+      return .cut("the connection to \(base) was lost: \(error)")
     } catch  where error.isDistrust {
       return .unreached(
-        "\(HubTransport.distrust) \(base): its authority must be among the system's, and its name this one")
+        "\(HubTransport.distrust) \(base); it must match the host name and come from a trusted authority")
     } catch {
       return .lost("\(base) did not answer: \(error)")
     }
@@ -393,13 +393,13 @@ extension HubTransport {
     let body = try await response.body.collect(upTo: 1 << 20)
     switch HubReply(head, body, at: place, call) {
     case .problem(let problem) where problem.code == misdirected:
-      throw SwarmError.unreachable("another hub listens at \(place)")
+      throw SwarmError.unreachable("a different hub is now listening at \(place)")
     case .problem(let problem):
       throw problem.isPassing ? SwarmError.unreachable(problem.error.description) : problem.error
     case .away(let why, _): throw SwarmError.unreachable(why)
     case .stranger(let error): throw error
     case .answer:
-      throw SwarmError.engine(.failed("\(place) answers with \(head.type), but the request was for \(type)"))
+      throw SwarmError.engine(.failed("\(place) responded with \(head.type), but the request was for \(type)"))
     }
   }
 }

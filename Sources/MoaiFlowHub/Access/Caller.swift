@@ -18,7 +18,8 @@ enum Caller: Sendable {
       guard permission == .none else { throw .unauthorized("this hub needs a token: Authorization: Bearer moai_…") }
     case .bearer(let token):
       guard permission.isGiven(to: token.role) else {
-        throw Problem(.forbidden, "forbidden", "the role \(token.role.rawValue) may not do this")
+        throw Problem(
+          .forbidden, "forbidden", "the role \(token.role.rawValue) may not do this; use a token with another role")
       }
     }
   }

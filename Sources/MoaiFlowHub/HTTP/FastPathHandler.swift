@@ -330,7 +330,8 @@ extension HubContext {
       try admit(request)
       let caller = try caller(of: request, for: route)
       guard let whole = try await self.answer(request, of: caller, by: route, segments, body).whole() else {
-        throw Problem(.internalServerError, "internal", "\(route.path) answers more than a short text")
+        throw Problem(
+          .internalServerError, "internal", "the response of \(route.path) is unexpectedly a stream or a file")
       }
       answer = whole
     } catch {

@@ -83,7 +83,7 @@ final class HTTP1RulesHandler: ChannelDuplexHandler, RemovableChannelHandler {
   private static func problem(with hosts: [String], isOld: Bool) -> Problem? {
     switch hosts.count {
     case 0 where isOld: nil
-    case 0: Problem(.badRequest, "malformed", "the request has no Host")
+    case 0: Problem(.badRequest, "malformed", "the request has no Host header")
     case 1 where hosts[0].utf8.contains(where: notInHost.contains):
       Problem(.badRequest, "malformed", "\(hosts[0]) is not a valid Host")
     case 1: nil

@@ -121,7 +121,7 @@ extension Problem {
   init(_ error: JournalError) {
     switch error {
     case .noSuchSwarm(let name):
-      self.init(.notFound, "unknown_swarm", "\(error.description); PUT /v1/swarms/\(name) makes it")
+      self.init(.notFound, "unknown_swarm", "\(error.description); create it with PUT /v1/swarms/\(name)")
     case .alreadyExists: self.init(.conflict, "swarm_exists", error.description)
     case .full:
       self.init(.serviceUnavailable, "disk_full", error.description)

@@ -13,10 +13,10 @@ extension MCPServer {
       guard let stated, !MCPRequest.handshakes.contains(stated.stringValue ?? "") else { return nil }
       // Notifications do not carry the version in their body.
       if MCPRequest.stateless.arrayValue?.contains(stated) ?? false {
-        return message["id"] == nil ? nil : error(id, .invalidParams, "params._meta does not name the revision")
+        return message["id"] == nil ? nil : error(id, .invalidParams, "params._meta does not name the protocol version")
       }
       return error(
-        id, .unsupportedVersion, "this server does not support that revision",
+        id, .unsupportedVersion, "this server does not support that protocol version",
         ["supported": MCPRequest.stateless, "requested": stated])
     }
     let params = message["params"]

@@ -26,7 +26,8 @@ extension MCPMessage {
       part.withUnsafeReadableBytes { scanner.read($0) }
       guard scanner.count <= longestBody else {
         var problem = Problem(
-          .contentTooLarge, "too_large", "the body has more than \(configuration.bodyBytes) bytes, and does not end")
+          .contentTooLarge, "too_large",
+          "the body has more than \(configuration.bodyBytes) bytes, so the hub stopped reading it")
         problem.closesConnection = true
         throw problem
       }

@@ -42,7 +42,7 @@ struct MCPRequest: Sendable {
     guard let version else { return }
     guard MCPRequest.stateless.arrayValue?.contains(version) ?? false else {
       throw MCPError(
-        .unsupportedVersion, "this server does not support that revision",
+        .unsupportedVersion, "this server does not support that protocol version",
         ["supported": MCPRequest.stateless, "requested": version])
     }
     let capabilities = MCPRequest.prefix + "clientCapabilities"

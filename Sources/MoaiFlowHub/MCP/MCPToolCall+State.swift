@@ -131,7 +131,7 @@ extension MCPToolCall {
         let author = change["agent_id"]?.stringValue ?? "another agent"
         let time = change["timestamp"]?.stringValue.map { " at \($0)" } ?? ""
         explained.detail =
-          "it exists: \(author) wrote it\(time). Use another key, or read it and agree with \(author)"
+          "the key already exists: \(author) wrote it\(time). Use another key, or read it and agree with \(author)"
       } else {
         let age = MCPTool.integer(seen).map { "\(revision - $0) revisions old" } ?? "too old"
         explained.notes = failure.notes.setting("changed", to: change)

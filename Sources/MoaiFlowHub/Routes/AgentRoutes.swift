@@ -119,7 +119,7 @@ extension Route {
       let wait = try request.query.integer("wait_ms", in: 0...60_000) ?? 0
       let (agent, swarm) = (try request.agent(), try await hub.swarm(of: request))
       let (key, include) = (request.query["key"], request.query["include"])
-      guard include == nil || include == "events" else { throw Problem.invalid("/include", "must be events") }
+      guard include == nil || include == "events" else { throw Problem.invalid("/include", "must be 'events'") }
       // The events contain the agent's messages. An observer gets only their kinds, so that it can use the wait tool.
       let includesEvents = include != nil && (try? request.caller.require(.write)) != nil
       if includesEvents { _ = try request.author(as: agent) }

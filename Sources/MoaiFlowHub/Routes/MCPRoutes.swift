@@ -85,7 +85,8 @@ extension Route {
       // So a client learns that there is nothing to hear without a session, and asks no more.
       guard let name = request.headers[.mcpSessionID] else {
         var problem = Problem(
-          .methodNotAllowed, "method_not_allowed", "GET opens the stream of a session; initialize begins a session")
+          .methodNotAllowed, "method_not_allowed",
+          "GET needs the header Mcp-Session-Id; POST initialize first to start a session")
         problem.allow = [.post]
         throw problem
       }
@@ -118,7 +119,7 @@ extension Route {
   ]
 
   private static let unknownSession = Problem(
-    .notFound, "unknown_session", "the header Mcp-Session-Id must name a session of yours; initialize begins one")
+    .notFound, "unknown_session", "the header Mcp-Session-Id must name your session; call initialize to start one")
 
   private static func mcpClient(
     of request: HubRequest, _ hub: HubContext

@@ -84,6 +84,6 @@ extension Route {
 
 extension Problem {
   fileprivate static func unknownEntry(_ namespace: String, _ key: String) -> Problem {
-    Problem(.notFound, "unknown_key", "there is no \(key) in \(namespace)")
+    Problem(.notFound, "unknown_key", "there is no entry \(key) in \(namespace)")
   }
 }

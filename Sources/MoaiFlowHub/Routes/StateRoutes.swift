@@ -12,7 +12,7 @@ extension Route {
       ]
     ) { request, hub in
       let includesValues = request.query["include"].map { $0 == "value" }
-      guard includesValues != false else { throw Problem.invalid("/include", "must be value") }
+      guard includesValues != false else { throw Problem.invalid("/include", "must be 'value'") }
       let query = Query.keys(
         KeyFilter(prefix: request.query["prefix"] ?? ""), after: try request.query.name("after", StateKey.init),
         limit: try request.query.limit(), includingValues: includesValues ?? false)

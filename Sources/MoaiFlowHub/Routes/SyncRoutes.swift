@@ -45,13 +45,13 @@ extension Route {
       guard let fate else {
         throw Problem(
           .notFound, "unknown_request",
-          "no request with this id waits for \(agent), or \(agent) has already answered it")
+          "there is no open sync request with this id for \(agent), or \(agent) has already responded")
       }
       switch fate {
       case .inTime, .passedOn: return HubResponse(status: .accepted, body: .json(["accepted": true]))
       case .joined: return .json(["joined": true])
       case .discarded: return .json(["joined": false])
-      case .unknown: throw SwarmError.outcomeUnknown("the journal cannot tell whether the answer was written")
+      case .unknown: throw SwarmError.outcomeUnknown("the journal did not confirm that the sync response was written")
       }
     },
   ]

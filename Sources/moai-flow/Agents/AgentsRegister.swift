@@ -91,7 +91,7 @@ struct AgentsRemove: SwarmCommand {
     try await target.writingSwarm { swarm in
       for name in names {
         try await swarm.presence(of: name).unregister()
-        if !output.json { try Terminal.write("\(name) is no longer a member") }
+        if !output.json { try Terminal.write("\(name) was removed from the swarm") }
       }
     }
     if output.json { try output.write(["unregistered": true]) }

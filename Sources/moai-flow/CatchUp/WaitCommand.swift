@@ -18,7 +18,7 @@ struct WaitCommand: SwarmCommand {
       cursor to --since. Without a hub, a claimable task still ends every wait.
 
       Example:
-        moai-flow wait --agent ann --for 10m && echo "look at your mail"
+        moai-flow wait --agent ann --for 10m && echo "check your messages"
         since=
         while news=$(moai-flow wait --since "$since" --json --agent ann); do
           since=$(echo "$news" | jq -r .cursor)

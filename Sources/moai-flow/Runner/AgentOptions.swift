@@ -44,7 +44,7 @@ struct AgentOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "The model's dollars for a million input, output and cached tokens, such as 5,30,0.5. Codex needs it for a "
+      "The price in dollars per million input, output and cached tokens, such as 5,30,0.5. Codex needs it for a "
         + "budget in dollars.", valueName: "prices"))
   var price: String?
 
@@ -96,6 +96,8 @@ extension AgentSettings {
     let amounts = "dollars such as 20, or tokens such as '5M tokens'"
     budget = try value(.budget, amounts) { Amount($0) }
     taskBudget = try value(.taskBudget, amounts) { Amount($0) }
-    price = try value(.price, "the dollars for a million input and output tokens, such as 5,30") { TokenPrice($0) }
+    price = try value(.price, "the price in dollars per million input and output tokens, such as 5,30") {
+      TokenPrice($0)
+    }
   }
 }

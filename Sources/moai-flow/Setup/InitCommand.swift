@@ -136,7 +136,7 @@ struct InitCommand: ParsableCommand {
     let plan = SetupPlan.takingOut(of: site.root, record)
     let isLast = record.madeFolder && plan.record.isEmpty && SetupRecord.isAlone(in: site.folder)
     var screen = SetupScreen(plan, isWhole: dryRun)
-    if isLast { screen.add(site.folderName, "goes", "there is no swarm in it") }
+    if isLast { screen.add(site.folderName, "delete", "it contains no swarm") }
     try screen.show()
     guard isLast || !plan.changes.isEmpty else {
       if !dryRun {

@@ -11,10 +11,10 @@ struct SetupScreen {
     (self.plan, self.isWhole) = (plan, isWhole)
     rows = plan.changes.map { change in
       let lines = LineDiff(change.old, change.new)
-      let news = change.old == nil ? "new" : change.new == nil ? "goes" : lines.summary
+      let news = change.old == nil ? "new" : change.new == nil ? "delete" : lines.summary
       return (change.name.harmless, news, change.purpose)
     }
-    rows += plan.problems.map { ($0.name.harmless, "stays", $0.reason.harmless) }
+    rows += plan.problems.map { ($0.name.harmless, "skip", $0.reason.harmless) }
   }
 
   /// Puts something before the files.

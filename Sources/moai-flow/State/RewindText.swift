@@ -42,7 +42,7 @@ struct RewindText {
     let entries = RewindText.count(report.entries, "entry", "entries")
     let what =
       switch request.target {
-      case .agent(let agent, _): "\(entries) of \(agent)"
+      case .agent(let agent, _): "\(entries) by \(agent)"
       case .revision: "the entry's writes"
       }
     let keys = RewindText.count(report.changes.count, "key changes", "keys change")
@@ -114,7 +114,7 @@ extension RewindReport.Change {
   fileprivate var words: [String] {
     switch content {
     case .deleted: [before.map { "is deleted; it was \(short($0))" } ?? "is deleted"]
-    case .value(let value): [before == nil ? "comes back: \(short(value))" : "\(short(before)) → \(short(value))"]
+    case .value(let value): [before == nil ? "is restored: \(short(value))" : "\(short(before)) → \(short(value))"]
     case .operations(let operations):
       switch type {
       case .counter, .register: ["\(before.map(short) ?? "a large value") → \(short(after ?? operations.assigned))"]
@@ -132,10 +132,10 @@ extension RewindReport.Change {
       if case .add(let element) = operation { back.append(short(element)) }
       if case .remove(let element) = operation { gone.append(short(element)) }
     }
-    return [("comes back", back), ("goes", gone)].filter { !$0.1.isEmpty }.map { word, elements in
+    return [("restored", back), ("removed", gone)].filter { !$0.1.isEmpty }.map { word, elements in
       let left = elements.count - Self.elementLimit
       let list = elements.prefix(Self.elementLimit).joined(separator: ", ")
-      return "\(list)\(left > 0 ? " and \(left.grouped) more" : "") \(elements.count == 1 ? word : word.plural)"
+      return "\(list)\(left > 0 ? " and \(left.grouped) more" : "") \(elements.count == 1 ? "is" : "are") \(word)"
     }
   }
 
@@ -147,9 +147,9 @@ extension RewindReport.Change {
       if let old = before?[field.string] {
         "\(short(.string(field))): \(short(old)) → \(short(value))"
       } else {
-        "\(short(.string(field))): \(short(value)) comes back"
+        "\(short(.string(field))): \(short(value)) is restored"
       }
-    case .removeField(let field): "\(short(.string(field))): \(short(before?[field.string])) goes"
+    case .removeField(let field): "\(short(.string(field))): \(short(before?[field.string])) is removed"
     case .increment, .share, .assign, .add, .remove: operation.summary.harmless
     }
   }
@@ -167,9 +167,4 @@ extension [StateOperation] {
     guard case .assign(let value)? = last else { return nil }
     return value
   }
-}
-
-extension String {
-  /// "come back" of "comes back".
-  fileprivate var plural: String { self == "goes" ? "go" : "come back" }
 }

@@ -20,7 +20,7 @@ extension DeveloperTool {
     execv(program, &words)
     throw Failure(
       .engine,
-      "'moai-flow \(Self.name)' is for MoaiFlow's developers, and not installed here; in a checkout of its sources, run "
+      "'moai-flow \(Self.name)' is for MoaiFlow's developers, and is not installed here; in a source checkout, run "
         + "'swift run moai-flow-dev \(Self.name)'")
   }
 }

@@ -43,7 +43,7 @@ struct WhereCommand: AsyncParsableCommand {
       lines.add("found", how.text.harmless)
       lines.add("named by", namedBy)
       lines.add("swarms", place.hasSwarms ? "yes" : absence == nil ? "none yet" : "on servers")
-      lines.add("hub", hub ?? "no hub runs")
+      lines.add("hub", hub ?? "no hub is running")
       for other in others where FileKind(at: other.path) != .none {
         lines.add("other", "\(other.path), \(other.how.text)\(other.hasSwarms ? "" : ", without swarms")".harmless)
       }

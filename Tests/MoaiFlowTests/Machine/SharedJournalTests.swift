@@ -220,7 +220,7 @@ struct SharedJournalTests {
     let report = try await one.state.synchronize("n", timeout: .seconds(300), quorum: 2, id: CommandID(high: 9, low: 1))
     #expect(report.asked == 4 && report.responders == [alice.agent, bob.agent] && report.result?.value == 4)
     #expect(report.missing[carol.agent] == .declined("it gave no answer"))
-    #expect(report.missing[dave.agent]?.description.contains("hubs pass on 900000 at most") == true)
+    #expect(report.missing[dave.agent]?.description.contains("hubs forward at most 900000") == true)
     var heard: [String] = []
     for await one in told.prefix(4) { heard.append(one) }
     #expect(heard.sorted() == ["alice true", "bob true", "carol true", "dave true"])

@@ -83,7 +83,9 @@ import Testing
     for revision: Revision in [0, 1, 9] {
       let cursor = Cursor(epoch: Epoch(1), revision: revision)
       let error = await swarmError { _ = try await swarm.state.atLeast(.cursor(cursor), within: .seconds(1)).read("c") }
-      #expect(error == .trimmed("\(cursor) belongs to another epoch of this swarm; read again"))
+      #expect(
+        error
+          == .trimmed("\(cursor) belongs to another epoch of this swarm (for example, before a restore); read again"))
     }
     let negative = await swarmError { _ = try await waiting(swarm, for: -1).read("c") }
     #expect(negative == .invalid(field: "/at_least", "must be 0 or more, not -1"))

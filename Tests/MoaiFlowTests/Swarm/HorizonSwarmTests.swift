@@ -25,7 +25,7 @@ import Testing
     try await trim(swarm, bench, to: 5)
     for _ in 0..<2 {
       let error = await swarmError { _ = try await swarm.state.read("c", at: .revision(4)) }
-      #expect(error == .trimmed("revision 4 lies before the horizon 5; what was then is no longer kept"))
+      #expect(error == .trimmed("revision 4 is no longer kept, because history is trimmed to revision 5"))
       #expect(try await swarm.state.read("c", at: .revision(5))?.value == 5)
       #expect(try await swarm.state.read("c", at: .revision(7))?.value == 7)
       #expect(try await swarm.status().horizon == 5)

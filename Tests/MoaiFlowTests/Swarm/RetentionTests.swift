@@ -76,7 +76,7 @@ import Testing
     #expect(
       before
         == .trimmed(
-          "revision \(status.horizon - 1) lies before the horizon \(status.horizon); what was then is no longer kept"))
+          "revision \(status.horizon - 1) is no longer kept, because history is trimmed to revision \(status.horizon)"))
     try await swarm.close()
     let reopened = try await bench.open()
     #expect(await reopened.fingerprint == swarm.fingerprint)

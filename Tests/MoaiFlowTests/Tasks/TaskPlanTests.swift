@@ -136,7 +136,7 @@ import Testing
     let outlook = try await ben.tasks.outlook()
     #expect(
       outlook.reasons.count == tasks.count
-        && outlook.description.contains("; 1 task needs files that others have, such as "))
+        && outlook.description.contains("; 1 task needs files that other agents have reserved, such as "))
     #expect(try TaskOutlook.form.read(WireObject(answer: outlook.json, at: .root)) == outlook)
     try await ben.presence.register(.init(capacity: .some(1)))
     #expect(try await ben.tasks.outlook().reasons[.capacity] == 1, "it holds one")

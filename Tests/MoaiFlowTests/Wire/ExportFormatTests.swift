@@ -81,8 +81,9 @@ struct ExportFormatTests {
     var writer = ExportWriter(swarm: .default, epoch: Epoch(5), head: 2)
     for entry in try read(lines) { _ = writer.line(for: entry) }
     lines[3] = JSONWriter.bytes(writer.trailer(chain: 7))
-    #expect(throws: WireError(JSONPointer("chain"), "applying the entries gives another chain hash than the swarm had"))
-    {
+    #expect(
+      throws: WireError(JSONPointer("chain"), "the chain hash of the entries does not match that of the exported swarm")
+    ) {
       try read(lines)
     }
   }

@@ -170,7 +170,7 @@ private struct Glance {
       guard next.first.map({ "{[\"-0123456789tfn".contains($0) }) == true else { return nil }
       return switch text[..<place].last(where: { $0 != 0x20 && $0 != 0x09 }) {
       case 0x0A: "a second value begins here, but only one is allowed; give JSON Lines one line at a time"
-      case 0x0D: "a second value begins after a lone carriage return, as old Macs end lines; save it with line feeds"
+      case 0x0D: "a second value begins after a lone carriage return; save the file with LF line endings"
       default: nil
       }
     }

@@ -35,7 +35,7 @@ extension ReplicaDelta {
       replica: id, first: try fields.number("n"), base: try fields.base(in: epoch), seen: VectorClock(seen),
       previousHash: try fields.hash("previous_hash"), timestamp: try fields.timestamp(), writes: writes)
     if fields.optional("hash") != nil, try fields.hash("hash") != hash {
-      throw WireError(place.appending("hash"), "must be the hash of the delta, which was changed on the way")
+      throw WireError(place.appending("hash"), "does not match the delta, which may have been changed in transit")
     }
   }
 }

@@ -2,13 +2,13 @@ import MoaiCRDT
 
 extension WireObject {
   package func task(_ name: String) throws(WireError) -> TaskID {
-    guard let task = TaskID(try text(name).string) else { throw WireError(place.appending(name), "is no id of a task") }
+    guard let task = TaskID(try text(name).string) else { throw WireError(place.appending(name), "is not a task id") }
     return task
   }
 
   package func lease(_ name: String) throws(WireError) -> LeaseToken {
     guard let token = LeaseToken(try text(name).string) else {
-      throw WireError(place.appending(name), "is no token of a lease")
+      throw WireError(place.appending(name), "is not a lease token")
     }
     return token
   }

@@ -46,7 +46,7 @@ extension WireObject {
   package func optionalCursor(_ name: String) throws(WireError) -> Cursor? {
     guard let value = optional(name) else { return nil }
     guard let cursor = Cursor(try WireObject.text(value, place.appending(name)).string) else {
-      throw WireError(place.appending(name), "must be a cursor from an answer, such as \"000000000000000e-12\"")
+      throw WireError(place.appending(name), "must be a cursor from a response, such as \"000000000000000e-12\"")
     }
     return cursor
   }
