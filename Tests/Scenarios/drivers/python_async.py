@@ -1,0 +1,74 @@
+"""The scenario driver for the async Python client. Each call runs in its own task."""
+
+import asyncio
+import sys
+from typing import Any
+
+from moaiflow import AsyncHub
+from python_protocol import HOUR_MS, next_call, report, report_batch, report_error
+
+
+async def echo(task: Any) -> Any:
+    return task.payload
+
+
+class AsyncDriver:
+    def __init__(self, hub: AsyncHub) -> None:
+        self.me = hub.swarm().join("client")
+        self.lease_token = ""
+
+    async def run(self, call: dict[str, Any]) -> None:
+        try:
+            report(call, result=await self.perform(call))
+        except BaseException as error:  # noqa: BLE001, the harness judges every outcome
+            report_error(call, error)
+
+    async def perform(self, call: dict[str, Any]) -> Any:
+        me, key, value, wait_ms = self.me, call.get("key", ""), call.get("value"), call.get("wait_ms", 0)
+        match call["op"]:
+            case "get":
+                return await me.state.value(key)
+            case "set":
+                await me.state.set(key, value)
+            case "increment":
+                await me.state.increment(key, call["value"])
+            case "copy":
+                await me.state.set(call["to"], await me.state.value(key))
+            case "add_task":
+                await me.add_task(value)
+            case "claim":
+                for lease in await me.claim(wait_ms=wait_ms, lease_ms=HOUR_MS):
+                    self.lease_token = lease.token
+                    return lease.payload
+            case "complete":
+                await me.complete(self.lease_token, value)
+            case "lock":
+                await me.lock(names=[key], wait_ms=wait_ms, lease_ms=HOUR_MS)
+            case "send":
+                await me.send(call["to"], value)
+            case "receive":
+                return [message["body"] for message in await me.receive(wait_ms=wait_ms, visibility_ms=HOUR_MS)]
+            case "follow":
+                async for batch in me.state.follow():
+                    report_batch(call, batch)
+            case "work":
+                await me.work(echo, concurrency=call["value"])
+            case unknown:
+                raise ValueError(f"unknown operation {unknown}")
+        return None
+
+
+async def main() -> None:
+    urls, patience_ms, timeout_ms = sys.argv[1:]
+    async with AsyncHub(urls, patience=int(patience_ms) / 1000, timeout=int(timeout_ms) / 1000) as hub:
+        driver = AsyncDriver(hub)
+        running: dict[int, asyncio.Task[None]] = {}
+        while True:
+            call = await asyncio.to_thread(next_call)
+            if call["op"] == "cancel":
+                running[call["call"]].cancel()
+            else:
+                running[call["id"]] = asyncio.create_task(driver.run(call))
+
+
+asyncio.run(main())

@@ -1,0 +1,70 @@
+"""The scenario driver for the sync Python client. Each call runs in its own thread."""
+
+import sys
+import threading
+from typing import Any
+
+from moaiflow import Hub
+from python_protocol import HOUR_MS, next_call, report, report_batch, report_error
+
+
+class Driver:
+    def __init__(self, hub: Hub) -> None:
+        self.me = hub.swarm().join("client")
+        self.lease_token = ""
+
+    def run(self, call: dict[str, Any]) -> None:
+        try:
+            report(call, result=self.perform(call))
+        except BaseException as error:  # noqa: BLE001, the harness judges every outcome
+            report_error(call, error)
+
+    def perform(self, call: dict[str, Any]) -> Any:
+        me, key, value, wait_ms = self.me, call.get("key", ""), call.get("value"), call.get("wait_ms", 0)
+        match call["op"]:
+            case "get":
+                return me.state.value(key)
+            case "set":
+                me.state.set(key, value)
+            case "increment":
+                me.state.increment(key, call["value"])
+            case "copy":
+                me.state.set(call["to"], me.state.value(key))
+            case "add_task":
+                me.add_task(value)
+            case "claim":
+                for lease in me.claim(wait_ms=wait_ms, lease_ms=HOUR_MS):
+                    self.lease_token = lease.token
+                    return lease.payload
+            case "complete":
+                me.complete(self.lease_token, value)
+            case "lock":
+                me.lock(names=[key], wait_ms=wait_ms, lease_ms=HOUR_MS)
+            case "send":
+                me.send(call["to"], value)
+            case "receive":
+                return [message["body"] for message in me.receive(wait_ms=wait_ms, visibility_ms=HOUR_MS)]
+            case "follow":
+                for batch in me.state.follow():
+                    report_batch(call, batch)
+            case "work":
+                me.work(lambda task: task.payload, concurrency=call["value"])
+            case unknown:
+                raise ValueError(f"unknown operation {unknown}")
+        return None
+
+
+def main() -> None:
+    urls, patience_ms, timeout_ms = sys.argv[1:]
+    hub = Hub(urls, patience=int(patience_ms) / 1000, timeout=int(timeout_ms) / 1000)
+    driver = Driver(hub)
+    while True:
+        call = next_call()
+        if call["op"] == "cancel":
+            # This client cannot cancel a single call.
+            hub.end_waits()
+        else:
+            threading.Thread(target=driver.run, args=(call,)).start()
+
+
+main()

@@ -1,0 +1,41 @@
+// The scenario driver for the Swift client. Tests/Scenarios/README.md describes the protocol.
+import Foundation
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowClient
+
+@main
+struct ScenarioDriver {
+  static func main() async throws {
+    let arguments = CommandLine.arguments
+    guard arguments.count == 4, let patience = Int64(arguments[2]), let timeout = Int64(arguments[3]) else {
+      print("usage: scenario-driver URLS PATIENCE_MS TIMEOUT_MS")
+      exit(2)
+    }
+    var options = HubClientOptions()
+    options.patience = .milliseconds(patience)
+    options.timeout = .milliseconds(timeout)
+    let member = try HubClient(arguments[1], options: options).swarm().join(as: "client")
+    let performer = CallPerformer(member: member)
+
+    var running: [Int64: Task<Void, Never>] = [:]
+    for await line in inputLines() {
+      let call = try JSONParser().parse(line)
+      if call["op"]?.stringValue == "cancel" {
+        running[call["call"]?.intValue ?? 0]?.cancel()
+      } else {
+        running[call["id"]?.intValue ?? 0] = Task { await performer.run(call) }
+      }
+    }
+  }
+
+  /// Reads on its own thread, because `readLine` would block one of the few threads that run tasks.
+  private static func inputLines() -> AsyncStream<String> {
+    let (lines, continuation) = AsyncStream<String>.makeStream()
+    Thread.detachNewThread {
+      while let line = readLine() { continuation.yield(line) }
+      continuation.finish()
+    }
+    return lines
+  }
+}

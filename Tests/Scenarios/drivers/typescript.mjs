@@ -1,0 +1,71 @@
+// The scenario driver for the TypeScript client. ../README.md describes the protocol.
+
+import {createInterface} from "node:readline";
+
+import {Hub, HubError, NotTheHubError, UnreachableError} from "../../../clients/typescript/dist/index.js";
+import {parse} from "../../../clients/typescript/dist/json-parser.js";
+import {stringify} from "../../../clients/typescript/dist/json.js";
+
+const [urls, patienceMs, timeoutMs] = process.argv.slice(2);
+const me = new Hub(urls, {patienceMs: Number(patienceMs), timeoutMs: Number(timeoutMs)}).swarm().join("client");
+const running = new Map();
+let leaseToken;
+
+const report = message => console.log(stringify(message));
+
+async function perform({id, op, key, value, to, wait_ms: waitMs}, signal) {
+  switch (op) {
+    case "get":
+      return me.state.get(key, {signal});
+    case "set":
+      return void await me.state.set(key, value, {signal});
+    case "increment":
+      return void await me.state.increment(key, value, {signal});
+    case "copy":
+      return void await me.state.set(to, await me.state.get(key, {signal}), {signal});
+    case "add_task":
+      return void await me.tasks.add(value, {signal});
+    case "claim": {
+      const [task] = await me.tasks.claim({waitMs, leaseMs: 3_600_000, signal});
+      leaseToken = task?.lease.token;
+      return task?.payload;
+    }
+    case "complete":
+      return void await me.tasks.complete(leaseToken, {result: value, signal});
+    case "lock":
+      return void await me.locks.acquire({names: [key], waitMs, leaseMs: 3_600_000, signal});
+    case "send":
+      return void await me.messages.send(to, value, {signal});
+    case "receive":
+      return (await me.messages.receive({waitMs, visibilityMs: 3_600_000, signal})).map(message => message.body);
+    case "follow":
+      for await (const {changes, snapshot} of me.state.follow({signal})) {
+        const batch = changes.map(({stateKey, delta}) => ({key: stateKey, ops: delta.ops, value: delta.replace}));
+        report({id, batch, snapshot});
+      }
+      return null;
+    case "work":
+      return void await me.work(job => job.payload, {concurrency: value, signal});
+    default:
+      throw new Error(`unknown operation ${op}`);
+  }
+}
+
+function classify(error) {
+  if (error instanceof HubError) return error.code;
+  if (error instanceof UnreachableError || error instanceof NotTheHubError) return "no_hub";
+  return error.name === "AbortError" ? "cancelled" : "unexpected";
+}
+
+for await (const line of createInterface(process.stdin)) {
+  const call = parse(line);
+  if (call.op === "cancel") {
+    running.get(call.call).abort();
+    continue;
+  }
+  running.set(call.id, new AbortController());
+  perform(call, running.get(call.id).signal)
+      .then(result => report({id: call.id, result: result ?? null}))
+      .catch(error => report({id: call.id, error: classify(error), detail: String(error)}));
+}
+process.exit();

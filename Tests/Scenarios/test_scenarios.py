@@ -1,0 +1,125 @@
+"""Runs the scenarios against each client. MOAI_FLOW names the hub's binary, and SCENARIOS=all adds the slow ones.
+
+    MOAI_FLOW=.build/debug/moai-flow .build-python/bin/python -B -m unittest Tests/Scenarios/test_scenarios.py
+"""
+
+import contextlib
+import importlib.util
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+import unittest
+import unittest.mock
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+sys.path[:0] = [str(HERE), str(ROOT / "clients" / "python"), str(ROOT / "Tests" / "Clients")]
+
+import nats_servers  # noqa: E402
+from driver_process import DriverProcess  # noqa: E402
+from fault_proxy import FaultProxy  # noqa: E402
+from real_hub import RealHub  # noqa: E402
+from steps import Steps  # noqa: E402
+
+SELECTION = os.environ.get("SCENARIOS") or "quick"
+if SELECTION not in ("quick", "all"):
+    raise ValueError(f"SCENARIOS must be quick or all, not {SELECTION!r}")
+# Longer than any step may take, so that a client that should fail at once cannot pass by running out of patience.
+PATIENCE_MS = 120_000
+
+
+def load_scenarios():
+    for path in sorted((HERE / "scenarios").glob("*.json")):
+        for scenario in json.loads(path.read_text(encoding="utf-8")):
+            if scenario.pop("quick", False) or SELECTION == "all":
+                name = re.sub(r"\W+", "_", f"test {path.stem} {scenario.pop('name')}".lower())
+                yield name, scenario
+
+
+def start_hubs(stack, is_cluster):
+    options = []
+    if is_cluster:
+        if not nats_servers.PROGRAM:
+            raise unittest.SkipTest("SKIPPED: there is no nats-server")
+        servers = stack.enter_context(contextlib.closing(nats_servers.Servers()))
+        stack.enter_context(unittest.mock.patch.dict(os.environ, nats_servers.ENVIRONMENT))
+        options = ["--engine", servers.url]
+    hubs = [stack.enter_context(contextlib.closing(RealHub(*options))) for _ in range(2 if is_cluster else 1)]
+    for hub in hubs:
+        # A frozen hub would ignore the request to stop.
+        stack.callback(lambda hub=hub: hub.process.send_signal(signal.SIGKILL))
+    return hubs
+
+
+class Scenarios:
+    """The base of one test class per client. Each scenario becomes a test method."""
+
+    # What the client can do beyond the basics. A scenario that `needs` something else does not apply to it.
+    features = frozenset()
+
+    def __init_subclass__(cls):
+        super().__init_subclass__()
+        for name, scenario in load_scenarios():
+            if cls.features.issuperset(scenario.pop("needs", [])):
+                assert not hasattr(cls, name), f"two scenarios are named {name}"
+                setattr(cls, name, lambda self, scenario=scenario: self.play(**scenario))
+
+    def play(self, steps, addresses=("proxy 0",), cluster=False, patience_ms=PATIENCE_MS, timeout_ms=PATIENCE_MS):
+        with contextlib.ExitStack() as stack:
+            hubs = start_hubs(stack, cluster)
+            proxies = [stack.enter_context(contextlib.closing(FaultProxy(hub.port))) for hub in (hubs[0], hubs[-1])]
+            # A port that is bound but not listening refuses connections, and no other program can take it.
+            closed = stack.enter_context(socket.socket())
+            closed.bind(("127.0.0.1", 0))
+            ports = {"closed": closed.getsockname()[1]}
+            ports |= {f"hub {index}": hub.port for index, hub in enumerate(hubs)}
+            ports |= {f"proxy {index}": proxy.port for index, proxy in enumerate(proxies)}
+            urls = ",".join(f"http://127.0.0.1:{ports[address]}" for address in addresses)
+
+            log = Path(hubs[0].folder.name, "driver.log")
+            command = [*self.command, urls, str(patience_ms), str(timeout_ms)]
+            environment = os.environ | {"PYTHONPATH": str(ROOT / "clients" / "python" / "src")}
+            driver = stack.enter_context(contextlib.closing(DriverProcess(command, environment, str(log))))
+            player = Steps(driver, hubs, proxies)
+            for index in range(len(hubs)):
+                player.expect("", has={"swarm": "default"}, hub=index)
+            for number, step in enumerate(steps, 1):
+                try:
+                    player.perform(step)
+                except (AssertionError, RuntimeError, OSError) as error:
+                    self.fail(f"step {number}, {json.dumps(step)}: {error}\nThe driver's log:\n{log.read_text()}")
+            self.assertEqual([fault for proxy in proxies for fault in proxy.unused_faults()], [])
+
+
+class TypeScript(Scenarios, unittest.TestCase):
+    features = frozenset({"worker", "give_back", "cancel_retries"})
+
+    @classmethod
+    def setUpClass(cls):
+        found = subprocess.run([ROOT / "Tools" / "node.sh"], stdout=subprocess.PIPE, text=True, check=False)
+        if found.returncode:
+            raise unittest.SkipTest("SKIPPED: there is no Node 20 or later")
+        subprocess.run([ROOT / "Tools" / "typescript", "build"], check=True)
+        cls.command = [f"{found.stdout.strip()}/node", str(HERE / "drivers" / "typescript.mjs")]
+
+
+class SyncPython(Scenarios, unittest.TestCase):
+    features = frozenset({"worker"})
+    command = (sys.executable, "-B", str(HERE / "drivers" / "python_sync.py"))
+
+
+@unittest.skipUnless(importlib.util.find_spec("aiohttp"), "SKIPPED: there is no aiohttp; use .build-python/bin/python")
+class AsyncPython(Scenarios, unittest.TestCase):
+    features = frozenset({"worker", "give_back", "cancel_retries"})
+    command = (sys.executable, "-B", str(HERE / "drivers" / "python_async.py"))
+
+
+@unittest.skipUnless(os.environ.get("SCENARIO_SWIFT_DRIVER"), "SKIPPED: SCENARIO_SWIFT_DRIVER is not set")
+class Swift(Scenarios, unittest.TestCase):
+    features = frozenset({"cancel_retries"})
+    command = (os.environ.get("SCENARIO_SWIFT_DRIVER"),)
