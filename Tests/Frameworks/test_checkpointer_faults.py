@@ -113,6 +113,10 @@ class FaultTests(HubTestCase):
         for name in list(OPERATIONS)[1:]:
             self.check_race("put", name)
 
+    def test_a_fork_keeps_its_values_when_its_parent_is_pruned_meanwhile(self):
+        for saver, _ in self.interruptions(lambda saver: put(saver, at(1), 3, values(1), changed=[]), PRUNE):
+            self.assertTrue(contents(saver) == [(3, values(1), []), TWO])
+
     def test_a_put_during_deletions_stays_whole(self):
         for name in ("prune", "delete_for_runs", "delete_thread"):
             self.check_race(name, "put")

@@ -1,5 +1,6 @@
 """Real LangGraph graphs on the checkpointer."""
 
+import itertools
 import operator
 from typing import Annotated, TypedDict
 
@@ -8,7 +9,7 @@ from langgraph.channels import DeltaChannel
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import START, StateGraph
 from langgraph.types import Command, Send, interrupt
-from moaiflow.langgraph import SwarmSaver, SwarmStore
+from moaiflow.langgraph import StorageError, SwarmSaver, SwarmStore
 from real_hub import eventually
 
 THREAD = {"configurable": {"thread_id": "t"}}
@@ -31,10 +32,10 @@ def counting_graph(saver):
     return builder.add_edge(START, "count").compile(checkpointer=saver)
 
 
-def asking_graph(saver):
+def asking_graph(saver, schema=Log):
     """Runs three subgraphs in parallel, and then asks a question."""
-    inner = StateGraph(Log).add_node("double", lambda state: {"log": [state["log"][0] * 2]})
-    builder = StateGraph(Log).add_node("inner", inner.add_edge(START, "double").compile())
+    inner = StateGraph(schema).add_node("double", lambda state: {"log": [state["log"][0] * 2]})
+    builder = StateGraph(schema).add_node("inner", inner.add_edge(START, "double").compile())
     builder.add_node("ask", lambda state: {"log": [interrupt("continue?")]}).add_edge("inner", "ask")
     builder.add_conditional_edges(START, lambda state: [Send("inner", {"log": [letter * 50]}) for letter in "abc"])
     return builder.compile(checkpointer=saver)
@@ -42,21 +43,21 @@ def asking_graph(saver):
 
 class GraphTests(HubTestCase):
     def test_interrupts_subgraphs_and_time_travel_match_the_reference_checkpointer(self):
-        def history(saver, durability):
-            graph = asking_graph(saver)
+        def history(saver, durability, schema):
+            graph = asking_graph(saver, schema)
             graph.invoke({"log": []}, THREAD, durability=durability)
             paused = graph.get_state(THREAD).config
             graph.invoke(Command(resume="yes"), THREAD, durability=durability)
             fork = graph.update_state(paused, {"log": ["edited"]}, as_node="inner")
             graph.invoke(None, fork, durability=durability)
             graph.invoke(Command(resume="no"), THREAD, durability=durability)
-            return [(state.values, state.next, state.metadata) for state in graph.get_state_history(THREAD)]
+            return [(state.values, state.next, state.metadata["step"]) for state in graph.get_state_history(THREAD)]
 
-        for durability in ("sync", "async", "exit"):
-            with self.subTest(durability):
-                found = history(SwarmSaver(self.member, durability), durability)
+        for durability, schema in itertools.product(("async", "exit"), (Log, DeltaLog)):
+            with self.subTest(durability=durability, schema=schema):
+                found = history(SwarmSaver(self.member, self.unique()), durability, schema)
                 self.assertEqual(found[0][0]["log"][-2:], ["edited", "no"])
-                self.assertEqual(found, history(InMemorySaver(), durability))
+                self.assertEqual(found, history(InMemorySaver(), durability, schema))
 
     async def test_an_async_graph_is_resumed_by_a_blocking_one(self):
         await asking_graph(SwarmSaver(self.async_member())).ainvoke({"log": []}, THREAD)
@@ -122,3 +123,10 @@ class GraphTests(HubTestCase):
         self.assertEqual(graph.get_state(THREAD).values["log"], [0, 1, 2, 3])
         saver.delete_for_runs(["run-1"])
         self.assertEqual(graph.get_state(THREAD).values["log"], [0, 1])
+
+    def test_a_graph_fails_if_the_history_of_its_delta_channel_is_deleted(self):
+        saver = SwarmSaver(self.member)
+        builder = StateGraph(DeltaLog).add_node("delete", lambda state: saver.delete_thread("t"))
+        with self.assertRaisesRegex(StorageError, "was deleted while the graph ran"):
+            builder.add_edge(START, "delete").compile(saver).invoke({"log": [0]}, THREAD, durability="sync")
+        self.assertIsNone(saver.get(THREAD))

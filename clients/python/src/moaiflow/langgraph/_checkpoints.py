@@ -16,6 +16,7 @@ from langgraph.checkpoint.base import (
     get_checkpoint_metadata,
 )
 
+from .._blobs import StorageError
 from .._records import Content, Database, Scope, Transaction, View, plain_name, segment
 from .._steps import Steps
 
@@ -101,12 +102,16 @@ class Checkpoints:
                 if channel not in stored:
                     value = _pack(transaction, serialize(channel), _INLINE_CHANNEL_BYTES)
                     stored[channel] = value | {"version": versions.get(channel)}
+            # LangGraph rebuilds these channels from the writes of ancestors.
+            replayed = [channel for channel in counters if channel in versions and channel not in stored]
+            if replayed and parent_id and parent is None:
+                raise StorageError(
+                    f"checkpoint {parent_id} of thread {thread_id!r} was deleted while the graph ran, so the channel "
+                    f"{replayed[0]!r} cannot be stored; stop a graph before you delete its checkpoints")
             document = {
                 "thread": str(thread_id), "namespace": namespace, "id": id, "parent": parent_id, "run": run,
                 "checkpoint": _pack(transaction, serialized_checkpoint),
-                "metadata": _pack(transaction, serialized_metadata), "values": stored,
-                # LangGraph rebuilds these channels from the writes of ancestors.
-                "replayed": [channel for channel in counters if channel in versions and channel not in stored],
+                "metadata": _pack(transaction, serialized_metadata), "values": stored, "replayed": replayed,
             }
             transaction.put(f"checkpoints/{place}", document, replaces=existing)
             if existing:

@@ -94,7 +94,11 @@ class SwarmSaver(BaseCheckpointSaver[int]):
         await self._runner.arun(self._checkpoints.put_writes(config, writes, task_id, task_path))
 
     def delete_thread(self, thread_id: str) -> None:
-        """Deletes a thread atomically. If a graph is still running on it, its next checkpoint creates it again."""
+        """Deletes a thread atomically.
+
+        If a graph is still running on it, the next checkpoint creates it again. If that checkpoint needs the deleted
+        history for a `DeltaChannel`, the graph fails with `StorageError` instead.
+        """
         self._runner.run(_maintenance.prune(self._database, [thread_id], "delete"))
 
     async def adelete_thread(self, thread_id: str) -> None:
