@@ -64,7 +64,7 @@ __all__ = [
     "NotTheHub", "Reading", "State", "StateReader", "Swarm", "Unreachable", "WaitEnded", "Work", "Written", "ballot",
 ]
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 
 
 # _models.py: The values that the clients return and accept.
@@ -345,6 +345,9 @@ class Unreachable(Exception):
 
 class WaitEnded(BaseException):
     """`end_waits` interrupted the call. This is not an `Exception`, so it also ends loops that ignore all errors."""
+
+    # Whether an attempt of the interrupted request may have been applied.
+    _may_be_applied = True
 
 
 def _is_transient(error: HubError | Unreachable) -> bool:
@@ -1386,24 +1389,29 @@ class _Client:
         timeout = (timeout or self.timeout) + wait_ms / 1000
         patience = self.patience if patience is None else patience
         backoff = _Backoff(patience)
-        was_retried = is_ambiguous = False
+        may_be_applied = is_ambiguous = False
         while True:
             endpoint = self._endpoint
             try:
                 return self._attempt(
                     endpoint, method, path, data, headers, timeout=timeout, waits=waits, reuse=is_idempotent, has=has)
             except _AttemptFailed as failure:
-                if waits:
-                    waits.check()
+                may_be_applied = may_be_applied or not failure.had_no_effect
                 is_ambiguous = is_ambiguous or (is_write and failure.is_ambiguous)
                 is_final = failure.is_permanent or not (is_idempotent or failure.had_no_effect)
-                if is_final or not self._fail_over(endpoint, failure, backoff, waits):
+                try:
+                    if waits:
+                        waits.check()
+                    should_retry = not is_final and self._fail_over(endpoint, failure, backoff, waits)
+                except WaitEnded as ended:
+                    ended._may_be_applied = may_be_applied
+                    raise
+                if not should_retry:
                     raise failure.final_error(
                         method, endpoint, path, patience=0.0 if is_final else patience, timeout=self.timeout,
                         is_ambiguous=is_ambiguous) from failure.error
-                was_retried = was_retried or not failure.had_no_effect
             except HubError as error:
-                error._was_retried = was_retried
+                error._was_retried = may_be_applied
                 raise
 
     def _pages(
@@ -1710,7 +1718,9 @@ class _Agent:
         waiting = fields | {"wait_ms": wait_ms} if wait_ms else fields
         try:
             return self._post(path, waiting, key, has=has, wait_ms=wait_ms, waits=waits)
-        except WaitEnded:
+        except WaitEnded as ended:
+            if not ended._may_be_applied:
+                raise
             return self._post(path, fields, key, has=has, patience=_EXIT_TIMEOUT, timeout=_EXIT_TIMEOUT)
 
 

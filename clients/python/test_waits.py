@@ -14,10 +14,9 @@ import use_package  # noqa: F401
 
 # isort: split
 from impostor import answer, impostor
-from moaiflow import Hub, Lease, Unreachable, WaitEnded
+from moaiflow import Hub, Lease, WaitEnded
 from real_hub import HubTests, eventually
 
-# As in docs/Hub.md.
 PROGRAM = """
 import asyncio
 import sys
@@ -86,10 +85,10 @@ class WaitTests(HubTests):
         hubs = [self.hub.client for _ in range(2)]
         before = signal.signal(signal.SIGALRM, lambda *_: hubs.pop().end_waits())
         self.addCleanup(signal.signal, signal.SIGALRM, before)
-        for expected in (WaitEnded, Unreachable):
+        for _ in range(2):
             ann = hubs[-1].swarm().join("ann")
             signal.setitimer(signal.ITIMER_REAL, 0.5)
-            with self.assertRaises(expected):
+            with self.assertRaises(WaitEnded):
                 ann.claim(wait_ms=600_000)
             self.hub.kill()
         self.hub.start()
@@ -107,7 +106,7 @@ class WaitTests(HubTests):
         self.assertEqual(self.swarm.task(self.bob.add_task("later")["id"], wait_ms=200)["state"], "ready")
 
     def test_a_cancelled_coroutine_gives_back_what_its_thread_gets(self) -> None:
-        """§9.3 as in docs/Hub.md; no attempt is counted"""
+        """§9.3 no attempt is counted"""
         async def claim() -> list[Lease]:
             waiting = asyncio.ensure_future(asyncio.to_thread(self.alice.claim, wait_ms=20_000))
             try:

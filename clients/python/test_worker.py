@@ -20,7 +20,7 @@ from real_hub import HubTests, eventually, free_ports
 from relay import Relay
 
 DEADLINE = 90
-WAITING_POSTS = 'http_server_active_requests{http_request_method="POST"}'
+WAITS = "moai_flow_waits"
 
 
 class WorkerTestCase(HubTests):
@@ -243,9 +243,9 @@ class ShutdownTests(WorkerTestCase):
     def test_running_handlers_finish_and_nothing_more_is_claimed(self) -> None:
         self.add(2)
         worker = self.start(self.blocked, concurrency=4)
-        eventually(lambda: len(self.started) == 2 and self.hub.metric(WAITING_POSTS) == 1)
+        eventually(lambda: len(self.started) == 2 and self.hub.metric(WAITS) == 1)
         self.stop.set()
-        eventually(lambda: self.hub.metric(WAITING_POSTS) == 0)
+        eventually(lambda: self.hub.metric(WAITS) == 0)
         self.alice.add_task("too late")
         self.proceed.set()
         worker.result(DEADLINE)
@@ -271,10 +271,10 @@ class ShutdownTests(WorkerTestCase):
 
     def test_end_waits_stops_a_worker(self) -> None:
         worker = self.start(print)
-        eventually(lambda: self.hub.metric(WAITING_POSTS) == 1)
+        eventually(lambda: self.hub.metric(WAITS) == 1)
         self.swarm.hub.end_waits()
         worker.result(DEADLINE)
-        self.assertEqual(self.hub.metric(WAITING_POSTS), 0)
+        eventually(lambda: self.hub.metric(WAITS) == 0)
 
 
 class SignalTests(WorkerTestCase):
@@ -306,9 +306,9 @@ signal.signal(signal.SIGTERM, signal.SIG_DFL)
         worker = subprocess.Popen(command, cwd=os.path.dirname(__file__))
         self.addCleanup(worker.wait)
         self.addCleanup(worker.kill)
-        eventually(lambda: self.swarm.state.value("started") and self.hub.metric(WAITING_POSTS) == 1, DEADLINE)
+        eventually(lambda: self.swarm.state.value("started") and self.hub.metric(WAITS) == 1, DEADLINE)
         worker.send_signal(number)
-        eventually(lambda: self.hub.metric(WAITING_POSTS) == 0)
+        eventually(lambda: self.hub.metric(WAITS) == 0)
         return worker
 
     def test_a_signal_lets_the_running_task_finish(self) -> None:

@@ -86,6 +86,11 @@ class BlockingHub(Blocking):
         if type(self)._exchange is not BlockingHub._exchange:
             self._exchange = self._exchange
 
+    def close(self) -> None:
+        """Unlike an AsyncHub, a Hub can be used after `close`."""
+        wait_for(self.target.close())
+        self.target.__setstate__({})
+
     def _exchange(self, *arguments):
         return wait_for(self.exchange(*arguments))
 

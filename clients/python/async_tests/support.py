@@ -50,9 +50,8 @@ class AsyncHubTests(unittest.IsolatedAsyncioTestCase):
         return client
 
     async def waiting(self, count: int) -> None:
-        """Waits until the hub holds exactly `count` POST requests."""
-        metric = 'http_server_active_requests{http_request_method="POST"}'
-        await until(lambda: self.hub.metric(metric) == count)
+        """Waits until the hub holds exactly `count` waiting requests."""
+        await until(lambda: self.hub.metric("moai_flow_waits") == count)
 
     async def states(self) -> list[tuple[str, int]]:
         """The state and the number of failed attempts of each task."""

@@ -62,7 +62,7 @@ class FailoverTests(AsyncHubTests):
         self.addCleanup(first.close)
         bob = self.client(f"http://127.0.0.1:{first.port}, {self.url}", timeout=600).swarm().join("bob")
         claim = asyncio.create_task(bob.claim(wait_ms=600_000))
-        await until(lambda: first.metric('http_server_active_requests{http_request_method="POST"}') == 1)
+        await until(lambda: first.metric("moai_flow_waits") == 1)
         self.freeze(first)
         await self.alice.add_task("on the second hub")
         # The large write fills the socket's buffers. Most of the small ones wait for a connection.

@@ -47,7 +47,7 @@ __all__ = [
     "Written", "ballot",
 ]
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 
 # Tracebacks and pickles use the public names, as they do with the single file.
 for _class in (Answer, Batch, Change, HubError, Lease, LeaseLost, NotTheHub, Reading, Unreachable, WaitEnded, Written):

@@ -55,6 +55,9 @@ class Unreachable(Exception):
 class WaitEnded(BaseException):
     """`end_waits` interrupted the call. This is not an `Exception`, so it also ends loops that ignore all errors."""
 
+    # Whether an attempt of the interrupted request may have been applied.
+    _may_be_applied = True
+
 
 def _is_transient(error: HubError | Unreachable) -> bool:
     """Whether the same request may succeed later. Only the hub itself can reject a request for good."""

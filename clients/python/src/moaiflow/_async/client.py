@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from .._consistency import _Consistency
 from .._encoding import _encode_json, _query_string
 from .._endpoint import _PROBE_TIMEOUT, _clean_token, _Endpoint, _parse_endpoints
-from .._errors import HubError
+from .._errors import HubError, WaitEnded
 from .._models import JSON
 from .._responses import _Head, _Response
 from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
@@ -77,24 +77,29 @@ class _AsyncClient:
         timeout = (timeout or self.timeout) + wait_ms / 1000
         patience = self.patience if patience is None else patience
         backoff = _Backoff(patience)
-        was_retried = is_ambiguous = False
+        may_be_applied = is_ambiguous = False
         while True:
             endpoint = self._endpoint
             try:
                 return await self._attempt(
                     endpoint, method, path, data, headers, timeout=timeout, waits=waits, reuse=is_idempotent, has=has)
             except _AttemptFailed as failure:
-                if waits:
-                    waits.check()
+                may_be_applied = may_be_applied or not failure.had_no_effect
                 is_ambiguous = is_ambiguous or (is_write and failure.is_ambiguous)
                 is_final = failure.is_permanent or not (is_idempotent or failure.had_no_effect)
-                if is_final or not await self._fail_over(endpoint, failure, backoff, waits):
+                try:
+                    if waits:
+                        waits.check()
+                    should_retry = not is_final and await self._fail_over(endpoint, failure, backoff, waits)
+                except WaitEnded as ended:
+                    ended._may_be_applied = may_be_applied
+                    raise
+                if not should_retry:
                     raise failure.final_error(
                         method, endpoint, path, patience=0.0 if is_final else patience, timeout=self.timeout,
                         is_ambiguous=is_ambiguous) from failure.error
-                was_retried = was_retried or not failure.had_no_effect
             except HubError as error:
-                error._was_retried = was_retried
+                error._was_retried = may_be_applied
                 raise
 
     async def _pages(

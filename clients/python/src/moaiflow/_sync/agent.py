@@ -45,5 +45,7 @@ class _Agent:
         waiting = fields | {"wait_ms": wait_ms} if wait_ms else fields
         try:
             return self._post(path, waiting, key, has=has, wait_ms=wait_ms, waits=waits)
-        except WaitEnded:
+        except WaitEnded as ended:
+            if not ended._may_be_applied:
+                raise
             return self._post(path, fields, key, has=has, patience=_EXIT_TIMEOUT, timeout=_EXIT_TIMEOUT)
