@@ -58,7 +58,7 @@ def wish(chance, values):
 
 
 def expected_of(model, prefix, wanted):
-    """What LangGraph's store finds. It ends with an error at a value that is no number; here that one does not fit."""
+    """What LangGraph's store finds. Where it fails to compare a value with a number, the item does not match."""
     found = []
     for item in model.search(prefix, limit=99):
         alone = InMemoryStore()
@@ -123,7 +123,7 @@ class StoreTests(unittest.TestCase):
             case 5:
                 condition = chance.choice([{}, {"prefix": ("a",)}, {"suffix": ("b",)}, {"prefix": ("*", "b")}])
                 depth = chance.choice([None, 1, 2])
-                # The model goes on naming namespaces whose last item was deleted; a new one does not know them.
+                # InMemoryStore still lists a namespace after its last item is deleted, so compare with a fresh copy.
                 held = InMemoryStore()
                 for item in model.search((), limit=999):
                     held.put(item.namespace, item.key, item.value)
@@ -163,7 +163,7 @@ class StoreTests(unittest.TestCase):
         self.assertEqual((stored.type, stored.value), ("register", {"n": [1, 2]}))
 
     def test_another_values_key(self):
-        """what is no item is not taken for one"""
+        """a key that does not hold a dict is ignored"""
         self.swarm.join("bob").state.increment("langgraph/a/count")
         self.assertIsNone(self.store.get(("a",), "count"))
         self.assertEqual(self.store.search(("a",), filter={"n": 1}), [])

@@ -29,6 +29,7 @@ class ConformanceTests(HubTestCase):
                 self.assertEqual((result.detected, result.passed, result.tests_skipped), (True, True, 0))
                 self.assertGreater(result.tests_passed, 0)
 
+    @thorough
     async def test_the_official_suite_passes_with_a_member(self):
         await self.check(self.member)
 

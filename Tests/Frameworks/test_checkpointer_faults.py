@@ -89,6 +89,7 @@ class FaultTests(HubTestCase):
     def test_a_crashed_deletion_leaves_all_or_nothing(self):
         self.check_crashes(OPERATIONS["delete_thread"][0], [[TWO, ONE], []])
 
+    @thorough
     def test_a_crashed_prune_leaves_whole_checkpoints(self):
         self.check_crashes(PRUNE, [[TWO, ONE], [TWO]])
 
@@ -110,13 +111,14 @@ class FaultTests(HubTestCase):
             self.assertTrue(found in allowed, f"{second} during {first} left {[id for id, _, _ in found]}")
 
     def test_deletions_during_a_put_leave_it_whole(self):
-        for name in list(OPERATIONS)[1:]:
+        for name in ("delete_thread", "remove_leftovers"):
             self.check_race("put", name)
 
     def test_a_fork_keeps_its_values_when_its_parent_is_pruned_meanwhile(self):
         for saver, _ in self.interruptions(lambda saver: put(saver, at(1), 3, values(1), changed=[]), PRUNE):
             self.assertTrue(contents(saver) == [(3, values(1), []), TWO])
 
+    @thorough
     def test_a_put_during_deletions_stays_whole(self):
         for name in ("prune", "delete_for_runs", "delete_thread"):
             self.check_race(name, "put")

@@ -2,9 +2,11 @@
 
 import itertools
 import operator
+import sys
+import unittest
 from typing import Annotated, TypedDict
 
-from harness import HubTestCase
+from harness import IS_THOROUGH, HubTestCase
 from langgraph.channels import DeltaChannel
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import START, StateGraph
@@ -59,6 +61,7 @@ class GraphTests(HubTestCase):
                 self.assertEqual(found[0][0]["log"][-2:], ["edited", "no"])
                 self.assertEqual(found, history(InMemorySaver(), durability, schema))
 
+    @unittest.skipIf(sys.version_info < (3, 11), "LangGraph's async graphs need Python 3.11 to interrupt")
     async def test_an_async_graph_is_resumed_by_a_blocking_one(self):
         await asking_graph(SwarmSaver(self.async_member())).ainvoke({"log": []}, THREAD)
         result = asking_graph(SwarmSaver(self.member)).invoke(Command(resume="yes"), THREAD)
@@ -97,7 +100,7 @@ class GraphTests(HubTestCase):
         self.assertEqual(runs, [1])
 
     def test_prune_and_copy_keep_what_a_delta_channel_needs(self):
-        for durability in ("async", "exit"):
+        for durability in ("async", "exit") if IS_THOROUGH else ("async",):
             saver = SwarmSaver(self.member, durability)
             graph = counting_graph(saver)
             lengths = []

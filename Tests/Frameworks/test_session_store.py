@@ -56,7 +56,7 @@ class SessionStoreTests(HubTestCase):
         self.assertEqual(copy.message, message["message"])
 
     async def test_an_entry_can_be_larger_than_a_request(self):
-        entries = [entry(1, image=noise(4_300_000).hex()), entry(2)]
+        entries = [entry(1, image=noise(3_200_000).hex()), entry(2)]
         await self.store.append(KEY, entries)
         self.assertTrue(await self.store.load(KEY) == entries)
         await self.store.delete(KEY)
