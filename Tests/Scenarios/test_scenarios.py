@@ -109,7 +109,7 @@ class TypeScript(Scenarios, unittest.TestCase):
 
 
 class SyncPython(Scenarios, unittest.TestCase):
-    features = frozenset({"worker"})
+    features = frozenset({"worker", "cancel_retries"})
     command = (sys.executable, "-B", str(HERE / "drivers" / "python_sync.py"))
 
 
