@@ -69,7 +69,9 @@ class Steps:
                 if message["snapshot"]:
                     values.clear()
                 for change in message["batch"]:
+                    before = _canonical(values)
                     _apply(change, values)
+                    assert _canonical(values) != before, f"the stream repeated {change}"
             return values
 
         _until(lambda: _canonical(replica()), _canonical(state))
