@@ -101,6 +101,8 @@ actor CallPerformer {
     case .refused(let refusal): return refusal.code
     case .unreachable, .outcomeUnknown: return "no_hub"
     case .invalid(let field, _) where field == "/hub": return "no_hub"
+    // The client reports JSON from another server as an unreadable response.
+    case .engine where String(describing: error).contains("check that it is a hub"): return "no_hub"
     default: return "unexpected"
     }
   }
