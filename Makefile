@@ -11,7 +11,7 @@ DEMO_CONFIGURATION ?= debug
 PREFIX ?= $(HOME)/.local
 
 MODEL := python3 -B Tests/ResolverModel/check.py
-PYTHON_TESTS := MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:Tests/Repositories:clients/python:Examples/Python \
+PYTHON_TESTS := MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:Tests/Repositories:clients/python/src:clients/python:Examples/Python \
   .build-python/bin/python -W ignore -B -m unittest
 # Random cases and seed of `make model`.
 CASES ?= 100000
@@ -72,6 +72,8 @@ dist: setup ## build the packages of a release into dist/, and use each on a sys
 	@Tools/dist/tarball
 	@.build-python/bin/python Tools/dist/wheel
 	@Tools/dist/deb
+	@Tools/typescript pack dist
+	@Tools/dist/check-clients
 	@Tools/dist/check
 
 .PHONY: test
@@ -83,7 +85,7 @@ test-all: test ## make test, then all slow suites: real clients, cluster faults,
 	@Tools/acp-agent.sh
 	@command -v bwrap >/dev/null && command -v socat >/dev/null || Tools/apt-install.sh bubblewrap socat
 	@$(PYTHON_TESTS) discover -v -s Tests/Clients/CodingAgents
-	@$(MAKE) --no-print-directory test-clients cluster runner-chaos model crash sanitize docs
+	@$(MAKE) --no-print-directory test-libraries test-clients cluster runner-chaos model crash sanitize docs
 	@$(MAKE) --no-print-directory fuzz FUZZ_SECONDS=10
 	@$(MAKE) --no-print-directory dist
 
@@ -180,6 +182,13 @@ bench-status: setup ## measure moai-flow status with 10,000 tasks
 	@Tools/build --configuration release --product moai-flow
 	Tools/bench-status .build/release/moai-flow
 
+.PHONY: bench-redis
+bench-redis: setup ## compare the task queue with Redis Streams
+	@Tools/python.sh
+	@command -v wrk >/dev/null && command -v redis-server >/dev/null || Tools/apt-install.sh wrk redis-server
+	@Tools/build --configuration release --product moai-flow
+	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/peers/redis .build/release/moai-flow
+
 .PHONY: runner-chaos
 runner-chaos: setup ## land 50 tasks with real git while runners are killed 100 times (RUNNER_SEED=1)
 	@Tools/python.sh
@@ -200,6 +209,19 @@ sanitize: setup ## run all tests under the thread sanitizer; a report fails them
 test-clients: setup ## let the MCP SDK, LangGraph and schemathesis (all from PyPI) use a hub, and kill agents at random steps
 	swift build --product moai-flow
 	@Tools/test-clients $(CASES_EACH)
+
+.PHONY: test-libraries
+test-libraries: setup ## run all fault scenarios, conformance suites and slow tests of the client libraries
+	@Tools/python.sh
+	@Tools/test-packages.sh
+	@Tools/test-programs.sh
+	@Tools/coding-agents.sh
+	@Tools/build --product moai-flow
+	@Tools/build --product scenario-driver
+	@SCENARIOS=all SCENARIO_SWIFT_DRIVER=.build/debug/scenario-driver $(PYTHON_TESTS) Tests/Scenarios/test_scenarios.py
+	@MOAI_FLOW_THOROUGH=1 $(PYTHON_TESTS) discover -s Tests/Frameworks
+	@MOAI_FLOW=$(CURDIR)/.build/debug/moai-flow .build-python/bin/python -B clients/python/async_tests/test_shared.py
+	@MOAI_FLOW=$(CURDIR)/.build/debug/moai-flow python3 -B clients/python/check_released.py
 
 .PHONY: cluster
 cluster: setup ## cut hubs off from servers of NATS, fill their disks, kill them all, and look for what is lost
@@ -225,4 +247,4 @@ $(LIBRARIES:%=docs-%): docs-%: setup
 
 .PHONY: clean
 clean: ## remove everything that was built
-	rm -rf .build .build-* dist clients/python/build clients/python/*.egg-info
+	rm -rf .build .build-* dist clients/python/build clients/python/src/*.egg-info clients/typescript/dist

@@ -136,6 +136,9 @@ let package = Package(
       name: "example-worker", dependencies: ["MoaiFlow", "MoaiFlowClient"], path: "Examples/Swift",
       swiftSettings: features),
     .executableTarget(
+      name: "scenario-driver", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowClient"],
+      path: "Tests/Scenarios/drivers/swift", swiftSettings: features),
+    .executableTarget(
       name: "simulate",
       dependencies: ["MoaiFlowTesting", .product(name: "ArgumentParser", package: "swift-argument-parser")],
       swiftSettings: features),

@@ -34,12 +34,14 @@ struct VersionTests {
     #expect(answer.body.contains(#""version":"\#(Release.version)""#), "\(answer.body)")
   }
 
-  @Test("the tool that packages ask, and the Python client, whose package takes it from there")
+  @Test("Tools/version and the Python and TypeScript clients have the same version")
   func packages() throws {
     #expect(try Checkout.output(of: "Tools/version") == Release.version + "\n")
     let client = try Checkout.output(of: "cat", "clients/python/moaiflow.py")
     #expect(
       client.contains("\n__version__ = \"\(Release.version)\"\n"),
       "'Tools/version \(Release.version)' writes it there")
+    let package = try Checkout.output(of: "cat", "clients/typescript/package.json")
+    #expect(package.contains(#""version": "\#(Release.version)""#))
   }
 }
