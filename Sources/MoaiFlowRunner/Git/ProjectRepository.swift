@@ -79,11 +79,14 @@ package struct ProjectRepository: Sendable {
   func requireSupportedContents(of commit: ObjectID) throws(WorkspaceError) {
     let entries = try git.output(["ls-tree", "-r", "-d", "-z", commit]).fields
     if let submodule = entries.first(where: { $0.hasPrefix("160000 ") })?.split(separator: "\t", maxSplits: 1).last {
-      throw WorkspaceError(.usage, "the runner does not support submodules, and '\(submodule)' is one")
+      throw WorkspaceError(
+        .usage, "the runner does not support submodules, and '\(submodule)' is one; use a repository without submodules"
+      )
     }
     let search = ["grep", "-q", "-E", "^[^#]*filter=lfs", commit, "--", ".gitattributes", "*/.gitattributes"]
     if try git.output(search, allowing: 0...1).status == 0 {
-      throw WorkspaceError(.usage, "the runner does not support Git LFS, and .gitattributes enables it")
+      throw WorkspaceError(
+        .usage, "the runner does not support Git LFS, and .gitattributes enables it; use a repository without Git LFS")
     }
   }
 

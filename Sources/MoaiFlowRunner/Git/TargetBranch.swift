@@ -65,7 +65,9 @@ final class TargetBranch: Sendable {
   func read(_ trailers: [Trailer], using git: Git) throws -> (tip: ObjectID, landed: [Trailer: ObjectID]) {
     try history.withLock { history in
       guard let tip = try currentTip(using: git) else {
-        throw WorkspaceError(.refused, "the target branch \(name) was deleted")
+        throw WorkspaceError(
+          .refused,
+          "the target branch \(name) was deleted; recreate it with 'git branch', or choose another target with --into")
       }
       if tip != history.tip { try update(&history, to: tip, using: git) }
       return (tip, trailers.reduce(into: [:]) { $0[$1] = history.commits[$1.description] })

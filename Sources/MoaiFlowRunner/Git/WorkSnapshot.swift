@@ -35,7 +35,9 @@ struct WorkSnapshot {
       size += Int(status?.st_size ?? 0)
     }
     guard size <= RunnerLimits.savedBytes else {
-      throw WorkspaceError(.refused, "its new and changed files exceed \(RunnerLimits.savedBytes >> 20) MB")
+      throw WorkspaceError(
+        .refused,
+        "the agent's new and changed files exceed \(RunnerLimits.savedBytes >> 20) MB; add large files to .gitignore")
     }
     if !removed.isEmpty { try git.run(["update-index", "-z", "--force-remove", "--stdin"], input: removed) }
     if !added.isEmpty {
@@ -61,7 +63,8 @@ struct WorkSnapshot {
         _ = try folder.project.slots.keep(PathName.of(path + ".git", in: checkout.folder), as: "\(record.attempt).git")
       }
     }
-    throw WorkspaceError(.refused, "it contains too many nested repositories")
+    throw WorkspaceError(
+      .refused, "the agent's clone contains too many nested repositories; add their folders to .gitignore")
   }
 
   /// Points the attempt's ref at the tree, and reads it back. Nothing is stored if there is no work.

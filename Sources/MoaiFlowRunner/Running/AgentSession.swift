@@ -47,7 +47,8 @@ struct AgentSession: Sendable {
         return .done
       }
       guard let work else {
-        throw WorkspaceError(.system, "the files of slot \(worker.slot.number) were deleted")
+        throw WorkspaceError(
+          .system, "cannot save the agent's work because the files of clone \(worker.slot.number) were deleted")
       }
       if work.unresolved.isEmpty { merge = nil }
       return .saved(work)

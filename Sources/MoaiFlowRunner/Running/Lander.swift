@@ -38,7 +38,8 @@ package final class Lander: Sendable {
             try project.target.read([source], using: project.repository.git).landed
           }
           guard let commit = landed[source] else {
-            throw WorkspaceError(.refused, "task \(task) is already completed by other work")
+            throw WorkspaceError(
+              .refused, "task \(task) is already completed by other work; to land this branch anyway, omit --task")
           }
           await worker.leave()
           return .alreadyLanded(commit)
@@ -68,7 +69,9 @@ package final class Lander: Sendable {
         let token = LeaseToken("\(status.id).\(Cursor(epoch: lease.epoch, revision: lease.revision))")
       else {
         throw WorkspaceError(
-          .refused, "\(lease.agent) holds task \(status.id), and only its holder can land it; --agent sets your name")
+          .refused,
+          "\(lease.agent) holds task \(status.id), and only its holder can land it; if you are that agent, pass its name with --agent"
+        )
       }
       let allocator = TaskAllocator(connection: connection, agent: lease.agent)
       return HeldTask(

@@ -34,7 +34,9 @@ struct CopiedFiles: Sendable {
       room -= Int(status.st_size)
       guard room >= 0 else {
         let limit = "\(RunnerLimits.copiedBytes >> 20) MB"
-        throw WorkspaceError(.usage, "the files to copy exceed \(limit) at \(path); install large files with --setup")
+        throw WorkspaceError(
+          .usage, "the files to copy exceed \(limit) at \(path); copy fewer files, and install large files with --setup"
+        )
       }
       guard let bytes = SmallFile.read(PathName.of(path, in: root), limit: RunnerLimits.copiedBytes) else {
         throw WorkspaceError(.usage, "cannot read \(path) to copy it; check its permissions")

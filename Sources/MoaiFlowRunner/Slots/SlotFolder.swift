@@ -32,7 +32,10 @@ package struct SlotFolder: Sendable {
   func create(for repository: ProjectRepository) throws(WorkspaceError) {
     let existing = PathName.ancestry(of: path).lazy.compactMap(FileKind.real).first ?? path
     guard PathName.relative(existing, to: repository.checkout.root) == nil else {
-      throw WorkspaceError(.usage, "the checkouts would be inside the repository, in \(path); set XDG_STATE_HOME")
+      throw WorkspaceError(
+        .usage,
+        "the checkouts would be inside the repository, in \(path); set XDG_STATE_HOME to a folder outside the repository"
+      )
     }
     try PrivateFiles.makeFolder(path)
     try requireFreeSpace(for: repository)
@@ -54,7 +57,10 @@ package struct SlotFolder: Sendable {
     for number in 1...RunnerLimits.slotCount {
       if let slot = try Slot(number: number, in: path) { return slot }
     }
-    throw WorkspaceError(.refused, "all \(RunnerLimits.slotCount) slots of this project are in use")
+    throw WorkspaceError(
+      .refused,
+      "all \(RunnerLimits.slotCount) clones that the runner allows for this project are in use; lower --jobs, or wait for another run to end"
+    )
   }
 
   /// Locks the slots whose process has crashed.

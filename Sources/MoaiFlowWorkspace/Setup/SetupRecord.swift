@@ -64,7 +64,7 @@ package struct SetupRecord {
     if let json = SmallFile.json(path), json["version"] == 1, json["places"]?.arrayValue != nil { return json }
     throw WorkspaceError(
       .refused,
-      "\(path): this version cannot read it; delete the file, because 'init' can recognize its changes without it")
+      "this version of moai-flow cannot read its setup record \(path); delete the file and run this command again")
   }
 
   package subscript(name: String) -> File? {

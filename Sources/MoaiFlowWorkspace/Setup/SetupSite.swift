@@ -58,7 +58,8 @@ package struct SetupSite {
 
   package init(forUserWith environment: [String: String]) throws(WorkspaceError) {
     guard let folder = Project.userDataFolder(environment), let home = environment["HOME"].flatMap(FileKind.real) else {
-      throw WorkspaceError(.usage, "HOME is not set to a folder, so --user cannot be used")
+      throw WorkspaceError(
+        .usage, "HOME is not set to a folder, so --user cannot be used; set HOME to your home folder")
     }
     (root, project, self.folder, self.environment) = (home, nil, folder, environment)
   }

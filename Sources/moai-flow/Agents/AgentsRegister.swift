@@ -61,7 +61,9 @@ struct AgentsRegister: SwarmCommand {
       _ = try await swarm.presence(of: agent).register(profile)
       return try await swarm.agents.status(of: agent.description)
     }
-    guard let status else { throw Failure(.no, "agent \(agent) was removed right after it registered") }
+    guard let status else {
+      throw Failure(.no, "agent \(agent) was removed right after it registered; register it again")
+    }
     if output.json { return try output.write(status.json) }
     try Terminal.write("\(agent) is registered, incarnation \(status.incarnation)")
   }

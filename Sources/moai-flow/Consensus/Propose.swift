@@ -103,7 +103,9 @@ struct Propose: SwarmCommand {
       let id = try await swarm.consensus(of: agent).propose(specification, onApproval: writes)
       return try await swarm.proposals.status(of: id)
     }
-    guard let status else { throw Failure(.engine, "the proposal no longer exists") }
+    guard let status else {
+      throw Failure(.engine, "the proposal was created, but no longer exists; see 'moai-flow proposals'")
+    }
     guard let wait else {
       if output.json { return try output.write(status.json) }
       return try Terminal.write("\(status.id)")

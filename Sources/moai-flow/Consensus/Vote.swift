@@ -55,7 +55,9 @@ struct VoteCommand: SwarmCommand {
       }
       return try await swarm.proposals.status(of: proposal)
     }
-    guard let status else { throw Failure(.engine, "the proposal no longer exists") }
+    guard let status else {
+      throw Failure(.engine, "the vote was sent, but the proposal no longer exists; see 'moai-flow proposals'")
+    }
     if status.record.equivocations.contains(where: { $0.agent == agent }) {
       Terminal.note("\(agent) has signed two different votes: neither counts, and the proposal shows both")
     }

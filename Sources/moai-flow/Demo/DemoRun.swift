@@ -62,7 +62,7 @@ struct DemoRun: AsyncParsableCommand {
       if parts.count == 2, !isRoutine, !line.hasPrefix(" "), !line.hasSuffix(":") { stage.line(parts[0], parts[1]) }
     }
     guard runner.wait(timeout: .seconds(60)) == 0 else {
-      throw Failure(.engine, "the runner did not complete its tasks")
+      throw Failure(.engine, "the demo stopped because the runner did not complete its tasks; run the demo again")
     }
     return lines
   }

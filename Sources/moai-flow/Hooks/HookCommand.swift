@@ -34,7 +34,7 @@ struct HookCommand: AsyncParsableCommand {
 
   func run() async throws {
     guard let client = CodingAgent.all.first(where: { $0.name == client }) else {
-      throw Failure(.usage, "--client: \(client) is not known")
+      throw Failure(.usage, "--client: \(client) is not known; run 'moai-flow init' to rewrite the hooks")
     }
     // Standard error of the idle hook is the text that wakes the model.
     if moment == .idle { Terminal.leaveOutNotes() }

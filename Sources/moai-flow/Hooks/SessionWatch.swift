@@ -50,7 +50,7 @@ struct SessionWatch {
     try FileManager.default.createDirectory(atPath: registry.folder, withIntermediateDirectories: true)
     let path = registry.watchFile(of: agent)
     let descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { throw Failure(.engine, "\(path) cannot be written") }
+    guard descriptor >= 0 else { throw Failure(.engine, "\(path) cannot be written; check its permissions") }
     let file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
     guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else { return false }
     var note = Note((try? file.readToEnd()) ?? Data())

@@ -56,19 +56,27 @@ struct NotifyCommand: ParsableCommand {
 
   private func save(_ command: String?, in setting: NotifySetting) throws {
     guard !TargetOptions.isInAgentShell else {
-      throw Failure(.no, "only a person can change the notification command, and this is a coding agent's shell")
+      throw Failure(
+        .no,
+        "only a person can change the notification command, and this is a coding agent's shell; ask a person to run it")
     }
     guard let path = setting.path else {
-      throw Failure(.usage, "HOME is not set; set MOAI_FLOW_NOTIFY for the hub instead")
+      throw Failure(
+        .usage, "cannot save the notification command because HOME is not set; set MOAI_FLOW_NOTIFY for the hub instead"
+      )
     }
     guard let command else {
-      guard unlink(path) == 0 || errno == ENOENT else { throw Failure(.engine, "cannot remove \(path)") }
+      guard unlink(path) == 0 || errno == ENOENT else {
+        throw Failure(.engine, "cannot remove \(path); check its folder's permissions")
+      }
       return
     }
     try FileManager.default.createDirectory(atPath: PathName.folder(of: path), withIntermediateDirectories: true)
     // The command may contain a webhook's secret URL.
     umask(0o077)
     SmallFile.replace(path, with: Array((command + "\n").utf8))
-    guard SmallFile.text(path) == command + "\n" else { throw Failure(.engine, "cannot write \(path)") }
+    guard SmallFile.text(path) == command + "\n" else {
+      throw Failure(.engine, "cannot write \(path); check its folder's permissions and the free disk space")
+    }
   }
 }

@@ -40,15 +40,18 @@ struct MoveCommand: AsyncParsableCommand {
       throw Failure(
         .usage,
         """
-        the swarms of \(from) are stored on NATS servers; move them with --from \
-        \(ShellWord.quoted(servers.harmless)). To move older copies from the folder itself, first delete \
-        \(ServersNote(folder: folder).path), which points the folder at the servers
+        nothing was moved: the swarms of \(from) are stored on NATS servers; move them with --from \
+        \(ShellWord.quoted(servers.harmless)). If you want to move the folder's own, older swarms instead, delete \
+        \(ServersNote(folder: folder).path) (the file that names the servers) and run this command again
         """)
     }
     guard from.contains("://") || FileManager.default.fileExists(atPath: folder + "/swarms.sqlite") else {
-      guard FileKind(at: folder) == .file else { throw Failure(.usage, "there is no swarm in \(from)") }
+      guard FileKind(at: folder) == .file else {
+        throw Failure(.usage, "there is no swarm in \(from); pass a data folder or a NATS address with --from")
+      }
       throw Failure(
-        .usage, "\(from) is a file; run 'moai-flow restore \(from) --data DIR' first, then move from DIR"
+        .usage,
+        "\(from) is a file, not a data folder; run 'moai-flow restore \(from) --data DIR' first, then move from DIR"
       )
     }
     let source = try await MoveCommand.open(from)

@@ -91,7 +91,7 @@ final class FolderHub: Sendable {
   private static func create(_ folder: String) throws {
     guard FileKind(at: folder) != .folder || access(folder, W_OK) == 0 else { return }
     do { try SQLiteStore.makeFolder(folder) } catch {
-      throw Failure(.engine, "\(folder) is not a folder, and cannot be created")
+      throw Failure(.engine, "\(folder) is not a folder, and cannot be created; pass another folder with --data")
     }
   }
 

@@ -93,7 +93,9 @@ struct Inbox: SwarmCommand {
     let ids = try ack.map { try Inbox.id($0) }
     let count = try await target.writingSwarm { try await $0.messages(of: agent).acknowledge(ids) }
     if output.json { return try output.write(["acknowledged": .int(Int64(count))]) }
-    guard count > 0 else { throw Failure(.no, "the mailbox of \(agent) has none of these messages") }
+    guard count > 0 else {
+      throw Failure(.no, "the mailbox of \(agent) has none of these messages; run 'moai-flow inbox' to see the ids")
+    }
     try Terminal.write(count == 1 ? "1 message removed" : "\(count) messages removed")
   }
 

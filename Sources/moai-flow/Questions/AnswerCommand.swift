@@ -31,11 +31,14 @@ struct AnswerCommand: SwarmCommand {
   func run() async throws {
     // This stops an agent that would helpfully approve its own change. It is not a security boundary.
     guard TargetOptions.value(nil, or: "MOAI_FLOW_RUN_ID") == nil else {
-      throw Failure(.no, "only a person can answer a question, not a command that 'moai-flow run' started")
+      throw Failure(
+        .no,
+        "only a person can answer a question, not a command that 'moai-flow run' started; wait for a person to answer")
     }
     let named = try target.agentName()
     guard named != nil || !TargetOptions.isInAgentShell else {
-      throw Failure(.no, "only a person can answer a question, and this is a coding agent's shell")
+      throw Failure(
+        .no, "only a person can answer a question, and this is a coding agent's shell; wait for a person to answer")
     }
     let (status, person) = try await target.writingSwarm { swarm in
       let epoch = try await swarm.status().epoch

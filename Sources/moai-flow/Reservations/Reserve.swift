@@ -97,7 +97,10 @@ struct ReleaseCommand: SwarmCommand {
 
   func run() async throws {
     let agent = try target.requiredAgentName()
-    guard let token = LeaseToken(token) else { throw Failure(.usage, "\(token) is not the token of a reservation") }
+    guard let token = LeaseToken(token) else {
+      throw Failure(
+        .usage, "\(token) is not the token of a reservation; use the token that 'moai-flow reserve' printed")
+    }
     let force = force
     try await target.writingSwarm { swarm in
       let keeper = swarm.reservations(of: agent)

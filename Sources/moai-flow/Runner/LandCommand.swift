@@ -59,7 +59,8 @@ struct LandCommand: AsyncParsableCommand {
       try output.write(["commit": StateValue(commit), "branch": StateValue(settings.branch)])
     case .landed, .alreadyLanded: try Terminal.write("\(name) \(outcome) on \(settings.branch)".harmless)
     case .failed(let reason, _) where reason.hasPrefix("merge conflict"):
-      throw Failure(.no, "\(name) did not land: \(reason); run '\(settings.mergeCommand)', resolve it, and land again")
+      throw Failure(
+        .no, "\(name) did not land: \(reason); run '\(settings.mergeCommand)', resolve the conflict, and land again")
     case .failed(let reason, _), .halted(let reason): throw Failure(.no, "\(name) did not land: \(reason)")
     default: throw Failure(.no, "\(name) did not land: \(outcome)")
     }

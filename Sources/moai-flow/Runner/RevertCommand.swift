@@ -34,7 +34,10 @@ struct RevertCommand: AsyncParsableCommand {
     let id = try await hub.swarm.taskID(task)
     let project = try RunnerProject(repository, settings: settings)
     guard let commit = try project.revertCommit(of: id) else {
-      throw Failure(.no, "task \(task.harmless) has no commit on \(settings.branch); --into names another target")
+      throw Failure(
+        .no,
+        "task \(task.harmless) has no commit on \(settings.branch) to revert; if the task landed on another branch, pass that branch with --into"
+      )
     }
 
     let (progress, name) = (RunProgress(), "The revert of task \(task.harmless)")
@@ -44,7 +47,7 @@ struct RevertCommand: AsyncParsableCommand {
     }
     guard let landed = outcome.commit else {
       let advice =
-        "to resolve that by hand, run 'git switch -c revert \(commit.abbreviated)', '\(settings.mergeCommand)' and 'moai-flow land'"
+        "to finish the revert by hand, run 'git switch -c revert \(commit.abbreviated)', '\(settings.mergeCommand)' and 'moai-flow land'"
       throw Failure(.no, "the revert \(outcome); \(advice)")
     }
     if case .landed = outcome, let author = try? target.requiredAgentName() {

@@ -139,7 +139,7 @@ struct RunCommand: AsyncParsableCommand {
     }
     let document = try PlanFile(path).parse(try InputFile(path: path).text())
     guard document.items.contains(where: { !$0.isDone }) else {
-      throw Failure(.no, "the plan in \(path) has no open task")
+      throw Failure(.no, "the plan in \(path) has no open task, so there is nothing to run; try a more specific goal")
     }
     // The run's ID keeps two plans for the same goal apart.
     let run = PathName.components(of: PathName.folder(of: path)).last ?? ""
@@ -167,7 +167,7 @@ struct RunCommand: AsyncParsableCommand {
     do {
       try (PrettyJSON.text(options.json, width: 80) + "\n").write(toFile: path, atomically: true, encoding: .utf8)
     } catch {
-      throw Failure(.engine, "cannot write \(path)")
+      throw Failure(.engine, "cannot write \(path); check its folder's permissions and the free disk space")
     }
     try Terminal.write("Saved the options to \(path)")
   }

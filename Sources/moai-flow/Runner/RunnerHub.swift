@@ -40,7 +40,9 @@ final class RunnerHub: Sendable {
   static func createProjectSwarm(_ target: TargetOptions, in repository: ProjectRepository) throws(Failure) {
     guard target.namedBy == nil, target.locatedProject.origin == .user else { return }
     let folder = Project.repositoryDataFolder(for: repository.checkout.root, in: repository.checkout)
-    guard mkdir(folder, 0o700) == 0 || errno == EEXIST else { throw Failure(.engine, "cannot create \(folder)") }
+    guard mkdir(folder, 0o700) == 0 || errno == EEXIST else {
+      throw Failure(.engine, "cannot create \(folder); check the permissions of its parent folder")
+    }
     CurrentProject.forget()
   }
 

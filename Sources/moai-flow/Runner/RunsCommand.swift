@@ -196,7 +196,10 @@ struct RunsCommand: ParsableCommand {
 
     func run() async throws {
       let record = try await argument.find(in: target).record
-      guard let task = record.task else { throw Failure(.no, "run \(record.id) drafted a plan, so it has no task") }
+      guard let task = record.task else {
+        throw Failure(
+          .no, "run \(record.id) drafted a plan, so it has no task to retry; use 'moai-flow run' to draft a new plan")
+      }
       var retry = try TasksRetry.parse([task])
       (retry.note, retry.output, retry.target) = (hint, output, target)
       try await retry.run()

@@ -81,7 +81,9 @@ struct StateSet: KeyWritingCommand {
 
   private func content(_ value: StateValue) throws(Failure) -> WriteRequest.Content {
     guard share else { return .value(value, replacing: replace) }
-    guard let number = value.intValue else { throw Failure(.usage, "VALUE: a share must be an integer") }
+    guard let number = value.intValue else {
+      throw Failure(.usage, "VALUE: a share must be an integer; give a whole number, or omit --share")
+    }
     return .share(number)
   }
 }

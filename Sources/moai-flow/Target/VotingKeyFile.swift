@@ -28,7 +28,11 @@ struct VotingKeyFile {
     }
     guard let data = Data(base64Encoded: text.trimmingCharacters(in: .whitespacesAndNewlines)),
       let key = VotingKey(privateKey: Array(data))
-    else { throw Failure(.usage, "--key: \(path) must hold a key: 32 bytes in Base64") }
+    else {
+      throw Failure(
+        .usage,
+        "--key: \(path) must hold a key: 32 bytes in Base64; pass the file from 'moai-flow agents register --key'")
+    }
     return key
   }
 }

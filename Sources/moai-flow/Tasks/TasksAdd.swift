@@ -46,7 +46,9 @@ struct TasksAdd: SwarmCommand {
       let id = try await swarm.tasks(of: agent).add(specification, id: command)
       return try await swarm.tasks.status(of: id)
     }
-    guard let status else { throw Failure(.engine, "the task no longer exists") }
+    guard let status else {
+      throw Failure(.engine, "the task was added, but no longer exists; see 'moai-flow tasks list'")
+    }
     if output.json { return try output.write(status.json) }
     try Terminal.write(Terminal.isInteractive ? "Added \(status.summary.phrase)." : "\(status.id)")
   }

@@ -30,7 +30,9 @@ struct TasksChange: SwarmCommand {
     let agent = try target.requiredAgentName()
     var fields = try options.fields(resolver: target.patternResolver, clearsEmpty: true)
     if let payload { fields = fields.setting("payload", to: try StateValue(prose: payload, named: "--payload")) }
-    guard !fields.fields.isEmpty else { throw Failure(.usage, "nothing to change; give --title, --priority, …") }
+    guard !fields.fields.isEmpty else {
+      throw Failure(.usage, "nothing to change; give at least one option, such as --title or --priority")
+    }
     let changed = fields
     let status = try await target.writingSwarm { swarm in
       let fields = try await TaskFieldOptions.resolving(changed, in: swarm)

@@ -109,7 +109,9 @@ struct TasksRelease: SwarmCommand {
   @OptionGroup(title: "Target") var target: TargetOptions
 
   func run() async throws {
-    guard all == (token == nil) else { throw Failure(.usage, "give the token of a lease, or --all") }
+    guard all == (token == nil) else {
+      throw Failure(.usage, "nothing was released; give the token of a lease, or --all, but not both")
+    }
     if let token { return try output.write(try await target.step(.release(try TokenArgument.lease(token)))) }
     let agent = try target.requiredAgentName()
     let (steps, lost) = try await target.writingSwarm { try await $0.releaseAll(of: agent) }

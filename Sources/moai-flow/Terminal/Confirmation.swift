@@ -11,7 +11,7 @@ struct Confirmation: ParsableArguments {
   func isGiven(for question: String, doing: String) throws(Failure) -> Bool {
     if yes { return true }
     guard isatty(STDIN_FILENO) == 1, Terminal.isInteractive else {
-      throw Failure(.usage, "\(doing) cannot be undone; add --yes")
+      throw Failure(.usage, "\(doing) cannot be undone; add --yes to confirm")
     }
     print("\(question) [y/N] ", terminator: "")
     fflush(nil)

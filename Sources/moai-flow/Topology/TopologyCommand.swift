@@ -144,7 +144,10 @@ struct TopologyPath: SwarmCommand {
     let journey = TopologyQuery.Journey(from: try AgentID(from), to: try AgentID(to))
     let page = try await target.readingSwarm { try await $0.topology.read(TopologyQuery(journey, limit: 1)) }
     guard let path = page.path else {
-      throw Failure(.no, "there is no path from \(from) to \(to): one of them has failed, or is not registered")
+      throw Failure(
+        .no,
+        "there is no path from \(from) to \(to): one of the two agents has failed, or is not registered; see 'moai-flow agents list'"
+      )
     }
     if output.json { return try output.write(["path": .array(path.map { .string($0.name) })]) }
     for agent in path { try Terminal.write("\(agent)") }
