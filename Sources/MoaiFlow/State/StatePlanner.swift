@@ -103,14 +103,13 @@ struct StatePlanner {
   /// Such a write leaves the key's revision unchanged (rule §4.7), so a base at that revision never covers it. It must
   /// use the head as its base, or each repetition would add a hidden sibling until the limit rejects them.
   private func repeats(_ operations: [StateOperation], on key: StateKey, asOf read: Revision?) -> Bool {
-    guard let read, let slot = state.keys.slot(of: key), state.keys[slot].revision <= read,
-      case .parts(let writes) = state.keys[slot].record.contents
-    else { return false }
+    guard let read, let slot = state.keys.slot(of: key), state.keys[slot].revision <= read else { return false }
+    func shown(_ part: Part) -> StateValue? { state.keys[slot].record.contents.writes(of: part).shown(agents)?.value }
     return operations.allSatisfy { operation in
       switch operation {
-      case .assign(let value): writes[.whole]?.shown(agents)?.value == value
-      case .put(let field, let value): writes[.field(field)]?.shown(agents)?.value == value
-      case .add(let element): writes[.element(element)]?.shown(agents) != nil
+      case .assign(let value): shown(.whole) == value
+      case .put(let field, let value): shown(.field(field)) == value
+      case .add(let element): !state.keys[slot].record.contents.writes(of: .element(element)).isEmpty
       case .increment, .share, .remove, .removeField: false
       }
     }
