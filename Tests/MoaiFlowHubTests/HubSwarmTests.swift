@@ -225,9 +225,9 @@ struct HubSwarmTests {
         #expect(detail.hasSuffix("must be an integer") == (schema?["type"] == "integer"), "\(detail)")
         #expect(detail.hasSuffix("must be true or false") == (schema?["type"] == "boolean"), "\(detail)")
         #expect(
-          (detail.contains("must be one of") || detail.contains(/must be (value|events)$/)) == !words.isEmpty,
+          (detail.contains("must be one of") || detail.contains(/must be '(value|events)'$/)) == !words.isEmpty,
           "\(detail)")
-        #expect(words.isEmpty || detail.hasSuffix(words), "\(detail)")
+        #expect(words.isEmpty || detail.hasSuffix(words) || detail.hasSuffix("'\(words)'"), "\(detail)")
       }
     }
     #expect(refused > 40)

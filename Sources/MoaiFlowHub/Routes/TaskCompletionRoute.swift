@@ -70,11 +70,23 @@ private struct CompletionBatch {
         item.add("state", text: TaskState.completed.rawValue)
       } catch {
         guard error.status.kind == .clientError else { throw error }
-        item.add("error", error.json)
+        item.add("error", error.summary)
       }
       items.append(item.json)
     }
     return .json(["results": .array(items)])
+  }
+}
+
+extension Problem {
+  /// The fields that every problem can have.
+  fileprivate var summary: StateValue {
+    var fields = WireFields()
+    fields.add("code", text: code)
+    fields.add("detail", text: detail)
+    fields.add("field", field.map { StateValue($0) })
+    fields.add("status", integer: status.code)
+    return fields.json
   }
 }
 
