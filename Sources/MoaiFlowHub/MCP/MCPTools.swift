@@ -152,11 +152,11 @@ extension MCPTool {
     MCPTool(
       name: "reserve",
       description: """
-        Lock files or other resources before you change them, so that other agents do not. files: paths from the \
-        project root, or .gitignore patterns. names: resources that are not files. shared: a read lock. wait_ms: wait \
-        up to 50000 for your turn. The lock ends when you call release or go offline. It can also end after lease_ms, \
-        or when a task ends: pass the handle from task_claim as lease. Error reserved: another agent holds it, so do \
-        other work or send that agent a message.
+        Lock files or other resources before you change them, so that other agents do not. Pass the returned handle to \
+        release when you are done. Going offline also unlocks them. files: paths from the project root, or .gitignore \
+        patterns. names: resources that are not files. shared: a read lock. wait_ms: wait up to 50000 for your turn. \
+        lease_ms: unlock after this long. lease: a handle from task_claim; unlock when that task ends. Error reserved: \
+        another agent holds it, so do other work or send that agent a message.
         """,
       method: .post, path: "reservations", effect: .adds,
       arguments: [
@@ -223,10 +223,10 @@ extension MCPTool {
     MCPTool(
       name: "state_set",
       description: """
-        Write a whole shared value. Pass the revision that you read as base. Your changes are then merged with other \
-        agents' newer changes, or rejected if they cannot be merged. To reject instead of merging, pass that revision \
-        as if_revision (0: the key must not exist). An object in a new key becomes a map. Error condition_failed: see \
-        "changed" in the error for what others wrote, then decide again. For small changes, use state_update.
+        Write a whole shared value. For small changes, use state_update. base: the revision that you read, so that \
+        newer changes by others are merged with yours. if_revision: write only if the key is still at this revision \
+        (0: the key must not exist). A new key with a JSON object is stored as a map, whose fields merge separately. \
+        Error condition_failed: your write conflicts with another. Read "changed" in the error, then decide again.
         """,
       method: .put, path: "state/{state_key}", effect: .destroys,
       arguments: [
@@ -239,8 +239,9 @@ extension MCPTool {
       description: """
         Update a shared value without losing concurrent changes. Example of ops: [{"op":"increment","by":1}]. For \
         sets, use op add or remove with "element". For maps, use put with "field" and "value", or remove_field with \
-        "field". To replace a plain value, use assign with "value". Error type_mismatch: the key has another type, see \
-        state_get.
+        "field". To replace a plain value, use assign with "value". if_revision: write only if the key is still at \
+        this revision. lease: a handle from task_claim; write only while you hold that task. Error type_mismatch: the \
+        key has another type, see state_get.
         """,
       method: .post, path: "state/{state_key}/ops", effect: .adds,
       arguments: [
@@ -258,9 +259,9 @@ extension MCPTool {
     MCPTool(
       name: "state_changes",
       description: """
-        List the shared keys that changed. since: a revision, such as "0". To get later changes, pass the returned \
-        handle as since. If a response has "next", it is incomplete: pass that as since first. as: return whole \
-        values, or only the differences.
+        List the shared keys that changed after the revision given in "since". Start with "0". If the result has a \
+        "next" field, pass that as "since" to get the rest. The last page has a handle: pass it as "since" later, to \
+        get newer changes. Set "as" to value for whole values, or delta for differences.
         """,
       method: .get, path: "changes", effect: .reads,
       arguments: [cursor("since").required, text("prefix"), text("as", ["value", "delta"])],
@@ -309,12 +310,12 @@ extension MCPTool {
     MCPTool(
       name: "propose",
       description: """
-        Start a vote among all agents, or those in electorate. body: what to decide. options: named alternatives. \
-        threshold: the share needed, from simple (over half) to supermajority (2/3), strong (3/4) or unanimous. \
-        algorithm: quorum counts each agent once, weighted uses agents' registered weights. late_voters: let agents \
-        that join later vote. on_approval: changes to shared state to apply if it passes. about: a key and the \
-        revision that you read; if the key changes after that, on_approval is skipped. The decision arrives through \
-        wait or catch_up.
+        Start a vote among all agents, or those in electorate. body: what to decide. options: named choices to vote on \
+        instead of for or against; it passes if one choice wins. threshold: the share of cast votes needed: simple \
+        (over half), supermajority (2/3), strong (3/4) or unanimous. algorithm: quorum (one vote each) or weighted (by \
+        registered weight). late_voters: let agents that join later vote. on_approval: changes to shared state to \
+        apply if it passes. about: a key and the revision that you read; if the key changes after that, on_approval is \
+        skipped. The decision arrives through wait or catch_up.
         """,
       method: .post, path: "proposals", effect: .adds,
       arguments: [
@@ -333,8 +334,8 @@ extension MCPTool {
       name: "vote",
       description: """
         Vote on an open proposal, or change your vote. Pass vote and a reason. If the proposal has options, pass \
-        option in place of vote. First read the proposal's on_approval: those writes apply if it passes. If it has a \
-        fallback, they can also apply when voting times out. Error voting_over: it is already decided.
+        option in place of vote. First read the proposal's on_approval: those writes apply if it passes. If the \
+        proposal shows a "fallback" field, a timeout can apply them too. Error voting_over: it is already decided.
         """, method: .post,
       path: "proposals/{proposal}/votes", effect: .replaces,
       arguments: [
