@@ -42,8 +42,7 @@ struct StatePlanner {
       for (index, operation) in operations.enumerated() {
         try check(operation, field: "\(field)/ops/\(index)")
       }
-      let isRepeat = earlier == nil && repeats(operations, on: write.key, asOf: base ?? condition)
-      return .ready(keyWrite(write, .operations(operations), base: isRepeat ? head : base, condition: condition))
+      return .ready(keyWrite(write, .operations(operations), base: base, condition: condition))
     case .share(let share):
       return .ready(keyWrite(write, .value(.counter, [.share(share)]), base: base, condition: condition))
     case .value(let value, let replacing):
@@ -64,10 +63,7 @@ struct StatePlanner {
     func ready(_ operations: [StateOperation], base: Revision?) -> Plan {
       .ready(keyWrite(write, .value(type, operations), base: base, condition: condition))
     }
-    if type == .register {
-      let isRepeat = earlier == nil && repeats([.assign(value)], on: write.key, asOf: base ?? condition)
-      return ready([.assign(value)], base: isRepeat ? head : base)
-    }
+    if type == .register { return ready([.assign(value)], base: base) }
     let parts = try parts(of: value, type: type, field: field)
 
     guard let known = base ?? condition ?? (replacing ? head : nil) else {
@@ -96,23 +92,6 @@ struct StatePlanner {
     let removed = rewritten.union(then.parts.keys).subtracting(written).sorted { $0.precedes($1) }
     operations.append(contentsOf: removed.map(\.removal))
     return ready(operations, base: given)
-  }
-
-  /// Whether operations only repeat what a key holds, and has held since the writer read it.
-  ///
-  /// Such a write leaves the key's revision unchanged (rule §4.7), so a base at that revision never covers it. It must
-  /// use the head as its base, or each repetition would add a hidden sibling until the limit rejects them.
-  private func repeats(_ operations: [StateOperation], on key: StateKey, asOf read: Revision?) -> Bool {
-    guard let read, let slot = state.keys.slot(of: key), state.keys[slot].revision <= read else { return false }
-    func shown(_ part: Part) -> StateValue? { state.keys[slot].record.contents.writes(of: part).shown(agents)?.value }
-    return operations.allSatisfy { operation in
-      switch operation {
-      case .assign(let value): shown(.whole) == value
-      case .put(let field, let value): shown(.field(field)) == value
-      case .add(let element): !state.keys[slot].record.contents.writes(of: .element(element)).isEmpty
-      case .increment, .share, .remove, .removeField: false
-      }
-    }
   }
 
   /// What a whole value over a counter adds to it.

@@ -56,21 +56,6 @@ import Testing
     #expect(harness.reading("r")?.siblings == nil)
   }
 
-  @Test(
-    "§4.7 repeating a write against the key's own revision never reaches the limit on siblings",
-    arguments: [
-      WriteRequest.Content.value("x", replacing: false), .operations([.assign("x")]),
-      .operations([.put(field: "f", "x")]), .operations([.add("x")]),
-    ], [true, false])
-  func repetitionsDoNotPileUp(content: WriteRequest.Content, isConditional: Bool) throws {
-    var harness = CoreHarness()
-    try harness.write("k", content)
-    for _ in 0..<100 {
-      let result = try harness.write("k", content, base: isConditional ? nil : 1, ifRevision: isConditional ? 1 : nil)
-      #expect(!result.changed && result.revision == 1)
-    }
-  }
-
   @Test("§4.2 a write that had seen nothing changes the view only where it is the greatest")
   func equalSiblingsAreOne() throws {
     var harness = CoreHarness()
