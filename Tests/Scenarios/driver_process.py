@@ -27,7 +27,7 @@ class DriverProcess:
         return self._calls
 
     def messages(self, call: int) -> list[dict[str, Any]]:
-        """What the driver has reported about a call so far."""
+        """The driver's reports about a call so far."""
         if self._process.poll() is not None:
             raise RuntimeError(f"the driver exited with status {self._process.returncode}")
         return [message for message in map(json.loads, list(self._lines)) if message["id"] == call]

@@ -16,7 +16,7 @@ KINDS = (
 
 @dataclass
 class Fault:
-    """What happens to the next `times` requests whose method and path match `on`. README.md describes each kind."""
+    """A fault for the next `times` requests whose method and path match `on`. README.md describes each kind."""
 
     kind: str
     on: str = ""

@@ -59,7 +59,7 @@ def start_hubs(stack, is_cluster):
 class Scenarios:
     """The base of one test class per client. Each scenario becomes a test method."""
 
-    # What the client can do beyond the basics. A scenario that `needs` something else does not apply to it.
+    # The client's optional features. A scenario that `needs` something else does not apply to it.
     features = frozenset()
 
     def __init_subclass__(cls):
