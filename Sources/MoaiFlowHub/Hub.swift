@@ -65,7 +65,7 @@ public struct Hub: Sendable {
   private func serve(_ services: ServiceGroup) async throws {
     if await context.swarms.areOver() {
       throw HubStartError(
-        "the hub's store is closed, because a hub stopped or could not listen; reopen it and create a new hub"
+        "the hub cannot start, because the store was closed when an earlier hub stopped; open the store again, and create a new Hub with it"
       )
     }
     BackupFile.removeLeftovers(configuration)

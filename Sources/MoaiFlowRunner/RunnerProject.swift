@@ -41,9 +41,12 @@ package struct RunnerProject: Sendable {
     }
     guard tip == nil else { return }
     guard work != head else {
-      let advice =
-        "create it with 'git branch \(ShellWord.quoted(settings.branch)) BASE', where BASE is your main branch"
-      throw WorkspaceError(.usage, "the target branch does not exist, and HEAD already contains the work; \(advice)")
+      throw WorkspaceError(
+        .usage,
+        """
+        the target branch \(settings.branch) does not exist yet; create it from your main branch, for example with \
+        'git branch \(ShellWord.quoted(settings.branch)) main'
+        """)
     }
     try target.create(at: head)
   }

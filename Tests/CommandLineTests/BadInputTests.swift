@@ -73,7 +73,7 @@ struct BadInputTests {
     (["state", "set", "k", "hello", "there"], 2, "put quotes around text that contains spaces"),
     (["state", "set", "k", "hello", "there", "you"], 2, "put quotes around text that contains spaces"),
     (["state", "incr", "n", "-3"], 2, "after --"),
-    (["state", "incr", "n", "1", "--by", "2"], 2, "once"),
+    (["state", "incr", "n", "1", "--by", "2"], 2, "given twice"),
     (["state", "incr", "n", "many"], 2, "many"),
     (["state", "put", "m", "f"], 2, "--remove"),
     (["state", "set", "k", "1", "--type", "tree"], 2, "tree"),
@@ -85,7 +85,7 @@ struct BadInputTests {
     (["reserve"], 2, "moai-flow: a reservation must have names or files"),
     (["state", "get", "k", "--hub", "localhost:8420"], 2, "is not the address of a hub"),
     (["state", "get", "k", "--hub", "http://localhost", "--data", "x"], 2, "--hub and --data cannot be combined"),
-    (["check", "--hub", "http://localhost"], 2, "works on a data folder"),
+    (["check", "--hub", "http://localhost"], 2, "reads the data folder directly"),
     (["history", "k"], 2, "history"),
     (["swarms", "delete", "default"], 2, "--yes"),
     (["swarms", "delete", "unknown", "--yes"], 1, "no swarm \"unknown\""),
@@ -127,7 +127,7 @@ struct BadInputTests {
   @Test("§4.4 a whole value over a counter names the commands that change one")
   func wholeCounter() throws {
     try moai("state", "incr", "n").expectSuccess()
-    try moai("state", "set", "n", "5").expectFailure(2, "n is a counter; add to it with 'moai-flow state incr'")
+    try moai("state", "set", "n", "5").expectFailure(2, "n is a counter, which you change with 'moai-flow state incr'")
     try moai("state", "set", "n", "5", "--share").expectSuccess("5\n")
   }
 

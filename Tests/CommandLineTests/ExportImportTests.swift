@@ -107,12 +107,12 @@ struct ExportImportTests {
     func advice(_ names: String...) -> String { MoveCommand.incomplete(names, at: "b").message }
     #expect(
       advice("lab").hasSuffix(
-        "delete the copy ('moai-flow swarms delete lab --data b'), and move it again with --swarm lab"))
+        "delete the copy with 'moai-flow swarms delete lab --data b', and repeat this command with --swarm lab"))
     let several = advice("lab", "shop")
     #expect(several.hasPrefix("lab, shop changed during the move"))
     #expect(
       several.hasSuffix(
-        "delete each copy ('moai-flow swarms delete NAME --data b'), and move it again with --swarm NAME"))
+        "delete each copy with 'moai-flow swarms delete NAME --data b', and repeat this command with --swarm NAME"))
   }
 
   @Test("§5.6 a swarm that was restored thousands of times is imported, with all its epochs")
@@ -157,10 +157,11 @@ struct ExportImportTests {
     try importing(["{}"]).expectFailure(2, "line 1: /format: this is not an export")
     try importing(["hello"]).expectFailure(2, "line 1: column 1")
     let newer = lines[0].replacingOccurrences(of: "\"version\": 1", with: "\"version\": 2")
-    try importing([newer]).expectFailure(2, "line 1: /version: this program reads version 1")
+    try importing([newer]).expectFailure(2, "line 1: /version: this export has an unsupported format version")
     let extra = lines[1].replacingOccurrences(of: "\"revision\"", with: "\"revison\"")
     try importing([lines[0], extra]).expectFailure(2, "line 2: /revison: there is no such field")
-    try importing([lines[0]] + lines[2...]).expectFailure(2, "line 2: /revision: must be 1, not 2")
+    try importing([lines[0]] + lines[2...]).expectFailure(
+      2, "line 2: /revision: the file is damaged: expected entry 1, but found entry 2")
     try importing(lines + ["{}"]).expectFailure(2, "line 9: unexpected text after the last line")
     try moai("import", "-", "--swarm", "copy").expectFailure(2, "standard input: the file is empty")
     #expect(try content(in: folder) == before)

@@ -121,7 +121,7 @@ import Testing
     for home in ["", "home"] {
       here.environment["HOME"] = home
       for command in [["state", "incr", "n"], ["state", "get", "n"], ["mcp"], ["serve"], ["where"], ["check"]] {
-        try here.run(command).expectFailure(2, "HOME does not name a folder for the per-user swarm; pass --data DIR")
+        try here.run(command).expectFailure(2, "HOME is not set to a folder; pass --data DIR")
       }
     }
     try makeProjectFolder()
@@ -141,7 +141,7 @@ import Testing
     both.expectSuccess("1\n")
     #expect(both.errors == "--project is ignored because --data is set\n")
     try moai(in: project, ["MOAI_FLOW_HUB": "http://127.0.0.1:1"])("check").expectFailure(
-      2, "MOAI_FLOW_HUB: this command works on a data folder; name one with --data DIR")
+      2, "so it cannot use MOAI_FLOW_HUB; pass --data DIR instead")
     #expect(try FileManager.default.contentsOfDirectory(atPath: project + "/.moai-flow").isEmpty)
   }
 

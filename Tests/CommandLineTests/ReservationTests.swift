@@ -179,8 +179,8 @@ import Testing
     }
     #expect(try moai("reservations", "--file", "\(root)/src/new.swift").lines.count == 1)
     let other = project.folder.path + "/other/src/a.swift"
-    try moai("reserve", other).expectFailure(2, "/other/src/a.swift is not below the project's folder, ")
-    try moai("tasks", "add", "1", "--file", other).expectFailure(2, "is not below the project's folder, ")
+    try moai("reserve", other).expectFailure(2, "/other/src/a.swift is outside the project ")
+    try moai("tasks", "add", "1", "--file", other).expectFailure(2, "is outside the project ")
   }
 
   @Test("git asks for both names of a file that is renamed")

@@ -41,7 +41,7 @@ struct StateHistoryTests {
     try moai("state", "history", "config", "--before", "99").expectFailure(2, "in the future")
     try moai("state", "history", "config", "--limit", "0").expectFailure(2, "--limit must be at least 1")
     try moai("swarms", "trim", "default", "--yes").expectSuccess()
-    try moai("state", "history", "config").expectFailure(1, "older history is no longer kept")
+    try moai("state", "history", "config").expectFailure(1, "changes up to revision 5 are no longer kept")
     try moai("state", "explain", "absent").expectFailure(1, "no such key since revision")
   }
 
@@ -117,7 +117,7 @@ struct StateHistoryTests {
   @Test("a rewind says what it needs")
   func usage() throws {
     for arguments in [["--agent", "a"], ["--since", "1"], [], ["--agent", "a", "--since", "1", "--revision", "1"]] {
-      try moai.run(["state", "rewind"] + arguments).expectFailure(2, "give --agent and --since together")
+      try moai.run(["state", "rewind"] + arguments).expectFailure(2, "say what to undo")
     }
     try moai("state", "rewind", "--revision", "99").expectFailure(2, "in the future")
     try moai("state", "rewind", "--agent", "not a name", "--since", "1").expectFailure(2, "--agent")

@@ -97,14 +97,14 @@ struct StateWriteTests {
     try moai("state", "incr", "n", "5")
     try moai("state", "set", "n", "12", "--base", "1").expectSuccess("17\n")
     try moai("state", "set", "n", "1", "--share").expectSuccess("1\n")
-    try moai("state", "set", "n", "1.5", "--share").expectFailure(2, "a share must be an integer")
+    try moai("state", "set", "n", "1.5", "--share").expectFailure(2, "VALUE must be an integer")
   }
 
   @Test("§4.4 a whole value makes a new counter")
   func newCounter() throws {
     try moai("state", "set", "n", "5", "--type", "counter").expectSuccess("5\n")
     try moai("state", "incr", "n").expectSuccess("6\n")
-    try moai("state", "set", "n", "5", "--type", "counter").expectFailure(2, "n is a counter; add to it")
+    try moai("state", "set", "n", "5", "--type", "counter").expectFailure(2, "n is a counter, which you change")
   }
 
   @Test("§4.4 a write says whose newer write it replaced")

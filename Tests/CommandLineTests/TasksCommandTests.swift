@@ -34,7 +34,7 @@ struct TasksCommandTests {
     #expect(try add("\"deploy\"", "--key", "deploy-7") == first && add("\"deploy\"") != first)
     try moai("tasks", "add", "1", "--key", "", "--agent", "boss").expectFailure(2, "--key cannot be empty")
     try moai("tasks", "add", "1", "--key", "k", "--deadline", "1h", "--agent", "boss")
-      .expectFailure(2, "--deadline must be a time")
+      .expectFailure(2, "--deadline must be a fixed time")
   }
 
   @Test("§9.4 the output of a program is a result as it stands; who gave it is shown")
@@ -193,7 +193,7 @@ struct TasksCommandTests {
     try moai("inbox", "--ack", first, "--agent", "bob").expectFailure(
       1, "the mailbox of bob has none of these messages")
     #expect(try moai("inbox", "--take", "--agent", "bob").lines.count == 1)
-    try moai("inbox", "--take", "--agent", "bob").expectFailure(1, "bob has no messages")
+    try moai("inbox", "--take", "--agent", "bob").expectFailure(1, "bob has no new messages")
     try moai("inbox", "--agent", "bob").expectSuccess("")
     try moai("send", "nobody", "1", "--agent", "alice").expectFailure(
       1, "agent nobody is not registered; run 'moai-flow agents list' to see the agents")

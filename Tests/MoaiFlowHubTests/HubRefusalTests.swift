@@ -70,7 +70,7 @@ struct HubRefusalTests {
   @Test("who gives a rewind of one entry an agent_id is told that it means another agent than who asks")
   func rewindByAgent() throws {
     let answer = try hub("POST", "rewind", #"{"agent_id": "a", "revision": 1}"#)
-    #expect(answer.field == "/revision" && answer.body.contains("the requesting agent in author"), "\(answer)")
+    #expect(answer.field == "/revision" && answer.body.contains("use the author field"), "\(answer)")
   }
 
   @Test("another method is 405 and told which there are; another type of body is 415")

@@ -100,7 +100,10 @@ import Testing
       ("- [ ] Z (after: a)\n- [ ] A (after: b)\n- [ ] B (after: a)", "line 2: \"A\" depends on itself"),
       ("- [ ] A\n- [ ] B (after: A) (see docs)", "line 2: attributes in parentheses must be at the end"),
       ("- [ ] A (after: 3)", "line 1: no task in this file has the number 3"),
-      ("## A\n1. X\n## B\n1. Y\n## C\n- Z (after 1)", "line 6: \"1\" may mean the task at line 2 or 4"),
+      (
+        "## A\n1. X\n## B\n1. Y\n## C\n- Z (after 1)",
+        "line 6: the dependency \"1\" is ambiguous: it matches line 2 or 4"
+      ),
       ("- [ ] A\n```\n- [ ] B", "line 2: this code block is not closed"),
       ("1. A (after: 1-99999999999)", "line 1: no task in this file has the number 2"),
       ("Only prose.", "no tasks were found"),

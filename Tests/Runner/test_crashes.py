@@ -90,7 +90,7 @@ class Processes(RunnerTest):
         _, runner = self.start_lingering("--timeout", "2s")
         self.finish(runner, status=1)
         self.assert_daemon_ends()
-        self.assert_draft_is_saved("did not finish within --timeout")
+        self.assert_draft_is_saved("did not finish within the time limit")
 
 
 class ExactlyOnce(RunnerTest):

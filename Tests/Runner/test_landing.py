@@ -158,7 +158,7 @@ class Checks(RunnerTest):
             ((), "false", "fails on the target branch itself"),
             ((), "no-such-program", "missing or not executable"),
             (("--setup", "exit 3"), "true", "setup command exited with 3"),
-            (("--timeout", "1s"), "sleep 100", "did not finish within --timeout"),
+            (("--timeout", "1s"), "sleep 100", "did not finish within the time limit"),
         ]:
             with self.subTest(message):
                 self.assertIn(message, self.run_tasks('touch "$T/started"', *options, check=check, status=1))

@@ -64,7 +64,7 @@ class Refusals(RunnerTest):
     def test_signing_that_fails(self):
         self.git(self.project, "config", "commit.gpgSign", "true")
         self.git(self.project, "config", "gpg.program", "false")
-        self.refuse("signing a commit without a prompt failed")
+        self.refuse("cannot sign a commit without a prompt")
 
     def test_a_full_disk(self):
         (self.root / "small").mkdir()

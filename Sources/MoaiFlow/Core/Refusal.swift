@@ -81,7 +81,8 @@ extension Refusal {
       self = refusal.refusal
       return
     }
-    throw WireError(fields.place.appending("code"), "this version does not know the refusal \(code)")
+    throw WireError(
+      fields.place.appending("code"), "\(code) is not an error code that this version knows; upgrade MoaiFlow")
   }
 }
 

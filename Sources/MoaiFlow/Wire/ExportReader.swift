@@ -46,7 +46,8 @@ package struct ExportReader: Sendable {
   package func finish() throws(WireError) -> [JournalEntry] {
     guard header != nil else { throw WireError(.root, "the file is empty") }
     guard isComplete else {
-      throw WireError(.root, "the file is truncated: it ends after entry \(entries.count), without its last line")
+      throw WireError(
+        .root, "the file is truncated: it ends after entry \(entries.count); copy it again, or export the swarm again")
     }
     return entries
   }
@@ -61,7 +62,10 @@ package struct ExportReader: Sendable {
       throw WireError(JSONPointer("format"), "this is not an export: the format must be \"\(ExportFormat.name)\"")
     }
     guard json["version"]?.intValue == ExportFormat.version else {
-      throw WireError(JSONPointer("version"), "this program reads version \(ExportFormat.version)")
+      throw WireError(
+        JSONPointer("version"),
+        "this export has an unsupported format version (this moai-flow reads version \(ExportFormat.version)); import it with the release that exported it"
+      )
     }
     let fields = try WireObject(
       json, at: .root, allowing: ["format", "version", "swarm", "epoch", "head", "past_epochs"])
@@ -86,8 +90,9 @@ package struct ExportReader: Sendable {
       throw WireError(
         JSONPointer("revision"),
         state.revision < header.head
-          ? "must be \(state.revision + 1), not \(revision)"
-          : "\(revision) is greater than the last revision in the header, \(header.head)")
+          ? "the file is damaged: expected entry \(state.revision + 1), but found entry \(revision); export the swarm again"
+          : "the file is damaged: it has entry \(revision), but should end at entry \(header.head); export the swarm again"
+      )
     }
     guard let payload = Base64.bytes(try fields.text("payload").string) else {
       throw WireError(JSONPointer("payload"), "must be Base64")
@@ -96,7 +101,8 @@ package struct ExportReader: Sendable {
       revision: revision, appendedAt: try fields.integer("appended_at"), payload: payload)
     hash = ExportFormat.hash(of: stored, after: hash)
     guard try fields.hash("hash") == hash else {
-      throw WireError(JSONPointer("hash"), "entry \(revision) does not match its hash")
+      throw WireError(
+        JSONPointer("hash"), "the file is damaged: entry \(revision) does not match its hash; export the swarm again")
     }
     do {
       _ = try state.apply(stored)
@@ -113,13 +119,17 @@ package struct ExportReader: Sendable {
     guard count == state.revision, count == header.head else {
       throw WireError(
         JSONPointer("count"),
-        "the file has \(state.revision) entries, but its header says \(header.head) and its last line says \(count)")
+        "the file is damaged: it has \(state.revision) entries, but its header lists \(header.head) and its last line lists \(count); export the swarm again"
+      )
     }
     guard try fields.hash("hash") == hash else {
-      throw WireError(JSONPointer("hash"), "the file does not match its hash")
+      throw WireError(
+        JSONPointer("hash"), "the file is damaged: its contents do not match its hash; export the swarm again")
     }
     guard try fields.hash("chain") == state.chain else {
-      throw WireError(JSONPointer("chain"), "the chain hash of the entries does not match that of the exported swarm")
+      throw WireError(
+        JSONPointer("chain"),
+        "the entries do not match the checksum of the exported swarm, so the file is damaged; export it again")
     }
     isComplete = true
   }

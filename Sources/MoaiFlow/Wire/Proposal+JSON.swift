@@ -121,17 +121,20 @@ extension WireObject {
     case nil: return nil
     case .string(let text)?:
       guard let preset = Threshold(name: text.string) else {
-        throw WireError(place, "must be simple, supermajority, strong, unanimous, or [n, d]")
+        throw WireError(place, "must be simple, supermajority, strong, unanimous, or a ratio such as [3, 5]")
       }
       return preset
     case .array(let parts)?:
       guard parts.count == 2, case .int(let numerator) = parts[0], case .int(let denominator) = parts[1],
         let threshold = Threshold(numerator, of: denominator)
       else {
-        throw WireError(place, "[n, d] must be integers with 0 <= n <= d <= \(Threshold.denominators.upperBound)")
+        throw WireError(
+          place,
+          "a ratio must be two integers, such as [3, 5] for 3/5; it cannot exceed 1, and neither integer can exceed \(Threshold.denominators.upperBound)"
+        )
       }
       return threshold
-    default: throw WireError(place, "must be simple, supermajority, strong, unanimous, or [n, d]")
+    default: throw WireError(place, "must be simple, supermajority, strong, unanimous, or a ratio such as [3, 5]")
     }
   }
 }

@@ -157,7 +157,10 @@ extension JSONForm where Value == RewindReport.Obstacle {
     JSONForm(schema: ["type": "string"], write: { StateValue($0.code) }) { json, place throws(WireError) in
       let code = try WireObject.text(json, place).string
       guard let obstacle = [.recreated, .bound, .tooLarge, .trimmed].first(where: { (one: Value) in one.code == code })
-      else { throw WireError(place, "\(code) is not an obstacle") }
+      else {
+        throw WireError(
+          place, "the rewind failed for a reason that this version does not know (\(code)); upgrade MoaiFlow")
+      }
       return obstacle
     }
   }

@@ -88,7 +88,7 @@ package struct WireObject {
       if let cursor = Cursor(text.string) { return .cursor(cursor) }
       throw WireError(
         place,
-        "must be a cursor from a response, such as \"000000000000000e-12\"; a revision is a number without quotes")
+        "must be a cursor from a response, such as \"000000000000000e-12\", or a revision without quotes, such as 12")
     default: throw WireError(place, "must be a cursor or a revision, which is 0 or more")
     }
   }

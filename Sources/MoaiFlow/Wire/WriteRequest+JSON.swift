@@ -44,7 +44,7 @@ extension WriteRequest {
     }
     let kinds = ["ops", "value", "share", "delete"].filter { all.object[$0] != nil }
     guard kinds.count == 1, let kind = kinds.first else {
-      throw WireError(place, "must have one of ops, value, share, delete")
+      throw WireError(place, "must have exactly one of the fields ops, value, share and delete")
     }
     func fields(_ names: Set<UTF8String>) throws(WireError) -> WireObject {
       try WireObject(json, at: place, allowing: names.union(["state_key"]))
@@ -97,13 +97,15 @@ extension RewindRequest {
       guard fields.optional("agent_id") == nil, fields.optional("since") == nil else {
         throw WireError(
           fields.place.appending("revision"),
-          "cannot be combined with agent_id or since, which select what to undo; name the requesting agent in author")
+          "cannot be combined with agent_id or since; to record who requests the rewind, use the author field")
       }
       target = .revision(revision)
     } else {
       guard let agent = try fields.name("agent_id", { name throws(NameError) in try AgentID(name) }) else {
         throw WireError(
-          fields.place.appending("agent_id"), "the field is missing; give agent_id and since, or revision")
+          fields.place.appending("agent_id"),
+          "the field is missing; to undo an agent's changes, give \"agent_id\" and \"since\". To undo one change, give \"revision\""
+        )
       }
       guard let since = try fields.reference("since") else {
         throw WireError(fields.place.appending("since"), "the field is missing")

@@ -65,18 +65,22 @@ public struct TokenGrant: Sendable {
         place.appending("note"), "must have at most \(TokenGrant.noteBytes) bytes, not \(note.utf8.count)")
     }
     if covers != nil, role != .host {
-      throw WireError(place.appending("covers"), "can only be combined with the role host")
+      throw WireError(place.appending("covers"), "is allowed only for a token whose role is \"host\"")
     }
     let isPattern = agent?.utf8.contains(UInt8(ascii: "*")) ?? false
     switch role {
     case .observer where agent != nil:
-      throw WireError(place.appending("agent"), "an observer cannot have an agent, because it cannot write")
+      throw WireError(place.appending("agent"), "a token with the observer role cannot write, so omit the agent name")
     case .agent where agent == nil:
-      throw WireError(place.appending("agent"), "the role agent needs a name, or a pattern like worker-*")
+      throw WireError(
+        place.appending("agent"), "a token with the agent role needs an agent name, or a pattern such as worker-*")
     case .host where agent == nil || isPattern:
-      throw WireError(place.appending("agent"), "a host needs an exact name, without * wildcards")
+      throw WireError(
+        place.appending("agent"), "a token with the host role needs an exact agent name, without * wildcards")
     case .admin where isPattern:
-      throw WireError(place.appending("agent"), "an admin cannot have a pattern: it can write as any agent")
+      throw WireError(
+        place.appending("agent"), "a token with the admin role can already write as any agent, so omit the name pattern"
+      )
     default: break
     }
     self.agent = isPattern ? nil : try agent.map { text throws(WireError) in try TokenGrant.name(text, at: "agent") }

@@ -34,7 +34,7 @@ public struct TokenFile: Sendable {
       throw HubFileError("\(path) cannot be read")
     }
     guard data.count <= TokenFile.bytes else {
-      throw HubFileError("\(path) has \(data.count) bytes, so it is not a token file")
+      throw HubFileError("\(path) is too large to be a token file (\(data.count) bytes); restore it from a backup")
     }
     return try AccessToken.list(Array(data), of: path)
   }

@@ -27,7 +27,10 @@ struct MCPLongWait {
   init(id: StateValue?) throws(MCPError) {
     guard let id = id?.stringValue, let data = Data(base64Encoded: id), let json = try? JSONParser().parse(Array(data)),
       let since = json["since"]?.stringValue, let begunAt = json["begun"]?.intValue, begunAt >= 0
-    else { throw MCPError(.invalidParams, "there is no such task; call the tool wait again") }
+    else {
+      throw MCPError(
+        .invalidParams, "taskId is not the id of an MCP task from this server; call the wait tool to start a new one")
+    }
     self.init(since: since, key: json["key"]?.stringValue, begunAt: begunAt)
   }
 

@@ -22,7 +22,8 @@ extension MCPServer {
   func refusalInRunner(of tool: MCPTool, _ arguments: StateValue) -> MCPFailure? {
     guard isInRunner, tool.effect != .reads else { return nil }
     if let body = arguments["body"], body["run"] != nil, body["stop"] ?? body["text"] != nil {
-      return MCPFailure(code: "forbidden", detail: "an agent of the runner cannot stop or steer a run")
+      return MCPFailure(
+        code: "forbidden", detail: "an agent that the runner started cannot stop a run or send it instructions")
     }
     guard MCPServer.namesRunnerKey(arguments) else { return nil }
     return MCPFailure(code: "forbidden", detail: "only the runner may change keys that start with runner/")

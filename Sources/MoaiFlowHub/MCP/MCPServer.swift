@@ -156,7 +156,7 @@ package struct MCPServer: Sendable {
     case "ping" where !request.isStateless: return .empty
     case "tools/list":
       if params["cursor"] != nil {
-        throw MCPError(.invalidParams, "the list has only one page, so it cannot have a cursor")
+        throw MCPError(.invalidParams, "tools/list returns all tools in one page; omit the cursor")
       }
       return MCPServer.lasting(StateObject.empty.setting("tools", to: .array(MCPTool.all.filter(offers).map(\.json))))
     case "tools/call":
@@ -189,7 +189,8 @@ package struct MCPServer: Sendable {
   func call(_ request: MCPRequest) async throws -> StateObject {
     let name = request.params["name"]?.stringValue
     guard let tool = MCPTool.named(name), offers(tool) else {
-      throw MCPError(.invalidParams, "there is no tool \(name?.prefix(64) ?? "without a name")")
+      let problem = name.map { "there is no tool \($0.prefix(64))" } ?? "the tool's name is missing"
+      throw MCPError(.invalidParams, "\(problem); call tools/list to see the tools")
     }
     var arguments = tool.normalized((request.params["arguments"] ?? [:]).revealed)
     if case .object(let fields) = arguments {

@@ -59,7 +59,7 @@ extension MCPToolCall {
       guard write["delete"] != true || write["if_revision"] != nil else {
         throw WireError(
           JSONPointer.root.appending(name.string).appending(index),
-          "a write that deletes a value must have the if_revision that you have read")
+          "a delete needs if_revision; set it to the revision that state_get returned")
       }
       if case .object(let fields) = write, fields["value"] != nil {
         derived.append(.object(await transform(self, fields)))
@@ -133,10 +133,9 @@ extension MCPToolCall {
         explained.detail =
           "the key already exists: \(author) wrote it\(time). Use another key, or read it and agree with \(author)"
       } else {
-        let age = MCPTool.integer(seen).map { "\(revision - $0) revisions old" } ?? "too old"
         explained.notes = failure.notes.setting("changed", to: change)
         explained.detail = """
-          you have read a value that is \(age); the changed field shows the later changes. Decide again, then \
+          the value has changed since you read it. Review "changed" in this error. If your edit still applies, \
           write with if_revision \(change["deleted"] == true ? 0 : revision)
           """
       }

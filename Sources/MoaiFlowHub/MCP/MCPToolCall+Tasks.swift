@@ -73,7 +73,8 @@ extension MCPToolCall {
     let page: StateObject
     if let task = arguments["task"] {
       guard arguments.fields.count == 1, let id = task.stringValue, !id.isEmpty else {
-        throw WireError(argument: "task", "must be the id of one task, and the only argument")
+        throw WireError(
+          argument: "task", "must be one task's number or id, and cannot be combined with state, limit or after")
       }
       page = try await backend.send(.init(method: .get, path: ["tasks", id])).asList("tasks")
     } else {

@@ -113,7 +113,7 @@ struct MCPToolCall: Sendable {
       case "{agent}": segments.append(agent.description)
       case "{task}":
         guard let token = LeaseToken(try fields.text("token").string) else {
-          throw WireError(argument: "token", "must be the handle or token of a lease from task_claim")
+          throw WireError(argument: "token", "must be the handle that task_claim returned")
         }
         segments.append(token.task.description)
       case _ where segment.hasPrefix("{"):

@@ -74,7 +74,8 @@ extension SyncResponse {
     switch (fields.object["ops"], fields.object["value"]) {
     case (let ops?, nil):
       guard base != nil else {
-        throw WireError(fields.place.appending("base"), "the field is missing: operations need a base")
+        throw WireError(
+          fields.place.appending("base"), "the field is missing; with ops, set it to the revision that you last read")
       }
       self.init(
         base: base, .operations(try StateOperation.list(json: ops, at: fields.place.appending("ops"))))

@@ -72,7 +72,10 @@ package struct ProjectRepository: Sendable {
     }
     guard try git.output(["config", "--bool", "commit.gpgSign"], allowing: 0...1).text == "true" else { return }
     do { try git.run(["commit-tree", "-S", "-m", "Test signing", "\(head)^{tree}"]) } catch {
-      throw WorkspaceError(.usage, "commit.gpgSign is set, but signing a commit without a prompt failed: \(error)")
+      throw WorkspaceError(
+        .usage,
+        "commit.gpgSign is set, but git cannot sign a commit without a prompt; unlock your signing key, or turn signing off (\(error))"
+      )
     }
   }
 
@@ -102,7 +105,7 @@ package struct ProjectRepository: Sendable {
         try git.output(["cat-file", "-e", "\(commit):\(path)"], allowing: 0...128).status != 0
       else { continue }
       let advice =
-        "commit it (and land it, if the target exists), use its absolute path, or add --copy \(ShellWord.quoted(path))"
+        "commit the file to that branch, use its absolute path, or add --copy \(ShellWord.quoted(path))"
       throw WorkspaceError(.usage, "\(option) uses \(path), which is not on the target branch; \(advice)")
     }
   }

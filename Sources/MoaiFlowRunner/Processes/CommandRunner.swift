@@ -34,7 +34,7 @@ struct CommandRunner: Sendable {
         CommandFailure(summary: "exited with \(ending), so a program is missing or not executable", log: log)
       case .exited: CommandFailure(summary: "exited with \(ending)", log: log)
       case .stopped: CommandFailure(summary: "was stopped", log: log)
-      default: CommandFailure(summary: "did not finish within --timeout", log: log)
+      default: CommandFailure(summary: "did not finish within the time limit (--timeout)", log: log)
       }
     }
   }

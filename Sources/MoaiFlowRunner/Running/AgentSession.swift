@@ -48,7 +48,7 @@ struct AgentSession: Sendable {
       }
       guard let work else {
         throw WorkspaceError(
-          .system, "cannot save the agent's work because the files of clone \(worker.slot.number) were deleted")
+          .system, "cannot save the agent's work because the files in its clone were deleted during the attempt")
       }
       if work.unresolved.isEmpty { merge = nil }
       return .saved(work)

@@ -39,7 +39,8 @@ package final class Lander: Sendable {
           }
           guard let commit = landed[source] else {
             throw WorkspaceError(
-              .refused, "task \(task) is already completed by other work; to land this branch anyway, omit --task")
+              .refused,
+              "task \(task) is already completed; to land this branch without linking it to the task, omit --task")
           }
           await worker.leave()
           return .alreadyLanded(commit)

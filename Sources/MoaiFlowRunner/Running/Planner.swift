@@ -33,7 +33,7 @@ package final class Planner: Sendable {
       let outcome = (error as? AttemptAborted)?.outcome
       log?.finish(outcome?.phase ?? "failed", outcome: outcome?.description ?? "\(error)")
       await worker.leave()
-      throw outcome.map { WorkspaceError(.refused, "no plan was made; planning \($0)") } ?? error
+      throw outcome.map { WorkspaceError(.refused, "the planning agent did not produce a plan (\($0))") } ?? error
     }
   }
 

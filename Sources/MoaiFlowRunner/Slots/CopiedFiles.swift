@@ -35,7 +35,8 @@ struct CopiedFiles: Sendable {
       guard room >= 0 else {
         let limit = "\(RunnerLimits.copiedBytes >> 20) MB"
         throw WorkspaceError(
-          .usage, "the files to copy exceed \(limit) at \(path); copy fewer files, and install large files with --setup"
+          .usage,
+          "the files in --copy and \(CopiedFiles.listName) exceed \(limit) in total, counting up to \(path); list fewer files, or create large ones with --setup"
         )
       }
       guard let bytes = SmallFile.read(PathName.of(path, in: root), limit: RunnerLimits.copiedBytes) else {

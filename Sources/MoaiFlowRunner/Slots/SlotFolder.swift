@@ -14,7 +14,7 @@ package struct SlotFolder: Sendable {
     let (environment, common) = (repository.environment, repository.checkout.commonFolder)
     let candidates = [environment["XDG_STATE_HOME"], environment["HOME"].map { "\($0)/.local/state" }]
     guard let state = candidates.compactMap(\.self).first(where: { $0.hasPrefix("/") }) else {
-      throw WorkspaceError(.usage, "cannot choose a folder for the checkouts; set HOME or XDG_STATE_HOME")
+      throw WorkspaceError(.usage, "cannot choose a folder for the runner's clones; set HOME or XDG_STATE_HOME")
     }
     let project = PathName.components(of: common).last { $0 != ".git" } ?? ""
     let name = project.filter { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") }.prefix(32)
@@ -34,7 +34,7 @@ package struct SlotFolder: Sendable {
     guard PathName.relative(existing, to: repository.checkout.root) == nil else {
       throw WorkspaceError(
         .usage,
-        "the checkouts would be inside the repository, in \(path); set XDG_STATE_HOME to a folder outside the repository"
+        "the runner would create its clones inside the repository, in \(path); set XDG_STATE_HOME to a folder outside the repository"
       )
     }
     try PrivateFiles.makeFolder(path)

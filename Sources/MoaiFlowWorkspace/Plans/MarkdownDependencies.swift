@@ -67,14 +67,20 @@ struct MarkdownDependencies {
     {
       found = byLabel[label] ?? []
       guard !found.isEmpty || reference.first == "#" else {
-        throw PlanError(place, "no task in this file has the number \(label); write #\(label) for an existing task")
+        throw PlanError(
+          place,
+          "no task in this file has the number \(label); if you mean task \(label) in 'moai-flow tasks list', write #\(label)"
+        )
       }
     }
     if found.count > 1 {
       let near = found.filter { tasks[$0].section == task.section && tasks[$0].parent == task.parent }
       guard near.count == 1 else {
         let lines = found.prefix(5).map { "\(tasks[$0].line.number)" }.joined(separator: " or ")
-        throw PlanError(place, "\(quoted(reference)) may mean the task at line \(lines); give that task a (name: …)")
+        throw PlanError(
+          place,
+          "the dependency \(quoted(reference)) is ambiguous: it matches line \(lines); add (name: NAME) to the task that you mean, and depend on NAME"
+        )
       }
       found = near
     }

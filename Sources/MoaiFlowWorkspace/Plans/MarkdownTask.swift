@@ -103,7 +103,8 @@ struct MarkdownTask: Sendable {
           return nil
         } else {
           let known = "after, files, priority, name, assign or capabilities"
-          throw PlanError(line.place, "\(quoted(part.trimmed)) is not an attribute; start it with \(known) and a colon")
+          throw PlanError(
+            line.place, "\(quoted(part.trimmed)) is not an attribute; write KEY: VALUE, where KEY is \(known)")
         }
       }
       if let current { found.append(current) }

@@ -53,7 +53,8 @@ package final class ChildProcess: Sendable {
   /// Starts a program. A name without a slash is looked up in the `PATH` of `options.environment`.
   package init(_ command: [String], _ options: Options = Options()) throws(WorkspaceError) {
     guard let name = command.first, let program = ProgramPath(options.environment).find(name) else {
-      throw WorkspaceError(.system, "cannot run \(command.first ?? "an empty command"): no such program")
+      throw WorkspaceError(
+        .system, "cannot run \(command.first ?? "an empty command"): no such program; install it, or check your PATH")
     }
     guard options.input.count <= ChildProcess.inputLimit else {
       throw WorkspaceError(.usage, "cannot run \(name): its input exceeds \(ChildProcess.inputLimit) bytes")
@@ -162,7 +163,7 @@ package final class ChildProcess: Sendable {
       if part.isEmpty { return output }
       output += part
     }
-    throw WorkspaceError(.system, "\(name) printed more than \(ChildProcess.outputLimit >> 20) MB")
+    throw WorkspaceError(.system, "the output of \(name) exceeds the limit of \(ChildProcess.outputLimit >> 20) MB")
   }
 
   /// The output that arrives within `timeout`, which may be none. Nil at the end of the output.
@@ -188,5 +189,7 @@ package final class ChildProcess: Sendable {
     throw timedOut
   }
 
-  private var timedOut: WorkspaceError { WorkspaceError(.system, "\(name) did not finish in time") }
+  private var timedOut: WorkspaceError {
+    WorkspaceError(.system, "\(name) timed out; check whether it hangs or waits for input, and try again")
+  }
 }

@@ -100,7 +100,7 @@ package struct PatternResolver: Sendable {
     if let root, let file = ProjectFile(path, from: "/", in: root) { return file.name }
     let isInProject = root.map { FileStamp(PathName.of(first, in: $0)) != nil } ?? false
     guard !isInProject, FileStamp("/" + first) != nil else { return nil }
-    let place = root.map { "the project's folder, \($0)" } ?? "a project's folder"
-    throw WorkspaceError(.usage, "\(path) is not below \(place); give a path inside it, such as src/a.swift")
+    let problem = root.map { "is outside the project \($0)" } ?? "is not in a project"
+    throw WorkspaceError(.usage, "\(path) \(problem); give a path inside the project, such as src/a.swift")
   }
 }

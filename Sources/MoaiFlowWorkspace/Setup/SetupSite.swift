@@ -32,8 +32,8 @@ package struct SetupSite {
       throw WorkspaceError(
         .usage,
         """
-        \(start) is not a project, and all folders below it would share its swarm; go to a project's folder, or \
-        set up all projects with --user
+        cannot set up \(start) as a project, because it is or contains your home folder; run this command in a \
+        project's folder, or add --user to set up all projects
         """
       )
     }

@@ -82,7 +82,8 @@ struct Propose: SwarmCommand {
 
   func validate() throws {
     guard at == nil || about != nil else {
-      throw ValidationError("--at needs --about, because it gives the revision of the --about key")
+      throw ValidationError(
+        "--at needs --about; name the key that the revision belongs to, as in --about config --at 12")
     }
   }
 

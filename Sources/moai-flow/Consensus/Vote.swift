@@ -37,7 +37,8 @@ struct VoteCommand: SwarmCommand {
 
   func validate() throws {
     guard key == nil || option == nil && reason == nil else {
-      throw ValidationError("a signed vote cannot have --option or --reason")
+      throw ValidationError(
+        "--key cannot be combined with --option or --reason, because signed votes do not support them")
     }
   }
 

@@ -83,7 +83,12 @@ struct HookCommand: AsyncParsableCommand {
     _ = try await watch.run { text in
       let command = wake(id, text)
       let status = try ChildProcess.run(command, timeout: .seconds(60)).status
-      guard status == 0 else { throw Failure(.engine, "'\(command[0]) \(command[1])' failed with exit code \(status)") }
+      guard status == 0 else {
+        throw Failure(
+          .engine,
+          "cannot wake the idle agent \(agent): '\(command[0]) \(command[1])' exited with status \(status); send the agent a prompt yourself"
+        )
+      }
     }
   }
 

@@ -249,8 +249,8 @@ struct Serve: AsyncParsableCommand {
       throw Failure(
         .engine,
         """
-        \(folder) is in use by \(holder)\(hub); this hub exits because only one process can use a folder; run 'moai-flow \
-        stop' to stop a running hub, or pass another folder with --data
+        cannot start a hub, because \(folder) is in use by \(holder)\(hub); stop the running hub with 'moai-flow \
+        stop', or pass another folder with --data
         """)
     }
     let store = try opened.get()

@@ -124,7 +124,7 @@ struct ServeSettings {
       if let given { chosen = "\(given)" } else { chosen = try text(item) }
       let text = chosen ?? "\(standard)"
       guard let number = Int(text), 100...86_400_000 ~= number else {
-        throw Failure(.usage, "\(item.rawValue) must be between 100 and 86400000, not \(text)")
+        throw Failure(.usage, "\(item.rawValue) must be between 100 and 86400000 milliseconds, not \(text)")
       }
       return .milliseconds(number)
     }

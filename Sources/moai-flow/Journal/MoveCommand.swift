@@ -41,8 +41,8 @@ struct MoveCommand: AsyncParsableCommand {
         .usage,
         """
         nothing was moved: the swarms of \(from) are stored on NATS servers; move them with --from \
-        \(ShellWord.quoted(servers.harmless)). If you want to move the folder's own, older swarms instead, delete \
-        \(ServersNote(folder: folder).path) (the file that names the servers) and run this command again
+        \(ShellWord.quoted(servers.harmless)). To move the folder's older local swarms instead, first delete the \
+        file that points to NATS, \(ServersNote(folder: folder).path)
         """)
     }
     guard from.contains("://") || FileManager.default.fileExists(atPath: folder + "/swarms.sqlite") else {
@@ -121,9 +121,9 @@ struct MoveCommand: AsyncParsableCommand {
     return Failure(
       .no,
       """
-      \(names.joined(separator: ", ")) changed during the move, so the copy is incomplete; stop the source's hubs, \
-      delete \(isOne ? "the" : "each") copy ('moai-flow swarms delete \(name) --data \(place)'), and move it again \
-      with --swarm \(name)
+      \(names.joined(separator: ", ")) changed during the move, so the copy is incomplete. First stop the hubs that use \
+      the original. Then delete \(isOne ? "the" : "each") copy with 'moai-flow swarms delete \(name) --data \(place)', \
+      and repeat this command with --swarm \(name)
       """)
   }
 

@@ -91,7 +91,10 @@ final class FolderHub: Sendable {
   private static func create(_ folder: String) throws {
     guard FileKind(at: folder) != .folder || access(folder, W_OK) == 0 else { return }
     do { try SQLiteStore.makeFolder(folder) } catch {
-      throw Failure(.engine, "\(folder) is not a folder, and cannot be created; pass another folder with --data")
+      throw Failure(
+        .engine,
+        "cannot create the data folder \(folder); check the path and its permissions, or pass another folder with --data"
+      )
     }
   }
 

@@ -114,7 +114,8 @@ struct Inbox: SwarmCommand {
     let messages = found ?? []
     if output.json { try output.write(["messages": .array(messages.map(\.json))]) }
     guard !messages.isEmpty else {
-      throw Failure(.no, "\(agent) has no messages, or all are hidden because they were already received")
+      throw Failure(
+        .no, "\(agent) has no new messages; to see received messages that are not acknowledged, run 'moai-flow inbox'")
     }
     if !output.json { try Inbox.show(messages, output) }
   }

@@ -43,9 +43,8 @@ struct Send: SwarmCommand {
     let agent = try target.requiredAgentName()
     let body = try StateValue(prose: body, named: "BODY", isText: string)
     if let replyWithin {
-      guard to != "*", replyTo == nil else {
-        throw Failure(.usage, "--reply-within needs a single agent, and cannot be combined with --reply-to")
-      }
+      guard to != "*" else { throw Failure(.usage, "--reply-within needs a single recipient; replace * with a name") }
+      guard replyTo == nil else { throw Failure(.usage, "--reply-within cannot be combined with --reply-to") }
       let reply = try await ask(agent, body, try DurationText.milliseconds(replyWithin, of: "--reply-within"))
       guard let reply else { throw Failure(.no, "\(to) did not reply within \(replyWithin)") }
       return try Inbox.show([reply], output)

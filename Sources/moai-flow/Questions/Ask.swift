@@ -70,7 +70,9 @@ struct AskCommand: SwarmCommand {
     if output.json { try output.write(status.json) }
     guard let answer = status.end?.answer else {
       throw Failure(
-        .no, status.end == nil ? "question \(made.id) is not answered yet" : "question \(made.id) got no answer in time"
+        .no,
+        status.end == nil
+          ? "question \(made.id) is not answered yet" : "question \(made.id) has no answer: it expired or was withdrawn"
       )
     }
     if !output.json { try Terminal.write(Terminal.isInteractive ? answer.harmless : answer) }

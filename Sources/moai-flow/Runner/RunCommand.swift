@@ -78,7 +78,8 @@ struct RunCommand: AsyncParsableCommand {
     if save { return try save(options, settings, in: repository) }
 
     guard !settings.agents.choices.isEmpty else {
-      throw Failure(.usage, "--with or --command is missing; name the agent, such as --with claude")
+      throw Failure(
+        .usage, "no coding agent was chosen; name one with --with, such as --with claude, or give --command")
     }
     let environment = ProcessInfo.processInfo.environment
     try settings.validate()

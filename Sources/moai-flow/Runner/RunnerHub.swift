@@ -51,7 +51,7 @@ final class RunnerHub: Sendable {
     guard target.namedBy == nil, target.locatedProject.origin == .user else { return }
     throw Failure(
       .usage,
-      "this repository has no swarm of its own; run 'moai-flow init' and then add its tasks, give 'run' a plan file, or pass --data or --hub"
+      "this repository has no swarm to take tasks from; pass a plan file, as in 'moai-flow run plan.md'. To use an existing swarm instead, pass --data or --hub"
     )
   }
 

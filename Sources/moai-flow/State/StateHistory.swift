@@ -53,7 +53,7 @@ struct StateHistory: SwarmCommand {
     throw Failure(
       .no,
       isCutOff
-        ? "\(key): nothing has changed it since revision \(page.horizon); older history is no longer kept"
+        ? "\(key): there is no history to show; changes up to revision \(page.horizon) are no longer kept, and the key has no later ones"
         : "\(key): the key has never been written")
   }
 }

@@ -28,7 +28,9 @@ struct StateIncrement: KeyWritingCommand {
   @OptionGroup var write: WriteOptions
 
   func validate() throws {
-    guard amount == nil || by == nil else { throw ValidationError("give the amount once: as AMOUNT or with --by") }
+    guard amount == nil || by == nil else {
+      throw ValidationError("the amount was given twice; pass either AMOUNT or --by")
+    }
   }
 
   func run() async throws {

@@ -37,7 +37,9 @@ struct StatePut: KeyWritingCommand {
   @OptionGroup var write: WriteOptions
 
   func validate() throws {
-    guard (value == nil) == remove else { throw ValidationError("give a value, or --remove without one") }
+    guard (value == nil) == remove else {
+      throw ValidationError("give either a value to set the field, or --remove to delete it")
+    }
   }
 
   func run() async throws {

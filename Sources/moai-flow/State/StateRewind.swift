@@ -47,7 +47,8 @@ struct StateRewind: SwarmCommand {
 
   func validate() throws {
     guard (agent == nil) == (since == nil), (agent == nil) != (revision == nil) else {
-      throw ValidationError("give --agent and --since together, or --revision alone")
+      throw ValidationError(
+        "say what to undo: either one agent's changes, with --agent and --since, or one change, with --revision")
     }
   }
 

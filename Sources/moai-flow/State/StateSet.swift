@@ -53,7 +53,8 @@ struct StateSet: KeyWritingCommand {
 
   func validate() throws {
     guard !(share && (replace || string)) else {
-      throw ValidationError("--share needs an integer, and cannot be combined with --replace or --string")
+      throw ValidationError(
+        "--share cannot be combined with --replace or --string, because it sets this agent's share of a counter")
     }
   }
 
@@ -71,8 +72,8 @@ struct StateSet: KeyWritingCommand {
         throw Failure(
           .usage,
           """
-          \(key) is a counter; add to it with 'moai-flow state incr', set its total with --base (the revision that \
-          you read), or set your own share with --share
+          \(key) is a counter, which you change with 'moai-flow state incr'. To set its total instead, look up \
+          its revision with 'moai-flow state list', and add --base REVISION
           """
         )
       }
@@ -82,7 +83,7 @@ struct StateSet: KeyWritingCommand {
   private func content(_ value: StateValue) throws(Failure) -> WriteRequest.Content {
     guard share else { return .value(value, replacing: replace) }
     guard let number = value.intValue else {
-      throw Failure(.usage, "VALUE: a share must be an integer; give a whole number, or omit --share")
+      throw Failure(.usage, "with --share, VALUE must be an integer; give a whole number, or omit --share")
     }
     return .share(number)
   }

@@ -19,7 +19,8 @@ extension TargetOptions {
     if let name = try agentName() { return name }
     guard TargetOptions.isInAgentShell else {
       guard let person = TargetOptions.personNames.first else {
-        throw Failure(.usage, "your git and login names cannot be used as an author; give --agent NAME")
+        throw Failure(
+          .usage, "neither git's user.name nor your login name is a valid agent name; choose one with --agent NAME")
       }
       return person
     }

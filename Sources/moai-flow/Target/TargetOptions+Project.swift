@@ -43,7 +43,9 @@ extension Project {
   func requiredDataFolder() throws(Failure) -> String {
     guard let dataFolder else {
       throw Failure(
-        .usage, "\(absence), and HOME does not name a folder for the per-user swarm; pass --data DIR or --hub URL")
+        .usage,
+        "\(absence), and the per-user swarm is unavailable because HOME is not set to a folder; pass --data DIR or --hub URL"
+      )
     }
     return dataFolder
   }

@@ -70,7 +70,8 @@ struct TargetOptions: ParsableArguments {
     let isElsewhere = namedBy == "MOAI_FLOW_HUB" && TargetOptions.value(nil, or: "MOAI_FLOW_DATA") == nil
     guard hub == nil, !isElsewhere else {
       let name = hub == nil ? "MOAI_FLOW_HUB" : "--hub"
-      throw Failure(.usage, "\(name): this command works on a data folder; name one with --data DIR")
+      throw Failure(
+        .usage, "this command reads the data folder directly, so it cannot use \(name); pass --data DIR instead")
     }
     return try namedFolder()
   }

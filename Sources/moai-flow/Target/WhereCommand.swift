@@ -52,7 +52,7 @@ struct WhereCommand: AsyncParsableCommand {
     guard !place.hasSwarms else { return }
     if let absence { throw Failure(.no, "\(absence.problem); \(absence.step)") }
     if case .found(.user) = how { throw Failure(.no, "the project has no swarm; run 'moai-flow init' to create one") }
-    throw Failure(.no, "there is no swarm yet; the first write creates one")
+    throw Failure(.no, "there is no swarm yet; any command that stores data creates one, such as 'moai-flow tasks add'")
   }
 
   private var how: DataPlace.How {

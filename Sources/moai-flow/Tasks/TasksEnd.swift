@@ -110,7 +110,8 @@ struct TasksRelease: SwarmCommand {
 
   func run() async throws {
     guard all == (token == nil) else {
-      throw Failure(.usage, "nothing was released; give the token of a lease, or --all, but not both")
+      throw Failure(
+        .usage, "give either a lease token to release one task, or --all to release all of the agent's tasks")
     }
     if let token { return try output.write(try await target.step(.release(try TokenArgument.lease(token)))) }
     let agent = try target.requiredAgentName()

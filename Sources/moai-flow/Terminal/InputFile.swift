@@ -50,7 +50,9 @@ struct InputFile {
         rest = rest[(end + 1)...]
       }
       line.append(contentsOf: rest)
-      guard line.count <= limit else { throw Failure(.usage, "\(name), line \(number): more than \(limit) bytes") }
+      guard line.count <= limit else {
+        throw Failure(.usage, "\(name), line \(number): the line is longer than the limit of \(limit) bytes")
+      }
     }
     if !line.isEmpty { try body(line, number) }
   }

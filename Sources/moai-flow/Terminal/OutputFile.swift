@@ -20,7 +20,9 @@ final class OutputFile {
       return
     }
     guard let draft = DraftFile(for: path) else {
-      throw Failure(.engine, "\(path).part cannot be written: \(String(cString: strerror(errno)))")
+      throw Failure(
+        .engine,
+        "\(path) cannot be written: \(String(cString: strerror(errno))); check that its folder exists and is writable")
     }
     (self.draft, handle) = (draft, draft.handle)
   }

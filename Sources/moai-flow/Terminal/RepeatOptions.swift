@@ -19,7 +19,9 @@ struct RepeatOptions: ParsableArguments {
     guard !text.isEmpty else { throw Failure(.usage, "--key cannot be empty; omit it, or give a value") }
     for (option, time) in times where time.flatMap({ try? DurationText.milliseconds($0, of: option) }) != nil {
       throw Failure(
-        .usage, "with --key, \(option) must be a time, such as 2026-12-19T10:00:00Z, and not a duration from now")
+        .usage,
+        "with --key, \(option) must be a fixed time, such as 2026-12-19T10:00:00Z; a duration would mean a different time on each retry"
+      )
     }
     return CommandID(hashing: text)
   }

@@ -82,7 +82,9 @@ struct ExportFormatTests {
     for entry in try read(lines) { _ = writer.line(for: entry) }
     lines[3] = JSONWriter.bytes(writer.trailer(chain: 7))
     #expect(
-      throws: WireError(JSONPointer("chain"), "the chain hash of the entries does not match that of the exported swarm")
+      throws: WireError(
+        JSONPointer("chain"),
+        "the entries do not match the checksum of the exported swarm, so the file is damaged; export it again")
     ) {
       try read(lines)
     }

@@ -28,7 +28,9 @@ extension ChangesPage {
     var next: PageToken?
     if let value = fields.optional("next") {
       next = PageToken(try WireObject.text(value, fields.place.appending("next")).string)
-      if next == nil { throw WireError(fields.place.appending("next"), "must be the token of a page") }
+      if next == nil {
+        throw WireError(fields.place.appending("next"), "must be the \"next\" field of an earlier response")
+      }
     }
     let head = try fields.integer("head")
     self.init(

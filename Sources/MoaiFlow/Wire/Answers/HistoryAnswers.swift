@@ -67,7 +67,9 @@ extension KeyExplanation.Rule {
     case "overwritten": self = .overwritten(try by())
     case "removed": self = .removed(try by())
     case "rewound": self = .rewound(try by())
-    case let other: throw WireError(fields.place.appending("rule"), "\(other) is not a rule")
+    case let other:
+      throw WireError(
+        fields.place.appending("rule"), "\(other) is not a merge rule that this version knows; upgrade MoaiFlow")
     }
   }
 }

@@ -20,7 +20,9 @@ extension ReplicaDelta {
       for field in given.object.fields {
         guard let id = Epoch(digits: field.name.string.utf8[...]), case .int(let number) = field.value, number > 0
         else {
-          throw WireError(given.place.appending(field.name.string), "must be a replica and the number of a write")
+          throw WireError(
+            given.place.appending(field.name.string),
+            "the key must be a replica id (16 hexadecimal digits), and the value must be a positive integer")
         }
         seen.append((ReplicaID(id.rawValue), UInt64(number)))
       }
@@ -29,7 +31,7 @@ extension ReplicaDelta {
     for (value, place) in try fields.elements("ops") ?? [] { writes.append(try KeyWrite(delta: value, at: place)) }
     let named = fields.optional("replica") == nil ? nil : try fields.replica()
     guard let id = replica ?? named, named.map({ $0 == id }) ?? true else {
-      throw WireError(place.appending("replica"), "must be the replica of the path")
+      throw WireError(place.appending("replica"), "must be the same replica id as in the URL")
     }
     self.init(
       replica: id, first: try fields.number("n"), base: try fields.base(in: epoch), seen: VectorClock(seen),
@@ -78,7 +80,10 @@ extension DeltaRefusal {
       return
     }
     guard case .state(let refusal) = try Refusal(answer: fields) else {
-      throw WireError(fields.place.appending("code"), "must be the refusal of a write")
+      throw WireError(
+        fields.place.appending("code"),
+        "the hub rejected the write with an unexpected error code; check that the hub and this client have the same version"
+      )
     }
     self = .state(refusal)
   }
@@ -101,7 +106,10 @@ extension ReplicaOutcome {
     } else if try fields.flag("announced") {
       self = .announced
     } else {
-      throw WireError(fields.place, "must be the outcome of a replica's command")
+      throw WireError(
+        fields.place,
+        "the hub's response to a replica request is not valid; check that the hub and this client have the same version"
+      )
     }
   }
 }
