@@ -47,7 +47,9 @@ extension SwarmMachine {
       }
       let seeing = specification.place.map { place in writes.map { $0.seeing(place) } } ?? writes
       return .consensus(
-        .propose(specification, writes: try plan(seeing, &past, in: "/on_approval"), proposed: proposed), epoch)
+        .propose(
+          specification, writes: try plan(seeing, &past, in: "/on_approval", isDeferred: true), proposed: proposed),
+        epoch)
     case .vote(let id, let choice, let signature):
       try command.check()
       try verify(signature, of: choice, on: id, by: agent)

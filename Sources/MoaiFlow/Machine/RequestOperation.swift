@@ -218,9 +218,12 @@ extension SwarmMachine {
     }
   }
 
-  /// - Parameter place: the field that holds the writes, for errors. Nil if a single write is the request itself.
+  /// - Parameters:
+  ///   - place: the field that holds the writes, for errors. Nil if a single write is the request itself.
+  ///   - isDeferred: whether the writes wait for a vote or an answer. Such a write keeps its base, because a base that
+  ///     the planner adds could be pruned before the write applies.
   func plan(
-    _ writes: [WriteRequest], _ past: inout PastValues, in place: String? = nil
+    _ writes: [WriteRequest], _ past: inout PastValues, in place: String? = nil, isDeferred: Bool = false
   ) throws(SwarmError) -> [KeyWrite] {
     guard writes.count <= StatePlanner.keyLimit else {
       throw .invalid(
@@ -253,7 +256,7 @@ extension SwarmMachine {
       guard operations <= StatePlanner.operationLimit else {
         throw .invalid(field: field, "one request can have at most \(StatePlanner.operationLimit) operations; split it")
       }
-      planned.append(keyWrite)
+      planned.append(isDeferred || earlier[write.key] != nil ? keyWrite : planner.rebasingNoOp(keyWrite))
       if isRepeating {
         earlier[write.key, default: EarlierWrites(type: planner.type(of: write.key))].note(keyWrite)
       }

@@ -42,7 +42,7 @@ struct AskOperation: LocalOperation {
     var planned: [[KeyWrite]] = []
     for (choice, writes) in zip(question.choices, writes) {
       let place = JSONPointer.root.appending("on_answer").appending(choice)
-      planned.append(try swarm.plan(writes, &past, in: "\(place)"))
+      planned.append(try swarm.plan(writes, &past, in: "\(place)", isDeferred: true))
     }
     guard past.isComplete else { return .read }
     let command = Command.question(.ask(question, writes: planned), swarm.epoch)

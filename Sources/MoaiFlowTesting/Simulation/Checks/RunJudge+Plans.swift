@@ -49,10 +49,38 @@ extension RunJudge {
         violation("§1.3", "entry \(revision) was accepted with a place in another epoch, \(cursor)")
       }
       let earlier = planned[..<index].filter { $0.key == asked.key }
+      let write = earlier.isEmpty ? RunJudge.restoringBase(ofNoOp: write, asked, model) : write
       if let text = RunJudge.misunderstanding(asked, write, after: earlier, model) {
         violation("plan", "entry \(revision), \(asked.key): \(text)")
       }
     }
+  }
+
+  /// Restores the requested base if rule §4.7 allows the later base that the write was stored with.
+  private static func restoringBase(ofNoOp planned: KeyWrite, _ asked: WriteRequest, _ model: PlainModel) -> KeyWrite {
+    guard let read = (asked.base ?? asked.ifRevision)?.number, let base = planned.base, base > read,
+      let last = model.history[planned.key]?.last(where: { $0.revision <= base }), last.revision <= read,
+      let value = last.value
+    else { return planned }
+    let operations: [StateOperation] =
+      switch planned.content {
+      case .operations(let operations), .value(_, let operations): operations
+      case .delete: []
+      }
+    let isNoOp = operations.allSatisfy { operation in
+      switch operation {
+      case .assign(let new): value == new
+      case .put(let field, let new): value.objectValue?[field] == new
+      case .removeField(let field): value.objectValue?[field] == nil
+      case .add(let element): value.arrayValue?.contains(element) == true
+      case .remove(let element): value.arrayValue?.contains(element) != true
+      case .increment, .share: false
+      }
+    }
+    guard isNoOp, !operations.isEmpty else { return planned }
+    return KeyWrite(
+      key: planned.key, content: planned.content, base: asked.base?.number, condition: planned.condition,
+      declaredType: planned.declaredType, strategy: planned.strategy)
   }
 
   /// - Parameter earlier: what the same entry writes to the key before.
