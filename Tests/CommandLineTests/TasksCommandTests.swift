@@ -125,6 +125,15 @@ struct TasksCommandTests {
       ])
   }
 
+  @Test("§9.3 a valid token that is used as another agent names its holder")
+  func wrongAgent() throws {
+    _ = try add("1")
+    let token = try claim(as: "ann")
+    try moai("tasks", "complete", token, "--agent", "kim")
+      .expectFailure(1, "this lease token belongs to ann, but the command ran as kim")
+    try moai("tasks", "complete", token, "--agent", "ann").expectSuccess()
+  }
+
   @Test("§9.3 §9.4 a lost lease, and what cannot be done, is a no; what is wrong is named")
   func refusals() async throws {
     let id = try add("1", "--attempts", "1")

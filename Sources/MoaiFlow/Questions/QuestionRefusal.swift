@@ -27,7 +27,8 @@ extension QuestionRefusal: FacetRefusal, CustomStringConvertible {
 
   public var description: String {
     switch self {
-    case .unknown(let id): "question \(id) does not exist, or was closed and is no longer kept"
+    case .unknown(let id):
+      "question \(id) does not exist, or was closed and is no longer kept; list the open questions to find the right one"
     case .over(let id): "question \(id) is already closed; read the question to see whether it was answered"
     case .notAsked(let id, let agent):
       """

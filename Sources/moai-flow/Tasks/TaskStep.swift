@@ -77,9 +77,20 @@ extension TargetOptions {
 
 extension SwarmTarget {
   fileprivate func step(_ command: TaskCommand, writes: [WriteRequest], by agent: AgentID) async throws -> TaskStep {
-    var step = try TaskStep(try await perform(Request(author: agent, body: .task(command, writes: writes))))
+    let outcome = try await perform(Request(author: agent, body: .task(command, writes: writes)))
+    if case .refused(.task(.leaseLost)) = outcome.result { try await explainWrongAgent(command.token, agent) }
+    var step = try TaskStep(outcome)
     if Terminal.isInteractive { step.number = try? await tasks.status(of: step.task)?.record.number }
     return step
+  }
+
+  /// Throws if the lease is still valid, which means that the command ran as the wrong agent.
+  private func explainWrongAgent(_ token: LeaseToken?, _ agent: AgentID) async throws(Failure) {
+    guard let token, let task = try? await tasks.status(of: token.task), task.token == token,
+      let holder = task.record.lease?.agent, holder != agent
+    else { return }
+    throw Failure(
+      .no, "this lease token belongs to \(holder), but the command ran as \(agent); to act as \(holder), pass --agent")
   }
 }
 
