@@ -111,7 +111,7 @@ class Repositories(RunnerTest):
 
     def test_without_a_running_hub(self):
         del self.environment["MOAI_FLOW_HUB"]
-        self.assertIn("run 'moai-flow init'", self.run_tasks(status=2))
+        self.assertIn("this repository has no swarm to take tasks from", self.run_tasks(status=2))
         self.moai(self.project, "init", "--yes")
         self.land_two()
 
