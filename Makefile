@@ -207,7 +207,7 @@ sanitize: setup ## run all tests under the thread sanitizer; a report fails them
 
 .PHONY: test-clients
 test-clients: setup ## let the MCP SDK, LangGraph and schemathesis (all from PyPI) use a hub, and kill agents at random steps
-	swift build --product moai-flow
+	@Tools/build --product moai-flow
 	@Tools/test-clients $(CASES_EACH)
 
 .PHONY: test-libraries

@@ -128,6 +128,8 @@ class MCPTests(ServerTests):
         plan = [{"name": "parser", "payload": 1}, {"payload": 2, "depends_on": ["parser"]}]
         first, second = (await ok("task_plan", tasks=plan))["tasks"]
         self.assertEqual((await ok("task_change", id=first["id"], title="the parser"))["title"], "the parser")
+        await ok("task_note", id=first["id"], text="start with the lexer")
+        self.assertIn("start with the lexer", str(await ok("task_list", task=first["id"])))
         self.assertIn(second["id"], str(await ok("task_list", brief=True, state="waiting")))
         for task in (second, first):
             await ok("task_cancel", id=task["id"])
