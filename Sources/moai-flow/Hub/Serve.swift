@@ -249,8 +249,8 @@ struct Serve: AsyncParsableCommand {
       throw Failure(
         .engine,
         """
-        cannot start a hub, because \(folder) is in use by \(holder)\(hub); stop the running hub with 'moai-flow \
-        stop', or pass another folder with --data
+        cannot start a hub, because \(folder) is in use by \(holder)\(hub); if that is a hub, stop it with 'moai-flow \
+        stop'. Otherwise, wait for it to exit, or pass another folder with --data
         """)
     }
     let store = try opened.get()
