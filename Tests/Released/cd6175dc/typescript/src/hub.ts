@@ -1,0 +1,100 @@
+import {Api, paginate, split} from "./api.js";
+import {hasCode, unlessMissing} from "./errors.js";
+import type {SwarmSettings} from "./generated/requests.js";
+import type {Agent, SwarmStatus} from "./generated/responses.js";
+import {LockReader} from "./locks.js";
+import {Member} from "./member.js";
+import type {HubOptions, ReadOptions, WriteOptions} from "./options.js";
+import {QuestionReader} from "./questions.js";
+import {StateReader} from "./state.js";
+import {TaskReader} from "./tasks.js";
+import {Transport} from "./transport/transport.js";
+import {VoteReader} from "./votes.js";
+
+/** A client for a hub, or for several hubs of one cluster. Use one client for your whole program. */
+export class Hub {
+  private readonly transport: Transport;
+
+  /** @param url The hub's address, which may have a path. For failover, pass an array or a comma-separated list. */
+  constructor(url: string|readonly string[] = "http://127.0.0.1:8420", options: HubOptions = {}) {
+    this.transport = new Transport(url, options);
+  }
+
+  /** Returns a swarm without contacting the hub. A swarm other than "default" must be created first. */
+  swarm(name = "default"): Swarm {
+    return new Swarm(new Api(this.transport, name), name);
+  }
+
+  /** Lists the names of all swarms. */
+  swarms({signal}: ReadOptions = {}): AsyncIterable<string> {
+    const api = new Api(this.transport);
+    return paginate(
+        query => api.call("GET /v1/swarms", {query}, {signal}), page => page.swarms.map(each => each.swarm));
+  }
+
+  /** Creates a swarm if it does not exist. `settings` replace all of its earlier settings. */
+  async createSwarm(name: string, options: WriteOptions&{settings?: SwarmSettings} = {}): Promise<Swarm> {
+    const [call, {settings}] = split(options);
+    // A request without a body keeps the settings.
+    await new Api(this.transport, name).call("PUT ~", {body: settings as SwarmSettings}, call);
+    return this.swarm(name);
+  }
+
+  /** Deletes a swarm with all its history. */
+  async deleteSwarm(name: string, options: WriteOptions = {}): Promise<void> {
+    let wasRetried = false;
+    try {
+      await new Api(this.transport, name).call("DELETE ~", {}, {...options, onUncertain: () => wasRetried = true});
+    } catch (error) {
+      // A hub that has restarted does not remember that it deleted the swarm.
+      if (!wasRetried || !hasCode(error, "unknown_swarm")) throw error;
+    }
+  }
+
+  /**
+   * Aborts all calls, streams and workers, waits until their tasks are reported or released, and closes the
+   * connections. Idle connections do not keep a process alive, so a program can also exit without this call.
+   */
+  close(): Promise<void> {
+    return this.transport.close();
+  }
+}
+
+/** Reads one swarm. To write, join it as an agent. */
+export class Swarm {
+  readonly name: string;
+  readonly state: StateReader;
+  readonly tasks: TaskReader;
+  readonly locks: LockReader;
+  readonly votes: VoteReader;
+  readonly questions: QuestionReader;
+
+  /** @internal */
+  constructor(private readonly api: Api, name: string) {
+    this.name = name;
+    this.state = new StateReader(api);
+    this.tasks = new TaskReader(api);
+    this.locks = new LockReader(api);
+    this.votes = new VoteReader(api);
+    this.questions = new QuestionReader(api);
+  }
+
+  /** Acts as the named agent. This does not contact the hub or register the agent. */
+  join(agentId: string): Member {
+    return new Member(this.api, agentId);
+  }
+
+  status({signal}: ReadOptions = {}): Promise<SwarmStatus> {
+    return this.api.call("GET ~", {}, {signal});
+  }
+
+  /** Lists the registered agents and their health, by name. */
+  agents({signal}: ReadOptions = {}): AsyncIterable<Agent> {
+    return paginate(query => this.api.call("GET ~/agents", {query}, {signal}), page => page.agents);
+  }
+
+  /** Returns an agent, or undefined if it is not registered. */
+  agent(agent: string, {signal}: ReadOptions = {}): Promise<Agent|undefined> {
+    return unlessMissing("unknown_agent", this.api.call("GET ~/agents/{agent}", {path: {agent}}, {signal}));
+  }
+}

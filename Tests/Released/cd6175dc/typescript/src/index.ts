@@ -1,0 +1,14 @@
+export {HubError, LeaseLostError, MoaiFlowError, NotTheHubError, UnreachableError} from "./errors.js";
+export * from "./generated/requests.js";
+export * from "./generated/responses.js";
+export * from "./hub.js";
+export * from "./job.js";
+export {Float, Json, JsonObject} from "./json.js";
+export * from "./locks.js";
+export * from "./member.js";
+export * from "./messages.js";
+export {HubOptions, ReadOptions, WaitOptions, WriteOptions} from "./options.js";
+export * from "./questions.js";
+export * from "./state.js";
+export * from "./tasks.js";
+export * from "./votes.js";

@@ -1,0 +1,64 @@
+// The parts of Node's API that the client uses, so that it builds with nothing but tsc. The package's own declarations
+// do not refer to them.
+
+declare module "node:http" {
+  export interface Socket {
+    readonly connecting: boolean;
+    end(): void;
+    once(event: "connect"|"secureConnect", listener: () => void): void;
+  }
+  export interface IncomingMessage extends AsyncIterable<Uint8Array> {
+    readonly statusCode: number;
+    readonly headers: Record<string, string|undefined>;
+  }
+  export interface ClientRequest {
+    readonly socket: Socket|null;
+    on(event: "socket", listener: (socket: Socket) => void): void;
+    on(event: "response", listener: (response: IncomingMessage) => void): void;
+    on(event: "error", listener: (error: Error) => void): void;
+    end(body?: Uint8Array): void;
+    destroy(): void;
+  }
+  export class Agent {
+    constructor(options: {keepAlive: boolean, timeout: number, maxSockets?: number});
+    destroy(): void;
+  }
+  export function request(
+      url: URL, options: {method: string, path: string, headers: Record<string, string>, agent: Agent}): ClientRequest;
+}
+
+declare module "node:https" {
+  export const Agent: typeof import("node:http").Agent;
+  export const request: typeof import("node:http").request;
+}
+
+declare module "node:buffer" {
+  export const Buffer: BufferConstructor;
+  interface BufferConstructor {
+    from(text: string): Uint8Array;
+    from(bytes: Uint8Array): {toString(encoding: "base64"): string};
+    byteLength(text: string): number;
+    compare(first: Uint8Array, second: Uint8Array): number;
+  }
+}
+
+declare module "node:crypto" {
+  interface Hash {
+    update(text: string): Hash;
+    digest(encoding: "hex"): string;
+  }
+  export function createHash(algorithm: "sha256"): Hash;
+  export function randomUUID(): string;
+}
+
+declare module "node:stream" {
+  export function pipeline<T>(source: AsyncIterable<Uint8Array>, transform: T, done: () => void): T;
+}
+
+declare module "node:timers/promises" {
+  export function setImmediate(): Promise<void>;
+}
+
+declare module "node:zlib" {
+  export function createUnzip(): AsyncIterable<Uint8Array>;
+}

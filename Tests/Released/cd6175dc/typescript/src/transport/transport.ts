@@ -1,0 +1,176 @@
+import {Buffer} from "node:buffer";
+import type {IncomingMessage} from "node:http";
+
+import {Scope} from "../abort.js";
+import {MoaiFlowError} from "../errors.js";
+import type {JsonObject} from "../json.js";
+import {checkDuration, HubOptions} from "../options.js";
+import {Backoff} from "./backoff.js";
+import {Endpoint} from "./endpoint.js";
+import {Exchange} from "./exchange.js";
+import {Fault} from "./fault.js";
+import {Positions} from "./positions.js";
+import {interpret} from "./response.js";
+
+/** How to send a request. The client's options supply the defaults. */
+export interface Delivery {
+  signal?: AbortSignal;
+  timeoutMs?: number;
+  patienceMs?: number;
+  /** How long the hub was asked to wait. */
+  waitMs?: number;
+  /** For renewals and heartbeats, which must not queue behind other requests. */
+  isUrgent?: boolean;
+  /** For requests that give something back, which `close` waits for instead of aborting them. */
+  outlivesClose?: boolean;
+  /** After an abort, wait briefly for the response, and return it if it arrives. */
+  drains?: boolean;
+  exactFloats?: boolean;
+  /** Called for each attempt that may have taken effect but got no response. */
+  onUncertain?: () => void;
+}
+
+export interface Request extends Delivery {
+  method: string;
+  /** The path and the query. */
+  path: string;
+  swarm: string|undefined;
+  marker: string|undefined;
+  headers: Record<string, string>;
+  body?: string;
+}
+
+/** Sends requests to one of several hubs, with retries and failover. */
+export class Transport {
+  readonly timeoutMs: number;
+  readonly patienceMs: number;
+  readonly exactFloats: boolean;
+  readonly warn: (message: string) => void;
+  readonly positions = new Positions();
+  private readonly endpoints: readonly Endpoint[];
+  private readonly headers: Record<string, string> = {"accept-encoding": "identity"};
+  private readonly consistency: string;
+  private readonly closing = new AbortController();
+  private readonly unfinished = new Set<Promise<unknown>>();
+  private current: Endpoint;
+
+  constructor(urls: string|readonly string[], options: HubOptions) {
+    const addresses = typeof urls === "string" ? urls.split(/,\s*(?=https?:\/\/)/) : urls;
+    this.endpoints = addresses.map(address => new Endpoint(address));
+    if (!this.endpoints[0]) throw new TypeError("the list of hubs is empty; pass at least one URL");
+    this.current = this.endpoints[0];
+    this.timeoutMs = checkDuration("timeoutMs", options.timeoutMs ?? 30_000, 1);
+    this.patienceMs = checkDuration("patienceMs", options.patienceMs ?? 30_000);
+    this.exactFloats = options.exactFloats ?? true;
+    this.warn = options.onWarning ?? (message => console.warn(`moaiflow: ${message}`));
+    this.consistency = options.consistency ?? "session";
+    if (!["session", "linearizable", "stale"].includes(this.consistency)) {
+      throw new TypeError(`consistency must be session, linearizable or stale, not "${this.consistency}"`);
+    }
+    // A token that was read from a file may have a line break or a byte-order mark.
+    const token = options.token?.trim() ?? "";
+    if (/[^!-~]/.test(token)) throw new TypeError("the token is invalid; pass what 'moai-flow token create' printed");
+    if (token) this.headers.authorization = `Bearer ${token}`;
+  }
+
+  /** The hub to ask next. */
+  get endpoint(): Endpoint {
+    return this.current;
+  }
+
+  /** A scope that is aborted by `signal`, or when the client is closed. */
+  scope(signal: AbortSignal|undefined): Scope {
+    return new Scope(signal, this.closing.signal);
+  }
+
+  /** Sends a request until a hub responds. Every write has an idempotency key, so all requests are safe to retry. */
+  async send(request: Request): Promise<JsonObject> {
+    const scope = request.outlivesClose ? new Scope(request.signal) : this.scope(request.signal);
+    const {signal} = scope;
+    const backoff = new Backoff(request.patienceMs ?? this.patienceMs, signal);
+    let mayHaveApplied = false;
+    try {
+      while (true) {
+        signal.throwIfAborted();
+        const endpoint = this.current;
+        try {
+          return await this.sendOnce(endpoint, request, signal);
+        } catch (fault) {
+          if (!(fault instanceof Fault)) throw fault;
+          if (fault.isUncertain && request.method !== "GET") {
+            mayHaveApplied = true;
+            request.onUncertain?.();
+          }
+          signal.throwIfAborted();
+          if (fault.isPermanent || !await this.failOver(endpoint, fault, backoff)) {
+            throw fault.toError(describe(endpoint, request), mayHaveApplied);
+          }
+        }
+      }
+    } finally {
+      scope.dispose();
+    }
+  }
+
+  async sendOnce(endpoint: Endpoint, request: Request, signal: AbortSignal): Promise<JsonObject> {
+    const exchange = this.start(endpoint, request, signal);
+    try {
+      return await this.result(exchange, await this.head(exchange, request), request);
+    } finally {
+      exchange.close();
+    }
+  }
+
+  /** Starts one attempt. The caller must close the exchange. */
+  start(endpoint: Endpoint, request: Request, signal: AbortSignal): Exchange {
+    const {method, path} = request;
+    const headers = {...this.headers, ...request.headers};
+    const body = request.body === undefined ? undefined : Buffer.from(request.body);
+    if (body) Object.assign(headers, {"content-type": "application/json", "content-length": String(body.length)});
+    if (method === "GET" && this.consistency !== "session") headers["moai-consistency"] = this.consistency;
+    const cursor = this.positions.cursor(request.swarm);
+    if (cursor) headers["moai-cursor"] = cursor;
+    const bypassesQueue = Boolean(request.waitMs || request.isUrgent);
+    const probes = this.endpoints.length > 1;
+    const drains = request.drains ?? false;
+    return new Exchange(endpoint, {method, path, headers, body, signal, bypassesQueue, probes, drains});
+  }
+
+  async head(exchange: Exchange, request: Request): Promise<IncomingMessage> {
+    const response = await exchange.response((request.timeoutMs ?? this.timeoutMs) + (request.waitMs ?? 0));
+    this.positions.note(request.swarm, response.headers["moai-cursor"]);
+    return response;
+  }
+
+  async result(exchange: Exchange, response: IncomingMessage, request: Request): Promise<JsonObject> {
+    const text = await exchange.text(response, request.timeoutMs ?? this.timeoutMs);
+    const {marker, exactFloats = this.exactFloats} = request;
+    return interpret(response, text, {request: describe(exchange.endpoint, request), marker, exactFloats});
+  }
+
+  /** Pauses after a fault, and switches to the next hub. Returns false if time has run out. */
+  async failOver(failed: Endpoint, fault: Fault, backoff: Backoff): Promise<boolean> {
+    const next = await backoff.next(failed, this.endpoints, fault.retryAfterMs);
+    // Another call may already have switched.
+    if (next && this.current === failed) this.current = next;
+    return next !== undefined;
+  }
+
+  /** Makes `close` wait for `work`, which must end soon after the client is closed. */
+  track<T>(work: Promise<T>): Promise<T> {
+    const forget = () => this.unfinished.delete(work);
+    this.unfinished.add(work);
+    work.then(forget, forget);
+    return work;
+  }
+
+  async close(): Promise<void> {
+    this.closing.abort(new MoaiFlowError("the client is closed; create a new Hub"));
+    while (this.unfinished.size > 0) await Promise.allSettled(this.unfinished);
+    for (const endpoint of this.endpoints) endpoint.close();
+  }
+}
+
+export function describe(endpoint: Endpoint, request: Request): string {
+  return `${request.method} ${endpoint.url}${request.path}`;
+}
