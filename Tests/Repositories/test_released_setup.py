@@ -1,4 +1,4 @@
-"""Projects that `init --wake` of release 80292beb set up keep working."""
+"""Projects that `init --wake` of an earlier release set up keep working."""
 
 import hashlib
 import json
@@ -7,15 +7,17 @@ from pathlib import Path
 
 from workspace import HOOK_FILES, WorkspaceTest, read_json, server_command, write
 
-FILES = read_json(Path(__file__).resolve().parents[1] / "Released/80292beb/init.json")
-CLIENT_FILES = [name for name in FILES if not name.startswith(".moai-flow/")]
+RELEASED = Path(__file__).resolve().parents[1] / "Released"
 
 
 class ReleasedSetupTests(WorkspaceTest):
+    files = read_json(RELEASED / "80292beb/init.json")
+    data = ".moai-flow"
+
     def setUp(self):
         super().setUp()
         self.shop = self.repository()
-        for name, text in FILES.items():
+        for name, text in self.files.items():
             write(self.shop / name, text.replace("@PROJECT@", str(self.shop)))
         self.commit(self.shop)
 
@@ -23,8 +25,8 @@ class ReleasedSetupTests(WorkspaceTest):
         shop = self.shop
         ann = self.claude(shop, "aaaaaaaa")
         ann.call("reserve", files=["src/a.py"])
-        self.assertEqual(self.data_folder(shop), shop / ".moai-flow")
-        self.assertIn("src/a.py", self.moai(shop, "reservations", "--data", ".moai-flow"))
+        self.assertEqual(self.data_folder(shop), shop / self.data)
+        self.assertIn("src/a.py", self.moai(shop, "reservations", "--data", self.data))
         self.moai(shop, "send", "claude-aaaaaaaa", "main is broken", "--agent", "kim")
         self.assertEqual(self.claude_hook(shop, "aaaaaaaa", "Stop").status, 2)
         self.assertIn("main is broken", self.claude_hook(shop, "aaaaaaaa", "SessionStart").output)
@@ -74,8 +76,9 @@ class ReleasedSetupTests(WorkspaceTest):
         shop = self.shop
         self.moai(shop, "tasks", "add", "the plan", "--agent", "ann")
         self.moai(shop, "init", "--yes", "--wake")
-        for name in CLIENT_FILES:
-            self.assertNotIn(str(shop), (shop / name).read_text(), name)
+        for name in self.files:
+            if not name.startswith(self.data):
+                self.assertNotIn(str(shop), (shop / name).read_text(), name)
         for name in HOOK_FILES.values():
             hooks = read_json(shop / name)["hooks"]
             self.assertEqual({event: len(entries) for event, entries in hooks.items()}, dict.fromkeys(hooks, 1), name)
@@ -96,3 +99,12 @@ class ReleasedSetupTests(WorkspaceTest):
     def test_undo_removes_upgraded_entries(self):
         self.moai(self.shop, "init", "--yes")
         self.assert_undo_removes_everything()
+
+
+class Release030SetupTests(ReleasedSetupTests):
+    files = read_json(RELEASED / "cd6175dc/init.json")
+    data = ".git/moai-flow"
+
+    def setUp(self):
+        super().setUp()
+        (self.shop / ".moai-flow").symlink_to(self.data)
