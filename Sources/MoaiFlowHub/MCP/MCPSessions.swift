@@ -39,6 +39,15 @@ final class MCPSessions: Sendable {
     var open: [Owner: [(name: String, session: Session)]] = [:]
     /// Adopted sessions that have ended, oldest first. They would otherwise be adopted again.
     var ended: [(owner: Owner, name: String)] = []
+
+    /// - Returns: the session that was evicted, which the caller must end outside the lock.
+    mutating func add(_ name: String, _ session: Session, of owner: Owner) -> Session? {
+      var own = open[owner] ?? []
+      own.append((name, session))
+      defer { open[owner] = own }
+      guard own.count > MCPSessions.limit else { return nil }
+      return own.remove(at: own.firstIndex { $0.session.isIdle } ?? 0).session
+    }
   }
 
   private let sessions = Mutex(State())
@@ -50,31 +59,23 @@ final class MCPSessions: Sendable {
   /// - Returns: the session ID.
   func begin(_ id: CommandID, of owner: Owner) -> String {
     let name = prefix + id.description
-    _ = add(name, Session(isAdopted: false), of: owner)
+    let evicted = sessions.withLock { $0.add(name, Session(isAdopted: false), of: owner) }
+    evicted?.end()
     return name
-  }
-
-  private func add(_ name: String, _ session: Session, of owner: Owner) -> Session {
-    let ended = sessions.withLock { sessions -> Session? in
-      var own = sessions.open[owner] ?? []
-      own.append((name, session))
-      defer { sessions.open[owner] = own }
-      guard own.count > MCPSessions.limit else { return nil }
-      return own.remove(at: own.firstIndex { $0.session.isIdle } ?? 0).session
-    }
-    ended?.end()
-    return session
   }
 
   /// - Returns: nil if the session has ended, or if this process issued it to another owner.
   func find(_ name: String, of owner: Owner) -> Session? {
-    let (known, isOver) = sessions.withLock { sessions in
-      (
-        sessions.open[owner]?.first { $0.name == name }?.session,
-        name.hasPrefix(prefix) || sessions.ended.contains { $0 == (owner, name) }
-      )
+    var evicted: Session?
+    defer { evicted?.end() }
+    // One lock covers the lookup and the insertion, so that concurrent requests adopt the same session.
+    return sessions.withLock { sessions in
+      if let known = sessions.open[owner]?.first(where: { $0.name == name }) { return known.session }
+      if name.hasPrefix(prefix) || sessions.ended.contains(where: { $0 == (owner, name) }) { return nil }
+      let adopted = Session(isAdopted: true)
+      evicted = sessions.add(name, adopted, of: owner)
+      return adopted
     }
-    return known ?? (isOver ? nil : add(name, Session(isAdopted: true), of: owner))
   }
 
   /// Ends a session, its stream and its pending requests.
