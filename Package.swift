@@ -88,20 +88,8 @@ let package = Package(
         .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
         .product(name: "UnixSignals", package: "swift-service-lifecycle"),
       ],
-      // In the program itself, which is one file.
-      resources: [
-        "account.js", "activity.js", "agent-card.js", "agent-view.js", "api.js", "app.js", "attention.js", "banner.js",
-        "components.js", "conflicts-view.js", "dependency-picker.js", "dialog.js", "diff.js", "dom.js", "format.js",
-        "graph-layout.js", "graph.js", "history-view.js", "hub-view.js", "icons.js", "inbox.js", "index.html",
-        "key-view.js", "links.js", "log-controls.js", "log-entries.js", "log.js", "markdown-inline.js", "markdown.js",
-        "messages-view.js", "navigation.js", "notifications.js", "overview-view.js", "pan-zoom.js", "patch.js",
-        "preserve.js", "proposal-view.js", "questions.js", "records.js", "renderer.js", "reservations.js", "rewind.js",
-        "run-actions.js", "run-view.js", "runs-view.js", "runs.js", "search-view.js", "shortcuts.js", "state-view.js",
-        "style.css", "task-actions.js", "task-filters.js", "task-form.js", "task-labels.js", "task-timeline.js",
-        "task-view.js", "tasks-view.js", "ticker.js", "topology.js", "transcript.js", "types.js", "value-editor.js",
-        "views.js", "votes-view.js", "writes.js",
-      ].map { .embedInCode("Page/\($0)") },
-      swiftSettings: features),
+      exclude: ["Page"], swiftSettings: features, plugins: ["EmbedDashboard"]),
+    .plugin(name: "EmbedDashboard", capability: .buildTool()),
     .target(
       name: "MoaiFlowTesting",
       dependencies: ["MoaiCRDT", "MoaiFlow", .product(name: "HeapModule", package: "swift-collections")],

@@ -1,17 +1,20 @@
-"""Checks the lists of the dashboard's files."""
+"""The binary contains the dashboard's files."""
 
 import pathlib
-import re
-import unittest
+import urllib.request
 
-ROOT = pathlib.Path(__file__).parents[2]
+from real_hub import HubTests
+
+PAGE = pathlib.Path(__file__).parents[2] / "Sources/MoaiFlowHub/Page"
+TYPES = {".css": "text/css", ".html": "text/html", ".js": "text/javascript"}
 
 
-class PageFileTests(unittest.TestCase):
-    def test_every_file_is_embedded_and_served(self) -> None:
-        files = {path.name for path in (ROOT / "Sources/MoaiFlowHub/Page").glob("[!.]*")}
-        names = r'"([\w-]+\.(?:js|css|html))"'
-        embedded = re.findall(names, (ROOT / "Package.swift").read_text())
-        served = re.findall(names + ":", (ROOT / "Sources/MoaiFlowHub/Routes/PageRoutes.swift").read_text())
-        self.assertEqual(set(embedded), files)
-        self.assertEqual(set(served), files - {"index.html"})
+class PageFileTests(HubTests):
+    def test_every_file_is_served_byte_for_byte(self) -> None:
+        files = list(PAGE.glob("[!.]*"))
+        self.assertIn(PAGE / "index.html", files)
+        for file in files:
+            path = "" if file.name == "index.html" else f"page/{file.name}"
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.hub.port}/{path}", timeout=60) as response:
+                self.assertEqual(response.read(), file.read_bytes(), file.name)
+                self.assertEqual(response.headers.get_content_type(), TYPES[file.suffix], file.name)

@@ -2,91 +2,29 @@ import HTTPTypes
 import MoaiCRDT
 import MoaiFlow
 
-/// The page on which people see a swarm: files that stand in the program.
+/// The dashboard's files. The EmbedDashboard plugin generates `texts` from the `Page` folder.
 enum PageFile {
   struct Content: Sendable {
     let text: String
     let type: String
     let tag: String
 
-    init(_ bytes: [UInt8], _ type: String) {
-      text = String(decoding: bytes, as: UTF8.self)
-      self.type = type
+    init(_ text: String, type: String) {
+      self.text = text
+      self.type = "\(type); charset=utf-8"
       var hash = StableHash()
-      hash.combine(bytes: bytes)
+      hash.combine(bytes: Array(text.utf8))
       tag = "\"\(Epoch(hash.finalize()))\""
     }
   }
 
-  static let index = Content(PackageResources.index_html, "text/html; charset=utf-8")
+  static let index = Content(texts["index.html", default: ""], type: "text/html")
 
-  private static let script = "text/javascript; charset=utf-8"
-  static let all: [String: Content] = [
-    "style.css": Content(PackageResources.style_css, "text/css; charset=utf-8"),
-    "account.js": Content(PackageResources.account_js, script),
-    "activity.js": Content(PackageResources.activity_js, script),
-    "agent-card.js": Content(PackageResources.agent_card_js, script),
-    "agent-view.js": Content(PackageResources.agent_view_js, script),
-    "api.js": Content(PackageResources.api_js, script),
-    "app.js": Content(PackageResources.app_js, script),
-    "attention.js": Content(PackageResources.attention_js, script),
-    "banner.js": Content(PackageResources.banner_js, script),
-    "components.js": Content(PackageResources.components_js, script),
-    "conflicts-view.js": Content(PackageResources.conflicts_view_js, script),
-    "dependency-picker.js": Content(PackageResources.dependency_picker_js, script),
-    "dialog.js": Content(PackageResources.dialog_js, script),
-    "diff.js": Content(PackageResources.diff_js, script),
-    "dom.js": Content(PackageResources.dom_js, script),
-    "format.js": Content(PackageResources.format_js, script),
-    "graph-layout.js": Content(PackageResources.graph_layout_js, script),
-    "graph.js": Content(PackageResources.graph_js, script),
-    "history-view.js": Content(PackageResources.history_view_js, script),
-    "hub-view.js": Content(PackageResources.hub_view_js, script),
-    "icons.js": Content(PackageResources.icons_js, script),
-    "inbox.js": Content(PackageResources.inbox_js, script),
-    "key-view.js": Content(PackageResources.key_view_js, script),
-    "links.js": Content(PackageResources.links_js, script),
-    "log-controls.js": Content(PackageResources.log_controls_js, script),
-    "log-entries.js": Content(PackageResources.log_entries_js, script),
-    "log.js": Content(PackageResources.log_js, script),
-    "markdown-inline.js": Content(PackageResources.markdown_inline_js, script),
-    "markdown.js": Content(PackageResources.markdown_js, script),
-    "messages-view.js": Content(PackageResources.messages_view_js, script),
-    "navigation.js": Content(PackageResources.navigation_js, script),
-    "notifications.js": Content(PackageResources.notifications_js, script),
-    "overview-view.js": Content(PackageResources.overview_view_js, script),
-    "pan-zoom.js": Content(PackageResources.pan_zoom_js, script),
-    "patch.js": Content(PackageResources.patch_js, script),
-    "preserve.js": Content(PackageResources.preserve_js, script),
-    "proposal-view.js": Content(PackageResources.proposal_view_js, script),
-    "questions.js": Content(PackageResources.questions_js, script),
-    "records.js": Content(PackageResources.records_js, script),
-    "renderer.js": Content(PackageResources.renderer_js, script),
-    "reservations.js": Content(PackageResources.reservations_js, script),
-    "rewind.js": Content(PackageResources.rewind_js, script),
-    "run-actions.js": Content(PackageResources.run_actions_js, script),
-    "run-view.js": Content(PackageResources.run_view_js, script),
-    "runs-view.js": Content(PackageResources.runs_view_js, script),
-    "runs.js": Content(PackageResources.runs_js, script),
-    "search-view.js": Content(PackageResources.search_view_js, script),
-    "shortcuts.js": Content(PackageResources.shortcuts_js, script),
-    "state-view.js": Content(PackageResources.state_view_js, script),
-    "task-actions.js": Content(PackageResources.task_actions_js, script),
-    "task-filters.js": Content(PackageResources.task_filters_js, script),
-    "task-form.js": Content(PackageResources.task_form_js, script),
-    "task-labels.js": Content(PackageResources.task_labels_js, script),
-    "task-timeline.js": Content(PackageResources.task_timeline_js, script),
-    "task-view.js": Content(PackageResources.task_view_js, script),
-    "tasks-view.js": Content(PackageResources.tasks_view_js, script),
-    "ticker.js": Content(PackageResources.ticker_js, script),
-    "topology.js": Content(PackageResources.topology_js, script),
-    "transcript.js": Content(PackageResources.transcript_js, script),
-    "types.js": Content(PackageResources.types_js, script),
-    "value-editor.js": Content(PackageResources.value_editor_js, script),
-    "views.js": Content(PackageResources.views_js, script),
-    "votes-view.js": Content(PackageResources.votes_view_js, script),
-    "writes.js": Content(PackageResources.writes_js, script),
-  ]
+  /// The scripts and style sheets, by file name.
+  static let all: [String: Content] = texts.reduce(into: [:]) { all, file in
+    if file.key.hasSuffix(".js") { all[file.key] = Content(file.value, type: "text/javascript") }
+    if file.key.hasSuffix(".css") { all[file.key] = Content(file.value, type: "text/css") }
+  }
 
   /// Only its own files run, only its own hub is asked, and no other page shows it in a frame.
   private static let policy = """
