@@ -46,7 +46,7 @@ import Testing
       let token = token()
       // A token in another's hands is worth nothing.
       if let holder = core.tasks[token.task]?.lease?.agent, random.below(8) > 0 { agent = holder }
-      switch random.below(24) {
+      switch random.below(27) {
       case 0...5:
         var task = TaskSpecification(payload: .int(Int64(random.below(100))), priority: pick(TaskPriority.allCases))
         if random.below(3) == 0 { task.requiredCapabilities = [pick(["swift", "python"])] }
@@ -90,6 +90,9 @@ import Testing
                 ? .fail(agent, incarnation: incarnation, lastSign: nil) : .recover(agent, incarnation: incarnation)),
             .journal
           )
+      case 23: return (.task(.note(token.task, text: "note \(random.below(100))"), epoch), agent)
+      case 24: return (.task(.unassign(token.task), epoch), agent)
+      case 25: return (.task(.prune(endedBy: now - Int64(random.below(2) * 60_000)), epoch), agent)
       default:
         return (
           .journal(random.below(2) == 0 ? .tick : .resumed(after: max(0, core.revision - Revision(random.below(2))))),
@@ -122,6 +125,7 @@ import Testing
           record.state == task.state && record.attempt == task.attempt && lease == task.token
             && record.lease?.agent == task.holder,
           "step \(number), \(task.id): \(record), not \(task)")
+        try #require(core.notes(of: task.id) == Array(task.notes.suffix(10)))
         if task.holder != nil { try #require(record.lease?.expiresAt == task.expiresAt) }
       }
       // At any revision a task has at most one holder.

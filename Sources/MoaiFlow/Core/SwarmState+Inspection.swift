@@ -12,6 +12,8 @@ extension SwarmState {
 
   package var taskStates: [TaskID: TaskState] { tasks.tasks.mapValues(\.state) }
 
+  package func notes(of task: TaskID) -> [String] { tasks[task]?.notes.map(\.text) ?? [] }
+
   /// What lies in each mailbox, dead messages too.
   package var messages: [AgentID: Set<MessageID>] { mail.boxes.mapValues { Set($0.places.keys) } }
 

@@ -11,6 +11,13 @@ extension RunJudge {
         "task \(task) after entry \(revision): it is \(RunJudge.word(replay.taskStates[task])), expected is "
           + RunJudge.word(tasks[task]))
     }
+    for task in model.tasks where !task.isForgotten {
+      let found = replay.notes(of: task.id)
+      let expected = Array(task.notes.suffix(10))
+      if found != expected {
+        violation("§9.16", "task \(task.id) after entry \(revision) has the notes \(found), not \(expected)")
+      }
+    }
     let mail = Dictionary(grouping: model.mail, by: \.recipient).mapValues { Set($0.map(\.id)) }
     if let agent = RunJudge.firstDifference(replay.messages, mail) {
       let (found, expected) = (replay.messages[agent] ?? [], mail[agent] ?? [])

@@ -137,6 +137,7 @@ struct WorkLedger {
   private mutating func move(_ entry: Entry, _ outcome: Outcome, at time: Int64) -> [(rule: String, text: String)] {
     guard case .task(let command, _) = entry.command, let token = entry.token else {
       guard case .task(.moved(let task, _)) = outcome.result else { return [] }
+      if case .task(.note, _) = entry.command { return [] }
       holdings[task] = nil
       // One that has passed was overruled by whoever requeues.
       if let deadline = deadlines[task], deadline <= time { deadlines[task] = nil }

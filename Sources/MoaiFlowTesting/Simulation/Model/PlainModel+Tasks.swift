@@ -16,6 +16,10 @@ struct PlainTask {
   /// Under what it was completed, by whom, and what that came to.
   var finished: (token: LeaseToken, agent: AgentID, keys: [PlainVerdict.KeyVerdict])?
   var endedAt: Revision = 0
+  /// The journal time of the entry that ended the task.
+  var endTime: Int64 = 0
+  /// Every note that was ever added, oldest first.
+  var notes: [String] = []
   /// Nobody can ask for it any more. What waits for it does so as before.
   var isForgotten = false
   /// The entry that changed it last.
@@ -113,6 +117,7 @@ extension PlainModel {
     tasks[index].holder = nil
     tasks[index].token = nil
     tasks[index].endedAt = revision
+    tasks[index].endTime = time
     settle(in: &tasks)
     let ended = tasks.indices.filter { !tasks[$0].isOpen && !tasks[$0].isForgotten }
     for old in ended.sorted(by: { tasks[$0].endedAt < tasks[$1].endedAt }).dropLast(limits.endedTasks) {
@@ -284,7 +289,9 @@ extension PlainModel {
       tasks[index].state = .waiting
       settle(in: &tasks)
       return .task(.moved(id, tasks[index].state))
-    case .note, .unassign, .prune: preconditionFailure("the simulator does not send this command")
+    case .note(let id, let text): return addNote(text, to: id, in: &tasks)
+    case .unassign(let id): return unassign(id, in: &tasks)
+    case .prune(let time): return prune(endedBy: time, in: &tasks)
     case .cancel(let id):
       guard let index = tasks.firstIndex(where: { $0.id == id }), tasks[index].isOpen else { return .refused(.task) }
       end(index, .cancelled, in: &tasks)

@@ -90,6 +90,8 @@ package enum StepKind: Sendable, Hashable, CaseIterable {
   case addTask
   case work
   case moveTask
+  /// An agent adds notes to a task, takes a task from its holder, or prunes finished tasks.
+  case maintainTasks
   /// An agent reserves something, writes under that, and gives it back or dies.
   case reserve
   /// An agent adds several tasks at once, or asks a person something, who answers or does not.
@@ -144,6 +146,7 @@ struct RunCharacter {
     if hasWork, aside.below(2) == 0 { weights += [(.reserve, 20)] }
     if hasWork, aside.below(2) == 0 { weights += [(.planTasks, 10), (.ask, 12)] }
     if hubs > 1, aside.below(2) == 0 { weights += [(.partition, 3)] }
+    if hasWork, aside.below(2) == 0 { weights += [(.maintainTasks, 14)] }
     sum = weights.reduce(0) { $0 + $1.weight }
   }
 

@@ -29,8 +29,10 @@ final class SimulatedReader: Sendable {
   // MARK: Delta sync
 
   /// Asks for what changed, page by page, to the end of the pass; gives up where the network does. True if it ended.
+  ///
+  /// - Parameter isSlow: if true, the reader asks for small pages, and pauses after each one.
   @discardableResult
-  func poll(_ dice: SplitMix64, isPatient: Bool = false) async -> Bool {
+  func poll(_ dice: SplitMix64, isPatient: Bool = false, isSlow: Bool = false) async -> Bool {
     let isFree = isPolling.withLock { isPolling in
       defer { isPolling = true }
       return !isPolling
@@ -41,7 +43,7 @@ final class SimulatedReader: Sendable {
     var start = mirror.start
     for _ in 0..<200 {
       let query = ChangesQuery(
-        since: start, limit: 1 + workload.below(workload.chance(50) ? 2 : 100),
+        since: start, limit: 1 + workload.below(isSlow || workload.chance(50) ? 2 : 100),
         maxBytes: workload.chance(80) ? 1 << 20 : 300, asValues: workload.chance(15))
       let page: ChangesPage
       do {
@@ -59,7 +61,7 @@ final class SimulatedReader: Sendable {
       }
       guard let next = page.next else { return true }
       start = .page(next)
-      await clock.pass(workload.below(workload.chance(15) ? 1_500 : 30))
+      await clock.pass(workload.below(isSlow || workload.chance(15) ? 1_500 : 30))
     }
     return false
   }

@@ -154,6 +154,24 @@ final class SimulatedWorker: Sendable {
     }
   }
 
+  /// Adds notes to a task, unassigns it, or prunes finished tasks.
+  func maintainTasks(_ dice: SplitMix64) async {
+    var workload = Workload(random: dice)
+    let known = knowledge.withLock { $0.tasks }
+    guard let latest = known.last else { return }
+    // The latest task is the most likely to be under a lease.
+    let task = workload.chance(50) ? latest : workload.pick(known)
+    switch workload.below(4) {
+    case 0:
+      // Twelve notes are more than a task keeps.
+      for _ in 0..<workload.pick([1, 1, 2, 12]) {
+        await submit(.task(.note(task, text: "note \(workload.below(1_000))")), &workload)
+      }
+    case 1: await submit(.task(.prune(endedBy: wall() - Int64(workload.pick([0, 500, 3_000])))), &workload)
+    default: await submit(.task(.unassign(task)), &workload)
+    }
+  }
+
   private func change(_ task: TaskID, knowing known: [TaskID], _ workload: inout Workload) async {
     var fields: StateObject = .empty
     if workload.chance(40) {

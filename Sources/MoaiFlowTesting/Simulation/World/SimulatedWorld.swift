@@ -174,6 +174,7 @@ final class SimulatedWorld: Sendable {
     case .addTask: await worker.addTask(dice)
     case .work: await worker.work(dice)
     case .moveTask: await worker.moveTask(dice)
+    case .maintainTasks: await worker.maintainTasks(dice)
     case .reserve: await worker.reserve(dice)
     case .planTasks: await worker.planTasks(dice)
     case .ask:
@@ -209,6 +210,12 @@ final class SimulatedWorld: Sendable {
 
   private func restoreBackup(_ dice: SplitMix64) async {
     var dice = dice
+    // These passes begin in the old epoch, and ask for their later pages in the new one.
+    for poller in pollers where dice.below(2) == 0 {
+      let own = SplitMix64(seed: dice.next())
+      courier.send { await poller.poll(own, isSlow: true) }
+    }
+    await clock.pass(dice.below(100))
     var paused: [SimulatedHost] = []
     for host in hosts where await host.pause() { paused.append(host) }
     if paused.count == hosts.count {
