@@ -13,12 +13,13 @@ struct DemoBooks {
   /// - Parameter place: where the swarm was asked, if at several.
   func check(_ swarm: HubSwarm, at place: String = "", _ ledger: DemoLedger) async throws {
     let increments = (writers + [traveller].compactMap { $0 }).reduce(0) { $0 + ($1["increments"]?.number ?? 0) }
+    // A key is absent if no writer chose it, which happens in a short run on a busy machine.
     ledger.check(
-      "\(place)counter: sum of all increments", try await swarm.state.read("demo/requests")?.value,
+      "\(place)counter: sum of all increments", try await swarm.state.read("demo/requests")?.value ?? 0,
       equals: .int(Int64(increments)))
     let added = writers.flatMap { $0["added"]?.arrayValue ?? [] }.sorted()
-    let tasks = try await swarm.state.read("demo/tasks")?.value
-    ledger.check("\(place)set: every element added", tasks?.arrayValue?.count ?? 0, equals: added.count)
+    let tasks = try await swarm.state.read("demo/tasks")?.value ?? .array([])
+    ledger.check("\(place)set: every element added", tasks.arrayValue?.count ?? 0, equals: added.count)
     ledger.check(
       "\(place)set: elements match", isTrue: tasks == .array(added), tasks == .array(added) ? "equal" : "different")
     var (lostFields, lostRegisters) = (0, 0)
