@@ -2,9 +2,12 @@
 
 import base64
 
+import pytest
 from moaiflow import HubError
 from page_browser import LOSE_ANSWER, ActionChains, By, Keys, PageTestCase
 from real_hub import eventually
+
+pytestmark = pytest.mark.slow
 
 
 class WorkOnPageTests(PageTestCase):
@@ -577,6 +580,15 @@ class WorkOnPageTests(PageTestCase):
               return real(path, options);
             };""")
         ActionChains(self.browser).double_click(self.browser.find_element(By.LINK_TEXT, "State")).perform()
+        self.sees("n/149")
+        self.assertEqual(self.browser.execute_script("return scrollY"), 0)
+
+    def test_a_second_click_before_the_hashchange_event_opens_a_view_at_its_beginning(self) -> None:
+        self.ann.add_plan([{"payload": f"step {number}"} for number in range(60)])
+        self.ann.state.batch([{"state_key": f"n/{number}", "value": number} for number in range(150)])
+        self.open("tasks")
+        self.sees("step 59")
+        self.browser.execute_script("scrollTo(0, 2000); location.hash = '#/state'; document.body.click()")
         self.sees("n/149")
         self.assertEqual(self.browser.execute_script("return scrollY"), 0)
 

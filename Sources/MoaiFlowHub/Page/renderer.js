@@ -23,6 +23,8 @@ export class Renderer {
   constructor(context) {
     this.context = context;
     this.view = findView(currentRoute());
+    /** The URL fragment of that view, without the filters, which change while it is shown. */
+    this.path = location.hash.split("?")[0];
     /** @type {any} */
     this.data = null;
     /** @type {Map<string, any>} */
@@ -51,7 +53,8 @@ export class Renderer {
     history.scrollRestoration = "manual";
     document.addEventListener("click", () => {
       // The second click of a double click belongs to the next view, which is not drawn yet.
-      if (this.isDrawn) history.replaceState({top: scrollY}, "");
+      // It can even arrive before the hashchange event.
+      if (this.isDrawn && this.path === location.hash.split("?")[0]) history.replaceState({top: scrollY}, "");
     });
     document.addEventListener("pointerdown", () => this.pressedUntil = Infinity);
     // A context menu or a drag replaces the pointerup event.
@@ -73,6 +76,7 @@ export class Renderer {
     saveDrafts(main);
     const route = currentRoute();
     this.view = findView(route);
+    this.path = location.hash.split("?")[0];
     this.context.parts = route.parts;
     this.context.query = route.query;
     this.memos.clear();
