@@ -123,7 +123,7 @@ final class HubContext: Sendable {
     }
   }
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   private func answer(
     _ query: Query, of swarm: Swarm, to request: HubRequest, atLeast freshness: Freshness
   ) async throws -> Answer {

@@ -65,9 +65,6 @@ enum DataFolder {
 }
 
 extension SQLiteStore {
-  /// What a project calls the folder of its swarms. One of this name keeps itself out of git, whoever makes it.
-  package static let projectFolderName = DataFolder.name
-
   /// Makes a folder for swarms, and those above it, if they are not there; a store does so by itself.
   package static func makeFolder(_ folder: String) throws(JournalError) { try DataFolder.make(folder) }
 }

@@ -7,7 +7,7 @@ extension SwarmMachine {
   /// - Parameters:
   ///   - readsBack: whether the reply includes the state that the entry produced.
   ///   - reply: called exactly once. It must not block.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   mutating func accept(
     _ entry: Entry, readsBack: Bool = false,
     _ reply: @escaping @Sendable (Result<Aftermath, SwarmError>) -> Void = { _ in }

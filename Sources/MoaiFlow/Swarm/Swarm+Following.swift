@@ -42,7 +42,7 @@ extension Swarm {
   package func hearStream(of agent: AgentID) { step { $0.hearStream(of: agent) } }
 
   /// Counts a read as a heartbeat. It waits for a failed agent's recovery, so that the read sees it (rule §7.4).
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   package func hearReader(_ agent: AgentID) async {
     if let recovery = step({ $0.greet(agent) }) { _ = await submit(recovery) }
   }

@@ -73,7 +73,7 @@ extension Swarm {
   /// - Parameter known: the revision at which the caller failed. The follower task may have advanced since.
   /// - Returns: whether there are entries after `known`.
   /// - Throws: `.notCurrent` if the journal cannot confirm its head, because the refusal may then be wrong.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   func catchesUp(after known: Revision) async throws(SwarmError) -> Bool {
     guard isShared, machine.stopped == nil else { return false }
     do throws(SwarmError) { try await catchUp(isLinearizable: false) } catch .cancelled { return false }

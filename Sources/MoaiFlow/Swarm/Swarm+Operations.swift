@@ -142,14 +142,14 @@ extension Swarm {
     return error
   }
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   private func advance<Local: LocalOperation>(
     _ operation: inout Local, _ event: OperationEvent
   ) throws(SwarmError) -> OperationStep<Local.Answer> {
     try step { (machine) throws(SwarmError) in try operation.step(event, in: &machine) }
   }
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   private func wait(
     _ wait: WaitCondition, for agent: AgentID?, _ timeout: Timeout?, _ clock: any Clock<Duration>
   ) async throws(SwarmError) -> OperationEvent {

@@ -1,6 +1,6 @@
 extension Swarm {
   /// Appends an entry and waits until it is applied.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   func submit(_ entry: Entry) async -> Result<Aftermath, SwarmError> {
     if let stopped = machine.stopped { return .failure(stopped) }
     return await enqueue(entry).value
@@ -122,7 +122,7 @@ extension Swarm {
   }
 
   /// Continues from a checkpoint, because entries that this process had not read have been trimmed.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   private func reload() async throws(JournalError) {
     do throws(SwarmError) {
       let anew = try await SwarmMachine(name, from: journal, options: options)

@@ -76,7 +76,7 @@ struct HubSuccess: Sendable {
   let place: String
 
   /// Decodes the response. A decoding error is reported as an engine failure.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   func reading<Result>(_ read: (WireObject) throws -> Result) throws(SwarmError) -> Result {
     do {
       return try read(fields)

@@ -87,13 +87,13 @@ final class HubTransport: Sendable {
   func newID() -> CommandID { .random() }
 
   /// Sends a request that changes nothing.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   func read(_ call: HubCall) async throws(SwarmError) -> HubSuccess {
     try await perform(call, headers: []).get()
   }
 
   /// Reads one key or replica. Returns nil if it does not exist.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   func find(_ call: HubCall) async throws(SwarmError) -> HubSuccess? {
     switch try await perform(call, headers: []) {
     case .success(let answer): return answer
@@ -103,7 +103,7 @@ final class HubTransport: Sendable {
   }
 
   /// Sends a write with `id` as its idempotency key, so that retries apply it only once.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   func write(_ call: HubCall, id: CommandID) async throws(SwarmError) -> HubSuccess {
     try await perform(call, headers: [("Idempotency-Key", id.description)]).get()
   }

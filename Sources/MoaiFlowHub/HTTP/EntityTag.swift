@@ -73,7 +73,7 @@ struct Preconditions: Sendable {
   /// Evaluates the conditions for a read. A response without an ETag is returned unchanged.
   ///
   /// - Throws: 412.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   func judge(_ answer: HubResponse) throws(Problem) -> HubResponse {
     guard match != nil || noneMatch != nil, let tag = answer.headers[.eTag] else { return answer }
     if let match, !match.contains(tag, strongly: true) {
@@ -104,7 +104,7 @@ struct Preconditions: Sendable {
   /// The preconditions for a write.
   ///
   /// - Throws: 400 for a malformed list. If it were ignored, the client would assume that its condition held.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   func demands(in epoch: Epoch) throws(Problem) -> [RevisionPrecondition] {
     var demands: [RevisionPrecondition] = []
     for (list, name) in [(match, "If-Match"), (noneMatch, "If-None-Match")] where list?.isMalformed == true {

@@ -20,7 +20,7 @@ extension HubContext {
   }
 
   /// Runs a route's handler only if the hub is current, and tells the client the position that it has now seen.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   func answerInCluster(_ request: HubRequest, by route: Route, _ contact: ClusterContact) async throws -> HubResponse {
     // Operators need these most when the hub is cut off.
     guard route.permission != .none, route.path != "/metrics" else { return try await route.handler(request, self) }

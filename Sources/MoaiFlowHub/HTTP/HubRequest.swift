@@ -198,7 +198,7 @@ final class HubRequest: Sendable {
   /// The longest that a read may wait for a revision, in milliseconds.
   private static let longestWait = 60_000
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   func freshness() throws(Problem) -> Freshness? {
     let wait = try query.integer("wait_ms", in: 0...HubRequest.longestWait)
     guard let revision = try query.reference("at_least") else {

@@ -19,7 +19,7 @@ struct HubResponse: Sendable {
   var headers: HTTPFields = [:]
   var body: Body
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   static func json(_ value: StateValue, status: HTTPResponse.Status = .ok, entityTag: String? = nil) -> HubResponse {
     var response = HubResponse(status: status, body: .json(value))
     if let entityTag { response.headers.append(HTTPField(name: .eTag, value: entityTag)) }
@@ -27,7 +27,7 @@ struct HubResponse: Sendable {
   }
 
   /// Serializes the body. Returns nil for a stream or a file.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   func whole() -> BufferedResponse? {
     var whole = BufferedResponse(status: status, headers: headers)
     switch body {

@@ -53,7 +53,7 @@ struct Problem: Error, Sendable {
 
 extension Problem {
   /// Of whatever a route throws.
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   init(any error: any Error) {
     switch error {
     case let problem as Problem: self = problem
@@ -78,7 +78,7 @@ extension Problem {
     members = [("line", .int(Int64(error.line))), ("column", .int(Int64(error.column)))]
   }
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   init(_ error: SwarmError) {
     switch error {
     case .refused(let refusal): self.init(refusal)
@@ -132,7 +132,7 @@ extension Problem {
     }
   }
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   init(_ refusal: Refusal) {
     self.init(refusal.status.http, refusal.code, refusal.description)
     if case .message(let refusal) = refusal { recipient = refusal.agent }

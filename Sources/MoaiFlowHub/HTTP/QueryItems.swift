@@ -10,7 +10,7 @@ struct QueryItems: Sendable {
     self.items = items
   }
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   init(_ query: String?, allowing names: Set<String>) throws(Problem) {
     guard let query, !query.isEmpty else { return }
     for item in query.split(separator: "&") {

@@ -115,7 +115,7 @@ struct StateWrite {
     return try answer(aftermath, in: swarm.epoch)
   }
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   private func read(
     _ parse: (WireObject) throws(WireError) -> WriteRequest
   ) throws -> (write: WriteRequest, author: Author, lease: LeaseToken?) {
@@ -124,7 +124,7 @@ struct StateWrite {
     return (write: try parse(body), author: author, lease: try body.optionalLease("lease"))
   }
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   private func answer(_ aftermath: Aftermath, in epoch: Epoch) throws -> HubResponse {
     let outcome = aftermath.outcome
     let result = try results(of: outcome, in: epoch)[0]
@@ -212,7 +212,7 @@ struct StateWrite {
     throw Problem(SwarmError.busy)
   }
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   private func command(
     _ writes: [WriteRequest], of author: Author, in swarm: Swarm, under lease: LeaseToken? = nil
   ) async throws -> Request {
@@ -224,13 +224,13 @@ struct StateWrite {
     return try request.command(lease.map { .task(.write($0, []), writes: writes) } ?? .write(writes), by: author)
   }
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   private static func failure(of write: WriteRequest, in swarm: Swarm) async throws -> Problem {
     let current = try await swarm.state.read(write.key.name.string)?.revision ?? 0
     return Problem(.state(.conditionFailed(write.key, current: current)))
   }
 
-  @inline(never)  // Tools/async-frames
+  @inline(never)  // Keeps the caller's async frame small.
   private func results(of outcome: Outcome, in epoch: Epoch) throws -> [KeyResult] {
     switch outcome.result {
     case .state(let state): return state.keys
