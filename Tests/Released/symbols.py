@@ -2,21 +2,23 @@
 """The public symbols of the libraries, one a line, from the graphs that Tools/symbol-graphs writes.
 
 Tests/Released/symbols.py FOLDER                 prints them
-Tests/Released/symbols.py FOLDER RELEASED…       names what a program written against a released list would miss
+Tests/Released/symbols.py FOLDER RELEASED…       names what would break a program written against a released list
 """
 
 from __future__ import annotations
 
 import json
 import pathlib
+import re
 import sys
 
 # What programs import. The suites of MoaiFlowTesting may change with what they test.
 LIBRARIES = ("MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite", "MoaiFlowNATS", "MoaiFlowHub", "MoaiFlowClient")
-# An enum that has it may get cases: a switch that names all of them gets a warning, and compiles.
+# A program can switch over such an enum without a default, so it counts as exhaustive.
 GROWING = "@nonexhaustive(warn) "
 # Says where the payload of a case lies, of which no program knows.
 BOXED = "indirect "
+CASE = re.compile(r"(?P<enum>\S+ \S+)\.\S+ :: (@\S+ )*case ")
 
 
 def is_there(line: str, now: set[str]) -> bool:
@@ -74,6 +76,20 @@ def inherited(folder: pathlib.Path, own: list[str]) -> set[str]:
     return lines | {line.replace(" :: func ", " :: nonisolated func ") for line in lines}
 
 
+def breaking_cases(now: list[str], released: set[str]) -> list[str]:
+    """The cases that no release had, in enums that a released program could switch over without a default."""
+    exhaustive = set()
+    for line in released:
+        name, _, declaration = line.partition(" :: ")
+        if "enum" in declaration.split() and "@nonexhaustive" not in declaration.split():
+            exhaustive.add(name)
+    return [
+        line
+        for line in now
+        if line not in released and (case := CASE.match(line)) is not None and case["enum"] in exhaustive
+    ]
+
+
 def main() -> int:
     now = symbols(pathlib.Path(sys.argv[1]))
     if not now:
@@ -88,7 +104,11 @@ def main() -> int:
             if not is_there(line, known):
                 print(f"{released}: gone or changed: {line}")
                 gone += 1
-    return 1 if gone else 0
+    all_released = {line for file in sys.argv[2:] for line in pathlib.Path(file).read_text().splitlines()}
+    added = breaking_cases(now, all_released)
+    for line in added:
+        print(f"a new case breaks `switch` statements over a released enum: {line}")
+    return 1 if gone or added else 0
 
 
 if __name__ == "__main__":
