@@ -18,7 +18,7 @@ struct BenchTests {
   @Test("every suite runs to its end, checks its work and says its figures", arguments: suites)
   func tiny(suite: String) throws { try check(suite) }
 
-  @Test("so does the one that needs a server of NATS", .enabled(if: hasNATS))
+  @Test("so does the one that needs a server of NATS", .enabled(if: hasNATS, "nats-server or libnats was not found"))
   func cluster() throws { try check("cluster") }
 
   private func check(_ suite: String) throws {

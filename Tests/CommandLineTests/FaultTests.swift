@@ -47,7 +47,9 @@ struct FaultTests {
     try moai("state", "set", "k", "1", "--data", "").expectFailure(2, "--data cannot be empty")
   }
 
-  @Test("a folder without the right to write is read, and a write says so", .enabled(if: geteuid() != 0))
+  @Test(
+    "a folder without the right to write is read, and a write says so",
+    .enabled(if: geteuid() != 0, "root can write to any folder"))
   func readOnlyFolder() throws {
     try #require(chmod(moai.folder, 0o500) == 0)
     defer { chmod(moai.folder, 0o700) }

@@ -216,7 +216,9 @@ import Testing
     try expectIgnored()
   }
 
-  @Test("a folder into which this user may not look is not passed over in silence", .enabled(if: canBecomeNobody))
+  @Test(
+    "a folder into which this user may not look is not passed over in silence",
+    .enabled(if: canBecomeNobody, "changing the user needs root"))
   func closedFolders() throws {
     try makeProjectFolder()
     chmod(root, 0o755)

@@ -8,7 +8,9 @@ import Testing
 @testable import ProcessTestSupport
 
 /// The proxies of `docs/Security.md`, each as the page configures it but for names, certificates and ports.
-@Suite("a hub behind a proxy", .processes, .serialized)
+@Suite(
+  "a hub behind a proxy", .processes, .serialized,
+  .enabled(if: Proxy.program("caddy") != nil && Proxy.program("nginx") != nil, "caddy or nginx was not found"))
 struct ProxyTests {
   enum Kind: String, CaseIterable, Sendable {
     case caddy, nginx
@@ -17,7 +19,7 @@ struct ProxyTests {
   @Test("events pass at once, and so do keys with a slash and large bodies", arguments: Kind.allCases)
   func events(kind: Kind) async throws {
     let hub = try HubProcess()
-    guard let proxy = try await Proxy(kind, before: hub.port) else { return }
+    let proxy = try await Proxy(kind, before: hub.port)
     defer { withExtendedLifetime(proxy) {} }
     let front = HubAddress(port: proxy.port)
     let stream = try front.stream("changes")
@@ -36,7 +38,7 @@ struct ProxyTests {
   @Test("a client that leaves while it waits takes no task", arguments: Kind.allCases)
   func leaving(kind: Kind) async throws {
     let hub = try HubProcess()
-    guard let proxy = try await Proxy(kind, before: hub.port) else { return }
+    let proxy = try await Proxy(kind, before: hub.port)
     defer { withExtendedLifetime(proxy) {} }
     func waits() throws -> Bool { try hub("GET", "/metrics").body.contains("\nmoai_flow_waits 1\n") }
     do {
@@ -56,7 +58,7 @@ struct ProxyTests {
   func restarts(kind: Kind) async throws {
     let hub = try HubProcess()
     let port = hub.port
-    guard let proxy = try await Proxy(kind, before: port) else { return }
+    let proxy = try await Proxy(kind, before: port)
     defer { withExtendedLifetime(proxy) {} }
     let url = "http://127.0.0.1:\(proxy.port)"
     let swarm = try HubClient(url).swarm()
@@ -99,13 +101,8 @@ private final class Proxy {
   private let process = Process()
   private let folder: TemporaryFolder
 
-  /// Nil: the program is not on this machine, which is said aloud.
-  init?(_ kind: ProxyTests.Kind, before hub: Int) async throws {
-    guard let program = Proxy.program(kind.rawValue) else {
-      FileHandle.standardError.write(
-        Data("*** SKIPPED: no hub was tried behind \(kind.rawValue), which was not found ***\n".utf8))
-      return nil
-    }
+  init(_ kind: ProxyTests.Kind, before hub: Int) async throws {
+    let program = try #require(Proxy.program(kind.rawValue))
     folder = try TemporaryFolder()
     port = PlayedServer.freePort()
     let page = try Proxy.configuration(of: kind).replacing("127.0.0.1:8420", with: "127.0.0.1:\(hub)")
@@ -155,7 +152,7 @@ private final class Proxy {
   }
 
   /// On the path, or where the repository keeps programs that tests need.
-  private static func program(_ name: String) -> URL? {
+  static func program(_ name: String) -> URL? {
     let path = ProcessInfo.processInfo.environment["PATH"] ?? ""
     let folders = path.split(separator: ":").map(String.init) + ["/usr/sbin", repository + "/.build-tools/bin"]
     return folders.map { URL(fileURLWithPath: $0 + "/" + name) }

@@ -33,7 +33,7 @@ struct WorkRaceTests {
         ["demo-agent", "--part", "work", "--hub", hub.url, "--as", "swift-\(number)", "--seconds", "0.1"])
     }
     for number in 1...4 {
-      guard let python = WorkRaceTests.python else { break }
+      let python = try #require(WorkRaceTests.python, "python3 was not found")
       workers.append(
         try WorkRaceTests.start(
           python, ["-B", "-c", WorkRaceTests.script, hub.url, "python-\(number)"],

@@ -257,7 +257,9 @@ struct HubAccessTests {
     #expect(FileManager.default.fileExists(atPath: other.folder + "/tokens.json"))
   }
 
-  @Test("a token that root makes can be read by the hub of whoever has the folder", .enabled(if: geteuid() == 0))
+  @Test(
+    "a token that root makes can be read by the hub of whoever has the folder",
+    .enabled(if: geteuid() == 0, "it needs root"))
   func tokensOfRoot() throws {
     let folder = try TemporaryFolder()
     let other = MoaiFlowProcess(folder)

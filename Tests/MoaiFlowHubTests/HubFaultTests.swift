@@ -241,7 +241,7 @@ struct HubFaultTests {
 
   @Test(
     "a full disk: writes are 503 with the reason, reads go on, and writes too once there is space",
-    .enabled(if: TinyDisk.isAvailable))
+    .enabled(if: TinyDisk.isAvailable, "mounting needs root"))
   func fullDisk() throws {
     let disk = try TinyDisk()
     defer { disk.unmount() }

@@ -335,7 +335,9 @@ struct BackupTests {
     }
   }
 
-  @Test("a backup onto a full disk fails, leaves nothing there and does no harm", .enabled(if: Disk.isAvailable))
+  @Test(
+    "a backup onto a full disk fails, leaves nothing there and does no harm",
+    .enabled(if: Disk.isAvailable, "mounting needs root"))
   func fullDisk() async throws {
     try await withFolder { folder in
       let store = try await SQLiteStore(folder: folder + "/data")

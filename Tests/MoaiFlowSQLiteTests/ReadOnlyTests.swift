@@ -43,7 +43,9 @@ struct ReadOnlyTests {
     }
   }
 
-  @Test("a folder that cannot be written is refused for writing and can be read", .enabled(if: Disk.isAvailable))
+  @Test(
+    "a folder that cannot be written is refused for writing and can be read",
+    .enabled(if: Disk.isAvailable, "mounting needs root"))
   func readOnlyFolder() async throws {
     try await Disk.with { disk in
       let folder = disk.folder + "/data"
@@ -68,7 +70,9 @@ struct ReadOnlyTests {
     }
   }
 
-  @Test("on a disk that fills up, what was acknowledged stays and reading goes on", .enabled(if: Disk.isAvailable))
+  @Test(
+    "on a disk that fills up, what was acknowledged stays and reading goes on",
+    .enabled(if: Disk.isAvailable, "mounting needs root"))
   func diskFillsUp() async throws {
     try await Disk.with { disk in
       let folder = disk.folder + "/data"

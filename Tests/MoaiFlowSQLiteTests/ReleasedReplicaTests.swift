@@ -43,7 +43,7 @@ struct ReleasedReplicaTests {
   /// Writes the replica of a new sample: writes that the swarm took, one that it refused, and some that it does not have.
   @Test(
     "Tests/Released/make-sample asks for the sample of a replica",
-    .enabled(if: ProcessInfo.processInfo.environment["MOAI_FLOW_SAMPLE"] != nil))
+    .enabled(if: ProcessInfo.processInfo.environment["MOAI_FLOW_SAMPLE"] != nil, "only make-sample runs it"))
   func writesTheSample() async throws {
     let folder = try #require(ProcessInfo.processInfo.environment["MOAI_FLOW_SAMPLE"])
     let store = try await SQLiteStore(folder: folder + "/swarm-data")

@@ -106,7 +106,7 @@ struct SQLiteReplicaStoreTests {
 
   @Test(
     "§5.6 §10.1 a disk that fills up refuses the write, loses nothing, and reads go on",
-    .enabled(if: Disk.isAvailable))
+    .enabled(if: Disk.isAvailable, "mounting needs root"))
   func fullDisk() async throws {
     try await Disk.with { disk in
       let replica = try await Replica.open(

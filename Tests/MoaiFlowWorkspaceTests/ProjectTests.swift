@@ -277,7 +277,9 @@ import Testing
 
   private var hasIPv6: Bool { FileManager.default.fileExists(atPath: "/proc/net/if_inet6") }
 
-  @Test("where everybody may write, as in /tmp, another user's folder is passed over", .enabled(if: geteuid() == 0))
+  @Test(
+    "where everybody may write, as in /tmp, another user's folder is passed over",
+    .enabled(if: geteuid() == 0, "it needs root"))
   func foreignFolders() throws {
     try make("open/p", "open/.moai-flow")
     chmod(root + "/open", 0o1777)

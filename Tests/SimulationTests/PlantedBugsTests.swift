@@ -11,12 +11,14 @@ import Testing
     FileManager.default.isExecutableFile(atPath: $0 + "/python3")
   }
 
-  @Test("§10.1 every planted bug still applies, and the document lists it", .enabled(if: hasPython))
+  @Test(
+    "§10.1 every planted bug still applies, and the document lists it", .enabled(if: hasPython, "python3 was not found")
+  )
   func patchesApply() throws {
     #expect(try PlantedBugsTests.run("--check") == "")
   }
 
-  @Test("what the tool says is what simulate says", .enabled(if: hasPython))
+  @Test("what the tool says is what simulate says", .enabled(if: hasPython, "python3 was not found"))
   func toolChecksItself() throws {
     #expect(try PlantedBugsTests.run("--self-check") == "")
   }

@@ -9,7 +9,7 @@ import Testing
   @Test(
     "§3.1 any order, repeats and steps give the same", arguments: ["lww", "vector", "crdt"], sample(UInt64(0)..<50))
   func stepsGiveWhatOneCallGives(name: String, seed: UInt64) throws {
-    guard let strategy = ResolutionStrategy(name: name) else { return }
+    let strategy = try #require(ResolutionStrategy(name: name))
     var random = SplitMix64(seed: seed)
     for _ in 0..<8 {
       let versions = try (0..<1 + random.below(5)).map { _ in try randomVersion(&random, declared: seed % 3 == 0) }

@@ -100,7 +100,7 @@ import Testing
     #expect(try resolve(longest, Array(many[..<64])).value == "x")
     #expect(throws: ResolutionError.self) { try resolve(longest, many) }
 
-    guard case .object(let object) = atOnce.json else { return }
+    let object = try #require(atOnce.json.objectValue)
     let tampered = try StateVersion(json: .object(object.setting("value", to: "bb")))
     let refused = #expect(throws: ResolutionError.self) { try resolve(longest, [tampered]) }
     #expect(refused?.reason == .notTheView)

@@ -155,7 +155,7 @@ import Testing
   @Test("§3.3 a value that is not the view of its crdt_state is refused")
   func stateIsChecked() throws {
     let joined = try resolve(.crdt, [version(1, by: "a", at: 5, type: .counter), version(2, by: "b", type: .counter)])
-    guard case .object(let good) = joined.json else { return }
+    let good = try #require(joined.json.objectValue)
     for (field, wrong) in [
       ("value", 4), ("value", 3.0), ("agent_id", "a"), ("timestamp", "1970-01-01T00:00:00Z"),
       ("vector_clock", ["a": 2]),

@@ -63,7 +63,7 @@ import Testing
   @Test("§3.3 a value, clock, sibling or stamp that is not the view of its crdt_state is refused")
   func stateIsChecked() throws {
     let joined = try resolve(.vector, [version(1, by: "a", at: 5), version(2, by: "b", at: 4)])
-    guard case .object(let good) = joined.json else { return }
+    let good = try #require(joined.json.objectValue)
     #expect(try StateVersion(json: .object(good.removing("siblings"))) == joined)
     for (field, wrong) in [
       ("value", 2), ("agent_id", "b"), ("timestamp", "2025-11-29T10:00:00Z"), ("vector_clock", ["a": 2]),

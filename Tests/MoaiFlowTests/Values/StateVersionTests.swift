@@ -36,7 +36,7 @@ import Testing
       ("crdtType", #""set""#, "/crdtType"), ("Value", "1", "/Value"),
     ])
   func wrongFieldsAreNamed(field: String, json: String, pointer: String) throws {
-    guard case .object(let object) = try JSONParser().parse(Self.plain) else { return }
+    let object = try #require(try JSONParser().parse(Self.plain).objectValue)
     let changed = StateValue.object(object.setting(UTF8String(field), to: try JSONParser().parse(json)))
     let error = #expect(throws: StateVersionError.self) { try StateVersion(json: changed) }
     #expect(error?.field.text == pointer)
@@ -44,7 +44,7 @@ import Testing
 
   @Test("§2.2 a missing field is named", arguments: ["state_key", "value", "version", "timestamp", "agent_id"])
   func missingFieldsAreNamed(field: String) throws {
-    guard case .object(let object) = try JSONParser().parse(Self.plain) else { return }
+    let object = try #require(try JSONParser().parse(Self.plain).objectValue)
     let error = #expect(throws: StateVersionError.self) {
       try StateVersion(json: .object(object.removing(UTF8String(field))))
     }

@@ -148,7 +148,7 @@ import Testing
       timestamp: Timestamp(milliseconds: 5), writes: [write])
     #expect(try ReplicaDelta(json: delta.json, of: ReplicaID(1), at: .root) == delta)
     #expect(throws: WireError.self) { try ReplicaDelta(json: delta.json, of: ReplicaID(2), at: .root) }
-    guard case .object(let object) = delta.json else { return }
+    let object = try #require(delta.json.objectValue)
     for (name, value) in [
       ("n", 2), ("previous_hash", "x"), ("ops", [["state_key": "s", "ops": [], "base": 1]]), ("seen", ["x": 1]),
       ("extra", 1),
