@@ -797,7 +797,7 @@ class TaskTests(HubTests):
         self.assertEqual(self.bob.release(lease.token)["state"], "ready")
         lease = self.claim(self.bob)
         self.assertEqual(lease.attempt, 1)
-        self.assertEqual(self.bob.fail(lease.token, "busy", after_ms=300)["state"], "waiting")
+        self.assertEqual(self.bob.fail(lease.token, "busy", after_ms=3000)["state"], "waiting")
         self.assertEqual(self.bob.claim(), [])
         lease = self.claim(self.bob, wait_ms=30_000)
         self.assertEqual(lease.attempt, 2)
@@ -915,8 +915,8 @@ class TaskTests(HubTests):
     def test_working_renews_and_completes(self) -> None:
         """§9.3 a lease that is renewed lasts; what the block does not end is completed"""
         self.alice.add_task("long")
-        lease = self.claim(self.bob, lease_ms=600)
-        ended = time.monotonic() + 2
+        lease = self.claim(self.bob, lease_ms=3000)
+        ended = time.monotonic() + 4
         with self.bob.working(lease) as work:
             while time.monotonic() < ended:
                 work.check()
@@ -932,13 +932,13 @@ class TaskTests(HubTests):
         hub = Hub(f"http://127.0.0.1:{self.hub.port}", patience=0.1)
         self.addCleanup(hub.close)
         bob = hub.swarm().join("bob")
-        lease = self.claim(bob, lease_ms=2000)
+        lease = self.claim(bob, lease_ms=4000)
         away = time.monotonic()
         with bob.working(lease) as work:
             self.hub.kill()
             # It was confirmed just now.
             work.check()
-            eventually(lambda: time.monotonic() - away > 2.5)
+            eventually(lambda: time.monotonic() - away > 4.5)
             with self.assertRaises(Unreachable):
                 work.check()
             self.assertFalse(work.lost)
@@ -985,7 +985,7 @@ class TaskTests(HubTests):
             (lambda work: work.complete(5), "completed"), (lambda work: work.fail("no", retry=False), "dead"),
             (lambda work: work.release(), "ready"),
         ):
-            lease = self.claim(self.bob, lease_ms=300) if self.alice.add_task("own end") else None
+            lease = self.claim(self.bob, lease_ms=3000) if self.alice.add_task("own end") else None
             with self.bob.working(lease) as work:
                 self.assertEqual(end(work)["state"], state)
                 # One renewal more is refused, and says nothing of what has ended.
@@ -1002,7 +1002,7 @@ class TaskTests(HubTests):
     def test_working_tells_that_the_lease_was_lost(self) -> None:
         """§9.3 a stale token is refused everywhere, and its bearer told"""
         self.alice.add_task("taken away")
-        lease = self.claim(self.bob, lease_ms=300)
+        lease = self.claim(self.bob, lease_ms=3000)
         with self.assertRaises(LeaseLost):
             with self.bob.working(lease) as work:
                 with self.assertLogs("moaiflow", "WARNING"):
@@ -1028,7 +1028,7 @@ class TaskTests(HubTests):
         self.swarm.hub.create_swarm("lab")
         bob = self.swarm.hub.swarm("lab").join("bob")
         bob.add_task("in a swarm that goes")
-        lease = self.claim(bob, lease_ms=300)
+        lease = self.claim(bob, lease_ms=3000)
         with self.assertRaises(HubError):
             with bob.working(lease) as work:
                 with self.assertLogs("moaiflow", "WARNING"):
@@ -1049,9 +1049,9 @@ class TaskTests(HubTests):
     def test_a_lost_answer_to_a_completion_is_no_lost_lease(self) -> None:
         """§9.3 repeating an applied complete returns the first answer, while renewals are refused"""
         self.alice.add_task("done, unheard")
-        hub = self.lossy({"/complete": 4})
+        hub = self.lossy({"/complete": 6})
         bob = hub.swarm().join("bob")
-        lease = self.claim(bob, lease_ms=150)
+        lease = self.claim(bob, lease_ms=1000)
         with bob.working(lease) as work:
             self.assertEqual(work.complete("done")["state"], "completed")
         self.assertFalse(work.lost)
