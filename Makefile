@@ -1,9 +1,8 @@
-# `make` alone lists the targets. One Swift build at a time: SwiftPM and a small machine both prefer it.
-.NOTPARALLEL:
+# `make` alone lists the targets. Tools/suites/suites.mk defines the test suites and their tiers.
 .DEFAULT_GOAL := help
 
 LIBRARIES := MoaiCRDT MoaiFlow MoaiFlowSQLite MoaiFlowNATS MoaiFlowHub MoaiFlowClient MoaiFlowTesting
-FORMATTED := Package.swift $(wildcard Sources Tests Examples DevTools Fuzz)
+FORMATTED := Package.swift $(wildcard Sources Tests Examples DevTools Fuzz Plugins)
 
 # From nothing on two cores a debug build is there in half the time of a release build, and `make test` uses it too.
 DEMO_CONFIGURATION ?= debug
@@ -11,8 +10,6 @@ DEMO_CONFIGURATION ?= debug
 PREFIX ?= $(HOME)/.local
 
 MODEL := python3 -B Tests/ResolverModel/check.py
-PYTHON_TESTS := MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:Tests/Repositories:clients/python/src:clients/python:Examples/Python \
-  .build-python/bin/python -W ignore -B -m unittest
 # Random cases and seed of `make model`.
 CASES ?= 100000
 SEED ?= 1
@@ -32,23 +29,27 @@ CASES_EACH ?= 100
 FUZZ_SECONDS ?= 600
 TARGET ?=
 
+include Tools/suites/suites.mk
+
 .PHONY: help
 help: ## list the targets
-	@sed -n 's/^\([a-z-]*\):[^#]*## /\1#/p' Makefile | awk -F'#' '{ printf "  make %-12s %s\n", $$1, $$2 }'
+	@sed -n 's/^\([a-z-]*\):[^#]*## /\1#/p' Makefile | awk -F'#' '{ printf "  make %-17s %s\n", $$1, $$2 }'
+	@printf '\nAreas for make check: %s\n' '$(sort $(AREAS))' | fold -s -w 110
+	@printf '\nParts that make test-all adds: %s\n' '$(strip $(SECOND_TIER))' | fold -s -w 110
 
 .PHONY: setup
 setup: ## check the compiler; install libsqlite3-dev if it is missing
 	@Tools/setup.sh
 
 .PHONY: demo
-demo: setup ## build, then run the demonstration on a temporary folder
+demo: setup ## build moai-flow, and run both demos in a temporary folder
 	@Tools/build --configuration $(DEMO_CONFIGURATION) --product moai-flow
 	@.build/$(DEMO_CONFIGURATION)/moai-flow demo
 	@echo
 	@.build/$(DEMO_CONFIGURATION)/moai-flow demo run
 
 .PHONY: install
-install: setup ## build with optimisations, and put moai-flow into PREFIX/bin
+install: setup ## build with optimizations, and install moai-flow and moai-flow-dev into PREFIX/bin
 	@Tools/build --configuration release --product moai-flow
 	@Tools/build --configuration release --product moai-flow-dev
 	@mkdir -p "$(PREFIX)/bin" && install -m 755 .build/release/moai-flow .build/release/moai-flow-dev "$(PREFIX)/bin"
@@ -65,7 +66,7 @@ PROGRAM ?=
 .PHONY: dist
 # The same sources give the same packages.
 dist: export SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
-dist: setup ## build the packages of a release into dist/, and use each on a system without Swift
+dist: setup ## build the release packages into dist/, and test each on a system without Swift; needs root
 	@Tools/python.sh
 	@Tools/dist/build $(PROGRAM)
 	@rm -rf dist
@@ -76,49 +77,48 @@ dist: setup ## build the packages of a release into dist/, and use each on a sys
 	@Tools/dist/check-clients
 	@Tools/dist/check
 
+.PHONY: build
+build: setup ## build the debug binaries and the Swift tests
+	@Tools/build --build-tests
+
 .PHONY: test
-test: setup ## all that continuous integration checks: form, build, agents, page, released states, simulated runs, tests
-	@Tools/test
+test: setup ## run what CI runs: lint, the Swift tests, the released-data checks and each area's quick tests
+	@Tools/test $(FIRST_TIER)
 
 .PHONY: test-all
-test-all: test ## make test, then all slow suites: real clients, cluster faults, the sanitizer, fuzzing and packages
-	@Tools/acp-agent.sh
-	@command -v bwrap >/dev/null && command -v socat >/dev/null || Tools/apt-install.sh bubblewrap socat
-	@$(PYTHON_TESTS) discover -v -s Tests/Clients/CodingAgents
-	@$(MAKE) --no-print-directory test-libraries test-clients cluster runner-chaos model crash sanitize docs
-	@$(MAKE) --no-print-directory fuzz FUZZ_SECONDS=10
-	@$(MAKE) --no-print-directory dist
+test-all: setup ## run make test, then each of the parts below; takes hours and needs root
+	@$(SHORTER_SEARCHES) Tools/test $(FIRST_TIER) $(SECOND_TIER)
+
+.PHONY: check
+check: setup ## run all tests of an area, or one suite or part, such as T=runner or T=fuzz
+	$(if $(T),,$(error name an area, such as 'make check T=runner'; 'make help' lists the areas))
+	$(if $(UNKNOWN),$(error '$(UNKNOWN)' is not an area or a suite; 'make help' lists the areas))
+	@$(SHORTER_SEARCHES) Tools/test $(CHECKED)
 
 .PHONY: format
-format: ## rewrite the Swift sources in the repository's format
+format: ## format the Swift sources
 	swift format --in-place --parallel --recursive $(FORMATTED)
 
 .PHONY: lint
-lint: lint-swift lint-python ## fail on Swift that is not so formatted, and on what ruff and mypy find in the Python
+lint: lint-swift lint-python lint-other ## check the formatting and types of Swift, Python, the dashboard and the workflows
 
 .PHONY: lint-swift
-lint-swift: ## the same for the Swift alone
+lint-swift:
 	swift format lint --strict --parallel --recursive $(FORMATTED)
 
-.PHONY: page
-page: ## test the hub's page in a browser, and put pictures of its views into .build/page
-	@Tools/python.sh
-	@Tools/test-packages.sh
-	@Tools/page-lint
-	@Tools/build --product moai-flow
-	@mkdir -p .build/page
-	@PAGE_PICTURES=.build/page $(PYTHON_TESTS) Tests/Clients/test_page*.py
-	@echo ".build/page"
+.PHONY: lint-other
+lint-other: test-tools
+	Tools/page-lint
+	Tools/workflow-lint
 
 .PHONY: lint-python
-lint-python: ## the same for the Python alone
+lint-python:
 	@Tools/python.sh
 	.build-python/bin/ruff check
 	.build-python/bin/mypy
 
 .PHONY: api
-api: setup ## fail if a public symbol of the libraries that a released state had is gone or changed
-	@Tools/build --build-tests
+api: build ## check that the public Swift API is compatible with every release
 	@Tools/symbol-graphs .build/symbols
 	@Tests/Released/symbols.py .build/symbols Tests/Released/*/api.txt
 
@@ -129,7 +129,7 @@ api-list: setup ## print the public symbols of the libraries
 	@Tests/Released/symbols.py .build/symbols
 
 .PHONY: rules
-rules: ## fail if a rule of docs/internals/Semantics.md that is built has no test
+rules: ## check that a test cites each implemented rule of docs/internals/Semantics.md
 	@Tools/rules --self-check
 	@Tools/rules
 
@@ -139,7 +139,7 @@ model: setup ## compare the resolver with its Python model: all small cases and 
 	$(MODEL) --binary .build/release/moai-flow --exhaustive --cases $(CASES) --seed $(SEED)
 
 .PHONY: simulate
-simulate: setup ## run the swarm in a simulated world, for SEEDS seeds; or replay SEED=s [STEPS=3,7]; HUBS=2: with two hubs
+simulate: setup ## simulate faults for SEEDS seeds with HUBS=1 or 2, or replay SEED=n [STEPS=3,7]
 	@Tools/build --configuration release --product simulate
 	.build/release/simulate --hubs $(or $(HUBS),1) $(if $(filter command line environment,$(origin SEED)),\
 	  --seed $(SEED) --trace $(if $(STEPS),--steps $(STEPS)),--seeds $(SEEDS) --jobs $(JOBS))
@@ -150,12 +150,12 @@ bugs: setup ## plant known bugs, one at a time, and count the seeds that the sim
 	@Tools/plant-bugs
 
 .PHONY: crash
-crash: setup ## kill a writing process ROUNDS times and look for acknowledged writes that are gone
+crash: setup ## kill a writing process ROUNDS times, and check for lost writes
 	@Tools/build --configuration release --product moai-flow-dev
 	.build/release/moai-flow-dev crash --rounds $(ROUNDS)
 
 .PHONY: power
-power: setup ## cut the power of a virtual machine where agents write, at MOMENTS moments, and look for what is gone
+power: setup ## cut the power of a virtual machine MOMENTS times, and check for lost writes; needs Debian
 	@Tools/test-programs.sh
 	@command -v qemu-system-x86_64 >/dev/null || Tools/apt-install.sh qemu-system-x86
 	@Tools/build --product moai-flow-dev
@@ -190,60 +190,37 @@ bench-redis: setup ## compare the task queue with Redis Streams
 	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/peers/redis .build/release/moai-flow
 
 .PHONY: runner-chaos
-runner-chaos: setup ## land 50 tasks with real git while runners are killed 100 times (RUNNER_SEED=1)
-	@Tools/python.sh
-	@Tools/build --product moai-flow
-	@RUNNER_TASKS=50 RUNNER_KILLS=100 $(PYTHON_TESTS) discover -s Tests/Runner -k test_random_kills
+runner-chaos: build ## land 50 tasks with real git while runners are killed 100 times (RUNNER_SEED=1)
+	RUNNER_TASKS=50 RUNNER_KILLS=100 Tools/pytest Tests/Runner -k test_random_kills --timeout 3600
 
 .PHONY: bench
-bench: setup ## measure this machine on the fixed work of SUITE=journal, hub, … (docs/Performance.md)
+bench: setup ## run the benchmarks of docs/Performance.md, or only SUITE=journal, SUITE=hub and so on
 	@Tools/build --configuration release --product moai-flow
 	@Tools/build --configuration release --product moai-flow-dev
 	.build/release/moai-flow-dev bench $(SUITE)
 
 .PHONY: sanitize
-sanitize: setup ## run all tests under the thread sanitizer; a report fails them
-	TSAN_OPTIONS=halt_on_error=1 swift test --sanitize=thread -Xswiftc -DTHREAD_SANITIZER --scratch-path .build-tsan --disable-xctest
+sanitize: setup test-tools ## run the Swift tests under the thread sanitizer
+	@Tools/build --build-tests --sanitize=thread -Xswiftc -DTHREAD_SANITIZER -debug-info-format dwarf --scratch-path .build-tsan
+	TSAN_OPTIONS=halt_on_error=1 BUILD_FOLDER=.build-tsan Tools/swift-tests
 
 .PHONY: test-clients
-test-clients: setup ## let the MCP SDK, LangGraph and schemathesis (all from PyPI) use a hub, and kill agents at random steps
-	@Tools/build --product moai-flow
+test-clients: build ## test a hub with the latest MCP SDKs, LangGraph and schemathesis from PyPI
 	@Tools/test-clients $(CASES_EACH)
 
-.PHONY: test-libraries
-test-libraries: setup ## run all fault scenarios, conformance suites and slow tests of the client libraries
-	@Tools/python.sh
-	@Tools/test-packages.sh
-	@Tools/test-programs.sh
-	@Tools/coding-agents.sh
-	@Tools/build --product moai-flow
-	@Tools/build --product scenario-driver
-	@SCENARIOS=all SCENARIO_SWIFT_DRIVER=.build/debug/scenario-driver $(PYTHON_TESTS) Tests/Scenarios/test_scenarios.py
-	@MOAI_FLOW_THOROUGH=1 $(PYTHON_TESTS) discover -s Tests/Frameworks
-	@MOAI_FLOW=$(CURDIR)/.build/debug/moai-flow .build-python/bin/python -B clients/python/async_tests/test_shared.py
-	@MOAI_FLOW=$(CURDIR)/.build/debug/moai-flow python3 -B clients/python/check_released.py
-
 .PHONY: cluster
-cluster: setup ## cut hubs off from servers of NATS, fill their disks, kill them all, and look for what is lost
-	@Tools/python.sh
-	@Tools/test-packages.sh
-	@Tools/test-programs.sh
-	@Tools/build --product moai-flow
-	@$(PYTHON_TESTS) Tests/Clients/test_cluster_faults.py Tests/Clients/test_cluster_servers.py \
-	  Tests/Clients/test_cluster_storage.py Tests/Clients/test_cluster_clients.py Tests/Clients/test_cluster_growth.py \
-	  Tests/Clients/test_cluster_newcomer.py Tests/Clients/test_cluster_partition.py \
-	  Tests/Clients/test_cluster_consistency.py Tests/Clients/test_cluster_guide.py
+cluster: quick-cluster slow-cluster ## test hubs on NATS under partitions, full disks and crashes; some tests need root
 
 .PHONY: fuzz
-fuzz: setup ## make up inputs for every decoder, FUZZ_SECONDS each; or for TARGET=name
+fuzz: setup ## fuzz each decoder for FUZZ_SECONDS, or only TARGET=name
 	@Tools/fuzz $(FUZZ_SECONDS) $(TARGET)
 
 .PHONY: docs
-docs: setup $(LIBRARIES:%=docs-%) ## build the reference of each library; a warning is an error
+docs: setup $(LIBRARIES:%=docs-%) ## build the API reference of each library, with warnings as errors
 
 .PHONY: $(LIBRARIES:%=docs-%)
 $(LIBRARIES:%=docs-%): docs-%: setup
-	MOAI_FLOW_DOCS=1 swift package generate-documentation --target $* --warnings-as-errors
+	MOAI_FLOW_DOCS=1 swift package --scratch-path .build-docs generate-documentation --target $* --warnings-as-errors
 
 .PHONY: clean
 clean: ## remove everything that was built

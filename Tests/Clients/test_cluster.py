@@ -1,7 +1,6 @@
 r"""Several hubs as one, on servers of NATS JetStream (docs/Cluster.md).
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:clients/python \
-      python3 -m unittest Tests/Clients/test_cluster.py
+    Tools/pytest Tests/Clients/test_cluster.py
 """
 
 import json
@@ -16,6 +15,7 @@ import unittest.mock
 import urllib.error
 import urllib.request
 
+import pytest
 from moaiflow import Answer, Hub, HubError
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, free_ports, together
@@ -202,6 +202,7 @@ class TwoHubs(ClusterTests):
         third.start()
         eventually(lambda: [self.ready(hub)["settings"] for hub in [*self.hubs, third]] == [usual] * 3)
 
+    @pytest.mark.slow
     def test_the_demo_finds_every_write(self) -> None:
         """On servers and hubs of its own, of which one each is killed"""
         path = os.pathsep.join([os.path.dirname(PROGRAM), os.environ["PATH"]])
@@ -630,6 +631,7 @@ class TwoHubs(ClusterTests):
         self.assertIn("server-0 does not flush writes to disk before acknowledging them", answer["durability_reason"])
 
 
+@pytest.mark.slow
 class ThreeServers(ClusterTests):
     servers_count = 3
 

@@ -1,7 +1,6 @@
 r"""How hubs get into servers of NATS: by files of credentials, and over encrypted connections.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:clients/python \
-      python3 -m unittest Tests/Clients/test_cluster_access.py
+    Tools/pytest Tests/Clients/test_cluster_access.py
 """
 
 import contextlib
@@ -18,10 +17,13 @@ import unittest
 import unittest.mock
 import urllib.request
 
+import pytest
 from moaiflow import Hub
 from nats_credentials import accounts
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually
+
+pytestmark = pytest.mark.slow
 
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")

@@ -1,7 +1,6 @@
 r"""What clients read from hubs that are cut off or frozen (rules §10.2, §10.3): `make cluster`.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:clients/python \
-      python3 -m unittest Tests/Clients/test_cluster_consistency.py
+    Tools/pytest Tests/Clients/test_cluster_consistency.py
 """
 
 import concurrent.futures
@@ -15,6 +14,7 @@ import unittest
 import urllib.error
 import urllib.request
 
+import pytest
 from moaiflow import Hub, HubError, Unreachable
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually
@@ -230,6 +230,7 @@ class CutOffHub(Cluster):
             self.assertIsNone(far.swarm().state.value("deploy"))
 
 
+@pytest.mark.slow
 class FrozenHub(Cluster):
     def test_python_writes_and_streams_fail_over(self):
         ann = self.client(self.far, self.near).swarm().join("ann")
@@ -279,6 +280,7 @@ class FrozenHub(Cluster):
             self.assertEqual(file.readline().strip(), url(self.near))
 
 
+@pytest.mark.slow
 class Outages(Cluster):
     server_count = 3
 

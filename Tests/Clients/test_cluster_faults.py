@@ -1,7 +1,6 @@
 r"""Faults around several hubs on servers of NATS JetStream that take longer to try (docs/Cluster.md): `make cluster`.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:clients/python \
-      python3 -m unittest Tests/Clients/test_cluster_faults.py
+    Tools/pytest Tests/Clients/test_cluster_faults.py
 """
 
 import os
@@ -10,10 +9,13 @@ import threading
 import time
 import unittest
 
+import pytest
 from moaiflow import Hub, HubError
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, together
 from wire import Wire
+
+pytestmark = pytest.mark.slow
 
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")

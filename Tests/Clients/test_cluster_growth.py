@@ -1,7 +1,6 @@
 r"""Whether more hubs serve more writers: `make cluster`. Hubs here share two cores, so each gets a small part of one.
 
-    MOAI_FLOW=.build/release/moai-flow PYTHONPATH=Tests/Clients:clients/python \
-      python3 -m unittest Tests/Clients/test_cluster_growth.py
+    Tools/pytest Tests/Clients/test_cluster_growth.py
 """
 
 import http.client
@@ -11,9 +10,12 @@ import threading
 import time
 import unittest
 
+import pytest
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from processor_share import ProcessorShare
 from real_hub import RealHub, together
+
+pytestmark = pytest.mark.slow
 
 # Hundredths of one core for each hub: so little that neither servers nor writers are what a hub waits for.
 SHARE = 10

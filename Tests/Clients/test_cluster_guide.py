@@ -1,7 +1,6 @@
 r"""Follows docs/Cluster.md with its own configuration and commands, on loopback ports: `make cluster`.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:clients/python \
-      python3 -m unittest Tests/Clients/test_cluster_guide.py
+    Tools/pytest Tests/Clients/test_cluster_guide.py
 """
 
 import json
@@ -13,8 +12,11 @@ import subprocess
 import tempfile
 import unittest
 
+import pytest
 from nats_servers import PROGRAM
 from real_hub import free_ports
+
+pytestmark = pytest.mark.slow
 
 GUIDE = (pathlib.Path(__file__).parents[2] / "docs/Cluster.md").read_text()
 

@@ -2,8 +2,7 @@ r"""A hub that starts in the middle of many entries, while others write on: `mak
 
 `ENTRIES` says how many, 100,000 unless it does.
 
-    ENTRIES=1000000 MOAI_FLOW=.build/release/moai-flow PYTHONPATH=Tests/Clients:clients/python \
-      python3 -m unittest Tests/Clients/test_cluster_newcomer.py
+    ENTRIES=1000000 Tools/pytest Tests/Clients/test_cluster_newcomer.py
 """
 
 import os
@@ -12,9 +11,12 @@ import threading
 import time
 import unittest
 
+import pytest
 from moaiflow import Swarm
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, together
+
+pytestmark = pytest.mark.slow
 
 ENTRIES = int(os.environ.get("ENTRIES", "100000"))
 WRITERS = 50

@@ -1,7 +1,6 @@
 r"""A hub in a network namespace that loses its way to the servers of NATS: `make cluster`, as root.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:clients/python \
-      python3 -m unittest Tests/Clients/test_cluster_partition.py
+    Tools/pytest Tests/Clients/test_cluster_partition.py
 """
 
 import os
@@ -10,10 +9,13 @@ import time
 import unittest
 import urllib.request
 
+import pytest
 from moaiflow import Hub, HubError, Swarm
 from namespaces import Cable, Namespace
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, together
+
+pytestmark = pytest.mark.slow
 
 # Longer than a hub tries an append, so that its clients get an error and send their writes again.
 CUT_SECONDS = 25

@@ -1,7 +1,6 @@
 r"""What hubs make of servers of NATS that are cut off from each other, or show different times: `make cluster`.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:clients/python \
-      python3 -m unittest Tests/Clients/test_cluster_servers.py
+    Tools/pytest Tests/Clients/test_cluster_servers.py
 """
 
 import os
@@ -10,10 +9,13 @@ import time
 import unittest
 from collections.abc import Callable
 
+import pytest
 from moaiflow import Hub, HubError, Swarm
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, together
 from wrong_clock import set_wrong
+
+pytestmark = pytest.mark.slow
 
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")

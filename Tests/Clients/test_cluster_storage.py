@@ -1,7 +1,6 @@
 r"""What hubs make of servers of NATS JetStream whose disks are full, or whose streams somebody touched: `make cluster`.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:clients/python \
-      python3 -m unittest Tests/Clients/test_cluster_storage.py
+    Tools/pytest Tests/Clients/test_cluster_storage.py
 """
 
 import json
@@ -16,9 +15,12 @@ import unittest
 import urllib.error
 import urllib.request
 
+import pytest
 from moaiflow import Hub, HubError, Unreachable
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, together
+
+pytestmark = pytest.mark.slow
 
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")

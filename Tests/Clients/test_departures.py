@@ -1,6 +1,6 @@
 """Agents that vanish, by the official SDK of the Model Context Protocol, and two that edit one file.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients python3 -m unittest Tests/Clients/test_departures.py
+    Tools/pytest Tests/Clients/test_departures.py
 
 with `mcp` installed.
 """
@@ -15,8 +15,11 @@ import threading
 import time
 import unittest
 
+import pytest
 from scratch_folder import ScratchFolder
 from test_mcp import PROGRAM, ServerTests, call, connected
+
+pytestmark = pytest.mark.slow
 
 
 class DepartureTests(ServerTests):

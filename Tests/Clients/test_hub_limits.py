@@ -1,7 +1,6 @@
 r"""Large input and many connections at a hub with limited memory and open files.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients:clients/python \
-      python3 -m unittest Tests/Clients/test_hub_limits.py
+    Tools/pytest Tests/Clients/test_hub_limits.py
 """
 
 import contextlib

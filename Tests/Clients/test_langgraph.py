@@ -1,6 +1,6 @@
 """Tests `SwarmStore` on a real hub, and compares it with LangGraph's `InMemoryStore`.
 
-    MOAI_FLOW=.build/debug/moai-flow .build-python/bin/python -m unittest Tests/Clients/test_langgraph.py
+    Tools/pytest Tests/Clients/test_langgraph.py
 
 Tests/Frameworks has the tests of the checkpointer.
 """

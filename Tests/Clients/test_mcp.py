@@ -1,6 +1,6 @@
 """The official SDK of the Model Context Protocol against real servers: over standard input and output, and over HTTP.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients python3 -m unittest Tests/Clients/test_mcp.py
+    Tools/pytest Tests/Clients/test_mcp.py
 
 with `mcp` or `mcp<2` installed.
 """

@@ -1,6 +1,6 @@
 """What agents rely on in the tools of the Model Context Protocol. Needs nothing but Python.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Clients python3 -m unittest Tests/Clients/test_mcp_tools.py
+    Tools/pytest Tests/Clients/test_mcp_tools.py
 """
 
 import json

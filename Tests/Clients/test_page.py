@@ -1,6 +1,6 @@
 """Tests the dashboard in a real browser. The test_page_*.py files have more tests.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=clients/python python3 -m unittest Tests/Clients/test_page*.py
+    Tools/pytest Tests/Clients/test_page*.py
 
 Set PAGE_PICTURES to a folder to get a screenshot of every view.
 """
@@ -13,6 +13,7 @@ import time
 import unittest
 import urllib.request
 
+import pytest
 from moaiflow import HubError
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from page_browser import HOSTILE, HOSTILE_LINE, By, Keys, PageTestCase
@@ -133,6 +134,7 @@ class PageTests(PageTestCase):
         self.sees("Reverting changes 1 key")
 
     @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")
+    @pytest.mark.slow
     def test_the_places_of_several_hubs(self) -> None:
         """Which one lags behind, which one has gone, and whether what they write is on the disk"""
         os.environ.update(ENVIRONMENT)
@@ -192,6 +194,7 @@ class PageTests(PageTestCase):
             }).map((name) => name.textContent);""")
         self.assertEqual(hidden, [])
 
+    @pytest.mark.slow
     def test_what_the_operator_did(self) -> None:
         """His name is no agent's, and leads there, too"""
         self.ann.state.set("colour", "red")
@@ -252,6 +255,7 @@ class PageTests(PageTestCase):
         self.sees(f"kim voted for “{option}”")
         self.assertNoInjection()
 
+    @pytest.mark.slow
     def test_offline_agents_come_last_and_can_be_removed(self) -> None:
         self.swarm.join("abe").register(heartbeat_interval_ms=100)
         self.ben.take(self.ann.add_task("write the parser")["id"])
@@ -271,6 +275,7 @@ class PageTests(PageTestCase):
                 self.browser.get(f"{self.url}?swarm=typo#/{view}")
                 eventually(lambda: "there is no swarm" in self.browser.execute_script(main), 15)
 
+    @pytest.mark.slow
     def test_more_values_than_a_page_has(self) -> None:
         """Without a beginning of their names, and with one"""
         self.ann.state.batch([{"state_key": f"n/{number}", "value": number} for number in range(100, 401)])
@@ -282,6 +287,7 @@ class PageTests(PageTestCase):
                 self.press("Next page")
                 self.sees("n/400")
 
+    @pytest.mark.slow
     def test_the_overview_keeps_working_agents_when_it_omits_some(self) -> None:
         for agent in [self.ann, self.ben, *(self.swarm.join(f"bot-{number}") for number in range(120))]:
             agent.register(heartbeat_interval_ms=600_000)
@@ -292,6 +298,7 @@ class PageTests(PageTestCase):
         self.sees("and 3 more\n")
         self.assertEqual(self.texts(".agent-card h3")[0], "zoe")
 
+    @pytest.mark.slow
     def test_what_stands_behind_a_thousand_tasks(self) -> None:
         """What waits for a task, and who is at one"""
         first = self.ann.add_task("write the grammar")["id"]
@@ -311,6 +318,7 @@ class PageTests(PageTestCase):
         self.sees("Agents")
         self.assertNotIn("No task", self.text)
 
+    @pytest.mark.slow
     def test_the_newest_of_many_votes(self) -> None:
         """More than one list of the hub has, whose oldest come first"""
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
@@ -322,6 +330,7 @@ class PageTests(PageTestCase):
         self.sees("one more")
         self.assertEqual(len(self.browser.find_elements(By.CSS_SELECTOR, "main li")), 100)
 
+    @pytest.mark.slow
     def test_how_long_writes_took(self) -> None:
         """All that agents write counts, and none of their waits"""
         self.ann.state.set("colour", "red")
@@ -330,6 +339,7 @@ class PageTests(PageTestCase):
         self.sees("Median write\n≤ ")
         self.assertNotIn("10000 ms", self.text)
 
+    @pytest.mark.slow
     def test_a_narrow_screen_a_dark_one_and_a_keyboard(self) -> None:
         """Nothing is wider than a phone; the tab key reaches every view, and Enter opens it"""
         task = self.ann.add_task("a" * 300, title="a title without any blank" + "x" * 120)["id"]
@@ -362,6 +372,7 @@ class PageTests(PageTestCase):
         self.types(Keys.ENTER)
         self.sees("All priorities")
 
+    @pytest.mark.slow
     def test_columns_have_room(self) -> None:
         """The columns of the board are side by side, and short texts are not broken for long ones"""
         ready, held, done, dead = [self.ann.add_task(name, max_attempts=1)["id"] for name in ["a", "b", "c", "d"]]
@@ -412,6 +423,7 @@ class PageTests(PageTestCase):
 
     # The hub, and who may do what
 
+    @pytest.mark.slow
     def test_a_log_that_comes_late(self) -> None:
         """The view is there before it, and what the log tells is filled in"""
         self.ann.send("ben", "are you there?")
@@ -436,6 +448,7 @@ class PageTests(PageTestCase):
         self.sees("after the pause", 30)
         self.assertNotIn("The hub is not responding", self.text)
 
+    @pytest.mark.slow
     def test_a_hub_that_does_not_answer_at_first(self) -> None:
         """The page begins when it does"""
         source = """
@@ -451,6 +464,7 @@ class PageTests(PageTestCase):
         self.sees("Nothing needs your attention")
         self.assertNotIn("The hub is not responding", self.text)
 
+    @pytest.mark.slow
     def test_a_view_to_which_no_answer_comes(self) -> None:
         """The page says so, and other views are there at once"""
         self.open("state")
@@ -480,6 +494,7 @@ class PageTests(PageTestCase):
         self.assertNotIn("three", self.text)
         self.assertFalse(self.browser.find_element(By.ID, "banner").is_displayed())
 
+    @pytest.mark.slow
     def test_a_tab_that_nobody_sees(self) -> None:
         """It leaves its connection to others, and shows all when it is seen again"""
         hub = RealHub("--heartbeat-ms", "100")  # By which it notices that a reader has left.
@@ -530,6 +545,7 @@ class PageTests(PageTestCase):
         self.field("[name=token]").send_keys(again["token"], Keys.ENTER)
         self.sees("No tasks yet")
 
+    @pytest.mark.slow
     def test_signing_out_and_a_token_that_is_revoked_while_one_types(self) -> None:
         """Who is still signed in is messaged so; who is not is offered nothing else"""
         admin = self.hub.admin()
@@ -572,6 +588,7 @@ class PageTests(PageTestCase):
                 self.sees("History requires the admin role")
                 self.assertNotRegex(self.text, "No (messages|conflicts|activity)")
 
+    @pytest.mark.slow
     def test_a_thousand_changes_a_second(self) -> None:
         """One stream, a few draws a second, and the page answers meanwhile"""
         self.open("state")

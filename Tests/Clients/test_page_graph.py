@@ -2,8 +2,11 @@
 
 import random
 
+import pytest
 from page_browser import ActionChains, By, Keys, PageTestCase
 from real_hub import eventually
+
+pytestmark = pytest.mark.slow
 
 # Returns the number of overlapping boxes, and of points on edges that lie inside a box.
 COLLISIONS = """

@@ -3,9 +3,12 @@
 import concurrent.futures
 import urllib.parse
 
+import pytest
 from moaiflow import HubError
 from page_browser import HOSTILE, HOSTILE_LINE, Keys, PageTestCase
 from real_hub import eventually
+
+pytestmark = pytest.mark.slow
 
 
 class HistoryTests(PageTestCase):

@@ -2,8 +2,11 @@
 
 import urllib.parse
 
+import pytest
 from page_browser import HOSTILE, PageTestCase
 from real_hub import eventually
+
+pytestmark = pytest.mark.slow
 
 # Records notifications in localStorage, so that one tab can see those of a hidden tab.
 RECORDER = """

@@ -1,6 +1,6 @@
 """Checks relative links and anchors in all tracked Markdown, and the docs/ paths that other tracked files name.
 
-    python3 -B -m unittest Tests/Docs/test_links.py
+    Tools/pytest Tests/Docs/test_links.py
 
 DOCS_PAGE=docs/Tasks.md limits the run to one file. Tests/Released holds copies of old releases and is not checked.
 """

@@ -1,6 +1,6 @@
 """Checks that the generated pages in docs/reference match the binary and the sources.
 
-    MOAI_FLOW=.build/debug/moai-flow python3 -B -m unittest Tests/Docs/test_reference.py
+    Tools/pytest Tests/Docs/test_reference.py
 """
 
 import os

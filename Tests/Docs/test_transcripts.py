@@ -1,6 +1,6 @@
 """Runs the examples of README.md and docs/, except docs/internals.
 
-    MOAI_FLOW=.build/debug/moai-flow python3 -B -m unittest Tests/Docs/test_transcripts.py
+    Tools/pytest Tests/Docs/test_transcripts.py
 
 DOCS_PAGE=docs/Tasks.md limits the run to one page. DOCS_UPDATE=1 writes changed output into the pages, except where the
 expected output has a `…` line or comes from the background. Review the result with `git diff`.

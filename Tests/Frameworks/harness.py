@@ -1,9 +1,6 @@
-"""Fixtures for the tests of the framework integrations. Import this module before `moaiflow`.
+"""Fixtures for the tests of the framework integrations.
 
-    Tools/python.sh && Tools/coding-agents.sh
-    MOAI_FLOW=.build/debug/moai-flow .build-python/bin/python -B -m unittest discover -s Tests/Frameworks
-
-MOAI_FLOW_THOROUGH=1 adds the slow tests. No test here starts Claude Code.
+MOAI_FLOW_THOROUGH=1 adds cases to some tests. No test here starts Claude Code.
 """
 
 import asyncio
@@ -11,22 +8,16 @@ import itertools
 import json
 import os
 import random
-import sys
 import unittest
 from pathlib import Path
 from unittest import mock
 
+from moaiflow import AsyncHub
+from real_hub import RealHub
+
 ROOT = Path(__file__).resolve().parents[2]
 CLIENT = ROOT / "clients" / "python"
-sys.path.insert(0, str(CLIENT / "src"))
-# The Claude Agent SDK is installed there without its dependencies, which .build-python has.
-sys.path += [str(CLIENT), *map(str, ROOT.glob(".build-coding-agents/lib/python*/site-packages"))]
-
-from moaiflow import AsyncHub  # noqa: E402
-from real_hub import RealHub  # noqa: E402
-
 IS_THOROUGH = os.environ.get("MOAI_FLOW_THOROUGH") == "1"
-thorough = unittest.skipUnless(IS_THOROUGH, "set MOAI_FLOW_THOROUGH=1 to run it")
 
 
 def noise(size, seed=0):

@@ -6,7 +6,8 @@ import subprocess
 import uuid
 from unittest import mock
 
-from harness import HubTestCase, noise, thorough
+import pytest
+from harness import HubTestCase, noise
 from langgraph.checkpoint.conformance import checkpointer_test, validate
 from langgraph.checkpoint.conformance.capabilities import Capability
 from langgraph.checkpoint.serde.types import ERROR
@@ -29,7 +30,7 @@ class ConformanceTests(HubTestCase):
                 self.assertEqual((result.detected, result.passed, result.tests_skipped), (True, True, 0))
                 self.assertGreater(result.tests_passed, 0)
 
-    @thorough
+    @pytest.mark.slow
     async def test_the_official_suite_passes_with_a_member(self):
         await self.check(self.member)
 
@@ -57,7 +58,7 @@ class CheckpointerTests(HubTestCase):
         # In Base64, this is more than 4 MiB.
         self.check_size(3_200_000)
 
-    @thorough
+    @pytest.mark.slow
     def test_checkpoints_and_writes_can_have_50_megabytes(self):
         self.check_size(50_000_000)
 
@@ -114,7 +115,7 @@ class CheckpointerTests(HubTestCase):
     def test_a_step_costs_the_same_as_the_thread_grows(self):
         self.check_costs(12)
 
-    @thorough
+    @pytest.mark.slow
     def test_a_step_costs_the_same_after_2000_steps(self):
         self.check_costs(2_000)
 

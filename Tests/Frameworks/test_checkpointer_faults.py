@@ -4,7 +4,8 @@ import contextlib
 import itertools
 from unittest import mock
 
-from harness import IS_THOROUGH, Crash, HubTestCase, crash, noise, thorough
+import pytest
+from harness import IS_THOROUGH, Crash, HubTestCase, crash, noise
 from moaiflow.langgraph import SwarmSaver
 from threads import config, contents, put
 
@@ -89,7 +90,7 @@ class FaultTests(HubTestCase):
     def test_a_crashed_deletion_leaves_all_or_nothing(self):
         self.check_crashes(OPERATIONS["delete_thread"][0], [[TWO, ONE], []])
 
-    @thorough
+    @pytest.mark.slow
     def test_a_crashed_prune_leaves_whole_checkpoints(self):
         self.check_crashes(PRUNE, [[TWO, ONE], [TWO]])
 
@@ -118,12 +119,12 @@ class FaultTests(HubTestCase):
         for saver, _ in self.interruptions(lambda saver: put(saver, at(1), 3, values(1), changed=[]), PRUNE):
             self.assertTrue(contents(saver) == [(3, values(1), []), TWO])
 
-    @thorough
+    @pytest.mark.slow
     def test_a_put_during_deletions_stays_whole(self):
         for name in ("prune", "delete_for_runs", "delete_thread"):
             self.check_race(name, "put")
 
-    @thorough
+    @pytest.mark.slow
     def test_all_pairs_of_operations(self):
         for first, second in itertools.product(OPERATIONS, repeat=2):
             if (first, second) != ("put", "put"):
@@ -133,7 +134,7 @@ class FaultTests(HubTestCase):
         for _, found in self.interruptions(lambda saver: saver.get_tuple(at(1)), PRUNE, only_writes=False):
             self.assertTrue(found is None or (1, found.checkpoint["channel_values"], found.pending_writes) == ONE)
 
-    @thorough
+    @pytest.mark.slow
     def test_a_copy_during_a_prune_is_whole(self):
         for saver, _ in self.interruptions(lambda saver: saver.copy_thread("t", "copy"), PRUNE):
             self.assertTrue(contents(saver, "copy") in ([TWO, ONE], [TWO]))

@@ -8,7 +8,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from harness import CLIENT, ROOT, HubTestCase, thorough
+import pytest
+from harness import CLIENT, ROOT, HubTestCase
 
 EXAMPLES = ROOT / "Examples" / "Python"
 DOCUMENTED_ADDRESS = "http://127.0.0.1:8420"
@@ -41,6 +42,7 @@ class GuideTests(HubTestCase):
     def test_the_examples_print_what_their_comments_say(self):
         self.check_guide(sys.executable, path=sys.path)
 
+    @pytest.mark.slow
     def test_a_killed_graph_resumes_in_another_process(self):
         self.assertEqual(self.output(sys.executable, EXAMPLES / "langgraph_resume.py", self.url, path=sys.path), [
             "first process: research",
@@ -62,7 +64,7 @@ class GuideTests(HubTestCase):
             result = run(sys.executable, "-S", "-c", f"import moaiflow.{extra}", path=[CLIENT / "src"])
             self.assertRegex(result.stderr.splitlines()[-1], rf"^ImportError: .* pip install 'moaiflow\[{extra}\]'$")
 
-    @thorough
+    @pytest.mark.slow
     def test_the_extras_install_from_the_wheel(self):
         """It needs PyPI."""
         with tempfile.TemporaryDirectory() as name:

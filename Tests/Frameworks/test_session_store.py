@@ -5,7 +5,7 @@ import contextlib
 import itertools
 import uuid
 
-import harness
+import pytest
 from claude_agent_sdk import (
     SessionStore,
     fork_session_via_store,
@@ -114,7 +114,7 @@ class SessionStoreTests(HubTestCase):
     async def test_an_append_costs_the_same_as_the_session_grows(self):
         await self.check_costs(30)
 
-    @harness.thorough
+    @pytest.mark.slow
     async def test_an_append_costs_the_same_after_5000_appends(self):
         await self.check_costs(5_000)
 

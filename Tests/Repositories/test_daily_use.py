@@ -8,6 +8,7 @@ import re
 import subprocess
 import urllib.request
 
+import pytest
 from workspace import WorkspaceTest, poll, write
 
 PLAN = """# Shop
@@ -190,6 +191,7 @@ class Commands(DailyUseTest):
         self.ok("check")
 
 
+@pytest.mark.slow
 class History(DailyUseTest):
     def backwards(self, query):
         entries, before = [], "head"

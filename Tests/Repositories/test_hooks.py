@@ -3,6 +3,7 @@
 import json
 import resource
 
+import pytest
 from moaiflow import Hub
 from workspace import WorkspaceTest, claude_refusal, poll, server_command, write
 
@@ -194,6 +195,7 @@ class InputTests(WorkspaceTest):
             self.assertEqual(refusal(command), "", command)
 
 
+@pytest.mark.slow
 class LargeSwarmTests(WorkspaceTest):
     """Without a hub, the guard reads a cache of the reservations in place of the whole swarm."""
 

@@ -5,7 +5,7 @@ import socket
 import sys
 import time
 
-from workspace import PROGRAM, WorkspaceTest, poll, skip_loudly
+from workspace import PROGRAM, WorkspaceTest, poll
 
 # Enables loopback in a new network namespace, as sandboxes do, and runs the command.
 ENABLE_LOOPBACK = """
@@ -93,7 +93,7 @@ class NetworkTests(WorkspaceTest):
     def test_commands_in_a_sandbox_work_or_name_the_cause(self):
         sandbox = ["unshare", "--map-root-user", "--net", sys.executable, "-c", ENABLE_LOOPBACK]
         if not shutil.which("unshare") or self.attempt(self.root, *sandbox, "true").status:
-            raise skip_loudly("network namespaces are unavailable, so commands in a sandbox are not tested")
+            self.skipTest("network namespaces are unavailable, so commands in a sandbox are not tested")
         shop = self.set_up(self.repository())
         ann = self.claude(shop, "aaaaaaaa")
         ann.call("task_add", payload="the plan")

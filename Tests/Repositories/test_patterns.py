@@ -3,7 +3,10 @@
 import itertools
 import unicodedata
 
+import pytest
 from workspace import WorkspaceTest
+
+pytestmark = pytest.mark.slow
 
 
 class PatternTests(WorkspaceTest):

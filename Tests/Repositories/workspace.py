@@ -1,7 +1,6 @@
 """Support for tests that use `moai-flow` in real git repositories, with stand-ins for the coding agents.
 
-    MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=clients/python \\
-        python3 -W ignore -B -m unittest discover -s Tests/Repositories
+    Tools/pytest Tests/Repositories
 
 Each test has a scratch folder, a home folder and an environment of its own. The stand-ins start the MCP server and the
 hooks with the commands that `init` wrote. Tests/Clients/CodingAgents runs the real clients.
@@ -63,11 +62,6 @@ def poll(condition: Callable[[], Value], timeout: float = 30) -> Value:
     while not (value := condition()) and time.monotonic() < deadline:
         time.sleep(0.1)
     return value
-
-
-def skip_loudly(reason: str) -> unittest.SkipTest:
-    print(f"\n*** SKIPPED: {reason} ***", file=sys.stderr)
-    return unittest.SkipTest(f"SKIPPED: {reason}")
 
 
 def write(path: Path, text: str) -> None:
@@ -158,9 +152,10 @@ class Session:
 class WorkspaceTest(unittest.TestCase):
     def setUp(self) -> None:
         if sys.platform != "linux":
-            raise skip_loudly("the tests in repositories need Linux")
+            self.skipTest("the tests in repositories need Linux")
         # A hub outlives the server that started it. This keeps it a descendant, so that the test can end it.
         ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+        self.addCleanup(ctypes.CDLL(None).prctl, PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
         scratch = tempfile.TemporaryDirectory()
         self.addCleanup(scratch.cleanup)
         self.addCleanup(self.end_processes, set(descendants()))

@@ -1,6 +1,6 @@
 """Support for tests of `moai-flow run` and `moai-flow land`, with real git, real processes and a real hub.
 
-MOAI_FLOW=.build/debug/moai-flow PYTHONPATH=Tests/Repositories python3 -B -m unittest discover -s Tests/Runner
+    Tools/pytest Tests/Runner
 """
 
 import json
@@ -12,7 +12,7 @@ import sys
 import textwrap
 from pathlib import Path
 
-from workspace import TIMEOUT, WorkspaceTest, poll, skip_loudly, write
+from workspace import TIMEOUT, WorkspaceTest, poll, write
 
 TARGET = "moai/landed"
 WRITE_FILE = 'echo "$MOAI_FLOW_TASK_TITLE" > "$MOAI_FLOW_TASK_TITLE.txt"'
@@ -35,7 +35,7 @@ class RunnerTest(WorkspaceTest):
         super().setUp()
         version = re.findall(r"\d+", self.git(self.root, "--version"))
         if [int(part) for part in version[:2]] < [2, 38]:
-            raise skip_loudly("the runner needs git 2.38")
+            self.skipTest("the runner needs git 2.38")
         self.shared = self.root / "shared"
         self.shared.mkdir()
         self.hub, self.url = self.serve(self.root / "data")

@@ -4,6 +4,7 @@ import json
 import os
 import signal
 
+import pytest
 from runner import TARGET, WRITE_FILE, RunnerTest
 from workspace import poll
 
@@ -103,6 +104,7 @@ class Commands(BudgetTest):
         self.assertEqual(self.landed(), [task])
 
 
+@pytest.mark.slow
 class ReportedUsage(BudgetTest):
     def test_an_agent_is_cancelled_at_its_cap_and_resumed(self):
         task = self.add("one")

@@ -2,9 +2,12 @@
 
 import itertools
 
+import pytest
 from runner import HELPERS, TARGET, WRITE_FILE, RunnerTest
 from test_landing import APPEND
 from workspace import poll
+
+pytestmark = pytest.mark.slow
 
 # The check of a candidate announces its title, and waits for the file `go`.
 GATE = (

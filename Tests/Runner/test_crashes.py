@@ -5,6 +5,7 @@ import random
 import signal
 import time
 
+import pytest
 from runner import TARGET, WRITE_FILE, RunnerTest, is_alive
 from workspace import poll
 
@@ -150,6 +151,7 @@ class ExactlyOnce(RunnerTest):
         self.finish(runner)
         self.assert_completed([task])
 
+    @pytest.mark.slow
     def test_random_kills_stalls_and_hub_restarts(self):
         """`make runner-chaos` sets 50 tasks and 100 kills."""
         count, kills = int(os.environ.get("RUNNER_TASKS", "6")), int(os.environ.get("RUNNER_KILLS", "8"))

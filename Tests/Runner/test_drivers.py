@@ -3,6 +3,7 @@
 import itertools
 import json
 
+import pytest
 from runner import WRITE_FILE, RunnerTest
 from workspace import write
 
@@ -52,6 +53,7 @@ class Sessions(RunnerTest):
         self.assertEqual(self.task(task)["result"], {"no_change": "a.txt has it"})
 
 
+@pytest.mark.slow
 class Endings(RunnerTest):
     def gaps(self):
         starts = [float(line) for line in self.lines("starts")]

@@ -3,8 +3,9 @@
 import os
 import shutil
 
+import pytest
 from runner import TARGET, WRITE_FILE, RunnerTest
-from workspace import skip_loudly, write
+from workspace import write
 
 
 class Refusals(RunnerTest):
@@ -72,12 +73,13 @@ class Refusals(RunnerTest):
         mount = ["sh", "-c", 'mount -t tmpfs -o size=1m none "$XDG_STATE_HOME" && exec "$@"', "sh"]
         self.environment["XDG_STATE_HOME"] = str(self.root / "small")
         if self.attempt(self.project, *namespace, *mount, "true").status:
-            raise skip_loudly("this test needs a mount namespace")
+            self.skipTest("this test needs a mount namespace")
         result = self.attempt(self.project, *namespace, *mount, *self.arguments(WRITE_FILE, (), "true"))
         self.assertEqual(result.status, 3, result.text)
         self.assertIn("less than 200 MB free", result.text)
 
 
+@pytest.mark.slow
 class Repositories(RunnerTest):
     def land_two(self, *options):
         tasks = [self.add("one"), self.add("two")]

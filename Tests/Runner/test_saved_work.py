@@ -4,6 +4,7 @@ import hashlib
 import json
 import stat
 
+import pytest
 from runner import TARGET, WRITE_FILE, RunnerTest
 from workspace import poll, write
 
@@ -120,6 +121,7 @@ break'; echo x > ./-rf; chmod +x b.txt""")
     def objects(self):
         return self.must(self.project, "sh", "-c", "git cat-file --batch-all-objects --batch | tr -cd '[:print:]'")
 
+    @pytest.mark.slow
     def test_output_is_bounded_and_private(self):
         self.fail_with("yes | head -c 50000000; echo the end")
         state = self.home / ".local/state/moai-flow/runner"

@@ -1,10 +1,6 @@
-"""Runs the scenarios against each client. MOAI_FLOW names the hub's binary, and SCENARIOS=all adds the slow ones.
-
-    MOAI_FLOW=.build/debug/moai-flow .build-python/bin/python -B -m unittest Tests/Scenarios/test_scenarios.py
-"""
+"""Runs the scenarios against each client. A scenario is in the slow tier unless it has `"quick": true`."""
 
 import contextlib
-import importlib.util
 import json
 import os
 import re
@@ -16,6 +12,8 @@ import unittest
 import unittest.mock
 from pathlib import Path
 
+import pytest
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 sys.path[:0] = [str(HERE), str(ROOT / "clients" / "python"), str(ROOT / "Tests" / "Clients")]
@@ -26,9 +24,6 @@ from fault_proxy import FaultProxy  # noqa: E402
 from real_hub import RealHub  # noqa: E402
 from steps import Steps  # noqa: E402
 
-SELECTION = os.environ.get("SCENARIOS") or "quick"
-if SELECTION not in ("quick", "all"):
-    raise ValueError(f"SCENARIOS must be quick or all, not {SELECTION!r}")
 # Longer than any step may take, so that a client that should fail at once cannot pass by running out of patience.
 PATIENCE_MS = 120_000
 
@@ -36,9 +31,7 @@ PATIENCE_MS = 120_000
 def load_scenarios():
     for path in sorted((HERE / "scenarios").glob("*.json")):
         for scenario in json.loads(path.read_text(encoding="utf-8")):
-            if scenario.pop("quick", False) or SELECTION == "all":
-                name = re.sub(r"\W+", "_", f"test {path.stem} {scenario.pop('name')}".lower())
-                yield name, scenario
+            yield re.sub(r"\W+", "_", f"test {path.stem} {scenario.pop('name')}".lower()), scenario
 
 
 def start_hubs(stack, is_cluster):
@@ -67,7 +60,11 @@ class Scenarios:
         for name, scenario in load_scenarios():
             if cls.features.issuperset(scenario.pop("needs", [])):
                 assert not hasattr(cls, name), f"two scenarios are named {name}"
-                setattr(cls, name, lambda self, scenario=scenario: self.play(**scenario))
+
+                def test(self, scenario=scenario):
+                    self.play(**scenario)
+
+                setattr(cls, name, test if scenario.pop("quick", False) else pytest.mark.slow(test))
 
     def play(self, steps, addresses=("proxy 0",), cluster=False, patience_ms=PATIENCE_MS, timeout_ms=PATIENCE_MS):
         with contextlib.ExitStack() as stack:
@@ -113,13 +110,11 @@ class SyncPython(Scenarios, unittest.TestCase):
     command = (sys.executable, "-B", str(HERE / "drivers" / "python_sync.py"))
 
 
-@unittest.skipUnless(importlib.util.find_spec("aiohttp"), "SKIPPED: there is no aiohttp; use .build-python/bin/python")
 class AsyncPython(Scenarios, unittest.TestCase):
     features = frozenset({"worker", "give_back", "cancel_retries"})
     command = (sys.executable, "-B", str(HERE / "drivers" / "python_async.py"))
 
 
-@unittest.skipUnless(os.environ.get("SCENARIO_SWIFT_DRIVER"), "SKIPPED: SCENARIO_SWIFT_DRIVER is not set")
 class Swift(Scenarios, unittest.TestCase):
     features = frozenset({"cancel_retries"})
     command = (os.environ.get("SCENARIO_SWIFT_DRIVER"),)

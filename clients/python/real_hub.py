@@ -1,5 +1,6 @@
 """Real hubs for the tests of the client: MOAI_FLOW names the program."""
 
+import collections
 import contextlib
 import itertools
 import os
@@ -16,6 +17,10 @@ import urllib.request
 from collections.abc import Callable
 
 from moaiflow import Hub
+
+# A UDP socket for each recently chosen port keeps parallel test processes from choosing it while its server is down.
+# Its number is lower by 10,000, because caddy listens on UDP too.
+RESERVATIONS: collections.deque[socket.socket] = collections.deque()
 
 
 def eventually(condition: Callable[[], object], seconds: float = 30) -> None:
@@ -51,8 +56,12 @@ def free_ports(count: int) -> list[int]:
     that none can take a port while its server is away."""
 
     def is_free(port: int) -> bool:
-        with socket.socket() as tried, contextlib.suppress(OSError):
+        with socket.socket() as tried, socket.socket(type=socket.SOCK_DGRAM) as udp, contextlib.suppress(OSError):
+            udp.bind(("127.0.0.1", port - 10_000))
             tried.bind(("127.0.0.1", port))
+            RESERVATIONS.append(udp.dup())
+            if len(RESERVATIONS) > 32:
+                RESERVATIONS.popleft().close()
             return True
         return False
 
@@ -114,10 +123,34 @@ class RealHub:
 
 
 class HubTests(unittest.TestCase):
+    """Each test has its own hub."""
+
+    def empty_hub(self) -> RealHub:
+        hub = RealHub()
+        self.addCleanup(hub.close)
+        return hub
+
     def setUp(self) -> None:
-        self.hub = RealHub()
-        self.addCleanup(self.hub.close)
+        self.hub = self.empty_hub()
         self.swarm = self.hub.client.swarm()
         self.addCleanup(self.swarm.hub.close)
         self.alice = self.swarm.join("alice")
         self.bob = self.swarm.join("bob")
+
+
+class SharedHubTests(HubTests):
+    """The tests of a class share a hub, and each gets a new default swarm. They must not create tokens."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.shared = RealHub()
+        cls.addClassCleanup(cls.shared.close)
+
+    def empty_hub(self) -> RealHub:
+        if self.shared.process.poll() is not None:
+            self.shared.start()
+        with contextlib.closing(self.shared.client) as client:
+            for name in client.swarms():
+                client.delete_swarm(name)
+            client.create_swarm("default")
+        return self.shared

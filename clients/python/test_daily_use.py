@@ -8,10 +8,10 @@ import use_package  # noqa: F401
 
 # isort: split
 from moaiflow import HubError, LeaseLost
-from real_hub import HubTests
+from real_hub import SharedHubTests
 
 
-class TaskUpkeepTests(HubTests):
+class TaskUpkeepTests(SharedHubTests):
     def setUp(self) -> None:
         super().setUp()
         self.ids = self.alice.add_plan(
@@ -97,7 +97,7 @@ class TaskUpkeepTests(HubTests):
         self.assertIn("hello", [event.get("body") for event in self.bob.wait(events=True)["events"]])
 
 
-class VoteOptionTests(HubTests):
+class VoteOptionTests(SharedHubTests):
     def test_a_late_voter_decides_between_options(self) -> None:
         """§8.6"""
         for agent in (self.alice, self.bob):
@@ -116,7 +116,7 @@ class VoteOptionTests(HubTests):
         self.assertEqual([vote.get("reason") for vote in decided["votes"]], ["It needs no server", None])
 
 
-class ListingTests(HubTests):
+class ListingTests(SharedHubTests):
     def test_items_yields_keys_with_values_across_pages(self) -> None:
         values = {f"k/{number:04}": None if number == 7 else number for number in range(1000)}
         self.alice.state.batch([{"state_key": key, "value": value} for key, value in values.items()])

@@ -11,10 +11,10 @@ import use_package  # noqa: F401
 
 # isort: split
 from moaiflow import HubError
-from real_hub import HubTests, eventually, together
+from real_hub import SharedHubTests, eventually, together
 
 
-class MailTests(HubTests):
+class MailTests(SharedHubTests):
     def setUp(self) -> None:
         super().setUp()
         for agent in (self.alice, self.bob):
@@ -114,7 +114,7 @@ class OpenSSLKey:
             return self._run("pkeyutl", "-sign", "-inkey", self.path, "-rawin", "-in", file.name)
 
 
-class VoteTests(HubTests):
+class VoteTests(SharedHubTests):
     def setUp(self) -> None:
         super().setUp()
         self.carol = self.swarm.join("carol")

@@ -16,8 +16,11 @@ import use_package  # noqa: F401
 
 # isort: split
 import moaiflow
+import pytest
 from moaiflow import Answer, Hub, HubError, NotTheHub, Unreachable, WaitEnded
 from real_hub import HubTests, eventually, free_ports, together
+
+pytestmark = pytest.mark.slow
 
 TOOLS = Path(__file__).resolve().parent.parent.parent / ".build-tools" / "bin"
 

@@ -14,7 +14,7 @@ import use_package  # noqa: F401
 
 # isort: split
 from moaiflow import Hub, HubError, Lease, LeaseLost, Member, State, Unreachable
-from real_hub import HubTests, eventually, together
+from real_hub import SharedHubTests, eventually, together
 
 
 class LossyHub(Hub):
@@ -45,7 +45,7 @@ class LeaseTests(unittest.TestCase):
         self.assertNotIn(dataclasses.replace(lease, token="1.2"), held)
 
 
-class TaskTests(HubTests):
+class TaskTests(SharedHubTests):
     def assertLost(self, call, *arguments, **more) -> None:
         with self.assertRaises(LeaseLost) as lost:
             call(*arguments, **more)
@@ -332,7 +332,7 @@ class TaskTests(HubTests):
         self.assertEqual(self.bob.release(lease.token)["state"], "ready")
         lease = self.claim(self.bob)
         self.assertEqual(lease.attempt, 1)
-        self.assertEqual(self.bob.fail(lease.token, "busy", after_ms=300)["state"], "waiting")
+        self.assertEqual(self.bob.fail(lease.token, "busy", after_ms=3000)["state"], "waiting")
         self.assertEqual(self.bob.claim(), [])
         lease = self.claim(self.bob, wait_ms=30_000)
         self.assertEqual(lease.attempt, 2)
@@ -559,7 +559,7 @@ class TaskTests(HubTests):
             (lambda work: work.complete(5), "completed"), (lambda work: work.fail("no", retry=False), "dead"),
             (lambda work: work.release(), "ready"),
         ):
-            lease = self.claim(self.bob, lease_ms=300) if self.alice.add_task("own end") else None
+            lease = self.claim(self.bob, lease_ms=3000) if self.alice.add_task("own end") else None
             with self.bob.working(lease) as work:
                 self.assertEqual(end(work)["state"], state)
                 # One renewal more is refused, and says nothing of what has ended.
@@ -588,7 +588,7 @@ class TaskTests(HubTests):
     def test_working_tells_that_the_lease_was_lost(self) -> None:
         """§9.3 a stale token is refused everywhere, and its bearer told"""
         self.alice.add_task("taken away")
-        lease = self.claim(self.bob, lease_ms=300)
+        lease = self.claim(self.bob, lease_ms=3000)
         with self.assertRaises(LeaseLost), self.bob.working(lease) as work:
             with self.assertLogs("moaiflow", "WARNING"):
                 self.alice.cancel(lease.id)
@@ -613,7 +613,7 @@ class TaskTests(HubTests):
         self.swarm.hub.create_swarm("lab")
         bob = self.swarm.hub.swarm("lab").join("bob")
         bob.add_task("in a swarm that goes")
-        lease = self.claim(bob, lease_ms=300)
+        lease = self.claim(bob, lease_ms=3000)
         with self.assertRaises(HubError), bob.working(lease) as work:
             with self.assertLogs("moaiflow", "WARNING"):
                 self.swarm.hub.delete_swarm("lab")
@@ -632,9 +632,9 @@ class TaskTests(HubTests):
     def test_a_lost_answer_to_a_completion_is_no_lost_lease(self) -> None:
         """§9.3 repeating an applied complete returns the first answer, while renewals are refused"""
         self.alice.add_task("done, unheard")
-        hub = self.lossy({"/complete": 4})
+        hub = self.lossy({"/complete": 6})
         bob = hub.swarm().join("bob")
-        lease = self.claim(bob, lease_ms=150)
+        lease = self.claim(bob, lease_ms=1000)
         with bob.working(lease) as work:
             self.assertEqual(work.complete("done")["state"], "completed")
         self.assertFalse(work.lost)

@@ -49,7 +49,9 @@ def unshare() -> list[str]:
     return ["unshare", *user, "--net", "--pid", "--kill-child", "--mount-proc"]
 
 
-def find_obstacle() -> str | None:
+@functools.cache
+def skip_reason() -> str | None:
+    """Why this machine cannot run the tests."""
     for program in ("unshare", "ip", "tmux", "git"):
         if not shutil.which(program, path=SYSTEM_PATH):
             return f"'{program}' is not installed"
@@ -65,15 +67,6 @@ def find_obstacle() -> str | None:
     if not all(path.exists() for path in programs().values()):
         return "the clients are not installed (run Tools/coding-agents.sh)"
     return None
-
-
-@functools.cache
-def skip_reason() -> str | None:
-    """Why this machine cannot run the tests. It is printed once, because unittest hides the reason for a skip."""
-    obstacle = find_obstacle()
-    if obstacle:
-        print(f"\n*** {obstacle}: the tests with the real Claude Code and Codex are SKIPPED ***", file=sys.stderr)
-    return obstacle
 
 
 def run_isolated(test: str) -> None:

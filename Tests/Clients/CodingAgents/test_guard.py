@@ -1,7 +1,10 @@
 """Reservations against the real clients' edits and shell commands."""
 
+import pytest
 from scenario import CLIENTS, Scenario
 from sessions import Claude, Codex
+
+pytestmark = pytest.mark.slow
 
 NEW_MESSAGE = "You have a new message in the swarm."
 

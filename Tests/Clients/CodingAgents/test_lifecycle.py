@@ -3,8 +3,11 @@
 import json
 import time
 
+import pytest
 from scenario import CLIENTS, Scenario
 from sessions import Claude, Codex
+
+pytestmark = pytest.mark.slow
 
 
 class IdentityTests(Scenario):

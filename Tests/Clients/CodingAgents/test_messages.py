@@ -1,7 +1,10 @@
 """How a message reaches an agent that is busy, waiting or idle."""
 
+import pytest
 from scenario import CLIENTS, Scenario
 from sessions import Claude
+
+pytestmark = pytest.mark.slow
 
 NEW_MESSAGE = "You have a new message in the swarm. Call read_inbox."
 BODY = "words of another agent"

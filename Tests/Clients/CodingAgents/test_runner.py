@@ -6,6 +6,7 @@ import signal
 import time
 
 import isolation
+import pytest
 from mock_model import TIMEOUT, Response
 from scenario import Scenario
 from user_machine import DUMMY_KEY, Process, poll
@@ -137,6 +138,7 @@ class RunnerScenarios:
         self.assertAlmostEqual(costs["Two"], 3 * costs["Three"], places=5)
         self.assertGreater(costs["Three"], 0)
 
+    @pytest.mark.slow
     def test_a_message_reaches_the_running_agent(self):
         one = self.start_task()
         call = self.shell_call("echo 'x = 2' > src/a.py; sleep 3")
@@ -148,6 +150,7 @@ class RunnerScenarios:
         self.finish()
         self.assertIn("echo 'x = 3'", self.machine.moai("runs", "log", "1").replace("'\"'\"'", "'"))
 
+    @pytest.mark.slow
     def test_an_interrupted_agent_keeps_its_work_and_reports_its_cost(self):
         one = self.start_task("--budget", "8")
         self.shell(one, "echo 'x = 2' > src/a.py")
@@ -159,6 +162,7 @@ class RunnerScenarios:
         self.assertEqual(self.machine.run("git", "diff", "--name-only", "HEAD", saved), "src/a.py")
         self.assertTrue(0 < self.runs()[0]["dollars"] < 0.1, self.runs())
 
+    @pytest.mark.slow
     def test_a_token_budget_stops_the_agent(self):
         one = self.start_task("--task-budget", "3000 tokens")
         calls = 0
@@ -169,12 +173,14 @@ class RunnerScenarios:
         self.assertIn("used up its budget", self.finish(status=1))
         self.assertIn(calls, (3, 4))
 
+    @pytest.mark.slow
     def test_a_rejected_key_stops_the_run_with_advice(self):
         self.machine.model.conversation("one").failure = error(401, "authentication_error", "invalid API key")
         self.start_task()
         self.assertIn("cannot authenticate", self.finish(status=1))
         self.assertEqual(self.machine.tasks()[0][1:4], ["ready", "medium", "0/3"])
 
+    @pytest.mark.slow
     def test_an_outage_pauses_the_run_and_costs_no_attempt(self):
         one = self.machine.model.conversation("one")
         one.failure = error(
@@ -187,6 +193,7 @@ class RunnerScenarios:
         self.assertIn("needs no change: it is already done", self.finish())
         self.assertEqual(self.machine.tasks()[0][3], "1/3")
 
+    @pytest.mark.slow
     def test_a_denied_command_appears_in_the_outcome(self):
         one = self.start_task("--permissions", "edit", "--rounds", "0")
         self.shell(one, "python3 -c \"open('made', 'w')\"")
@@ -194,6 +201,7 @@ class RunnerScenarios:
         self.wait_for("no files were changed; --permissions denied:")
         self.assertIn("python3", self.runs()[-1]["denied"][0])
 
+    @pytest.mark.slow
     def test_the_agent_sees_no_unrelated_secret_and_its_key_is_redacted(self):
         self.machine.environment["DEPLOY_TOKEN"] = "not-for-agents"
         one = self.start_task()
@@ -223,6 +231,7 @@ class ClaudeRunnerTests(RunnerScenarios, Scenario):
         headers = {f"anthropic-ratelimit-unified-{name}": value for name, value in headers.items()}
         return error(429, "rate_limit_error", "You have reached your usage limit", headers)
 
+    @pytest.mark.slow
     def test_the_sandbox_confines_commands(self):
         if not all(shutil.which(program) for program in ("bwrap", "socat")):
             self.skipTest("Claude Code's sandbox needs bubblewrap and socat")
@@ -252,6 +261,7 @@ class CodexRunnerTests(RunnerScenarios, Scenario):
         headers = {f"x-codex-primary-{name}": value for name, value in window.items()}
         return error(429, "usage_limit_reached", "The usage limit has been reached", headers, resets_at=reset)
 
+    @pytest.mark.slow
     def test_the_sandbox_confines_commands_and_the_users_configuration_is_unchanged(self):
         configuration = (self.machine.home / ".codex/config.toml").read_text()
         (self.project / "AGENTS.md").write_text("Always say howdy.\n")
@@ -265,6 +275,7 @@ class CodexRunnerTests(RunnerScenarios, Scenario):
         self.assertEqual((self.machine.home / ".codex/config.toml").read_text(), configuration)
 
 
+@pytest.mark.slow
 class ACPRunnerTests(RunnerScenarios, Scenario):
     options = ("--with", "acp:vibe-acp", "--env", "MOCK_KEY")
 

@@ -3,10 +3,13 @@
 import shutil
 from pathlib import Path
 
+import pytest
 from isolation import REPOSITORY, SCRATCH
 from mock_model import TIMEOUT
 from scenario import Scenario
 from user_machine import Process, poll
+
+pytestmark = pytest.mark.slow
 
 
 class SessionStoreTests(Scenario):

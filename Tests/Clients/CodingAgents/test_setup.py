@@ -1,7 +1,10 @@
 """`doctor`, `init --undo` and the command line, compared with what the real clients do."""
 
+import pytest
 from scenario import CLIENTS, Scenario
 from sessions import Claude, Codex
+
+pytestmark = pytest.mark.slow
 
 
 class DoctorTests(Scenario):

@@ -116,7 +116,7 @@ def main(module: str, *excluded: str) -> None:
     unknown = [name for name in excluded if not any(name in test.id().split(".") for test in tests)]
     assert not unknown, f"{module} has no tests named {unknown}"
     selected = [test for test in tests if not set(excluded) & set(test.id().split("."))]
-    sys.exit(not unittest.TextTestRunner(warnings="ignore").run(unittest.TestSuite(selected)).wasSuccessful())
+    sys.exit(not unittest.TextTestRunner(verbosity=2).run(unittest.TestSuite(selected)).wasSuccessful())
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """Shared setup for the tests that need aiohttp. Import it before `moaiflow`. To run them:
 
-    MOAI_FLOW=.build/debug/moai-flow .build-python/bin/python -m unittest discover -s clients/python/async_tests
+    Tools/pytest clients/python/async_tests
 """
 
 import asyncio
@@ -32,8 +32,10 @@ async def soon(awaitable):
 
 
 class AsyncHubTests(unittest.IsolatedAsyncioTestCase):
+    hub_options = ()
+
     def setUp(self) -> None:
-        self.hub = RealHub()
+        self.hub = RealHub(*self.hub_options)
         self.addCleanup(self.hub.close)
 
     async def asyncSetUp(self) -> None:

@@ -20,6 +20,9 @@ async def cancel(task: asyncio.Task) -> None:
 
 
 class WaitingTests(AsyncHubTests):
+    # The hub notices a closed stream only when it sends a heartbeat, by default every 15 s.
+    hub_options = ("--heartbeat-ms", "200")
+
     async def start(self, call) -> asyncio.Task:
         task = asyncio.create_task(call)
         await self.waiting(1)

@@ -1,16 +1,17 @@
 """Runs the sync client's behavioural tests against the async client, through blocking.py."""
 
-import subprocess
-import sys
 import unittest
 from pathlib import Path
+
+import pytest
+from nested_tests import run_nested
+
+pytestmark = pytest.mark.slow
 
 
 class SharedTests(unittest.TestCase):
     def check(self, module: str, *excluded: str) -> None:
-        command = [sys.executable, "-B", Path(__file__).with_name("blocking.py"), module, *excluded]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=900, check=False)
-        self.assertEqual(done.returncode, 0, done.stderr)
+        run_nested(Path(__file__).with_name("blocking.py"), module, *excluded)
 
     def test_responses_retries_and_failover(self) -> None:
         self.check("test_answers")

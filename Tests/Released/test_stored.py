@@ -3,7 +3,7 @@
 
 Folders, backups and exports say what they said and take new writes; no command, route, field or tool is gone.
 
-    MOAI_FLOW=PROGRAM Tests/Released/check.py
+    Tools/pytest Tests/Released/test_stored.py
 """
 
 from __future__ import annotations

@@ -1,0 +1,58 @@
+"""LangGraph threads and Claude sessions that a release stored open whole, and can be continued."""
+
+import asyncio
+import contextlib
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+from framework_sample import ENTRIES, LONG_TEXT, SESSION, SUBAGENT, chat, thread
+from hub import serving
+from langgraph.types import Command
+from moaiflow import Hub
+from moaiflow.claude import SwarmSessionStore
+from moaiflow.langgraph import SwarmSaver, SwarmStore
+
+
+@pytest.fixture(
+    scope="module", params=sorted(Path(__file__).parent.glob("*/framework-data")), ids=lambda path: path.parent.name
+)
+def member(request, tmp_path_factory):
+    data = shutil.copytree(request.param, tmp_path_factory.mktemp("sample") / "data")
+    with serving(os.environ["MOAI_FLOW"], data) as url, contextlib.closing(Hub(url)) as hub:
+        yield hub.swarm().join("ben")
+
+
+def texts(state):
+    return [message.content for message in state["messages"]]
+
+
+def test_a_thread_keeps_its_history_and_continues(member):
+    graph = chat(SwarmSaver(member))
+    stored = ["Hello", "1", LONG_TEXT, "3"]
+    history = [texts(snapshot.values) for snapshot in graph.get_state_history(thread("chat"))]
+    assert history == [stored[:count] for count in (4, 3, 2, 2, 1, 0)]
+    assert texts(graph.invoke({"messages": ["More"]}, thread("chat"))) == [*stored, "More", "5"]
+
+
+def test_an_interrupted_thread_resumes(member):
+    graph = chat(SwarmSaver(member))
+    assert [pause.value for pause in graph.get_state(thread("paused")).interrupts] == ["Proceed?"]
+    assert texts(graph.invoke(Command(resume="Yes"), thread("paused"))) == ["Ask", "Yes"]
+
+
+def test_the_store_keeps_its_items(member):
+    items = SwarmStore(member).search(("users",))
+    assert [(item.namespace, item.key, item.value) for item in items] == [
+        (("users", "ann"), "profile", {"language": "Swift"})
+    ]
+
+
+def test_a_session_continues_without_duplicates(member):
+    store = SwarmSessionStore(member)
+    assert [session["session_id"] for session in asyncio.run(store.list_sessions("shop"))] == ["session-1"]
+    assert asyncio.run(store.load(SUBAGENT)) == ENTRIES[:1]
+    new = {"type": "user", "uuid": "new"}
+    asyncio.run(store.append(SESSION, [ENTRIES[-1], new]))
+    assert asyncio.run(store.load(SESSION)) == [*ENTRIES, new]

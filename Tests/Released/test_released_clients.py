@@ -1,0 +1,63 @@
+"""Released clients work with the current hub, and programs written for them work with the current client."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from nested_tests import run_nested
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+CLIENT = ROOT / "clients/python"
+
+# Imports the current client before the release's own can be found, and leaves out tests that use private names.
+WITH_CURRENT_CLIENT = r"""
+import inspect, re, sys, unittest
+sys.path.insert(0, sys.argv[1])
+import moaiflow
+assert moaiflow.__file__.startswith(sys.argv[1])
+sys.path.pop(0)
+suites = unittest.defaultTestLoader.loadTestsFromName("test_moaiflow")
+tests = [
+    test for suite in suites for test in suite
+    if not re.search(r"\._[A-Za-z]|lossy\(", inspect.getsource(getattr(test, test._testMethodName)))]
+assert len(tests) > 10
+sys.exit(not unittest.TextTestRunner(verbosity=2).run(unittest.TestSuite(tests)).wasSuccessful())
+"""
+
+
+def releases_with(name):
+    releases = sorted(path.parent.name for path in HERE.glob(f"*/{name}"))
+    assert releases
+    return pytest.mark.parametrize("release", releases)
+
+
+@releases_with("test_moaiflow.py")
+def test_a_released_python_client_passes_its_tests(release):
+    """§10.1, with hubs that are killed."""
+    run_nested("-m", "unittest", "-v", "test_moaiflow", folder=HERE / release)
+
+
+@pytest.mark.slow
+@releases_with("test_moaiflow.py")
+def test_the_package_passes_the_tests_of_a_release(release):
+    run_nested("-c", WITH_CURRENT_CLIENT, CLIENT / "src", folder=HERE / release)
+
+
+@pytest.mark.slow
+def test_the_single_file_passes_the_tests_of_the_first_version():
+    run_nested("-c", WITH_CURRENT_CLIENT, CLIENT, folder=HERE / "0.2.0")
+
+
+@pytest.mark.slow
+@releases_with("typescript")
+def test_a_released_typescript_client_passes_its_tests(release, tmp_path):
+    node = subprocess.run([ROOT / "Tools/node.sh"], stdout=subprocess.PIPE, text=True, check=False)
+    if node.returncode or not shutil.which("tsc"):
+        pytest.skip("there is no Node 20 or no tsc")
+    client = shutil.copytree(HERE / release / "typescript", tmp_path / "client")
+    subprocess.run(["tsc", "--project", client], check=True)
+    tests = list(client.glob("test/*.test.js"))
+    assert tests
+    subprocess.run([f"{node.stdout.strip()}/node", "--test", *tests], check=True)

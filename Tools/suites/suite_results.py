@@ -1,0 +1,91 @@
+"""Reads what a suite left in its results folder: its exit status, its log and any JUnit XML files."""
+
+from __future__ import annotations
+
+import dataclasses
+import enum
+import json
+import re
+import shlex
+from pathlib import Path
+from xml.etree import ElementTree
+
+LOG = "log"
+STATUS = "status.json"
+# How a script without JUnit XML reports a check that it could not make.
+SKIP_LINE = re.compile(r"^SKIPPED: (.*)$", re.MULTILINE)
+
+
+class Verdict(enum.Enum):
+    PASSED = "passed"
+    FAILED = "FAILED"
+    NOT_RUN = "NOT RUN"
+
+
+@dataclasses.dataclass(frozen=True)
+class Skip:
+    test: str
+    reason: str
+
+
+@dataclasses.dataclass
+class Suite:
+    folder: Path
+    verdict: Verdict = Verdict.NOT_RUN
+    seconds: float = 0
+    log: str = ""
+    tests: int = 0
+    # The command that reruns each failed test.
+    failures: list[str] = dataclasses.field(default_factory=list)
+    skips: list[Skip] = dataclasses.field(default_factory=list)
+
+    @property
+    def name(self) -> str:
+        return self.folder.name
+
+    @property
+    def command(self) -> str:
+        return f"make {self.name}"
+
+
+def read_suite(folder: Path) -> Suite:
+    suite = Suite(folder)
+    if not (folder / STATUS).exists():
+        return suite
+    status = json.loads((folder / STATUS).read_text())
+    suite.seconds = status["seconds"]
+    suite.log = (folder / LOG).read_text(errors="replace")
+    suite.skips = [Skip(suite.name, reason) for reason in SKIP_LINE.findall(suite.log)]
+    for file in sorted(folder.glob("*.xml")):
+        add_cases(file, suite)
+    if status["status"] != 0 and not suite.failures:
+        suite.failures.append(suite.command)
+    suite.verdict = Verdict.FAILED if suite.failures else Verdict.PASSED
+    return suite
+
+
+def add_cases(file: Path, suite: Suite) -> None:
+    try:
+        cases = ElementTree.parse(file).iter("testcase")
+    except ElementTree.ParseError:
+        # The test process crashed before it finished the file.
+        suite.failures.append(suite.command)
+        return
+    for case in cases:
+        suite.tests += 1
+        if case.find("failure") is not None or case.find("error") is not None:
+            suite.failures.append(rerun_command(case, file) or suite.command)
+        for skip in case.iter("skipped"):
+            reason = (skip.get("message") or skip.text or "no reason was given").removeprefix("SKIPPED: ")
+            suite.skips.append(Skip(f"{case.get('classname')}.{case.get('name')}", reason))
+
+
+def rerun_command(case: ElementTree.Element, file: Path) -> str | None:
+    """conftest.py stores the command as a property. Tools/swift-tests stores its start beside the XML file."""
+    if (stored := case.find("properties/property[@name='rerun']")) is not None:
+        return stored.get("value")
+    if (start := file.with_suffix(".rerun")).exists():
+        function = case.get("name", "").partition("(")[0]
+        pattern = f"{case.get('classname')}.{function}\\("
+        return f"{start.read_text().strip()} --filter {shlex.quote(pattern)}"
+    return None

@@ -1,0 +1,9 @@
+"""Runs test_moaiflow.py against the generated `moaiflow.py`. All other tests use the package."""
+
+from pathlib import Path
+
+from nested_tests import run_nested
+
+
+def test_the_single_file_works_with_a_hub():
+    run_nested("-m", "unittest", "-v", "test_moaiflow", folder=Path(__file__).parent)

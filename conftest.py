@@ -1,0 +1,29 @@
+"""The environment of all Python tests."""
+
+import os
+import shlex
+import sys
+from pathlib import Path
+
+# Some tests put the folder of the single file first on sys.path. They must still get the package.
+import moaiflow  # noqa: F401
+
+ROOT = Path(__file__).resolve().parent
+
+for variable, product in [("MOAI_FLOW", "moai-flow"), ("SCENARIO_SWIFT_DRIVER", "scenario-driver")]:
+    os.environ[variable] = os.path.abspath(os.environ.get(variable, ROOT / ".build/debug" / product))
+Path(os.environ.setdefault("PAGE_PICTURES", str(ROOT / ".build/page"))).mkdir(parents=True, exist_ok=True)
+# For the programs that tests start.
+os.environ["PYTHONPATH"] = os.pathsep.join(
+    str(ROOT / folder) for folder in ("clients/python/src", "clients/python", "Examples/Python", "Tests/Clients")
+)
+# The Claude Agent SDK is installed there without its dependencies, which .build-python has.
+sys.path += map(str, ROOT.glob(".build-coding-agents/lib/python*/site-packages"))
+
+# Variables that change what a test does, so that a rerun needs them too.
+SETTINGS = ("TEST_PYTHON", "MOAI_FLOW_THOROUGH", "RUNNER_TASKS", "RUNNER_KILLS", "RUNNER_SEED")
+
+
+def pytest_itemcollected(item):
+    settings = [f"{name}={shlex.quote(os.environ[name])}" for name in SETTINGS if name in os.environ]
+    item.user_properties.append(("rerun", " ".join([*settings, "Tools/pytest", shlex.quote(item.nodeid)])))
