@@ -61,7 +61,8 @@ from typing import Any, IO, Protocol, TypeVar
 
 __all__ = [
     "Answer", "Batch", "Change", "Hub", "HubError", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader",
-    "NotTheHub", "Reading", "State", "StateReader", "Swarm", "Unreachable", "WaitEnded", "Work", "Written", "ballot",
+    "NotTheHub", "Reading", "State", "StateReader", "Swarm", "TaskFailure", "Unreachable", "WaitEnded", "Work",
+    "Written", "ballot",
 ]
 
 __version__ = "0.3.0"
@@ -303,6 +304,8 @@ _log = logging.getLogger("moaiflow")
 
 # The hub's limit for the reason of a task's failure.
 _MAX_REASON_BYTES = 1024
+# The hub's limit for the delay before a retry.
+_MAX_RETRY_DELAY_MS = 366 * 86_400_000
 
 
 class HubError(Exception):
@@ -343,6 +346,21 @@ class Unreachable(Exception):
     """The retries ran out. A write may or may not have been applied, and is safe to repeat with the same `id`."""
 
 
+class TaskFailure(Exception):
+    """Raise this from a handler or a `working` block to control whether and when the task is retried.
+
+    With `retry=False`, the task becomes dead at once. `after_ms` replaces the worker's backoff for this attempt.
+    """
+
+    def __init__(self, reason: str, *, retry: bool = True, after_ms: float | None = None) -> None:
+        super().__init__(reason)
+        self.retry = bool(retry)
+        self.after_ms: int | None = None
+        if after_ms is not None and not math.isnan(after_ms):
+            # A computed delay can be fractional or out of range, which the hub would reject.
+            self.after_ms = math.ceil(max(0, min(after_ms, _MAX_RETRY_DELAY_MS)))
+
+
 class WaitEnded(BaseException):
     """`end_waits` interrupted the call. This is not an `Exception`, so it also ends loops that ignore all errors."""
 
@@ -357,7 +375,8 @@ def _is_transient(error: HubError | Unreachable) -> bool:
 
 def _failure_reason(error: BaseException) -> str:
     """Describes an exception within the hub's limit for the reason of a failure."""
-    reason = "".join(traceback.format_exception_only(error)).strip()
+    message = str(error).strip() if isinstance(error, TaskFailure) else ""
+    reason = message or "".join(traceback.format_exception_only(error)).strip()
     return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")
 
 
@@ -1685,6 +1704,57 @@ def _finish_backup(file: IO[bytes]) -> int:
     return size
 
 
+# _task_retries.py: Decides when a task is retried after its handler has failed.
+
+# Seconds by which the hub's clock may fall behind the worker's during a retry delay.
+_CLOCK_MARGIN = 0.25
+
+
+def _check_duration(name: str, milliseconds: float, minimum: int = 0) -> float:
+    if not isinstance(milliseconds, (int, float)) or not milliseconds >= minimum:
+        raise ValueError(f"{name} must be a number of milliseconds, at least {minimum}, not {milliseconds!r}")
+    return milliseconds
+
+
+def _failure_fields(error: BaseException, backoff_ms: int = 0) -> dict[str, JSON]:
+    """The arguments of `fail` for an exception."""
+    failure = error if isinstance(error, TaskFailure) else TaskFailure("")
+    after_ms = backoff_ms if failure.after_ms is None else failure.after_ms
+    return {"reason": _failure_reason(error), "retry": failure.retry, "after_ms": after_ms if failure.retry else 0}
+
+
+class _TaskRetries:
+    """A worker's backoff, and the retries that it waits for before it considers the queue empty."""
+
+    def __init__(self, delay_ms: float, max_delay_ms: float) -> None:
+        self._delay_ms = _check_duration("retry_delay_ms", delay_ms)
+        self._max_delay_ms = min(_check_duration("max_retry_delay_ms", max_delay_ms), _MAX_RETRY_DELAY_MS)
+        # When each task is ready again at the latest, by task id, in the order of the failures.
+        self._due_at: dict[str, float] = {}
+
+    def backoff_ms(self, attempt: int, jitter: float) -> int:
+        """The delay after an attempt. It doubles each time, and a `jitter` from 0 to 1 takes off up to half."""
+        delay_ms = min(self._delay_ms * 2.0 ** min(attempt - 1, 64), self._max_delay_ms)
+        return math.ceil(delay_ms * (1 - jitter / 2))
+
+    def expect(self, task: str, after_ms: int, now: float) -> None:
+        """Records a retry, unless the handler postponed it beyond the longest backoff."""
+        self._drop_overdue(now)
+        if after_ms <= self._max_delay_ms:
+            self._due_at[task] = now + after_ms / 1000 + _CLOCK_MARGIN
+
+    def claimed(self, task: str) -> None:
+        self._due_at.pop(task, None)
+
+    def are_pending(self, now: float) -> bool:
+        self._drop_overdue(now)
+        return bool(self._due_at)
+
+    def _drop_overdue(self, now: float) -> None:
+        while (oldest := next(iter(self._due_at), None)) is not None and self._due_at[oldest] <= now:
+            del self._due_at[oldest]
+
+
 # _sync/agent.py: The base of the classes that make up a member's API.
 
 class _Agent:
@@ -2698,7 +2768,7 @@ class Work:
         if self._is_ending or self._lost is not None:
             return
         command = "fail" if isinstance(error, Exception) else "release"
-        fields = {"reason": _failure_reason(error)} if command == "fail" else {}
+        fields = _failure_fields(error) if command == "fail" else {}
         try:
             self._end(
                 lambda: self._member._lease_command(self.token, command, fields, None, **_cleanup_limits(error)))
@@ -2798,9 +2868,12 @@ class _Reporter:
     single result is sent without delay. During an outage, requests are repeated until the worker exits.
     """
 
-    def __init__(self, member: Member, executor: _Executor, settled: Callable[[Lease], None]) -> None:
+    def __init__(
+        self, member: Member, executor: _Executor, retries: _TaskRetries, settled: Callable[[Lease], None]
+    ) -> None:
         self._member = member
         self._executor = executor
+        self._retries = retries
         self._settled = settled
         self._singles = _RequestQueue(executor)
         # Each lease with its encoded item for the batch request.
@@ -2816,8 +2889,9 @@ class _Reporter:
             self._complete_alone(lease, item)
 
     def fail(self, lease: Lease, error: BaseException) -> None:
-        _log.warning("task %s failed on attempt %d", lease.id, lease.attempt, exc_info=error)
-        self._end(lease, functools.partial(self._member.fail, lease.token, _failure_reason(error)))
+        fields = _failure_fields(error, self._retries.backoff_ms(lease.attempt, random.random()))
+        _log.warning("task %s failed on attempt %d: %s", lease.id, lease.attempt, fields["reason"], exc_info=error)
+        self._end(lease, functools.partial(self._member.fail, lease.token, **fields), fields["after_ms"])
 
     def release(self, lease: Lease) -> None:
         self._end(lease, functools.partial(self._member.release, lease.token))
@@ -2874,8 +2948,12 @@ class _Reporter:
             return
         self._settled(lease)
 
-    def _end(self, lease: Lease, command: Callable[..., dict[str, JSON]]) -> None:
-        def done(_: object, error: BaseException | None) -> None:
+    def _end(
+        self, lease: Lease, command: Callable[..., dict[str, JSON]], after_ms: int = 0
+    ) -> None:
+        def done(response: JSON, error: BaseException | None) -> None:
+            if error is None and response["state"] == "waiting":
+                self._retries.expect(lease.id, after_ms, time.monotonic())
             if error is not None and not (isinstance(error, HubError) and error.code in ("lease_lost", "wrong_state")):
                 _log.warning("could not end task %s (%r); its lease will expire", lease.id, error)
             self._settled(lease)
@@ -2922,7 +3000,7 @@ class _Claim:
 
     count: int
     key: str
-    # Whether the worker held no tasks when it first sent the claim.
+    # Whether the worker held no tasks and expected no retries when it first sent the claim.
     was_idle: bool
     is_repeated: bool = False
     # The claim's wait. None while the claim is not in flight.
@@ -2934,7 +3012,7 @@ class _Worker:
 
     def __init__(
         self, member: Member, handler: Callable[[Lease], JSON], *, concurrency: int, lease_ms: int,
-        until_empty: bool, stop: _StopEvent | None, grace_ms: int,
+        until_empty: bool, stop: _StopEvent | None, grace_ms: int, retries: _TaskRetries,
     ) -> None:
         if not callable(handler):
             raise TypeError(f"the handler must be a function, not {handler!r}")
@@ -2949,12 +3027,13 @@ class _Worker:
         self._until_empty = until_empty
         self._stop_event = stop
         self._grace = grace_ms / 1000
+        self._retries = retries
 
         self._inbox = _Inbox()
         self._handlers = _Executor(self._runtime, self._inbox)
         self._requests = _Executor(self._runtime, self._inbox)
         self._renewals = _RequestQueue(self._requests)
-        self._reporter = _Reporter(member, self._requests, self._settled)
+        self._reporter = _Reporter(member, self._requests, retries, self._settled)
 
         # The held tasks by token, and the number of running handlers.
         self._held: dict[str, _HeldTask] = {}
@@ -3015,15 +3094,19 @@ class _Worker:
         if self._held and now >= self._next_renewal_scan:
             self._renew_due_leases(now)
         is_polling = self._stop_event is not None or self._grace_ends_at is not None or now < self._claim_not_before
-        timeout = _STOP_CHECK_INTERVAL if is_polling else 60.0
+        awaits_retries = self._until_empty and self._retries.are_pending(now)
+        timeout = _STOP_CHECK_INTERVAL if is_polling or awaits_retries else 60.0
         return min(timeout, self._next_renewal_scan - now) if self._held else timeout
 
     # Claiming
 
+    def _is_idle(self, now: float) -> bool:
+        return not self._held and not self._retries.are_pending(now)
+
     def _claim_if_due(self, now: float) -> None:
         claim = self._claim
         if claim is not None and claim.waits is not None:
-            if self._until_empty and self._was_queue_empty and not self._held and not claim.was_idle:
+            if self._until_empty and self._was_queue_empty and self._is_idle(now) and not claim.was_idle:
                 # The last task has ended, so replace the waiting claim with a final check.
                 claim.waits.end()
             return
@@ -3034,7 +3117,7 @@ class _Worker:
             count = min(self._concurrency - self._running, 2 * self._concurrency - len(self._held), _MAX_BATCH_TASKS)
             if count <= 0:
                 return
-            claim = self._claim = _Claim(count, _idempotency_key(), was_idle=not self._held)
+            claim = self._claim = _Claim(count, _idempotency_key(), was_idle=self._is_idle(now))
         claim.waits = _Waits(self._runtime.waits)
         # The hub serves a claim faster if it does not ask to wait.
         should_wait = self._was_queue_empty and not (self._until_empty and claim.was_idle)
@@ -3058,6 +3141,7 @@ class _Worker:
         if not self._held:
             self._next_renewal_scan = time.monotonic() + self._scan_interval
         for lease in leases:
+            self._retries.claimed(lease.id)
             # A lease from a repeated claim may be old, so the next scan renews it.
             renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
             task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
@@ -3214,6 +3298,7 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
     def work(
         self, handler: Callable[[Lease], JSON], *, concurrency: int = 1, lease_ms: int = 60_000,
         until_empty: bool = False, stop: _StopEvent | None = None, grace_ms: int = 30_000, handle_signals: bool = True,
+        retry_delay_ms: int = 1000, max_retry_delay_ms: int = 30_000,
     ) -> None:
         """Claims tasks and runs `handler(task)` for each, at most `concurrency` at a time, until it is stopped.
 
@@ -3226,10 +3311,13 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         signal or cancellation skips the grace period.
 
         Args:
-            until_empty: Returns once no handler is running and no task is ready for this agent.
+            until_empty: Returns once no handler is running and no task is ready for this agent. The worker first waits
+                for the retries of its own failed attempts, unless their delay exceeds `max_retry_delay_ms`.
             stop: A `threading.Event` or `asyncio.Event`, which is checked ten times per second.
             handle_signals: Pass False to leave SIGINT and SIGTERM alone. The worker never replaces a handler that
                 your program has installed.
+            retry_delay_ms: The backoff after a task's first attempt. It doubles with each attempt up to
+                `max_retry_delay_ms`, and jitter takes off up to half. Raise `TaskFailure` to override it.
 
         Raises:
             Unreachable: The hub did not respond to the first claim.
@@ -3237,7 +3325,7 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         """
         worker = _Worker(
             self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,
-            grace_ms=grace_ms)
+            grace_ms=grace_ms, retries=_TaskRetries(retry_delay_ms, max_retry_delay_ms))
         worker.run(handle_signals=handle_signals)
 
 

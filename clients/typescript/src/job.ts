@@ -1,5 +1,6 @@
 import type {OutgoingMessage, Write} from "./generated/requests.js";
 import type {Json} from "./json.js";
+import {MAX_RETRY_DELAY_MS} from "./task-retries.js";
 import type {ClaimedTask} from "./tasks.js";
 
 /** A task as a worker's handler receives it. */
@@ -24,8 +25,15 @@ export interface WorkOptions<Payload = Json> {
   signal?: AbortSignal;
   /** How long a shutdown waits for handlers before it aborts them and releases their tasks. The default is 30 s. */
   graceMs?: number;
-  /** Returns as soon as no task is ready and no handler is running, instead of waiting for more tasks. */
+  /**
+   * Returns once no task is ready and no handler is running. The worker first waits for the retries of its own failed
+   * attempts, unless their delay exceeds `maxRetryDelayMs`.
+   */
   stopWhenIdle?: boolean;
+  /** The first backoff, 1 s by default. It doubles with each attempt of a task, and jitter takes off up to half. */
+  retryDelayMs?: number;
+  /** The longest backoff. The default is 30 s. */
+  maxRetryDelayMs?: number;
   /** Called when a handler throws, or when a task is lost. The default passes a message to `onWarning`. */
   onError?: (error: unknown, job: Job<Payload>) => void;
 }
@@ -45,11 +53,16 @@ export class TaskFailure extends Error {
   override name = "TaskFailure";
   readonly retry: boolean;
   readonly afterMs: number;
+  /** @internal */
+  readonly hasDelay: boolean;
 
+  /** With `retry: false`, the task becomes dead at once. `afterMs` replaces the worker's backoff for this attempt. */
   constructor(reason: string, options: {retry?: boolean, afterMs?: number} = {}) {
     super(reason);
     this.retry = options.retry ?? true;
-    // A computed backoff often has a fraction, which the hub would reject.
-    this.afterMs = Math.ceil(options.afterMs ?? 0);
+    // A computed delay can be fractional or out of range, which the hub would reject.
+    const afterMs = Math.ceil(Math.max(0, Math.min(options.afterMs ?? NaN, MAX_RETRY_DELAY_MS)));
+    this.hasDelay = !Number.isNaN(afterMs);
+    this.afterMs = this.hasDelay ? afterMs : 0;
   }
 }

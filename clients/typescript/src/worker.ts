@@ -7,18 +7,22 @@ import {hasCode, mayRecover, MoaiFlowError} from "./errors.js";
 import {Handler, Job, TaskFailure, WorkOptions, WorkSummary} from "./job.js";
 import {checkDuration} from "./options.js";
 import {Renewal} from "./renewal.js";
+import {TaskRetries} from "./task-retries.js";
 import type {ClaimedTask, Tasks} from "./tasks.js";
 import type {Delivery} from "./transport/transport.js";
 
 const MAX_CLAIM_SIZE = 1000;
 const MAX_REASON_BYTES = 1024;
 const PAUSE_AFTER_OUTAGE_MS = 1000;
+// How long one claim waits for a retry, which another worker may get instead.
+const RETRY_WAIT_MS = 1000;
 
 /** One call of `Member.work`. A task occupies a slot from its claim until the hub has recorded its outcome. */
 export class Worker<Payload> {
   private readonly concurrency: number;
   private readonly leaseMs: number;
   private readonly graceMs: number;
+  private readonly retries: TaskRetries;
   private readonly completions: CompletionQueue;
   private readonly running = new Set<Promise<void>>();
   private readonly summary: WorkSummary = {completed: 0, failed: 0, released: 0, lost: 0};
@@ -38,6 +42,7 @@ export class Worker<Payload> {
     if (typeof handler !== "function") throw new TypeError("the handler must be a function that takes a task");
     this.leaseMs = checkDuration("leaseMs", options.leaseMs ?? 60_000, 100);
     this.graceMs = checkDuration("graceMs", options.graceMs ?? 30_000);
+    this.retries = new TaskRetries(options.retryDelayMs ?? 1000, options.maxRetryDelayMs ?? 30_000);
     this.completions = new CompletionQueue(api, tasks, agentId);
     this.stopping = api.transport.scope(options.signal);
     this.abandoning = api.transport.scope(undefined);
@@ -74,6 +79,7 @@ export class Worker<Payload> {
       const busy = this.running.size;
       const count = Math.min(this.concurrency - busy, MAX_CLAIM_SIZE);
       const requestedAt = performance.now();
+      const awaitsRetries = this.retries.arePending(requestedAt);
       let claimed: Array<ClaimedTask<Payload>>;
       try {
         claimed = await this.tasks.claim<Payload>({count, leaseMs: this.leaseMs, waitMs, signal});
@@ -87,7 +93,10 @@ export class Worker<Payload> {
       // A claim that does not wait is cheaper for the hub.
       waitMs = stopWhenIdle || claimed.length > 0 ? 0 : MAX_WAIT_MS;
       for (const task of claimed) this.start(task, requestedAt);
-      if (stopWhenIdle && claimed.length === 0) {
+      if (!stopWhenIdle || claimed.length > 0) continue;
+      if (awaitsRetries) {
+        waitMs = RETRY_WAIT_MS;
+      } else {
         if (busy === 0) return;
         // A running task may be the dependency of another.
         if (this.running.size === busy) await this.slotFreed();
@@ -100,6 +109,7 @@ export class Worker<Payload> {
   }
 
   private start(task: ClaimedTask<Payload>, requestedAt: number): void {
+    this.retries.claimed(task.id);
     const finished: Promise<void> = this.process(task, requestedAt).then(outcome => {
       this.summary[outcome]++;
       this.running.delete(finished);
@@ -158,10 +168,16 @@ export class Worker<Payload> {
 
   private async fail(job: Job<Payload>, error: unknown): Promise<keyof WorkSummary> {
     this.report(error, job);
-    const options = error instanceof TaskFailure ? {retry: error.retry, afterMs: error.afterMs} : {};
-    const body = {...options, token: job.lease.token, reason: reasonFor(error), agentId: this.agentId};
-    await this.api.call("POST ~/tasks/{task}/fail", {path: pathOfLease(body.token), body}, REPORT);
+    const body = {...this.failure(job, error), token: job.lease.token, agentId: this.agentId};
+    const {state} = await this.api.call("POST ~/tasks/{task}/fail", {path: pathOfLease(body.token), body}, REPORT);
+    if (state === "waiting") this.retries.expect(job.id, body.afterMs, performance.now());
     return "failed";
+  }
+
+  private failure(task: ClaimedTask<Payload>, error: unknown): {reason: string, retry: boolean, afterMs: number} {
+    const {retry, hasDelay, afterMs} = error instanceof TaskFailure ? error : new TaskFailure("");
+    const delayMs = hasDelay ? afterMs : this.retries.backoffMs(task.attempt, Math.random());
+    return {reason: reasonFor(error), retry, afterMs: retry ? delayMs : 0};
   }
 
   private report(error: unknown, job: Job<Payload>): void {

@@ -30,7 +30,7 @@ from ._async.state import AsyncState, AsyncStateReader
 from ._async.swarm import AsyncSwarm
 from ._async.work import AsyncWork
 from ._encoding import ballot
-from ._errors import HubError, LeaseLost, NotTheHub, Unreachable, WaitEnded
+from ._errors import HubError, LeaseLost, NotTheHub, TaskFailure, Unreachable, WaitEnded
 from ._models import JSON as JSON
 from ._models import Answer, Batch, Change, Lease, Reading, Written
 from ._sync.hub import Hub
@@ -43,12 +43,14 @@ from ._sync.work import Work
 __all__ = [
     "Answer", "AsyncHub", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState", "AsyncStateReader",
     "AsyncSwarm", "AsyncWork", "Batch", "Change", "Hub", "HubError", "Lease", "LeaseLost", "Member", "Memory",
-    "MemoryReader", "NotTheHub", "Reading", "State", "StateReader", "Swarm", "Unreachable", "WaitEnded", "Work",
-    "Written", "ballot",
+    "MemoryReader", "NotTheHub", "Reading", "State", "StateReader", "Swarm", "TaskFailure", "Unreachable", "WaitEnded",
+    "Work", "Written", "ballot",
 ]
 
 __version__ = "0.3.0"
 
 # Tracebacks and pickles use the public names, as they do with the single file.
-for _class in (Answer, Batch, Change, HubError, Lease, LeaseLost, NotTheHub, Reading, Unreachable, WaitEnded, Written):
+for _class in (
+    Answer, Batch, Change, HubError, Lease, LeaseLost, NotTheHub, Reading, TaskFailure, Unreachable, WaitEnded, Written,
+):
     _class.__module__ = __name__

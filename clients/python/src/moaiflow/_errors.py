@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 import traceback
 from typing import Any
 
@@ -12,6 +13,8 @@ _log = logging.getLogger("moaiflow")
 
 # The hub's limit for the reason of a task's failure.
 _MAX_REASON_BYTES = 1024
+# The hub's limit for the delay before a retry.
+_MAX_RETRY_DELAY_MS = 366 * 86_400_000
 
 
 class HubError(Exception):
@@ -52,6 +55,21 @@ class Unreachable(Exception):
     """The retries ran out. A write may or may not have been applied, and is safe to repeat with the same `id`."""
 
 
+class TaskFailure(Exception):
+    """Raise this from a handler or a `working` block to control whether and when the task is retried.
+
+    With `retry=False`, the task becomes dead at once. `after_ms` replaces the worker's backoff for this attempt.
+    """
+
+    def __init__(self, reason: str, *, retry: bool = True, after_ms: float | None = None) -> None:
+        super().__init__(reason)
+        self.retry = bool(retry)
+        self.after_ms: int | None = None
+        if after_ms is not None and not math.isnan(after_ms):
+            # A computed delay can be fractional or out of range, which the hub would reject.
+            self.after_ms = math.ceil(max(0, min(after_ms, _MAX_RETRY_DELAY_MS)))
+
+
 class WaitEnded(BaseException):
     """`end_waits` interrupted the call. This is not an `Exception`, so it also ends loops that ignore all errors."""
 
@@ -66,5 +84,6 @@ def _is_transient(error: HubError | Unreachable) -> bool:
 
 def _failure_reason(error: BaseException) -> str:
     """Describes an exception within the hub's limit for the reason of a failure."""
-    reason = "".join(traceback.format_exception_only(error)).strip()
+    message = str(error).strip() if isinstance(error, TaskFailure) else ""
+    reason = message or "".join(traceback.format_exception_only(error)).strip()
     return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")

@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import TYPE_CHECKING
 
 from .._models import JSON, Lease
+from .._task_retries import _TaskRetries
 from .locks import _AsyncLocks
 from .mail import _AsyncMail
 from .memory import AsyncMemory
@@ -69,6 +70,7 @@ class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVo
     async def work(
         self, handler: Callable[[Lease], Awaitable[JSON]], *, concurrency: int = 1, lease_ms: int = 60_000,
         until_empty: bool = False, stop: _StopEvent | None = None, grace_ms: int = 30_000, handle_signals: bool = True,
+        retry_delay_ms: int = 1000, max_retry_delay_ms: int = 30_000,
     ) -> None:
         """Claims tasks and runs `handler(task)` for each, at most `concurrency` at a time, until it is stopped.
 
@@ -81,10 +83,13 @@ class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVo
         signal or cancellation skips the grace period.
 
         Args:
-            until_empty: Returns once no handler is running and no task is ready for this agent.
+            until_empty: Returns once no handler is running and no task is ready for this agent. The worker first waits
+                for the retries of its own failed attempts, unless their delay exceeds `max_retry_delay_ms`.
             stop: A `threading.Event` or `asyncio.Event`, which is checked ten times per second.
             handle_signals: Pass False to leave SIGINT and SIGTERM alone. The worker never replaces a handler that
                 your program has installed.
+            retry_delay_ms: The backoff after a task's first attempt. It doubles with each attempt up to
+                `max_retry_delay_ms`, and jitter takes off up to half. Raise `TaskFailure` to override it.
 
         Raises:
             Unreachable: The hub did not respond to the first claim.
@@ -92,5 +97,5 @@ class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVo
         """
         worker = _AsyncWorker(
             self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,
-            grace_ms=grace_ms)
+            grace_ms=grace_ms, retries=_TaskRetries(retry_delay_ms, max_retry_delay_ms))
         await worker.run(handle_signals=handle_signals)

@@ -8,9 +8,10 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
-from .._errors import HubError, LeaseLost, Unreachable, _failure_reason, _is_transient, _log
+from .._errors import HubError, LeaseLost, Unreachable, _is_transient, _log
 from .._models import JSON, Lease, _clocks
 from .._retry import _cleanup_limits, _renewal_limits
+from .._task_retries import _failure_fields
 from .concurrency import _AsyncRuntime
 
 if TYPE_CHECKING:
@@ -109,7 +110,7 @@ class AsyncWork:
         if self._is_ending or self._lost is not None:
             return
         command = "fail" if isinstance(error, Exception) else "release"
-        fields = {"reason": _failure_reason(error)} if command == "fail" else {}
+        fields = _failure_fields(error) if command == "fail" else {}
         try:
             await self._end(
                 lambda: self._member._lease_command(self.token, command, fields, None, **_cleanup_limits(error)))

@@ -6,12 +6,15 @@ from __future__ import annotations
 import collections
 import functools
 import json
+import random
+import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from .._encoding import _encode_json, _idempotency_key
-from .._errors import HubError, NotTheHub, Unreachable, _failure_reason, _log
+from .._errors import HubError, NotTheHub, Unreachable, _log
 from .._models import JSON, Lease
+from .._task_retries import _failure_fields, _TaskRetries
 from .concurrency import _Executor
 
 if TYPE_CHECKING:
@@ -65,9 +68,12 @@ class _Reporter:
     single result is sent without delay. During an outage, requests are repeated until the worker exits.
     """
 
-    def __init__(self, member: Member, executor: _Executor, settled: Callable[[Lease], None]) -> None:
+    def __init__(
+        self, member: Member, executor: _Executor, retries: _TaskRetries, settled: Callable[[Lease], None]
+    ) -> None:
         self._member = member
         self._executor = executor
+        self._retries = retries
         self._settled = settled
         self._singles = _RequestQueue(executor)
         # Each lease with its encoded item for the batch request.
@@ -83,8 +89,9 @@ class _Reporter:
             self._complete_alone(lease, item)
 
     def fail(self, lease: Lease, error: BaseException) -> None:
-        _log.warning("task %s failed on attempt %d", lease.id, lease.attempt, exc_info=error)
-        self._end(lease, functools.partial(self._member.fail, lease.token, _failure_reason(error)))
+        fields = _failure_fields(error, self._retries.backoff_ms(lease.attempt, random.random()))
+        _log.warning("task %s failed on attempt %d: %s", lease.id, lease.attempt, fields["reason"], exc_info=error)
+        self._end(lease, functools.partial(self._member.fail, lease.token, **fields), fields["after_ms"])
 
     def release(self, lease: Lease) -> None:
         self._end(lease, functools.partial(self._member.release, lease.token))
@@ -141,8 +148,12 @@ class _Reporter:
             return
         self._settled(lease)
 
-    def _end(self, lease: Lease, command: Callable[..., dict[str, JSON]]) -> None:
-        def done(_: object, error: BaseException | None) -> None:
+    def _end(
+        self, lease: Lease, command: Callable[..., dict[str, JSON]], after_ms: int = 0
+    ) -> None:
+        def done(response: JSON, error: BaseException | None) -> None:
+            if error is None and response["state"] == "waiting":
+                self._retries.expect(lease.id, after_ms, time.monotonic())
             if error is not None and not (isinstance(error, HubError) and error.code in ("lease_lost", "wrong_state")):
                 _log.warning("could not end task %s (%r); its lease will expire", lease.id, error)
             self._settled(lease)

@@ -18,6 +18,7 @@ from .._encoding import _encode_json, _idempotency_key
 from .._errors import HubError, Unreachable, WaitEnded, _is_transient, _log
 from .._models import JSON, Lease
 from .._signals import _on_stop_signal
+from .._task_retries import _TaskRetries
 from .._waits import _EXIT_TIMEOUT, _LongPoll, _Waits
 from .concurrency import _Executor, _Inbox
 from .reporter import _MAX_BATCH_TASKS, _OUTAGE_DELAY, _Reporter, _RequestQueue
@@ -53,7 +54,7 @@ class _Claim:
 
     count: int
     key: str
-    # Whether the worker held no tasks when it first sent the claim.
+    # Whether the worker held no tasks and expected no retries when it first sent the claim.
     was_idle: bool
     is_repeated: bool = False
     # The claim's wait. None while the claim is not in flight.
@@ -65,7 +66,7 @@ class _Worker:
 
     def __init__(
         self, member: Member, handler: Callable[[Lease], JSON], *, concurrency: int, lease_ms: int,
-        until_empty: bool, stop: _StopEvent | None, grace_ms: int,
+        until_empty: bool, stop: _StopEvent | None, grace_ms: int, retries: _TaskRetries,
     ) -> None:
         if not callable(handler):
             raise TypeError(f"the handler must be a function, not {handler!r}")
@@ -80,12 +81,13 @@ class _Worker:
         self._until_empty = until_empty
         self._stop_event = stop
         self._grace = grace_ms / 1000
+        self._retries = retries
 
         self._inbox = _Inbox()
         self._handlers = _Executor(self._runtime, self._inbox)
         self._requests = _Executor(self._runtime, self._inbox)
         self._renewals = _RequestQueue(self._requests)
-        self._reporter = _Reporter(member, self._requests, self._settled)
+        self._reporter = _Reporter(member, self._requests, retries, self._settled)
 
         # The held tasks by token, and the number of running handlers.
         self._held: dict[str, _HeldTask] = {}
@@ -146,15 +148,19 @@ class _Worker:
         if self._held and now >= self._next_renewal_scan:
             self._renew_due_leases(now)
         is_polling = self._stop_event is not None or self._grace_ends_at is not None or now < self._claim_not_before
-        timeout = _STOP_CHECK_INTERVAL if is_polling else 60.0
+        awaits_retries = self._until_empty and self._retries.are_pending(now)
+        timeout = _STOP_CHECK_INTERVAL if is_polling or awaits_retries else 60.0
         return min(timeout, self._next_renewal_scan - now) if self._held else timeout
 
     # Claiming
 
+    def _is_idle(self, now: float) -> bool:
+        return not self._held and not self._retries.are_pending(now)
+
     def _claim_if_due(self, now: float) -> None:
         claim = self._claim
         if claim is not None and claim.waits is not None:
-            if self._until_empty and self._was_queue_empty and not self._held and not claim.was_idle:
+            if self._until_empty and self._was_queue_empty and self._is_idle(now) and not claim.was_idle:
                 # The last task has ended, so replace the waiting claim with a final check.
                 claim.waits.end()
             return
@@ -165,7 +171,7 @@ class _Worker:
             count = min(self._concurrency - self._running, 2 * self._concurrency - len(self._held), _MAX_BATCH_TASKS)
             if count <= 0:
                 return
-            claim = self._claim = _Claim(count, _idempotency_key(), was_idle=not self._held)
+            claim = self._claim = _Claim(count, _idempotency_key(), was_idle=self._is_idle(now))
         claim.waits = _Waits(self._runtime.waits)
         # The hub serves a claim faster if it does not ask to wait.
         should_wait = self._was_queue_empty and not (self._until_empty and claim.was_idle)
@@ -189,6 +195,7 @@ class _Worker:
         if not self._held:
             self._next_renewal_scan = time.monotonic() + self._scan_interval
         for lease in leases:
+            self._retries.claimed(lease.id)
             # A lease from a repeated claim may be old, so the next scan renews it.
             renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
             task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
