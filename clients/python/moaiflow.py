@@ -2818,6 +2818,110 @@ class Work:
         return all(now < confirmed + self.lease.lease_ms / 1000 for now, confirmed in clocks)
 
 
+# _sync/handlers.py: Runs a worker's handlers, and enforces their time limit.
+
+# The most handlers that run on after their time limit without occupying a slot.
+_MAX_ABANDONED = 100
+# The most seconds between two checks that count toward a time limit. A longer gap means that the worker was blocked,
+# and one handler that blocks it must not use up the time of the others.
+_MAX_CLOCK_STEP = 0.2
+
+
+@dataclass
+class _Run:
+    """One call of the handler."""
+
+    done: Callable[[bytes, BaseException | None], None]
+    cancel: Callable[[], bool]
+    # The end of the time limit, and after that the end of the time to clean up.
+    deadline: float
+    has_timed_out: bool = False
+
+
+class _Handlers:
+    """The running handlers of one worker."""
+
+    def __init__(
+        self, executor: _Executor, handler: Callable[[Lease], JSON], timeout_ms: int | None
+    ) -> None:
+        self._executor = executor
+        self._handler = executor.adapt(handler)
+        self._timeout_ms = math.inf if timeout_ms is None else _check_duration("timeout_ms", timeout_ms, 1)
+        # The handlers whose outcome is still open, by lease token.
+        self._runs: dict[str, _Run] = {}
+        self._abandoned = 0
+        # The seconds that count toward time limits.
+        self._clock = 0.0
+        self._clock_read_at = time.monotonic()
+
+    @property
+    def are_running(self) -> bool:
+        return bool(self._runs)
+
+    @property
+    def have_deadlines(self) -> bool:
+        """Whether the worker must call `enforce_time_limit` about ten times per second."""
+        return self.are_running and self._timeout_ms < math.inf
+
+    @property
+    def occupied_slots(self) -> int:
+        return len(self._runs) + max(0, self._abandoned - _MAX_ABANDONED)
+
+    def start(self, lease: Lease, done: Callable[[bytes, BaseException | None], None]) -> Callable[[], bool]:
+        """Starts a handler, and later calls `done` once with the encoded completion or the error.
+
+        Returns a function that tries to cancel the handler, and returns whether that is possible.
+        """
+        cancel = self._executor.start(functools.partial(self._handle, lease), functools.partial(self._finished, lease))
+        self._runs[lease.token] = _Run(done, cancel, self._read_clock() + self._timeout_ms / 1000)
+        return cancel
+
+    def enforce_time_limit(self) -> None:
+        if not self.have_deadlines:
+            return
+        now = self._read_clock()
+        for token in [token for token, run in self._runs.items() if run.deadline <= now]:
+            run = self._runs[token]
+            if not run.has_timed_out and run.cancel():
+                # The handler gets a moment to clean up, so that it does not overlap with the next attempt.
+                run.has_timed_out = True
+                run.deadline = now + _EXIT_TIMEOUT
+            else:
+                self._abandon(token)
+
+    def close(self) -> None:
+        self._executor.close()
+
+    def _handle(self, lease: Lease) -> bytes:
+        """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
+        result = self._handler(lease)
+        return _encode_json({"token": lease.token} if result is None else {"token": lease.token, "result": result})
+
+    def _finished(self, lease: Lease, completion: bytes, error: BaseException | None) -> None:
+        run = self._runs.pop(lease.token, None)
+        if run is None:
+            self._abandoned -= 1
+        else:
+            run.done(completion, self._timeout_error() if run.has_timed_out else error)
+
+    def _abandon(self, token: str) -> None:
+        self._abandoned += 1
+        if self._abandoned == _MAX_ABANDONED + 1:
+            _log.warning(
+                "%d handlers are still running after their time limit, so further ones keep their slots; add timeouts "
+                "to the calls that they make", _MAX_ABANDONED)
+        self._runs.pop(token).done(b"", self._timeout_error())
+
+    def _timeout_error(self) -> TimeoutError:
+        return TimeoutError(f"the handler exceeded its time limit of {self._timeout_ms} ms")
+
+    def _read_clock(self) -> float:
+        now = time.monotonic()
+        self._clock += min(now - self._clock_read_at, _MAX_CLOCK_STEP)
+        self._clock_read_at = now
+        return self._clock
+
+
 # _sync/reporter.py: Sends a worker's renewals and task outcomes to the hub.
 
 # The hub's limit for the tasks in one claim or batch completion.
@@ -2973,7 +3077,7 @@ class _Reporter:
 # _sync/worker.py: Runs a handler for each claimed task. One loop owns all state. Handlers and requests run
 # concurrently, and report their outcomes to the loop through an inbox.
 
-# Seconds between checks of the stop event.
+# Seconds between checks of the stop event, time limits and pending retries.
 _STOP_CHECK_INTERVAL = 0.1
 # Seconds after the grace period for which the worker waits for the hub to acknowledge another outcome.
 _REPORT_TIMEOUT = 5.0
@@ -3012,7 +3116,7 @@ class _Worker:
 
     def __init__(
         self, member: Member, handler: Callable[[Lease], JSON], *, concurrency: int, lease_ms: int,
-        until_empty: bool, stop: _StopEvent | None, grace_ms: int, retries: _TaskRetries,
+        until_empty: bool, stop: _StopEvent | None, grace_ms: int, retries: _TaskRetries, timeout_ms: int | None,
     ) -> None:
         if not callable(handler):
             raise TypeError(f"the handler must be a function, not {handler!r}")
@@ -3020,7 +3124,6 @@ class _Worker:
             raise ValueError(f"concurrency must be an integer of at least 1, not {concurrency!r}")
         self._member = member
         self._runtime = member.swarm.hub._runtime
-        self._handler = _Executor.adapt(handler)
         self._concurrency = concurrency
         self._lease_ms = lease_ms
         self._scan_interval = min(lease_ms / 12_000, 1.0)
@@ -3030,14 +3133,13 @@ class _Worker:
         self._retries = retries
 
         self._inbox = _Inbox()
-        self._handlers = _Executor(self._runtime, self._inbox)
+        self._handlers = _Handlers(_Executor(self._runtime, self._inbox), handler, timeout_ms)
         self._requests = _Executor(self._runtime, self._inbox)
         self._renewals = _RequestQueue(self._requests)
         self._reporter = _Reporter(member, self._requests, retries, self._settled)
 
-        # The held tasks by token, and the number of running handlers.
+        # The held tasks by token.
         self._held: dict[str, _HeldTask] = {}
-        self._running = 0
         self._next_renewal_scan = 0.0
         self._last_settled_at = -math.inf
 
@@ -3084,6 +3186,7 @@ class _Worker:
     def _advance(self) -> float | None:
         """Starts everything that is due. Returns the seconds until the next call is needed, or None to exit."""
         now = time.monotonic()
+        self._handlers.enforce_time_limit()
         if self._is_asked_to_stop():
             self._begin_shutdown()
         if self._grace_ends_at is None:
@@ -3095,7 +3198,7 @@ class _Worker:
             self._renew_due_leases(now)
         is_polling = self._stop_event is not None or self._grace_ends_at is not None or now < self._claim_not_before
         awaits_retries = self._until_empty and self._retries.are_pending(now)
-        timeout = _STOP_CHECK_INTERVAL if is_polling or awaits_retries else 60.0
+        timeout = _STOP_CHECK_INTERVAL if is_polling or awaits_retries or self._handlers.have_deadlines else 60.0
         return min(timeout, self._next_renewal_scan - now) if self._held else timeout
 
     # Claiming
@@ -3114,7 +3217,8 @@ class _Worker:
             return
         if claim is None:
             # Unacknowledged results do not occupy a slot, but they are limited too, in case the hub is slow.
-            count = min(self._concurrency - self._running, 2 * self._concurrency - len(self._held), _MAX_BATCH_TASKS)
+            free_slots = self._concurrency - self._handlers.occupied_slots
+            count = min(free_slots, 2 * self._concurrency - len(self._held), _MAX_BATCH_TASKS)
             if count <= 0:
                 return
             claim = self._claim = _Claim(count, _idempotency_key(), was_idle=self._is_idle(now))
@@ -3146,9 +3250,7 @@ class _Worker:
             renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
             task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
             if self._grace_ends_at is None and not self._is_asked_to_stop():
-                self._running += 1
-                task.cancel = self._handlers.start(
-                    functools.partial(self._handle, lease), functools.partial(self._handler_finished, task))
+                task.cancel = self._handlers.start(lease, functools.partial(self._handler_finished, task))
             else:
                 self._reporter.release(lease)
 
@@ -3165,13 +3267,7 @@ class _Worker:
 
     # Handling
 
-    def _handle(self, lease: Lease) -> bytes:
-        """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
-        result = self._handler(lease)
-        return _encode_json({"token": lease.token} if result is None else {"token": lease.token, "result": result})
-
     def _handler_finished(self, task: _HeldTask, completion: bytes, error: BaseException | None) -> None:
-        self._running -= 1
         if task.cancel is None:
             return
         task.cancel, task.work._is_ending = None, True
@@ -3209,7 +3305,7 @@ class _Worker:
         if delay is not None or error is not None:
             task.renew_at = time.monotonic() + (delay or 0.0)
         elif task.cancel is not None:
-            # The lease is lost. The handler keeps its slot until it has ended.
+            # The lease is lost. The handler keeps its slot until it has ended or timed out.
             task.cancel()
             task.cancel = None
             self._settled(task.work.lease)
@@ -3229,7 +3325,7 @@ class _Worker:
 
     def _continue_shutdown(self, now: float, grace_ends_at: float) -> bool:
         """Cancels and releases the tasks that outlast the grace period. Returns whether the worker can exit."""
-        if self._stop_requests >= 2 or not (self._held or self._running):
+        if self._stop_requests >= 2 or not (self._held or self._handlers.are_running):
             self._grace_ends_at = grace_ends_at = min(grace_ends_at, now)
         if now < grace_ends_at:
             return False
@@ -3298,7 +3394,7 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
     def work(
         self, handler: Callable[[Lease], JSON], *, concurrency: int = 1, lease_ms: int = 60_000,
         until_empty: bool = False, stop: _StopEvent | None = None, grace_ms: int = 30_000, handle_signals: bool = True,
-        retry_delay_ms: int = 1000, max_retry_delay_ms: int = 30_000,
+        retry_delay_ms: int = 1000, max_retry_delay_ms: int = 30_000, timeout_ms: int | None = None,
     ) -> None:
         """Claims tasks and runs `handler(task)` for each, at most `concurrency` at a time, until it is stopped.
 
@@ -3318,6 +3414,8 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
                 your program has installed.
             retry_delay_ms: The backoff after a task's first attempt. It doubles with each attempt up to
                 `max_retry_delay_ms`, and jitter takes off up to half. Raise `TaskFailure` to override it.
+            timeout_ms: The time limit for one call of the handler. After it, the attempt fails and an async handler
+                is cancelled. A thread runs on, but no longer counts toward `concurrency`.
 
         Raises:
             Unreachable: The hub did not respond to the first claim.
@@ -3325,7 +3423,7 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         """
         worker = _Worker(
             self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,
-            grace_ms=grace_ms, retries=_TaskRetries(retry_delay_ms, max_retry_delay_ms))
+            grace_ms=grace_ms, retries=_TaskRetries(retry_delay_ms, max_retry_delay_ms), timeout_ms=timeout_ms)
         worker.run(handle_signals=handle_signals)
 
 

@@ -5,7 +5,7 @@ import type {ClaimedTask} from "./tasks.js";
 
 /** A task as a worker's handler receives it. */
 export interface Job<Payload = Json> extends ClaimedTask<Payload> {
-  /** Aborted if the lease is lost, or if a shutdown's grace period ends. The handler's result is then discarded. */
+  /** Aborted if the lease is lost, or the time limit or a shutdown's grace period ends. The result is discarded. */
   readonly signal: AbortSignal;
   /** Push writes here to apply them atomically with the completion. */
   readonly writes: Write[];
@@ -34,6 +34,8 @@ export interface WorkOptions<Payload = Json> {
   retryDelayMs?: number;
   /** The longest backoff. The default is 30 s. */
   maxRetryDelayMs?: number;
+  /** The time limit for one call of the handler. After it, `job.signal` is aborted and the attempt fails. */
+  timeoutMs?: number;
   /** Called when a handler throws, or when a task is lost. The default passes a message to `onWarning`. */
   onError?: (error: unknown, job: Job<Payload>) => void;
 }

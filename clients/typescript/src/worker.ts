@@ -9,6 +9,7 @@ import {checkDuration} from "./options.js";
 import {Renewal} from "./renewal.js";
 import {TaskRetries} from "./task-retries.js";
 import type {ClaimedTask, Tasks} from "./tasks.js";
+import {HandlerTimeout, TimeLimit} from "./time-limit.js";
 import type {Delivery} from "./transport/transport.js";
 
 const MAX_CLAIM_SIZE = 1000;
@@ -23,6 +24,7 @@ export class Worker<Payload> {
   private readonly leaseMs: number;
   private readonly graceMs: number;
   private readonly retries: TaskRetries;
+  private readonly timeLimit: TimeLimit;
   private readonly completions: CompletionQueue;
   private readonly running = new Set<Promise<void>>();
   private readonly summary: WorkSummary = {completed: 0, failed: 0, released: 0, lost: 0};
@@ -43,6 +45,7 @@ export class Worker<Payload> {
     this.leaseMs = checkDuration("leaseMs", options.leaseMs ?? 60_000, 100);
     this.graceMs = checkDuration("graceMs", options.graceMs ?? 30_000);
     this.retries = new TaskRetries(options.retryDelayMs ?? 1000, options.maxRetryDelayMs ?? 30_000);
+    this.timeLimit = new TimeLimit(options.timeoutMs ?? Infinity, api.transport.warn, () => this.wake?.());
     this.completions = new CompletionQueue(api, tasks, agentId);
     this.stopping = api.transport.scope(options.signal);
     this.abandoning = api.transport.scope(undefined);
@@ -73,11 +76,12 @@ export class Worker<Payload> {
     let hasReachedHub = false;
     let waitMs = 0;
     while (true) {
-      while (this.running.size >= this.concurrency) await this.slotFreed();
+      while (this.freeSlots <= 0) await this.slotFreed();
       // A batch of completions frees several slots at once, and one claim should fill them all.
       await setImmediate();
       const busy = this.running.size;
-      const count = Math.min(this.concurrency - busy, MAX_CLAIM_SIZE);
+      const count = Math.min(this.freeSlots, MAX_CLAIM_SIZE);
+      if (count <= 0) continue;
       const requestedAt = performance.now();
       const awaitsRetries = this.retries.arePending(requestedAt);
       let claimed: Array<ClaimedTask<Payload>>;
@@ -102,6 +106,10 @@ export class Worker<Payload> {
         if (this.running.size === busy) await this.slotFreed();
       }
     }
+  }
+
+  private get freeSlots(): number {
+    return this.concurrency - this.running.size - this.timeLimit.occupiedSlots;
   }
 
   private slotFreed(): Promise<void> {
@@ -133,8 +141,10 @@ export class Worker<Payload> {
       if (isHandling) scope.abort(error);
     });
     try {
-      const [handled] = await Promise.allSettled([abortable(this.handle(job), this.abandoning.signal)]);
+      const [handled] =
+          await Promise.allSettled([this.timeLimit.enforce(this.handle(job), scope, this.abandoning.signal)]);
       isHandling = false;
+      if (scope.signal.reason instanceof HandlerTimeout) return await this.fail(job, scope.signal.reason);
       if (scope.signal.aborted && scope.signal.reason !== this.abandoning.signal.reason) throw scope.signal.reason;
       if (handled.status === "fulfilled") return await this.complete(job, handled.value);
       if (!this.abandoning.signal.aborted) return await this.fail(job, handled.reason);

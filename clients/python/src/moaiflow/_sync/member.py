@@ -71,7 +71,7 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
     def work(
         self, handler: Callable[[Lease], JSON], *, concurrency: int = 1, lease_ms: int = 60_000,
         until_empty: bool = False, stop: _StopEvent | None = None, grace_ms: int = 30_000, handle_signals: bool = True,
-        retry_delay_ms: int = 1000, max_retry_delay_ms: int = 30_000,
+        retry_delay_ms: int = 1000, max_retry_delay_ms: int = 30_000, timeout_ms: int | None = None,
     ) -> None:
         """Claims tasks and runs `handler(task)` for each, at most `concurrency` at a time, until it is stopped.
 
@@ -91,6 +91,8 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
                 your program has installed.
             retry_delay_ms: The backoff after a task's first attempt. It doubles with each attempt up to
                 `max_retry_delay_ms`, and jitter takes off up to half. Raise `TaskFailure` to override it.
+            timeout_ms: The time limit for one call of the handler. After it, the attempt fails and an async handler
+                is cancelled. A thread runs on, but no longer counts toward `concurrency`.
 
         Raises:
             Unreachable: The hub did not respond to the first claim.
@@ -98,5 +100,5 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         """
         worker = _Worker(
             self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,
-            grace_ms=grace_ms, retries=_TaskRetries(retry_delay_ms, max_retry_delay_ms))
+            grace_ms=grace_ms, retries=_TaskRetries(retry_delay_ms, max_retry_delay_ms), timeout_ms=timeout_ms)
         worker.run(handle_signals=handle_signals)

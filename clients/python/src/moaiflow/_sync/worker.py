@@ -14,20 +14,21 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
-from .._encoding import _encode_json, _idempotency_key
+from .._encoding import _idempotency_key
 from .._errors import HubError, Unreachable, WaitEnded, _is_transient, _log
 from .._models import JSON, Lease
 from .._signals import _on_stop_signal
 from .._task_retries import _TaskRetries
 from .._waits import _EXIT_TIMEOUT, _LongPoll, _Waits
 from .concurrency import _Executor, _Inbox
+from .handlers import _Handlers
 from .reporter import _MAX_BATCH_TASKS, _OUTAGE_DELAY, _Reporter, _RequestQueue
 from .work import Work
 
 if TYPE_CHECKING:
     from .member import Member
 
-# Seconds between checks of the stop event.
+# Seconds between checks of the stop event, time limits and pending retries.
 _STOP_CHECK_INTERVAL = 0.1
 # Seconds after the grace period for which the worker waits for the hub to acknowledge another outcome.
 _REPORT_TIMEOUT = 5.0
@@ -66,7 +67,7 @@ class _Worker:
 
     def __init__(
         self, member: Member, handler: Callable[[Lease], JSON], *, concurrency: int, lease_ms: int,
-        until_empty: bool, stop: _StopEvent | None, grace_ms: int, retries: _TaskRetries,
+        until_empty: bool, stop: _StopEvent | None, grace_ms: int, retries: _TaskRetries, timeout_ms: int | None,
     ) -> None:
         if not callable(handler):
             raise TypeError(f"the handler must be a function, not {handler!r}")
@@ -74,7 +75,6 @@ class _Worker:
             raise ValueError(f"concurrency must be an integer of at least 1, not {concurrency!r}")
         self._member = member
         self._runtime = member.swarm.hub._runtime
-        self._handler = _Executor.adapt(handler)
         self._concurrency = concurrency
         self._lease_ms = lease_ms
         self._scan_interval = min(lease_ms / 12_000, 1.0)
@@ -84,14 +84,13 @@ class _Worker:
         self._retries = retries
 
         self._inbox = _Inbox()
-        self._handlers = _Executor(self._runtime, self._inbox)
+        self._handlers = _Handlers(_Executor(self._runtime, self._inbox), handler, timeout_ms)
         self._requests = _Executor(self._runtime, self._inbox)
         self._renewals = _RequestQueue(self._requests)
         self._reporter = _Reporter(member, self._requests, retries, self._settled)
 
-        # The held tasks by token, and the number of running handlers.
+        # The held tasks by token.
         self._held: dict[str, _HeldTask] = {}
-        self._running = 0
         self._next_renewal_scan = 0.0
         self._last_settled_at = -math.inf
 
@@ -138,6 +137,7 @@ class _Worker:
     def _advance(self) -> float | None:
         """Starts everything that is due. Returns the seconds until the next call is needed, or None to exit."""
         now = time.monotonic()
+        self._handlers.enforce_time_limit()
         if self._is_asked_to_stop():
             self._begin_shutdown()
         if self._grace_ends_at is None:
@@ -149,7 +149,7 @@ class _Worker:
             self._renew_due_leases(now)
         is_polling = self._stop_event is not None or self._grace_ends_at is not None or now < self._claim_not_before
         awaits_retries = self._until_empty and self._retries.are_pending(now)
-        timeout = _STOP_CHECK_INTERVAL if is_polling or awaits_retries else 60.0
+        timeout = _STOP_CHECK_INTERVAL if is_polling or awaits_retries or self._handlers.have_deadlines else 60.0
         return min(timeout, self._next_renewal_scan - now) if self._held else timeout
 
     # Claiming
@@ -168,7 +168,8 @@ class _Worker:
             return
         if claim is None:
             # Unacknowledged results do not occupy a slot, but they are limited too, in case the hub is slow.
-            count = min(self._concurrency - self._running, 2 * self._concurrency - len(self._held), _MAX_BATCH_TASKS)
+            free_slots = self._concurrency - self._handlers.occupied_slots
+            count = min(free_slots, 2 * self._concurrency - len(self._held), _MAX_BATCH_TASKS)
             if count <= 0:
                 return
             claim = self._claim = _Claim(count, _idempotency_key(), was_idle=self._is_idle(now))
@@ -200,9 +201,7 @@ class _Worker:
             renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
             task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
             if self._grace_ends_at is None and not self._is_asked_to_stop():
-                self._running += 1
-                task.cancel = self._handlers.start(
-                    functools.partial(self._handle, lease), functools.partial(self._handler_finished, task))
+                task.cancel = self._handlers.start(lease, functools.partial(self._handler_finished, task))
             else:
                 self._reporter.release(lease)
 
@@ -219,13 +218,7 @@ class _Worker:
 
     # Handling
 
-    def _handle(self, lease: Lease) -> bytes:
-        """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
-        result = self._handler(lease)
-        return _encode_json({"token": lease.token} if result is None else {"token": lease.token, "result": result})
-
     def _handler_finished(self, task: _HeldTask, completion: bytes, error: BaseException | None) -> None:
-        self._running -= 1
         if task.cancel is None:
             return
         task.cancel, task.work._is_ending = None, True
@@ -263,7 +256,7 @@ class _Worker:
         if delay is not None or error is not None:
             task.renew_at = time.monotonic() + (delay or 0.0)
         elif task.cancel is not None:
-            # The lease is lost. The handler keeps its slot until it has ended.
+            # The lease is lost. The handler keeps its slot until it has ended or timed out.
             task.cancel()
             task.cancel = None
             self._settled(task.work.lease)
@@ -283,7 +276,7 @@ class _Worker:
 
     def _continue_shutdown(self, now: float, grace_ends_at: float) -> bool:
         """Cancels and releases the tasks that outlast the grace period. Returns whether the worker can exit."""
-        if self._stop_requests >= 2 or not (self._held or self._running):
+        if self._stop_requests >= 2 or not (self._held or self._handlers.are_running):
             self._grace_ends_at = grace_ends_at = min(grace_ends_at, now)
         if now < grace_ends_at:
             return False

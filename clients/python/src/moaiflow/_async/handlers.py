@@ -1,0 +1,117 @@
+"""Runs a worker's handlers, and enforces their time limit."""
+
+from __future__ import annotations
+
+import functools
+import math
+import time
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+
+from .._encoding import _encode_json
+from .._errors import _log
+from .._models import JSON, Lease
+from .._task_retries import _check_duration
+from .._waits import _EXIT_TIMEOUT
+from .concurrency import _AsyncExecutor
+
+# The most handlers that run on after their time limit without occupying a slot.
+_MAX_ABANDONED = 100
+# The most seconds between two checks that count toward a time limit. A longer gap means that the worker was blocked,
+# and one handler that blocks it must not use up the time of the others.
+_MAX_CLOCK_STEP = 0.2
+
+
+@dataclass
+class _Run:
+    """One call of the handler."""
+
+    done: Callable[[bytes, BaseException | None], None]
+    cancel: Callable[[], bool]
+    # The end of the time limit, and after that the end of the time to clean up.
+    deadline: float
+    has_timed_out: bool = False
+
+
+class _AsyncHandlers:
+    """The running handlers of one worker."""
+
+    def __init__(
+        self, executor: _AsyncExecutor, handler: Callable[[Lease], Awaitable[JSON]], timeout_ms: int | None
+    ) -> None:
+        self._executor = executor
+        self._handler = executor.adapt(handler)
+        self._timeout_ms = math.inf if timeout_ms is None else _check_duration("timeout_ms", timeout_ms, 1)
+        # The handlers whose outcome is still open, by lease token.
+        self._runs: dict[str, _Run] = {}
+        self._abandoned = 0
+        # The seconds that count toward time limits.
+        self._clock = 0.0
+        self._clock_read_at = time.monotonic()
+
+    @property
+    def are_running(self) -> bool:
+        return bool(self._runs)
+
+    @property
+    def have_deadlines(self) -> bool:
+        """Whether the worker must call `enforce_time_limit` about ten times per second."""
+        return self.are_running and self._timeout_ms < math.inf
+
+    @property
+    def occupied_slots(self) -> int:
+        return len(self._runs) + max(0, self._abandoned - _MAX_ABANDONED)
+
+    def start(self, lease: Lease, done: Callable[[bytes, BaseException | None], None]) -> Callable[[], bool]:
+        """Starts a handler, and later calls `done` once with the encoded completion or the error.
+
+        Returns a function that tries to cancel the handler, and returns whether that is possible.
+        """
+        cancel = self._executor.start(functools.partial(self._handle, lease), functools.partial(self._finished, lease))
+        self._runs[lease.token] = _Run(done, cancel, self._read_clock() + self._timeout_ms / 1000)
+        return cancel
+
+    def enforce_time_limit(self) -> None:
+        if not self.have_deadlines:
+            return
+        now = self._read_clock()
+        for token in [token for token, run in self._runs.items() if run.deadline <= now]:
+            run = self._runs[token]
+            if not run.has_timed_out and run.cancel():
+                # The handler gets a moment to clean up, so that it does not overlap with the next attempt.
+                run.has_timed_out = True
+                run.deadline = now + _EXIT_TIMEOUT
+            else:
+                self._abandon(token)
+
+    def close(self) -> None:
+        self._executor.close()
+
+    async def _handle(self, lease: Lease) -> bytes:
+        """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
+        result = await self._handler(lease)
+        return _encode_json({"token": lease.token} if result is None else {"token": lease.token, "result": result})
+
+    def _finished(self, lease: Lease, completion: bytes, error: BaseException | None) -> None:
+        run = self._runs.pop(lease.token, None)
+        if run is None:
+            self._abandoned -= 1
+        else:
+            run.done(completion, self._timeout_error() if run.has_timed_out else error)
+
+    def _abandon(self, token: str) -> None:
+        self._abandoned += 1
+        if self._abandoned == _MAX_ABANDONED + 1:
+            _log.warning(
+                "%d handlers are still running after their time limit, so further ones keep their slots; add timeouts "
+                "to the calls that they make", _MAX_ABANDONED)
+        self._runs.pop(token).done(b"", self._timeout_error())
+
+    def _timeout_error(self) -> TimeoutError:
+        return TimeoutError(f"the handler exceeded its time limit of {self._timeout_ms} ms")
+
+    def _read_clock(self) -> float:
+        now = time.monotonic()
+        self._clock += min(now - self._clock_read_at, _MAX_CLOCK_STEP)
+        self._clock_read_at = now
+        return self._clock
