@@ -454,6 +454,15 @@ def _is_from_signal_handler(error: BaseException) -> bool:
     return any(frame.f_code in handlers for frame, _ in traceback.walk_tb(error.__traceback__))
 
 
+def _is_interrupt(error: BaseException) -> bool:
+    """Whether a signal caused a SystemExit or KeyboardInterrupt, as opposed to the code that was running."""
+    if threading.current_thread() is not threading.main_thread():
+        return False
+    # The default handler for Ctrl-C leaves no frame in the traceback.
+    is_default = signal.getsignal(signal.SIGINT) is signal.default_int_handler
+    return (is_default and isinstance(error, KeyboardInterrupt)) or _is_from_signal_handler(error)
+
+
 def _code_of(handler: object) -> types.CodeType | None:
     """The code that runs when a function, method, partial or callable object is called."""
     while isinstance(handler, functools.partial):
@@ -2850,6 +2859,7 @@ class _Handlers:
         # The handlers whose outcome is still open, by lease token.
         self._runs: dict[str, _Run] = {}
         self._abandoned = 0
+        self._process = os.getpid()
         # The seconds that count toward time limits.
         self._clock = 0.0
         self._clock_read_at = time.monotonic()
@@ -2894,7 +2904,13 @@ class _Handlers:
 
     def _handle(self, lease: Lease) -> bytes:
         """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
-        result = self._handler(lease)
+        try:
+            result = self._handler(lease)
+        except (SystemExit, KeyboardInterrupt) as error:
+            if _is_interrupt(error) or os.getpid() != self._process:
+                raise
+            # Either exception would stop an event loop.
+            raise RuntimeError(f"the handler tried to exit with {error!r}") from error
         return _encode_json({"token": lease.token} if result is None else {"token": lease.token, "result": result})
 
     def _finished(self, lease: Lease, completion: bytes, error: BaseException | None) -> None:

@@ -333,12 +333,6 @@ class SyncOnlyTests(WorkerTestCase):
         with self.assertRaisesRegex(TypeError, "use AsyncHub"):
             self.bob.work(handle, until_empty=True)
 
-    def test_a_handler_that_exits_stops_the_worker_and_releases_its_task(self) -> None:
-        self.add(1)
-        with self.assertRaises(SystemExit):
-            self.bob.work(lambda _: sys.exit(3))
-        self.assertEqual(self.states(), [("ready", 0)])
-
     def test_the_programs_signal_handler_stays_in_place(self) -> None:
         self.addCleanup(signal.signal, signal.SIGTERM, signal.signal(signal.SIGTERM, print))
         self.add(1)

@@ -23,6 +23,15 @@ def _is_from_signal_handler(error: BaseException) -> bool:
     return any(frame.f_code in handlers for frame, _ in traceback.walk_tb(error.__traceback__))
 
 
+def _is_interrupt(error: BaseException) -> bool:
+    """Whether a signal caused a SystemExit or KeyboardInterrupt, as opposed to the code that was running."""
+    if threading.current_thread() is not threading.main_thread():
+        return False
+    # The default handler for Ctrl-C leaves no frame in the traceback.
+    is_default = signal.getsignal(signal.SIGINT) is signal.default_int_handler
+    return (is_default and isinstance(error, KeyboardInterrupt)) or _is_from_signal_handler(error)
+
+
 def _code_of(handler: object) -> types.CodeType | None:
     """The code that runs when a function, method, partial or callable object is called."""
     while isinstance(handler, functools.partial):

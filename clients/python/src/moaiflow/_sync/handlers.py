@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import functools
 import math
+import os
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -12,6 +13,7 @@ from dataclasses import dataclass
 from .._encoding import _encode_json
 from .._errors import _log
 from .._models import JSON, Lease
+from .._signals import _is_interrupt
 from .._task_retries import _check_duration
 from .._waits import _EXIT_TIMEOUT
 from .concurrency import _Executor
@@ -46,6 +48,7 @@ class _Handlers:
         # The handlers whose outcome is still open, by lease token.
         self._runs: dict[str, _Run] = {}
         self._abandoned = 0
+        self._process = os.getpid()
         # The seconds that count toward time limits.
         self._clock = 0.0
         self._clock_read_at = time.monotonic()
@@ -90,7 +93,13 @@ class _Handlers:
 
     def _handle(self, lease: Lease) -> bytes:
         """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
-        result = self._handler(lease)
+        try:
+            result = self._handler(lease)
+        except (SystemExit, KeyboardInterrupt) as error:
+            if _is_interrupt(error) or os.getpid() != self._process:
+                raise
+            # Either exception would stop an event loop.
+            raise RuntimeError(f"the handler tried to exit with {error!r}") from error
         return _encode_json({"token": lease.token} if result is None else {"token": lease.token, "result": result})
 
     def _finished(self, lease: Lease, completion: bytes, error: BaseException | None) -> None:
