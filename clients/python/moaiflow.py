@@ -1324,6 +1324,10 @@ class _Executor:
             raise TypeError("the handler is an async function; use AsyncHub to run it")
         return handler
 
+    def adapt_blocking(self, handler: Callable[[_T], Any]) -> Callable[[_T], Any]:
+        """Prepares a user's handler that may block. In this client, every handler has its own thread."""
+        return self.adapt(handler)
+
     def start(
         self, function: Callable[[], Any], done: Callable[[Any, BaseException | None], None]
     ) -> Callable[[], bool]:
@@ -2854,7 +2858,7 @@ class _Handlers:
         self, executor: _Executor, handler: Callable[[Lease], JSON], timeout_ms: int | None
     ) -> None:
         self._executor = executor
-        self._handler = executor.adapt(handler)
+        self._handler = executor.adapt_blocking(handler)
         self._timeout_ms = math.inf if timeout_ms is None else _check_duration("timeout_ms", timeout_ms, 1)
         # The handlers whose outcome is still open, by lease token.
         self._runs: dict[str, _Run] = {}

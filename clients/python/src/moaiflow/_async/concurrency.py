@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._errors import WaitEnded, _log
+from .._threaded_handler import _ThreadedHandler
 from .._undelivered import _Undelivered
 from .._waits import _EXIT_TIMEOUT, _Waits
 
@@ -171,6 +172,7 @@ class _AsyncExecutor:
     def __init__(self, runtime: _AsyncRuntime, inbox: _AsyncInbox) -> None:
         self._inbox = inbox
         self._tasks: dict[asyncio.Task[Any], Callable[[Any, BaseException | None], None]] = {}
+        self._resources = contextlib.ExitStack()
 
     @staticmethod
     def adapt(handler: Callable[[_T], Any]) -> Callable[[_T], Awaitable[Any]]:
@@ -183,6 +185,12 @@ class _AsyncExecutor:
             return await result if inspect.isawaitable(result) else result
 
         return call
+
+    def adapt_blocking(self, handler: Callable[[_T], Any]) -> Callable[[_T], Awaitable[Any]]:
+        """Prepares a user's handler that may block. A plain function runs in a thread."""
+        if inspect.iscoroutinefunction(handler) or inspect.iscoroutinefunction(type(handler).__call__):
+            return handler
+        return self._resources.enter_context(contextlib.closing(_ThreadedHandler(handler)))
 
     def start(
         self, function: Callable[[], Coroutine[Any, Any, Any]], done: Callable[[Any, BaseException | None], None]
@@ -197,6 +205,7 @@ class _AsyncExecutor:
         return task.cancel
 
     def close(self) -> None:
+        self._resources.close()
         for task in self._tasks:
             task.cancel()
 

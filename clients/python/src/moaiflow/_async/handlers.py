@@ -6,7 +6,7 @@ import functools
 import math
 import os
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from .._encoding import _encode_json
@@ -39,10 +39,10 @@ class _AsyncHandlers:
     """The running handlers of one worker."""
 
     def __init__(
-        self, executor: _AsyncExecutor, handler: Callable[[Lease], Awaitable[JSON]], timeout_ms: int | None
+        self, executor: _AsyncExecutor, handler: Callable[[Lease], JSON], timeout_ms: int | None
     ) -> None:
         self._executor = executor
-        self._handler = executor.adapt(handler)
+        self._handler = executor.adapt_blocking(handler)
         self._timeout_ms = math.inf if timeout_ms is None else _check_duration("timeout_ms", timeout_ms, 1)
         # The handlers whose outcome is still open, by lease token.
         self._runs: dict[str, _Run] = {}

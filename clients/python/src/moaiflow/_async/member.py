@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import os
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from typing import TYPE_CHECKING
 
 from .._models import JSON, Lease
@@ -68,7 +68,7 @@ class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVo
                 raise
 
     async def work(
-        self, handler: Callable[[Lease], Awaitable[JSON]], *, concurrency: int = 1, lease_ms: int = 60_000,
+        self, handler: Callable[[Lease], JSON], *, concurrency: int = 1, lease_ms: int = 60_000,
         until_empty: bool = False, stop: _StopEvent | None = None, grace_ms: int = 30_000, handle_signals: bool = True,
         retry_delay_ms: int = 1000, max_retry_delay_ms: int = 30_000, timeout_ms: int | None = None,
     ) -> None:

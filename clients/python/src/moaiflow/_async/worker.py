@@ -9,7 +9,7 @@ import contextlib
 import functools
 import math
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
@@ -65,7 +65,7 @@ class _AsyncWorker:
     """One call of `AsyncMember.work`."""
 
     def __init__(
-        self, member: AsyncMember, handler: Callable[[Lease], Awaitable[JSON]], *, concurrency: int, lease_ms: int,
+        self, member: AsyncMember, handler: Callable[[Lease], JSON], *, concurrency: int, lease_ms: int,
         until_empty: bool, stop: _StopEvent | None, grace_ms: int, retries: _TaskRetries, timeout_ms: int | None,
     ) -> None:
         if not callable(handler):

@@ -142,6 +142,10 @@ class _Executor:
             raise TypeError("the handler is an async function; use AsyncHub to run it")
         return handler
 
+    def adapt_blocking(self, handler: Callable[[_T], Any]) -> Callable[[_T], Any]:
+        """Prepares a user's handler that may block. In this client, every handler has its own thread."""
+        return self.adapt(handler)
+
     def start(
         self, function: Callable[[], Any], done: Callable[[Any, BaseException | None], None]
     ) -> Callable[[], bool]:

@@ -43,7 +43,7 @@ class _Handlers:
         self, executor: _Executor, handler: Callable[[Lease], JSON], timeout_ms: int | None
     ) -> None:
         self._executor = executor
-        self._handler = executor.adapt(handler)
+        self._handler = executor.adapt_blocking(handler)
         self._timeout_ms = math.inf if timeout_ms is None else _check_duration("timeout_ms", timeout_ms, 1)
         # The handlers whose outcome is still open, by lease token.
         self._runs: dict[str, _Run] = {}
