@@ -1270,6 +1270,13 @@ class _Runtime:
                 stopped.set()
                 thread.join(_EXIT_TIMEOUT)
 
+    @staticmethod
+    def watchdog(
+        member: object, lease_ms: int, holdings: Callable[[], tuple[list[str], bool]]
+    ) -> contextlib.AbstractContextManager[None]:
+        """Does nothing, because handlers do not run in the worker's thread."""
+        return contextlib.nullcontext()
+
     def start_thread(self, name: str, function: Callable[[], None], stopped: threading.Event) -> threading.Thread:
         """Starts a daemon thread, whose requests are no longer retried once `stopped` is set."""
         def run() -> None:
@@ -3179,6 +3186,7 @@ class _Worker:
         with (
             _on_stop_signal(self._request_stop) if handle_signals else contextlib.nullcontext(),
             self._runtime.waits.on_end(self._inbox.wake),
+            self._runtime.watchdog(self._member, self._lease_ms, self._holdings),
             contextlib.closing(self._requests),
             contextlib.closing(self._handlers),
         ):
@@ -3308,6 +3316,10 @@ class _Worker:
         self._last_settled_at = time.monotonic()
 
     # Renewing
+
+    def _holdings(self) -> tuple[list[str], bool]:
+        """The lease tokens, and whether a claim may add more. The watchdog calls this from its own thread."""
+        return list(self._held), self._claim is not None
 
     def _renew_due_leases(self, now: float) -> None:
         """One periodic scan serves all leases, so a short task needs neither a timer nor a request."""

@@ -59,6 +59,20 @@ declare module "node:timers/promises" {
   export function setImmediate(): Promise<void>;
 }
 
+declare module "node:worker_threads" {
+  interface Port {
+    on<T>(event: "message"|"error", listener: (value: T) => void): void;
+    postMessage(message: unknown): void;
+  }
+  export interface Worker extends Port {
+    terminate(): Promise<number>;
+    unref(): void;
+  }
+  export const Worker: new (file: URL, options: {workerData: unknown, execArgv: string[]}) => Worker;
+  export const parentPort: Port;
+  export const workerData: unknown;
+}
+
 declare module "node:zlib" {
   export function createUnzip(): AsyncIterable<Uint8Array>;
 }

@@ -11,6 +11,7 @@ import {TaskRetries} from "./task-retries.js";
 import type {ClaimedTask, Tasks} from "./tasks.js";
 import {HandlerTimeout, TimeLimit} from "./time-limit.js";
 import type {Delivery} from "./transport/transport.js";
+import {Watchdog} from "./watchdog/watchdog.js";
 
 const MAX_CLAIM_SIZE = 1000;
 const MAX_REASON_BYTES = 1024;
@@ -25,6 +26,7 @@ export class Worker<Payload> {
   private readonly graceMs: number;
   private readonly retries: TaskRetries;
   private readonly timeLimit: TimeLimit;
+  private readonly watchdog: Watchdog;
   private readonly completions: CompletionQueue;
   private readonly running = new Set<Promise<void>>();
   private readonly summary: WorkSummary = {completed: 0, failed: 0, released: 0, lost: 0};
@@ -46,6 +48,7 @@ export class Worker<Payload> {
     this.graceMs = checkDuration("graceMs", options.graceMs ?? 30_000);
     this.retries = new TaskRetries(options.retryDelayMs ?? 1000, options.maxRetryDelayMs ?? 30_000);
     this.timeLimit = new TimeLimit(options.timeoutMs ?? Infinity, api.transport.warn, () => this.wake?.());
+    this.watchdog = new Watchdog(api, agentId, this.leaseMs);
     this.completions = new CompletionQueue(api, tasks, agentId);
     this.stopping = api.transport.scope(options.signal);
     this.abandoning = api.transport.scope(undefined);
@@ -64,6 +67,7 @@ export class Worker<Payload> {
       this.stopping.abort();
       await Promise.all(this.running);
       cancelGrace?.();
+      this.watchdog.stop();
       this.stopping.dispose();
       this.abandoning.dispose();
     }
@@ -85,6 +89,7 @@ export class Worker<Payload> {
       const requestedAt = performance.now();
       const awaitsRetries = this.retries.arePending(requestedAt);
       let claimed: Array<ClaimedTask<Payload>>;
+      this.watchdog.setClaiming(true);
       try {
         claimed = await this.tasks.claim<Payload>({count, leaseMs: this.leaseMs, waitMs, signal});
       } catch (error) {
@@ -96,6 +101,9 @@ export class Worker<Payload> {
       hasReachedHub = true;
       // A claim that does not wait is cheaper for the hub.
       waitMs = stopWhenIdle || claimed.length > 0 ? 0 : MAX_WAIT_MS;
+      // The first handler may block before the others have started.
+      for (const task of claimed) this.watchdog.hold(task.lease.token, labelFor(task));
+      this.watchdog.setClaiming(false);
       for (const task of claimed) this.start(task, requestedAt);
       if (!stopWhenIdle || claimed.length > 0) continue;
       if (awaitsRetries) {
@@ -155,6 +163,7 @@ export class Worker<Payload> {
       return "lost";
     } finally {
       renewal.stop();
+      this.watchdog.drop(token);
       scope.dispose();
     }
   }
@@ -191,10 +200,14 @@ export class Worker<Payload> {
   }
 
   private report(error: unknown, job: Job<Payload>): void {
-    const warn = (problem: unknown) => this.api.transport.warn(`task ${job.number ?? job.id}: ${reasonFor(problem)}`);
+    const warn = (problem: unknown) => this.api.transport.warn(`${labelFor(job)}: ${reasonFor(problem)}`);
     // A failing callback must not keep the worker from reporting the task to the hub.
     (async () => (this.options.onError ?? warn)(error, job))().catch(warn);
   }
+}
+
+function labelFor(task: ClaimedTask<unknown>): string {
+  return `task ${task.number ?? task.id}`;
 }
 
 /** Describes anything that can be thrown, as well-formed text within the hub's limit. */

@@ -42,6 +42,7 @@ export interface Request extends Delivery {
 
 /** Sends requests to one of several hubs, with retries and failover. */
 export class Transport {
+  readonly token: string;
   readonly timeoutMs: number;
   readonly patienceMs: number;
   readonly exactFloats: boolean;
@@ -71,6 +72,11 @@ export class Transport {
     const token = options.token?.trim() ?? "";
     if (/[^!-~]/.test(token)) throw new TypeError("the token is invalid; pass what 'moai-flow token create' printed");
     if (token) this.headers.authorization = `Bearer ${token}`;
+    this.token = token;
+  }
+
+  get urls(): string[] {
+    return this.endpoints.map(endpoint => endpoint.url);
   }
 
   /** The hub to ask next. */

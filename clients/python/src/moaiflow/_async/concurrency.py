@@ -13,8 +13,10 @@ from .._errors import WaitEnded, _log
 from .._threaded_handler import _ThreadedHandler
 from .._undelivered import _Undelivered
 from .._waits import _EXIT_TIMEOUT, _Waits
+from .._watchdog import _Watchdog
 
 if TYPE_CHECKING:
+    from .member import AsyncMember
     from .transport import _AsyncTransport
 
 _T = TypeVar("_T")
@@ -106,6 +108,13 @@ class _AsyncRuntime:
             yield
         finally:
             task.cancel()
+
+    @staticmethod
+    def watchdog(
+        member: AsyncMember, lease_ms: int, holdings: Callable[[], tuple[list[str], bool]]
+    ) -> contextlib.AbstractContextManager[None]:
+        """Renews a worker's leases whenever the event loop is blocked."""
+        return _Watchdog(member, lease_ms, holdings).running()
 
     def _spawn(self, coroutine: Coroutine[Any, Any, _T]) -> asyncio.Task[_T]:
         task = asyncio.create_task(coroutine)

@@ -88,6 +88,13 @@ class _Runtime:
                 stopped.set()
                 thread.join(_EXIT_TIMEOUT)
 
+    @staticmethod
+    def watchdog(
+        member: object, lease_ms: int, holdings: Callable[[], tuple[list[str], bool]]
+    ) -> contextlib.AbstractContextManager[None]:
+        """Does nothing, because handlers do not run in the worker's thread."""
+        return contextlib.nullcontext()
+
     def start_thread(self, name: str, function: Callable[[], None], stopped: threading.Event) -> threading.Thread:
         """Starts a daemon thread, whose requests are no longer retried once `stopped` is set."""
         def run() -> None:

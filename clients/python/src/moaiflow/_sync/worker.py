@@ -110,6 +110,7 @@ class _Worker:
         with (
             _on_stop_signal(self._request_stop) if handle_signals else contextlib.nullcontext(),
             self._runtime.waits.on_end(self._inbox.wake),
+            self._runtime.watchdog(self._member, self._lease_ms, self._holdings),
             contextlib.closing(self._requests),
             contextlib.closing(self._handlers),
         ):
@@ -239,6 +240,10 @@ class _Worker:
         self._last_settled_at = time.monotonic()
 
     # Renewing
+
+    def _holdings(self) -> tuple[list[str], bool]:
+        """The lease tokens, and whether a claim may add more. The watchdog calls this from its own thread."""
+        return list(self._held), self._claim is not None
 
     def _renew_due_leases(self, now: float) -> None:
         """One periodic scan serves all leases, so a short task needs neither a timer nor a request."""
