@@ -32,6 +32,14 @@ declare module "node:https" {
   export const request: typeof import("node:http").request;
 }
 
+declare module "node:async_hooks" {
+  export class AsyncLocalStorage<Store> {
+    run<T>(store: Store, callback: () => T): T;
+    getStore(): Store|undefined;
+    disable(): void;
+  }
+}
+
 declare module "node:buffer" {
   export const Buffer: BufferConstructor;
   interface BufferConstructor {
@@ -49,6 +57,15 @@ declare module "node:crypto" {
   }
   export function createHash(algorithm: "sha256"): Hash;
   export function randomUUID(): string;
+}
+
+declare module "node:process" {
+  interface Process {
+    on(event: "exit"|"uncaughtExceptionMonitor", listener: (value: unknown) => void): Process;
+    off: Process["on"];
+  }
+  const process: Process;
+  export default process;
 }
 
 declare module "node:stream" {

@@ -11,6 +11,7 @@ import {TaskRetries} from "./task-retries.js";
 import type {ClaimedTask, Tasks} from "./tasks.js";
 import {HandlerTimeout, TimeLimit} from "./time-limit.js";
 import type {Delivery} from "./transport/transport.js";
+import {guardExit, runGuarded} from "./watchdog/exit-guard.js";
 import {Watchdog} from "./watchdog/watchdog.js";
 
 const MAX_CLAIM_SIZE = 1000;
@@ -59,6 +60,10 @@ export class Worker<Payload> {
     onAbort(this.stopping.signal, () => {
       cancelGrace = after(this.graceMs, () => this.abandoning.abort(new MoaiFlowError("the worker is shutting down")));
     });
+    const removeGuard = guardExit({
+      disconnect: () => this.api.transport.disconnect(),
+      releaseTasks: () => this.watchdog.releaseAtExit(),
+    });
     try {
       await this.claimUntilStopped();
     } catch (error) {
@@ -67,6 +72,7 @@ export class Worker<Payload> {
       this.stopping.abort();
       await Promise.all(this.running);
       cancelGrace?.();
+      removeGuard();
       this.watchdog.stop();
       this.stopping.dispose();
       this.abandoning.dispose();
@@ -169,7 +175,10 @@ export class Worker<Payload> {
   }
 
   private async handle(job: Job<Payload>): Promise<unknown> {
-    return this.handler(job);
+    return runGuarded(() => this.handler(job), cause => {
+      this.report(cause, job);
+      this.watchdog.failAtExit({...this.failure(job, cause), token: job.lease.token});
+    });
   }
 
   private async complete(job: Job<Payload>, result: unknown): Promise<keyof WorkSummary> {

@@ -173,6 +173,11 @@ export class Transport {
   async close(): Promise<void> {
     this.closing.abort(new MoaiFlowError("the client is closed; create a new Hub"));
     while (this.unfinished.size > 0) await Promise.allSettled(this.unfinished);
+    this.disconnect();
+  }
+
+  /** Closes all connections at once. */
+  disconnect(): void {
     for (const endpoint of this.endpoints) endpoint.close();
   }
 }

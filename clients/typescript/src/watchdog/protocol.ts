@@ -30,6 +30,21 @@ interface Drop {
   token: string;
 }
 
-export type Command = Hold|Drop;
+export interface Failure {
+  token: string;
+  reason: string;
+  retry: boolean;
+  afterMs: number;
+}
+
+/** Fails the task whose handler ends the process. Without a `failure`, releases all remaining tasks. */
+export interface Exit {
+  kind: "exit";
+  failure: Failure|undefined;
+  /** A shared flag, which the thread sets to 1 afterwards. */
+  isDone: Int32Array;
+}
+
+export type Command = Hold|Drop|Exit;
 
 export const sharedInteger = (): Int32Array => new Int32Array(new SharedArrayBuffer(4));

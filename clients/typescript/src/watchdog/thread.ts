@@ -6,7 +6,7 @@ import {after, sleep} from "../abort.js";
 import {Api, pathOfLease} from "../api.js";
 import {Tasks} from "../tasks.js";
 import {Transport} from "../transport/transport.js";
-import {Command, MAX_BLOCKED_MS, Setup, TICKS_PER_CHECK} from "./protocol.js";
+import {Command, Exit, MAX_BLOCKED_MS, Setup, TICKS_PER_CHECK} from "./protocol.js";
 
 const MAX_LISTED_TASKS = 20;
 
@@ -25,6 +25,7 @@ let renewedAt = -Infinity;
 parentPort.on("message", (command: Command) => {
   if (command.kind === "hold") held.set(command.token, command.label);
   if (command.kind === "drop") held.delete(command.token);
+  if (command.kind === "exit") void endTasks(command);
 });
 void watch();
 
@@ -71,4 +72,16 @@ async function unknownLeases(): Promise<string[]> {
 async function renew(tokens: string[]): Promise<void> {
   const parts = (token: string) => ({path: pathOfLease(token), body: {token, agentId, leaseMs}});
   await Promise.allSettled(tokens.map(token => api.call("POST ~/tasks/{task}/renew", parts(token), limits)));
+}
+
+async function endTasks({failure, isDone}: Exit): Promise<void> {
+  if (failure) {
+    const {token, reason, ...options} = failure;
+    held.delete(token);
+    await Promise.allSettled([tasks.fail(token, reason, options)]);
+  } else {
+    await Promise.allSettled([...held.keys()].map(token => tasks.release(token)));
+  }
+  Atomics.store(isDone, 0, 1);
+  Atomics.notify(isDone, 0);
 }

@@ -1,7 +1,10 @@
 import {Worker as Thread} from "node:worker_threads";
 
 import type {Api} from "../api.js";
-import {Command, Setup, sharedInteger, TICKS_PER_CHECK} from "./protocol.js";
+import {Command, Failure, Setup, sharedInteger, TICKS_PER_CHECK} from "./protocol.js";
+
+// How long an exiting process waits for an unresponsive hub.
+const EXIT_TIMEOUT_MS = 10_000;
 
 /** Renews a worker's leases from a thread while a handler blocks the event loop. The first task starts the thread. */
 export class Watchdog {
@@ -27,6 +30,21 @@ export class Watchdog {
 
   setClaiming(isClaiming: boolean): void {
     Atomics.store(this.setup.isClaiming, 0, Number(isClaiming));
+  }
+
+  failAtExit(failure: Failure): void {
+    this.endTasks(failure);
+  }
+
+  releaseAtExit(): void {
+    this.endTasks(undefined);
+  }
+
+  /** Blocks until the thread is done, because an exiting process has no event loop. */
+  private endTasks(failure: Failure|undefined): void {
+    const isDone = sharedInteger();
+    this.send({kind: "exit", failure, isDone});
+    if (this.thread) Atomics.wait(isDone, 0, 0, EXIT_TIMEOUT_MS);
   }
 
   stop(): void {
