@@ -7,7 +7,12 @@ import {parse} from "../../../clients/typescript/dist/json-parser.js";
 import {stringify} from "../../../clients/typescript/dist/json.js";
 
 const [urls, patienceMs, timeoutMs] = process.argv.slice(2);
-const me = new Hub(urls, {patienceMs: Number(patienceMs), timeoutMs: Number(timeoutMs)}).swarm().join("client");
+const options = {
+  patienceMs: Number(patienceMs),
+  timeoutMs: Number(timeoutMs),
+  exactFloats: true
+};
+const me = new Hub(urls, options).swarm().join("client");
 const running = new Map();
 let leaseToken;
 

@@ -1,8 +1,8 @@
 import {Buffer} from "node:buffer";
 
 /**
- * A JSON value as the hub stores it. An integer beyond `Number.MAX_SAFE_INTEGER` is a `bigint`, and a whole
- * floating-point number such as `2.0` is a {@link Float}. All other numbers are plain numbers.
+ * A JSON value as the hub stores it. An integer beyond `Number.MAX_SAFE_INTEGER` is a `bigint`. All other numbers
+ * are plain numbers, unless the option `exactFloats` makes a whole floating-point number such as `2.0` a {@link Float}.
  */
 export type Json = null|boolean|number|bigint|Float|string|Json[]|JsonObject;
 

@@ -136,7 +136,7 @@ test("the hub accepts a signed vote on any value", async ({swarm, alice, bob}) =
   const decided = swarm.votes.get(id, {waitMs: Infinity});
   await alice.votes.vote(id, "for", {sign: ballot => sign(null, ballot, privateKey)});
   assert.equal((await decided).decision, "approved");
-  assert.deepEqual(await swarm.state.get("x"), new Float(2));
+  assert.deepEqual(await swarm.state.get("x"), 2);
 });
 
 test("a question is answered or withdrawn", async ({swarm, alice, bob}) => {

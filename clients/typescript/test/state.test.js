@@ -26,10 +26,10 @@ test("counters, sets, maps and registers are written and read", async ({swarm, a
   assert.equal(await swarm.state.get("map"), undefined);
 });
 
-test("random values come back from the hub unchanged", async ({swarm, alice, connect}) => {
+test("random values come back from the hub unchanged", async ({alice, connect}) => {
   const values = range(1000).map(seed => randomValue(new Random(seed + 1)));
   await alice.state.set("values", values);
-  assert.deepEqual(await swarm.state.get("values"), values);
+  assert.deepEqual(await connect(realHub.url, {exactFloats: true}).swarm.state.get("values"), values);
   await alice.state.set("float", new Float(2));
   assert.equal(await connect(realHub.url, {exactFloats: false}).swarm.state.get("float"), 2);
 });

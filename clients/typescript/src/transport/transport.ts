@@ -62,7 +62,7 @@ export class Transport {
     this.current = this.endpoints[0];
     this.timeoutMs = checkDuration("timeoutMs", options.timeoutMs ?? 30_000, 1);
     this.patienceMs = checkDuration("patienceMs", options.patienceMs ?? 30_000);
-    this.exactFloats = options.exactFloats ?? true;
+    this.exactFloats = options.exactFloats ?? false;
     this.warn = options.onWarning ?? (message => console.warn(`moaiflow: ${message}`));
     this.consistency = options.consistency ?? "session";
     if (!["session", "linearizable", "stale"].includes(this.consistency)) {
