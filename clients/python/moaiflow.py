@@ -75,6 +75,8 @@ JSON = Any
 _TaskRef = str | int
 # The name, id and data of a server-sent event.
 _Event = tuple[str, str | None, dict[str, JSON]]
+# The default of an argument for which None is a value.
+_OMITTED: Any = object()
 
 
 def _clocks() -> tuple[float, float]:
@@ -200,12 +202,23 @@ class Lease:
 
 @dataclass(frozen=True)
 class Answer:
-    """An agent's copy of a key, for a full sync: its operations since `base`, its value, or nothing new."""
+    """An agent's copy of a key, for a full sync: its operations since `base`, its value, or nothing new.
+
+    Any `value` that you pass is sent, including None, unless you also pass `ops` or `has_value=False`.
+    """
 
     base: str | int | None = None
     ops: list[dict[str, JSON]] | None = None
-    value: JSON = field(default=None)
-    has_value: bool = False
+    value: JSON = _OMITTED
+    # None if no value was passed. Unlike False, that lets `dataclasses.replace` add a value.
+    has_value: bool | None = _OMITTED
+
+    def __post_init__(self) -> None:
+        is_passed = self.value is not _OMITTED
+        if not is_passed:
+            object.__setattr__(self, "value", None)
+        if self.has_value is _OMITTED or (self.has_value is None and self.value is not None):
+            object.__setattr__(self, "has_value", True if is_passed else None)
 
 
 # _encoding.py: Encodes the parts of a request: its path, query, idempotency key and body.

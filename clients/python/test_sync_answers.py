@@ -1,0 +1,49 @@
+"""The values that an agent sends in a full sync."""
+
+import contextlib
+import dataclasses
+import threading
+import unittest
+
+import use_package  # noqa: F401
+
+# isort: split
+from moaiflow import JSON, Answer, WaitEnded
+from real_hub import HubTests, eventually
+
+
+class SyncAnswerTests(HubTests):
+    def setUp(self) -> None:
+        super().setUp()
+        self.answers: dict[str, Answer] = {}
+
+        def serve() -> None:
+            with contextlib.suppress(WaitEnded):
+                self.bob.answer(self.answers.get)
+
+        threading.Thread(target=serve, daemon=True).start()
+        self.addCleanup(self.swarm.hub.end_waits)
+
+    def sync(self, answer: Answer) -> JSON:
+        self.answers["key"] = answer
+        eventually(lambda: self.swarm.state.sync("key", timeout_ms=30_000)["responders"])
+        return self.swarm.state.value("key")
+
+    def test_a_value_is_merged(self) -> None:
+        base = self.alice.state.add("key", "task-1").cursor
+        self.assertEqual(self.sync(Answer(base=base, value=["task-1", "task-2"])), ["task-1", "task-2"])
+
+    def test_empty_values_are_sent(self) -> None:
+        for value in (0, False, "", [], {}, None):
+            base = self.alice.state.set("key", "old").cursor
+            self.assertEqual(self.sync(Answer(base=base, value=value)), value)
+
+    def test_only_an_answer_with_a_value_changes_the_key(self) -> None:
+        base = self.alice.state.set("key", "old").cursor
+        for answer in (Answer(base), dataclasses.replace(Answer(), base=base), Answer(base, value=1, has_value=False)):
+            self.assertEqual(self.sync(answer), "old")
+        self.assertEqual(self.sync(dataclasses.replace(Answer(base), value="new")), "new")
+
+
+if __name__ == "__main__":
+    unittest.main()
