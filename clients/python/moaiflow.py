@@ -395,6 +395,7 @@ def _failure_reason(error: BaseException) -> str:
 
 # _endpoint.py: Validates the addresses of hubs and access tokens.
 
+_DEFAULT_URL = "http://127.0.0.1:8420"
 # Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
 # drop it after a few minutes without any notice.
 _MAX_IDLE = 60.0
@@ -444,6 +445,13 @@ class _Endpoint:
 
 def _parse_endpoints(urls: str) -> list[_Endpoint]:
     return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
+
+
+def _default_endpoints() -> list[_Endpoint]:
+    try:
+        return _parse_endpoints(os.environ.get("MOAI_FLOW_HUB", "").strip() or _DEFAULT_URL)
+    except ValueError as error:
+        raise ValueError(f"MOAI_FLOW_HUB is invalid: {error}") from None
 
 
 def _clean_token(token: str | None) -> str | None:
@@ -1393,11 +1401,11 @@ class _Client:
     """The configuration of a client, and the request methods on which its API is built."""
 
     def __init__(
-        self, url: str = "http://127.0.0.1:8420", *, token: str | None = None, timeout: float = 30.0,
+        self, url: str | None = None, *, token: str | None = None, timeout: float = 30.0,
         patience: float = 30.0, consistency: str = "session",
     ) -> None:
         self._consistency = _Consistency(consistency)
-        self._endpoints = _parse_endpoints(url)
+        self._endpoints = _default_endpoints() if url is None else _parse_endpoints(url)
         # The hub that gets the next request.
         self._endpoint = self._endpoints[0]
         self._token = _clean_token(token)
@@ -3705,6 +3713,8 @@ def _log_filter(
 
 class Hub(_StreamingClient):
     """A client for the hub at a URL, which may have a path: `https://example.org/moai`.
+
+    The default is the environment variable MOAI_FLOW_HUB, or else `http://127.0.0.1:8420`.
 
     For a cluster, separate the URLs with commas. If one hub does not respond, the client fails over to the next.
 

@@ -15,8 +15,11 @@ import {VoteReader} from "./votes.js";
 export class Hub {
   private readonly transport: Transport;
 
-  /** @param url The hub's address, which may have a path. For failover, pass an array or a comma-separated list. */
-  constructor(url: string|readonly string[] = "http://127.0.0.1:8420", options: HubOptions = {}) {
+  /**
+   * @param url The hub's address, which may have a path. For failover, pass an array or a comma-separated list.
+   *     The default is the environment variable `MOAI_FLOW_HUB`, or else `http://127.0.0.1:8420`.
+   */
+  constructor(url?: string|readonly string[], options: HubOptions = {}) {
     this.transport = new Transport(url, options);
   }
 

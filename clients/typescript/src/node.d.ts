@@ -61,6 +61,7 @@ declare module "node:crypto" {
 
 declare module "node:process" {
   interface Process {
+    readonly env: Record<string, string|undefined>;
     on(event: "exit"|"uncaughtExceptionMonitor", listener: (value: unknown) => void): Process;
     off: Process["on"];
   }

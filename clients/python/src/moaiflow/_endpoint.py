@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import math
+import os
 import re
 import time
 import urllib.parse
 
+_DEFAULT_URL = "http://127.0.0.1:8420"
 # Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
 # drop it after a few minutes without any notice.
 _MAX_IDLE = 60.0
@@ -56,6 +58,13 @@ class _Endpoint:
 
 def _parse_endpoints(urls: str) -> list[_Endpoint]:
     return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
+
+
+def _default_endpoints() -> list[_Endpoint]:
+    try:
+        return _parse_endpoints(os.environ.get("MOAI_FLOW_HUB", "").strip() or _DEFAULT_URL)
+    except ValueError as error:
+        raise ValueError(f"MOAI_FLOW_HUB is invalid: {error}") from None
 
 
 def _clean_token(token: str | None) -> str | None:

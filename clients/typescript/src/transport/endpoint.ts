@@ -1,8 +1,10 @@
 import * as http from "node:http";
 import * as https from "node:https";
+import process from "node:process";
 
 import {after} from "../abort.js";
 
+const DEFAULT_URL = "http://127.0.0.1:8420";
 /** With several hubs, a hub that has been silent for this long is probed. */
 export const PROBE_AFTER_MS = 1500;
 const PROBE_TIMEOUT_MS = 2000;
@@ -67,6 +69,19 @@ export class Endpoint {
       request.on("error", () => finish(false));
       request.end();
     });
+  }
+}
+
+export function parseEndpoints(urls: string|readonly string[]): Endpoint[] {
+  const addresses = typeof urls === "string" ? urls.split(/,\s*(?=https?:\/\/)/) : urls;
+  return addresses.map(address => new Endpoint(address));
+}
+
+export function defaultEndpoints(): Endpoint[] {
+  try {
+    return parseEndpoints(process.env.MOAI_FLOW_HUB?.trim() || DEFAULT_URL);
+  } catch (error) {
+    throw new TypeError(`MOAI_FLOW_HUB is invalid: ${(error as Error).message}`);
   }
 }
 

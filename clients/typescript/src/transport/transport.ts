@@ -6,7 +6,7 @@ import {MoaiFlowError} from "../errors.js";
 import type {JsonObject} from "../json.js";
 import {checkDuration, HubOptions} from "../options.js";
 import {Backoff} from "./backoff.js";
-import {Endpoint} from "./endpoint.js";
+import {defaultEndpoints, Endpoint, parseEndpoints} from "./endpoint.js";
 import {Exchange} from "./exchange.js";
 import {Fault} from "./fault.js";
 import {Positions} from "./positions.js";
@@ -55,9 +55,8 @@ export class Transport {
   private readonly unfinished = new Set<Promise<unknown>>();
   private current: Endpoint;
 
-  constructor(urls: string|readonly string[], options: HubOptions) {
-    const addresses = typeof urls === "string" ? urls.split(/,\s*(?=https?:\/\/)/) : urls;
-    this.endpoints = addresses.map(address => new Endpoint(address));
+  constructor(urls: string|readonly string[]|undefined, options: HubOptions) {
+    this.endpoints = urls === undefined ? defaultEndpoints() : parseEndpoints(urls);
     if (!this.endpoints[0]) throw new TypeError("the list of hubs is empty; pass at least one URL");
     this.current = this.endpoints[0];
     this.timeoutMs = checkDuration("timeoutMs", options.timeoutMs ?? 30_000, 1);

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._consistency import _Consistency
 from .._encoding import _encode_json, _query_string
-from .._endpoint import _PROBE_TIMEOUT, _clean_token, _Endpoint, _parse_endpoints
+from .._endpoint import _PROBE_TIMEOUT, _clean_token, _default_endpoints, _Endpoint, _parse_endpoints
 from .._errors import HubError, WaitEnded
 from .._models import JSON
 from .._responses import _Head, _Response
@@ -29,11 +29,11 @@ class _AsyncClient:
     """The configuration of a client, and the request methods on which its API is built."""
 
     def __init__(
-        self, url: str = "http://127.0.0.1:8420", *, token: str | None = None, timeout: float = 30.0,
+        self, url: str | None = None, *, token: str | None = None, timeout: float = 30.0,
         patience: float = 30.0, consistency: str = "session",
     ) -> None:
         self._consistency = _Consistency(consistency)
-        self._endpoints = _parse_endpoints(url)
+        self._endpoints = _default_endpoints() if url is None else _parse_endpoints(url)
         # The hub that gets the next request.
         self._endpoint = self._endpoints[0]
         self._token = _clean_token(token)

@@ -15,6 +15,8 @@ from .swarm import AsyncSwarm
 class AsyncHub(_AsyncStreamingClient):
     """A client for the hub at a URL, which may have a path: `https://example.org/moai`.
 
+    The default is the environment variable MOAI_FLOW_HUB, or else `http://127.0.0.1:8420`.
+
     For a cluster, separate the URLs with commas. If one hub does not respond, the client fails over to the next.
 
     `timeout` is the number of seconds that a hub may be silent, in addition to a call's `wait_ms`. `patience` is the
