@@ -31,8 +31,10 @@ import base64
 import builtins
 import collections
 import contextlib
+import dataclasses
 import datetime
 import email.utils
+import enum
 import functools
 import hashlib
 import http.client
@@ -48,6 +50,7 @@ import re
 import select
 import signal
 import socket
+import sys
 import threading
 import time
 import traceback
@@ -221,9 +224,52 @@ class Answer:
             object.__setattr__(self, "has_value", True if is_passed else None)
 
 
+# _values.py: Converts common Python types to values that JSON has.
+
+def _to_json(value: Any) -> JSON:
+    """Converts one object that the JSON encoder does not know. The encoder then visits the result."""
+    if isinstance(value, datetime.datetime) and value.utcoffset() is None:
+        raise TypeError(f"the datetime {value} has no time zone; add one, as datetime.now(timezone.utc) does")
+    if isinstance(value, (datetime.date, datetime.time)):
+        return value.isoformat()
+    if isinstance(value, uuid.UUID):
+        return str(value)
+    if isinstance(value, enum.Enum):
+        return _with_json_keys(value.value)
+    if dataclasses.is_dataclass(type(value)):
+        return {each.name: _with_json_keys(getattr(value, each.name)) for each in dataclasses.fields(value)}
+    if _is_pydantic_model(value):
+        # By default, a model accepts only the aliases when it is validated again.
+        if hasattr(value, "model_dump"):
+            return value.model_dump(mode="json", by_alias=True, round_trip=True)
+        return json.loads(value.json(by_alias=True))
+    raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable")
+
+
+def _with_json_keys(value: Any) -> Any:
+    """Converts the keys of nested dicts, which the JSON encoder does not pass to `_to_json`."""
+    if isinstance(value, (list, tuple)):
+        return [_with_json_keys(item) for item in value]
+    if not isinstance(value, dict):
+        return value
+    converted = {}
+    for key, item in value.items():
+        name = _to_json(key) if isinstance(key, (datetime.date, datetime.time, uuid.UUID, enum.Enum)) else key
+        if name in converted:
+            raise ValueError(f"two keys of a dict both become {name!r} in JSON; remove one")
+        converted[name] = _with_json_keys(item)
+    return converted
+
+
+def _is_pydantic_model(value: object) -> bool:
+    """Does not import pydantic. A program that has a model has imported it already."""
+    modules = [sys.modules.get(name) for name in ("pydantic.main", "pydantic.v1.main")]
+    return any(isinstance(value, getattr(module, "BaseModel", ())) for module in modules)
+
+
 # _encoding.py: Encodes the parts of a request: its path, query, idempotency key and body.
 
-_ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False)
+_ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_to_json)
 
 
 def ballot(swarm: str, proposal: dict[str, JSON], agent: str, vote: str) -> bytes:
@@ -238,7 +284,13 @@ def ballot(swarm: str, proposal: dict[str, JSON], agent: str, vote: str) -> byte
 def _encode_json(value: JSON) -> bytes:
     """Encodes a value. If that fails, the error shows the text before the invalid part, to help locate it."""
     try:
+        with contextlib.suppress(TypeError):
+            return _ENCODER.encode(value).encode()
+        # Converting the keys copies the value, which few values need.
+        value = _with_json_keys(value)
         return _ENCODER.encode(value).encode()
+    except RecursionError:
+        raise ValueError("cannot send a value that is circular or nested too deeply as JSON") from None
     except (TypeError, ValueError) as error:
         before = b""
         with contextlib.suppress(TypeError, ValueError):

@@ -11,8 +11,9 @@ import uuid
 from typing import Any
 
 from ._models import JSON, _TaskRef
+from ._values import _to_json, _with_json_keys
 
-_ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False)
+_ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_to_json)
 
 
 def ballot(swarm: str, proposal: dict[str, JSON], agent: str, vote: str) -> bytes:
@@ -27,7 +28,13 @@ def ballot(swarm: str, proposal: dict[str, JSON], agent: str, vote: str) -> byte
 def _encode_json(value: JSON) -> bytes:
     """Encodes a value. If that fails, the error shows the text before the invalid part, to help locate it."""
     try:
+        with contextlib.suppress(TypeError):
+            return _ENCODER.encode(value).encode()
+        # Converting the keys copies the value, which few values need.
+        value = _with_json_keys(value)
         return _ENCODER.encode(value).encode()
+    except RecursionError:
+        raise ValueError("cannot send a value that is circular or nested too deeply as JSON") from None
     except (TypeError, ValueError) as error:
         before = b""
         with contextlib.suppress(TypeError, ValueError):
