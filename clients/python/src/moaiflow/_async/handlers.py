@@ -7,7 +7,7 @@ import math
 import os
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from .._encoding import _encode_json
 from .._errors import _log
@@ -29,9 +29,10 @@ class _Run:
     """One call of the handler."""
 
     done: Callable[[bytes, BaseException | None], None]
-    cancel: Callable[[], bool]
     # The end of the time limit, and after that the end of the time to clean up.
     deadline: float
+    cancel: Callable[[], bool] = field(init=False)
+    has_started: bool = False
     has_timed_out: bool = False
 
 
@@ -70,15 +71,17 @@ class _AsyncHandlers:
 
         Returns a function that tries to cancel the handler, and returns whether that is possible.
         """
-        cancel = self._executor.start(functools.partial(self._handle, lease), functools.partial(self._finished, lease))
-        self._runs[lease.token] = _Run(done, cancel, self._read_clock() + self._timeout_ms / 1000)
-        return cancel
+        run = _Run(done, self._read_clock() + self._timeout_ms / 1000)
+        self._runs[lease.token] = run
+        run.cancel = self._executor.start(
+            functools.partial(self._handle, lease, run), functools.partial(self._finished, lease))
+        return run.cancel
 
     def enforce_time_limit(self) -> None:
         if not self.have_deadlines:
             return
         now = self._read_clock()
-        for token in [token for token, run in self._runs.items() if run.deadline <= now]:
+        for token in [token for token, run in self._runs.items() if run.has_started and run.deadline <= now]:
             run = self._runs[token]
             if not run.has_timed_out and run.cancel():
                 # The handler gets a moment to clean up, so that it does not overlap with the next attempt.
@@ -90,8 +93,9 @@ class _AsyncHandlers:
     def close(self) -> None:
         self._executor.close()
 
-    async def _handle(self, lease: Lease) -> bytes:
+    async def _handle(self, lease: Lease, run: _Run) -> bytes:
         """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
+        run.has_started = True
         try:
             result = await self._handler(lease)
         except (SystemExit, KeyboardInterrupt) as error:
