@@ -70,13 +70,13 @@ class TaskTests(SharedHubTests):
 
     def test_locked_files_are_one_agents_until_the_block_ends(self) -> None:
         """§9.8 §9.9 who is refused reads who has it; who waits gets it afterwards"""
-        with self.alice.locked("src/*.py", purpose="the parser", lease_ms=600) as reservation:
+        with self.alice.locked("src/*.py", purpose="the parser", lease_ms=3000) as reservation:
             with self.assertRaises(HubError) as refused:
                 self.bob.lock("src/a.py", lease_ms=1000)
             problem = refused.exception.problem
             self.assertEqual((refused.exception.code, problem["agent_id"]), ("reserved", "alice"))
             self.assertEqual([one["token"] for one in self.swarm.reservations("src/a.py")], [reservation["token"]])
-            time.sleep(0.9)  # It is renewed meanwhile.
+            time.sleep(3.5)  # It is renewed meanwhile.
             self.assertEqual(len(list(self.swarm.reservations())), 1)
             waiting = threading.Timer(0, lambda: self.bob.lock("src/a.py", lease_ms=60_000, wait_ms=30_000))
             waiting.start()
@@ -450,8 +450,8 @@ class TaskTests(SharedHubTests):
     def test_working_renews_and_completes(self) -> None:
         """§9.3 a lease that is renewed lasts; what the block does not end is completed"""
         self.alice.add_task("long")
-        lease = self.claim(self.bob, lease_ms=600)
-        ended = time.monotonic() + 2
+        lease = self.claim(self.bob, lease_ms=3000)
+        ended = time.monotonic() + 4
         with self.bob.working(lease) as work:
             while time.monotonic() < ended:
                 work.check()

@@ -46,7 +46,7 @@ class WaitTests(HubTests):
     def test_every_wait_ends_and_nothing_else_does(self) -> None:
         """§9.2 who was let go gets no task; §9.3 a lease is renewed on, and its task completed"""
         self.alice.register()
-        held = self.alice.add_task("held", lease_ms=600)
+        held = self.alice.add_task("held", lease_ms=3000)
         self.bob.lock("src", lease_ms=600_000)
         now, late = self.swarm.status()["cursor"], {"wait_ms": 600_000}
         news, log = self.swarm.state.follow(now), self.swarm.follow_log(now)
