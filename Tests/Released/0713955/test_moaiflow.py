@@ -654,7 +654,7 @@ class TaskTests(HubTests):
 
     def test_a_waiting_claim_gets_a_task_whose_time_has_come(self) -> None:
         """§9.1 not before its time"""
-        soon = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(milliseconds=300)
+        soon = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=3)
         self.assertEqual(self.alice.add_task("early", not_before=soon)["state"], "waiting")
         self.assertEqual(self.bob.claim(), [])
         self.assertEqual(self.claim(self.bob, wait_ms=30_000).payload, "early")
