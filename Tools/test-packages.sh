@@ -11,6 +11,8 @@ command -v chromium >/dev/null 2>&1 && command -v chromedriver >/dev/null 2>&1 |
 command -v clang-format >/dev/null 2>&1 || missing="$missing clang-format"
 command -v tsc >/dev/null 2>&1 || missing="$missing node-typescript"
 command -v tmux >/dev/null 2>&1 || missing="$missing tmux"
+command -v curl >/dev/null 2>&1 || missing="$missing curl"
+command -v ps >/dev/null 2>&1 || missing="$missing procps"
 PATH=$PATH:/usr/sbin:/sbin command -v ip >/dev/null 2>&1 || missing="$missing iproute2"
 find /usr/lib /usr/local/lib -name 'libnats.so*' 2>/dev/null | grep -q . || missing="$missing libnats-dev"
 # One by one, because some systems do not have all.
