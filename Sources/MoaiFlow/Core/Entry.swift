@@ -52,19 +52,34 @@ public struct Entry: Sendable, Hashable {
   ///
   /// A claim uses the swarm's aging setting, an edited task keeps its place, a broadcast skips a failed agent whose mailbox
   /// is full, and an ephemeral agent that leaves or fails loses its assigned tasks.
-  package var followsSessionRules: Bool { version == Entry.sessionRulesVersion }
+  package var followsSessionRules: Bool { version >= Entry.sessionRulesVersion }
 
   /// The first version that release 80292beb reports as written by a newer program. It would report 1 or 2 as damage.
   package static let sessionRulesVersion: UInt64 = 3
 
   /// Whether the entry applies the corrected rules for oversized values, replies and offline deletions (rules §4.8,
   /// §4.12, §9.6). Earlier entries must replay with the original rules.
-  package var followsCorrectedRules: Bool { version == Entry.sessionRulesVersion }
+  package var followsCorrectedRules: Bool { version >= Entry.sessionRulesVersion }
 
   /// The same entry under the corrected rules. Its command must write keys.
   func followingCorrectedRules() -> Entry {
     var entry = self
-    entry.version = Entry.sessionRulesVersion
+    entry.version = max(version, Entry.sessionRulesVersion)
+    return entry
+  }
+
+  /// The first version that release cd6175dc reports as written by a newer program. Version 4 marks ``sentAt``.
+  package static let workerRulesVersion: UInt64 = 5
+
+  /// Whether the entry applies the rules for workers (rules §9.16, §9.19, §9.20).
+  ///
+  /// A completion or cancellation expires tasks by the swarm's settings. Callers choose this version for a prune that
+  /// includes dead tasks, and for a claim that keeps the files of the agent's own tasks separate.
+  package var followsWorkerRules: Bool { version == Entry.workerRulesVersion }
+
+  func followingWorkerRules(if isWanted: Bool) -> Entry {
+    var entry = self
+    if isWanted { entry.version = Entry.workerRulesVersion }
     return entry
   }
 
@@ -111,7 +126,7 @@ extension Entry {
       sentAt = try reader.signed("entry.sent_at")
       version = try reader.varint("entry.version")
     }
-    guard version <= Entry.sessionRulesVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
+    guard version <= Entry.workerRulesVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
     let author = try reader.agent("entry.author")
     let via = try reader.bool("entry.via") ? try reader.agent("entry.via") : nil
     let id = CommandID(high: try reader.fixed64("entry.id"), low: try reader.fixed64("entry.id"))
@@ -166,13 +181,30 @@ extension Command {
     }
   }
 
+  fileprivate var needsWorkerRules: Bool {
+    switch self {
+    case .task(.complete, _), .task(.cancel, _): true
+    case .settings(.replace(let settings)): settings.limits.finishedTasks != TaskRetention()
+    default: false
+    }
+  }
+
+  fileprivate var allowsWorkerRules: Bool {
+    switch self {
+    case .task(.claim, _), .task(.prune, _): true
+    default: needsWorkerRules
+    }
+  }
+
   fileprivate func allows(_ version: UInt64) -> Bool {
+    if version == Entry.workerRulesVersion { return allowsWorkerRules }
     if version == Entry.sessionRulesVersion { return hasSessionRules || needsCorrectedRules || !facet.writes.isEmpty }
     return version <= (movesHorizon ? HorizonRelease.answers.rawValue : removesAhead || resumes ? 1 : 0)
   }
 
   /// The one that it gets unless somebody chooses: the oldest that says all, which hubs of before understand, too.
   fileprivate var version: UInt64 {
+    if needsWorkerRules { return Entry.workerRulesVersion }
     if hasSessionRules || needsCorrectedRules { return Entry.sessionRulesVersion }
     return movesHorizon ? HorizonRelease.deletions.rawValue : 0
   }

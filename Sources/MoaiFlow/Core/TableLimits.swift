@@ -5,7 +5,7 @@
 package struct TableLimits: Sendable {
   /// Tasks that have not been completed or cancelled. Raising it costs what their payloads take.
   package var tasks = 1_000_000
-  /// Completed and cancelled tasks that stay, the newest. Lowering it makes sooner forgotten what came of them.
+  /// The finished tasks that entries before version 5 keep. Later entries follow ``TaskRetention``.
   package var endedTasks = 10_000
   /// Leases that stay known of those that an agent has lost, the newest. Raising it tells more to one who comes back late, and costs
   /// some 80 bytes for each.

@@ -87,6 +87,8 @@ extension SwarmSettings {
     guard limits.hasLaterFields else { return }
     writer.optional(limits.taskAgingMilliseconds)
     writer.signed(limits.retireAfterMilliseconds)
+    guard limits.finishedTasks != TaskRetention() else { return }
+    for setting in TaskRetention.settings { writer.signed(limits.finishedTasks[keyPath: setting.path]) }
   }
 
   init(from reader: inout ByteReader) throws(DecodingFailure) {
@@ -124,7 +126,11 @@ extension SwarmSettings {
     guard reader.isAtEnd else {
       self.limits.taskAgingMilliseconds = try reader.optionalSigned("settings.task_aging_ms")
       self.limits.retireAfterMilliseconds = try reader.signed("settings.retire_after_ms")
-      guard self.limits.hasLaterFields else {
+      let hasRetention = !reader.isAtEnd
+      for setting in TaskRetention.settings where hasRetention {
+        self.limits.finishedTasks[keyPath: setting.path] = try reader.signed("settings.\(setting.name)")
+      }
+      guard self.limits.hasLaterFields, hasRetention == (self.limits.finishedTasks != TaskRetention()) else {
         throw reader.failure(.malformed("the default limits must be left out"), "settings.retire_after_ms")
       }
       return
@@ -139,6 +145,7 @@ extension SwarmLimits {
   /// Whether a limit that is stored after the topology differs from its default.
   fileprivate var hasLaterFields: Bool {
     taskAgingMilliseconds != nil || retireAfterMilliseconds != SwarmLimits.defaultRetireAfter
+      || finishedTasks != TaskRetention()
   }
 }
 

@@ -46,6 +46,9 @@ struct SettingsTable: Sendable {
       guard let duration, !durations.contains(duration) else { continue }
       throw .limit("limits.\(name) is \(duration), allowed are \(durationText)")
     }
+    for (name, path) in TaskRetention.settings where !durations.contains(limits.finishedTasks[keyPath: path]) {
+      throw .limit("limits.\(name) is \(limits.finishedTasks[keyPath: path]), allowed are \(durationText)")
+    }
     guard TopologyPlan.widths ~= settings.topology.width else {
       throw .limit(
         "topology.width is \(settings.topology.width), allowed are \(TopologyPlan.widths.lowerBound) to "

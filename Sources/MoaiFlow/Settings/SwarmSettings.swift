@@ -88,6 +88,8 @@ public struct SwarmLimits: Sendable, Hashable {
   /// Milliseconds after which a failed agent is unregistered (rule §7.8). Until then it collects broadcasts and keeps its
   /// assigned tasks.
   public var retireAfterMilliseconds = SwarmLimits.defaultRetireAfter
+  /// How long completed and cancelled tasks are kept (rule §9.19).
+  public var finishedTasks = TaskRetention()
 
   /// One day.
   public static let defaultRetireAfter: Int64 = 24 * 60 * 60 * 1000

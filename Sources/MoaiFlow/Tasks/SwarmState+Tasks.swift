@@ -70,6 +70,7 @@ extension SwarmState {
       let completion = TaskCompletion(
         agent: entry.author, token: token, keys: keys, requestHash: entry.requestHash)
       tasks.complete(completion, result: result, moment, &deadlines)
+      expireTasks(after: entry)
       return (.task(.completed(token.task, keys)), changes)
     case .fail(let token, let reason, let retry, let after):
       return (
@@ -79,7 +80,10 @@ extension SwarmState {
       )
     case .release(let token): return (.task(try tasks.release(token, by: entry.author, moment, &deadlines)), [])
     case .requeue(let task): return (.task(try tasks.requeue(task, moment, &deadlines)), [])
-    case .cancel(let task): return (.task(try tasks.cancel(task, moment, &deadlines)), [])
+    case .cancel(let task):
+      let outcome = try tasks.cancel(task, moment, &deadlines)
+      expireTasks(after: entry)
+      return (.task(outcome), [])
     case .note(let task, let text):
       return (.task(try tasks.add(TaskNote(agent: entry.author, text: text, time: time), to: task, moment)), [])
     case .unassign(let task): return (.task(try tasks.unassign(task, by: entry.author, moment, &deadlines)), [])

@@ -29,6 +29,7 @@ struct TaskTable: Sendable {
   var index = TaskIndex()
   var counter = TaskNumbers()
   var ends = TaskEnds()
+  var expiry = TaskExpiry()
   /// In the order in which they were made; tasks that are gone are skipped.
   var order: [TaskID] = []
 
@@ -115,6 +116,8 @@ struct TaskTable: Sendable {
       if record.state != .dead { record.state = .waiting }
     }
     if !specification.files.isEmpty { nameFiles = true }
+    expiry.remove(task, record, in: tasks)
+    if let changed = tasks[task] { expiry.add(task, changed) }
     link(task)
     if record.state != .dead {
       deadlines.set(.giveUpTask(task), at: specification.deadline)
@@ -415,19 +418,22 @@ struct TaskTable: Sendable {
       }
       settleIfOpen(dependent, moment, &deadlines)
     }
-    if state != .dead { forgetOldest() }
   }
 
   private mutating func settleIfOpen(_ task: TaskID, _ moment: Moment, _ deadlines: inout Deadlines) {
     if tasks[task]?.state.isFinal == false { settle(task, moment, &deadlines) }
   }
 
-  private mutating func forgetOldest() {
+  /// The retention of entries before version 5.
+  mutating func forgetBeyondFixedLimit() {
     while ends.settled > limits.endedTasks, let oldest = ends.popOldest(in: tasks) { forget(oldest) }
+  }
+
+  mutating func compactOrder() {
     if order.count > 2 * tasks.count + limits.gonePlaces { order.removeAll { tasks[$0] == nil } }
   }
 
-  /// Removes the record of a completed or cancelled task.
+  /// Removes the record of a task that has ended.
   mutating func forget(_ task: TaskID) {
     guard let record = tasks.removeValue(forKey: task) else { return }
     // A task that depends on a cancelled one stays blocked, so its own record must say so from now on.
@@ -435,6 +441,7 @@ struct TaskTable: Sendable {
       tasks[dependent]?.lostDependencies += 1
       dirty.insert(dependent)
     }
+    expiry.remove(task, record, in: tasks)
     tally(record.state, -1)
     index.remove(task, record)
     dirty.insert(task)
@@ -451,10 +458,15 @@ struct TaskTable: Sendable {
 
   mutating func change(_ task: TaskID, at revision: Revision, _ body: (inout TaskRecord) -> Void) {
     guard let index = tasks.index(forKey: task) else { return }
-    let before = tasks.values[index].state
+    let old = tasks.values[index]
+    let before = old.state
     body(&tasks.values[index])
     tasks.values[index].revision = revision
     let after = tasks.values[index].state
+    if before.isSettled != after.isSettled {
+      expiry.remove(task, old, in: tasks)
+      expiry.add(task, tasks.values[index])
+    }
     if before != after {
       tally(before, -1)
       tally(after, 1)
@@ -471,6 +483,7 @@ struct TaskTable: Sendable {
     tasks[id] = record
     tally(record.state, 1)
     order.append(id)
+    expiry.add(id, record)
     index.add(id, record)
     dirty.insert(id)
     touched.append(id)

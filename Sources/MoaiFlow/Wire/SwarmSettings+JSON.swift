@@ -14,7 +14,7 @@ extension SwarmSettings {
   ]
 
   /// `{policies: [{pattern, crdt_type?, strategy?, writers?, min?, max?, retention?: {idle_ms}}], limits: {value_bytes,
-  /// siblings, replica_idle_ms, task_aging_ms?, retire_after_ms?}, retention?: {history_ms?, history_entries?}, topology?: {kind, center?, width}}`.
+  /// siblings, replica_idle_ms, task_aging_ms?, retire_after_ms?, …}, retention?: {history_ms?, history_entries?}, topology?: {kind, center?, width}}`.
   public var json: StateValue { fields.json }
 
   static let fieldNames: Set<UTF8String> = ["policies", "limits", "retention", "topology"]
@@ -27,6 +27,10 @@ extension SwarmSettings {
     limits.add("task_aging_ms", self.limits.taskAgingMilliseconds.map { .int($0) })
     if self.limits.retireAfterMilliseconds != SwarmLimits.defaultRetireAfter {
       limits.add("retire_after_ms", integer: self.limits.retireAfterMilliseconds)
+    }
+    for (name, path) in TaskRetention.settings {
+      let value = self.limits.finishedTasks[keyPath: path]
+      if value != TaskRetention()[keyPath: path] { limits.add(UTF8String(name), integer: value) }
     }
     var fields = WireFields()
     fields.add("policies", .array(policies.map(\.json)))
@@ -137,17 +141,18 @@ extension KeyPolicy {
 }
 
 extension SwarmLimits {
-  fileprivate static let described: [JSONSchema.Field] = [
-    .number("value_bytes"), .number("siblings"), .number("replica_idle_ms"), .number("task_aging_ms"),
-    .number("retire_after_ms"),
-  ]
+  fileprivate static let described: [JSONSchema.Field] =
+    [
+      .number("value_bytes"), .number("siblings"), .number("replica_idle_ms"), .number("task_aging_ms"),
+      .number("retire_after_ms"),
+    ] + TaskRetention.settings.map { JSONSchema.Field.number($0.name) }
 
   fileprivate init(json: StateValue?) throws(WireError) {
     self.init()
     guard let json else { return }
     let fields = try WireObject(
       json, at: JSONPointer("limits"),
-      allowing: ["value_bytes", "siblings", "replica_idle_ms", "task_aging_ms", "retire_after_ms"])
+      allowing: Set(Self.described.map { UTF8String($0.name) }))
     valueBytes = Int(
       try fields.integer(
         "value_bytes", in: 1...Int64(SwarmLimits.maximumValueBytes), default: Int64(valueBytes)))
@@ -157,6 +162,10 @@ extension SwarmLimits {
     taskAgingMilliseconds = try fields.optionalInteger("task_aging_ms", in: SettingsTable.durations)
     retireAfterMilliseconds = try fields.integer(
       "retire_after_ms", in: SettingsTable.durations, default: retireAfterMilliseconds)
+    for (name, path) in TaskRetention.settings {
+      finishedTasks[keyPath: path] = try fields.integer(
+        name, in: SettingsTable.durations, default: finishedTasks[keyPath: path])
+    }
   }
 }
 

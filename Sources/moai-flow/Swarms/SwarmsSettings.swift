@@ -9,7 +9,8 @@ struct SwarmsSettings: SwarmCommand {
     discussion: """
       The file has this format, where ? marks an optional field: {"policies": [{"pattern", "crdt_type"?, "strategy"?, \
       "writers"?, "min"?, "max"?, "retention"?: {"idle_ms"}}], "limits"?: {"value_bytes"?, "siblings"?, \
-      "replica_idle_ms"?, "task_aging_ms"?, "retire_after_ms"?}, "retention"?: {"history_ms"?, "history_entries"?}, \
+      "replica_idle_ms"?, "task_aging_ms"?, "retire_after_ms"?, "finished_tasks"?, "finished_task_ms"?, \
+      "finished_task_bytes"?}, "retention"?: {"history_ms"?, "history_entries"?}, \
       "topology"?: {"kind", "center"?, "width"?}}.
 
       Omitted settings are reset to their defaults. Existing keys keep their type and strategy.

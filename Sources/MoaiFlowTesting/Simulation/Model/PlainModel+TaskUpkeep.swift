@@ -22,6 +22,17 @@ extension PlainModel {
     return .task(.moved(id, tasks[index].state))
   }
 
+  /// Rule §9.19. Runs use a byte limit that is either never or always exceeded.
+  func expire(in tasks: inout [PlainTask]) {
+    let retention = settings.limits.finishedTasks
+    let needed = tasks.filter(\.isOpen).flatMap(\.specification.dependencies)
+    let ended = tasks.indices.filter { !tasks[$0].isOpen && !tasks[$0].isForgotten && !needed.contains(tasks[$0].id) }
+    for old in ended.sorted(by: { tasks[$0].endedAt < tasks[$1].endedAt }).dropLast(Int(retention.count))
+    where retention.bytes == 1 || tasks[old].endTime + retention.milliseconds <= time {
+      tasks[old].isForgotten = true
+    }
+  }
+
   func prune(endedBy time: Int64, in tasks: inout [PlainTask]) -> PlainVerdict {
     let open = tasks.filter(\.isOpen).map(\.specification)
     let pruned = tasks.indices.filter { index in

@@ -119,10 +119,7 @@ extension PlainModel {
     tasks[index].endedAt = revision
     tasks[index].endTime = time
     settle(in: &tasks)
-    let ended = tasks.indices.filter { !tasks[$0].isOpen && !tasks[$0].isForgotten }
-    for old in ended.sorted(by: { tasks[$0].endedAt < tasks[$1].endedAt }).dropLast(limits.endedTasks) {
-      tasks[old].isForgotten = true
-    }
+    if state != .dead { expire(in: &tasks) }
   }
 
   private func giveBack(_ index: Int, retry: Bool, after: Int64, in tasks: inout [PlainTask]) {

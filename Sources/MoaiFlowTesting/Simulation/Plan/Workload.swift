@@ -138,6 +138,10 @@ struct Workload {
     if chance(30) { settings.limits.siblings = 1 + below(3) }
     if chance(20) { settings.limits.valueBytes = 200 + below(2_000) }
     if chance(3) { settings.limits.siblings = 0 }
+    // Derived from earlier choices, because another random draw would change what each known seed does.
+    let variant = Int64(settings.policies.count)
+    settings.limits.finishedTasks = TaskRetention(
+      count: 1 + variant / 2, milliseconds: 500, bytes: variant % 2 == 0 ? 1 : TaskRetention.defaultBytes)
     if chance(60) { settings.retention = retention() }
     return settings
   }
