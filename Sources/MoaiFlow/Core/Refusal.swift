@@ -62,6 +62,7 @@ extension Refusal {
     .text("why"), .text("replica"), .text("owner"), .number("accepted_to"), .number("n"), .text("to"), .text("task_id"),
     .text("state"), .text("proposal"), .text("decision"), .number("members"), .number("needed"), .text("question_id"),
     .text("token"), .text("what"), .text("purpose"), .text("since"), .text("until").orNull, .text("held"),
+    .flag("expired"),
   ]
 
   /// `{code, detail, …}`.

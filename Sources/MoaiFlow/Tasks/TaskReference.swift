@@ -9,10 +9,30 @@ extension TaskReader {
   public func id(of reference: String) async throws(SwarmError) -> TaskID? {
     if let id = TaskID(reference) { return id }
     guard 1...2 * TaskSpecification.nameBytes + 1 ~= reference.utf8.count else { return nil }
+    return try await lookUp(reference).id
+  }
+
+  /// Whether the task with this ID or number finished, and then expired or was pruned. See ``TaskRetention``.
+  public func hasExpired(_ reference: String) async throws(SwarmError) -> Bool {
+    guard 1...TaskSpecification.nameBytes ~= reference.utf8.count else { return false }
+    return try await lookUp(reference).hasExpired
+  }
+
+  /// The error message for a task that has expired, or nil if it has not.
+  package func expiryMessage(for reference: String) async throws(SwarmError) -> String? {
+    guard try await hasExpired(reference) else { return nil }
+    return """
+      task \(reference) has expired: it finished, and was then removed by the swarm's retention or by a prune; to keep \
+      results longer, raise the settings limits.finished_task_ms and limits.finished_task_bytes
+      """
+  }
+
+  package func lookUp(_ reference: String) async throws(SwarmError) -> TaskLookup {
     let lookup = SwarmOperation.read(.get("lookup", query: [("task", reference)]), as: TaskLookup.form) {
-      swarm throws(SwarmError) in TaskLookup(id: try swarm.core.tasks.id(of: reference))
+      swarm throws(SwarmError) in
+      TaskLookup(id: try swarm.core.tasks.id(of: reference), hasExpired: swarm.core.hasExpired(task: reference))
     }
-    return try await connection.run(lookup).id
+    return try await connection.run(lookup)
   }
 
   /// Replaces the numbers and names in a task's `depends_on` with IDs. It leaves what it cannot find for the caller to report.
@@ -55,14 +75,16 @@ extension TaskReader {
 /// The response of the `lookup` route.
 package struct TaskLookup: Sendable {
   package let id: TaskID?
+  let hasExpired: Bool
 
-  package init(id: TaskID?) { self.id = id }
-
-  package static let form = JSONRecord<TaskLookup>(.nullable("id", \.id, .task)) { TaskLookup(id: $0) }
+  package static let form = JSONRecord<TaskLookup>(.nullable("id", \.id, .task), .mark("expired", \.hasExpired)) {
+    TaskLookup(id: $0, hasExpired: $1)
+  }
 }
 
 extension TaskTable {
   fileprivate func id(of reference: String) throws(SwarmError) -> TaskID? {
+    if let id = TaskID(reference) { return id }
     let digits = reference.first == "#" ? reference.dropFirst() : reference[...]
     if digits.allSatisfy({ $0.isASCII && $0.isNumber }) { return Int(digits).flatMap { index.byNumber[$0] } }
     let parts = reference.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)

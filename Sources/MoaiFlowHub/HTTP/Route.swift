@@ -55,7 +55,8 @@ final class Route: Sendable {
   static let all: [Route] =
     pageRoutes + systemRoutes + tokenRoutes + logRoutes + operatorRoutes + swarmRoutes + stateRoutes + changesRoutes
     + historyRoutes
-    + memoryRoutes + replicaRoutes + agentRoutes + taskRoutes + reservationRoutes + questionRoutes + messageRoutes
+    + memoryRoutes + replicaRoutes + agentRoutes + expiryReportingTaskRoutes + reservationRoutes + questionRoutes
+    + messageRoutes
     + proposalRoutes + overviewRoutes + runRoutes
     + syncRoutes + resolveRoutes + mcpRoutes
 

@@ -25,8 +25,8 @@ extension Route {
       .get, "\(swarm)/lookup", "Find the ID of a task by its number or name", needs: .read, query: ["task"],
       answers: ResponseSchema(fields: TaskLookup.form.answered)
     ) { request, hub in
-      let id = try await hub.swarm(of: request).tasks.id(of: request.query["task"] ?? "")
-      return .json(TaskLookup.form.json(of: TaskLookup(id: id)))
+      let lookup = try await hub.swarm(of: request).tasks.lookUp(request.query["task"] ?? "")
+      return .json(TaskLookup.form.json(of: lookup))
     },
     Route(
       .get, "\(swarm)/tasks/{task}/blockers", "List the root causes that block a task", needs: .read,
@@ -35,7 +35,7 @@ extension Route {
       let swarm = try await hub.swarm(of: request)
       let blockers = try await swarm.tasks.blockers(of: try await request.task(in: swarm))
       return .json(TaskBlockers.form.json(of: TaskBlockers(tasks: blockers)))
-    },
+    }.reportingExpiry(),
     Route(
       .post, "\(swarm)/prune", "Remove the completed and cancelled tasks that are no longer needed", needs: .administer,
       takes: [.text("ended_by").required, .flag("dry_run"), .author], answers: [.number("tasks").required]

@@ -45,6 +45,7 @@ extension SwarmTarget {
   /// Finds a task by its ID, number or name.
   func taskID(_ reference: String) async throws -> TaskID {
     guard let id = try await tasks.id(of: reference) else {
+      if let message = try await tasks.expiryMessage(for: reference) { throw Failure(.usage, message) }
       throw Failure(.usage, "there is no task \(StateValue(reference).line); 'moai-flow tasks list' shows the tasks")
     }
     return id
@@ -52,14 +53,20 @@ extension SwarmTarget {
 
   func task(_ reference: String) async throws -> TaskStatus {
     let id = try await taskID(reference)
-    guard let status = try await tasks.status(of: id) else { throw Failure(.no, TaskRefusal.unknown(id).description) }
+    guard let status = try await tasks.status(of: id) else { throw try await absence(of: id) }
     return status
+  }
+
+  /// The error for a task that the swarm does not have.
+  func absence(of id: TaskID) async throws -> Failure {
+    Failure(.no, try await tasks.expiryMessage(for: id.description) ?? TaskRefusal.unknown(id).description)
   }
 
   /// Runs `body` on a task. If that is refused, the error names the task by its number, and says what blocks it.
   func withTask<Result>(_ reference: String, _ body: (TaskID) async throws -> Result) async throws -> Result {
     let id = try await taskID(reference)
     do { return try await body(id) } catch SwarmError.refused(.task(let refusal)) {
+      if case .unknown(let missing) = refusal { throw try await absence(of: missing) }
       if case .wrongState(id, let state) = refusal, state == .blocked || state == .waiting,
         let cause = try await tasks.blockers(of: id).first
       {

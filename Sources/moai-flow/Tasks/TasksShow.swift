@@ -31,7 +31,7 @@ struct TasksShow: SwarmCommand {
     let (status, blockers, dependencies) = try await target.readingSwarm { swarm in
       let task = try await swarm.taskID(argument.id)
       guard let status = try await swarm.tasks.status(of: task, waiting: wait ?? .zero) else {
-        throw Failure(.no, TaskRefusal.unknown(task).description)
+        throw try await swarm.absence(of: task)
       }
       var dependencies: [TaskSummary] = []
       for id in status.record.specification.dependencies where Terminal.isInteractive {
