@@ -11,15 +11,18 @@ struct CommandOperation<Answer: Sendable>: LocalOperation {
   private let id: CommandID
   private let command: @Sendable (Epoch) -> Command
   private let read: Read
+  private let followsWorkerRules: Bool
 
   var agent: AgentID? { author }
 
   /// - Parameter read: builds the result from an outcome of this command. Nil is a programming error.
   init(
-    by author: AgentID, via: AgentID?, id: CommandID, command: @escaping @Sendable (Epoch) -> Command,
+    by author: AgentID, via: AgentID?, id: CommandID, followsWorkerRules: Bool = false,
+    command: @escaping @Sendable (Epoch) -> Command,
     read: @escaping Read
   ) {
     (self.author, self.via, self.id, self.command, self.read) = (author, via, id, command, read)
+    self.followsWorkerRules = followsWorkerRules
   }
 
   mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
@@ -34,9 +37,11 @@ struct CommandOperation<Answer: Sendable>: LocalOperation {
     let command = command(swarm.epoch(of: id, by: author))
     var writer = ByteWriter()
     command.encode(into: &writer)
+    if followsWorkerRules { writer.varint(Entry.workerRulesVersion) }
     let hash = writer.bytes.stableHash
     if let first = swarm.core.outcome(of: id, by: author, requestHash: hash) { return try finish(first, in: swarm) }
-    return .append(Entry(author: author, via: via, id: id, requestHash: hash, command: command))
+    let entry = Entry(author: author, via: via, id: id, requestHash: hash, command: command)
+    return .append(entry.followingWorkerRules(if: followsWorkerRules))
   }
 
   private func finish(_ outcome: Outcome, in swarm: SwarmMachine) throws(SwarmError) -> OperationStep<Answer> {

@@ -87,7 +87,7 @@ extension SwarmState {
     case .note(let task, let text):
       return (.task(try tasks.add(TaskNote(agent: entry.author, text: text, time: time), to: task, moment)), [])
     case .unassign(let task): return (.task(try tasks.unassign(task, by: entry.author, moment, &deadlines)), [])
-    case .prune(let time): return (.task(tasks.prune(endedBy: time)), [])
+    case .prune(let time): return (.task(tasks.prune(endedBy: time, includingDead: entry.followsWorkerRules)), [])
     case .write(let token, let writes):
       try requireHeld(token, by: entry.author)
       let (keys, changes) = try write(writes, in: &transaction, expired: expired)

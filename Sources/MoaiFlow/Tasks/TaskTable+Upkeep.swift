@@ -33,22 +33,28 @@ extension TaskTable {
   ///
   /// An unfinished task needs the results of its dependencies. An unfinished plan needs all its tasks, or the next import
   /// would add them again.
-  func prunable(endedBy time: Int64) -> [TaskID] {
+  func prunable(endedBy time: Int64, includingDead: Bool) -> [TaskID] {
+    func isFinished(_ record: TaskRecord) -> Bool {
+      record.state.isSettled || includingDead && record.state == .dead && record.end?.time ?? .max <= time
+    }
     var (needed, plans): (Set<TaskID>, Set<String>) = ([], [])
-    for record in tasks.values where !record.state.isSettled {
-      needed.formUnion(record.specification.dependencies)
-      if let plan = record.specification.plan { plans.insert(plan) }
+    var staying = tasks.compactMap { isFinished($1) ? nil : $0 }
+    while let id = staying.popLast(), let specification = tasks[id]?.specification {
+      var kept = specification.dependencies
+      if let plan = specification.plan, plans.insert(plan).inserted { kept += index.byPlan[plan] ?? [] }
+      // A dead task that stays can be retried, so it keeps what it needs in turn.
+      for task in kept where needed.insert(task).inserted && tasks[task]?.state == .dead { staying.append(task) }
     }
     return order.filter { id in
-      guard let record = tasks[id], record.state.isSettled, let end = record.end else { return false }
-      return end.time <= time && !needed.contains(id) && record.specification.plan.map(plans.contains) != true
+      guard let record = tasks[id], isFinished(record), let end = record.end else { return false }
+      return end.time <= time && !needed.contains(id)
     }
   }
 
-  mutating func prune(endedBy time: Int64) -> TaskOutcome {
-    let pruned = prunable(endedBy: time)
+  mutating func prune(endedBy time: Int64, includingDead: Bool) -> TaskOutcome {
+    let pruned = prunable(endedBy: time, includingDead: includingDead)
     for task in pruned {
-      ends.reopen()
+      if tasks[task]?.state != .dead { ends.reopen() }
       forget(task)
     }
     order.removeAll { tasks[$0] == nil }
@@ -79,17 +85,26 @@ extension TaskAllocator {
   ///   - dryRun: if true, the tasks are only counted.
   @discardableResult
   public func prune(endedBy time: Int64, dryRun: Bool = false, id: CommandID? = nil) async throws(SwarmError) -> Int {
-    let fields = WireFields(["ended_by": StateValue(Timestamp(milliseconds: time).rfc3339), "dry_run": .bool(dryRun)])
+    try await prune(endedBy: time, includingDead: false, dryRun: dryRun, id: id)
+  }
+
+  /// Like ``prune(endedBy:dryRun:id:)``, but can also remove dead tasks.
+  @discardableResult
+  public func prune(endedBy time: Int64, includingDead: Bool, dryRun: Bool = false, id: CommandID? = nil)
+    async throws(SwarmError) -> Int
+  {
+    var fields = WireFields(["ended_by": StateValue(Timestamp(milliseconds: time).rfc3339), "dry_run": .bool(dryRun)])
+    if includingDead { fields.add("dead", true) }
     let request = RemoteRequest.post("prune", by: agent, fields)
     let decode: @Sendable (WireObject) throws -> Int = { try $0.count("tasks") }
     guard !dryRun else {
-      let count = ReadOperation { $0.core.tasks.prunable(endedBy: time).count }
+      let count = ReadOperation { $0.core.tasks.prunable(endedBy: time, includingDead: includingDead).count }
       return try await connection.run(SwarmOperation(count, request: request, decode: decode))
     }
     let operation = SwarmOperation(
       id: id,
       local: {
-        CommandOperation(by: agent, via: via, id: $0) {
+        CommandOperation(by: agent, via: via, id: $0, followsWorkerRules: includingDead) {
           .task(.prune(endedBy: time), $0)
         } read: { outcome, _ -> Int? in
           if case .task(.pruned(let count)) = outcome.result { count } else { nil }

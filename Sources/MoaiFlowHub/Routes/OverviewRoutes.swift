@@ -38,13 +38,14 @@ extension Route {
     }.reportingExpiry(),
     Route(
       .post, "\(swarm)/prune", "Remove the completed and cancelled tasks that are no longer needed", needs: .administer,
-      takes: [.text("ended_by").required, .flag("dry_run"), .author], answers: [.number("tasks").required]
+      takes: [.text("ended_by").required, .flag("dead"), .flag("dry_run"), .author],
+      answers: [.number("tasks").required]
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
       let tasks = TaskAllocator(connection: try await hub.swarm(of: request), agent: author.agent, via: author.via)
       let count = try await tasks.prune(
-        endedBy: try body.instant("ended_by"), dryRun: try body.flag("dry_run"),
+        endedBy: try body.instant("ended_by"), includingDead: try body.flag("dead"), dryRun: try body.flag("dry_run"),
         id: try request.commandID(of: author.agent))
       return .json(["tasks": .int(Int64(count))])
     },

@@ -7,8 +7,8 @@ struct PruneCommand: SwarmCommand {
     commandName: "prune",
     abstract: "Remove finished tasks and offline agents.",
     discussion: """
-      Removes completed and cancelled tasks from the lists, and agents that were marked as failed. It keeps failed \
-      tasks, the tasks of unfinished plans, and the dependencies of unfinished tasks. If you import a pruned plan again, \
+      Removes completed and cancelled tasks from the lists, and agents that were marked as failed. It keeps \
+      the tasks of unfinished plans and the dependencies of unfinished tasks. If you import a pruned plan again, \
       its unchecked items are added again.
 
       The history stays in the log. To delete history, use 'moai-flow swarms trim'.
@@ -22,6 +22,9 @@ struct PruneCommand: SwarmCommand {
 
   @Option(help: "Remove only what finished or went offline at least this long ago.")
   var olderThan = "0s"
+
+  @Flag(help: "Also remove failed tasks, which have the state 'dead'.")
+  var dead = false
 
   @Flag(help: "Count what would be removed, without removing it.")
   var dryRun = false
@@ -52,7 +55,7 @@ struct PruneCommand: SwarmCommand {
   private func prune(
     _ swarm: any SwarmTarget, until cutoff: Int64, by author: AgentID, dryRun: Bool
   ) async throws -> (tasks: Int, agents: [AgentID]) {
-    let tasks = try await swarm.tasks(of: author).prune(endedBy: cutoff, dryRun: dryRun)
+    let tasks = try await swarm.tasks(of: author).prune(endedBy: cutoff, includingDead: dead, dryRun: dryRun)
     let offline = try await swarm.allAgents().filter { $0.failure?.time ?? .max <= cutoff }.map(\.agent)
     for agent in offline where !dryRun { try await swarm.presence(of: agent).unregister() }
     return (tasks, offline)
