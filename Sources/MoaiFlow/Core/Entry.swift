@@ -184,6 +184,7 @@ extension Command {
   fileprivate var needsWorkerRules: Bool {
     switch self {
     case .task(.complete, _), .task(.cancel, _): true
+    case .reservation(.reserve(let request), _): !request.scope.isEmpty
     case .settings(.replace(let settings)): settings.limits.finishedTasks != TaskRetention()
     default: false
     }

@@ -13,6 +13,11 @@ public struct ReservationRequest: Sendable, Hashable {
   public var milliseconds: Int64?
   /// A lease with which it ends.
   public var lease: LeaseToken?
+  /// The activity within the agent that holds it, as a path from the outermost activity to the innermost.
+  ///
+  /// Two reservations of one agent exclude each other unless one scope is a prefix of the other. The empty scope is
+  /// the whole agent. The scope of a task's handler starts with the task's lease token.
+  public var scope: [String] = []
 
   public init(
     names: [String] = [], files: [FilePattern] = [], isShared: Bool = false, purpose: String = "",
@@ -48,6 +53,8 @@ public struct ReservationPage: Sendable, Hashable {
 extension ReservationRequest {
   /// Names, and patterns, in one reservation. Raising it makes each comparison with others longer.
   package static let thingLimit = 64
+  static let scopeLimit = 32
+  static let scopeElementBytes = 128
   static let nameBytes = 512
   static let purposeBytes = 1_024
 
@@ -71,6 +78,7 @@ extension ReservationRequest {
   /// Whether both are for the same things, whatever for and for how long.
   func isForTheSame(as other: ReservationRequest) -> Bool {
     isShared == other.isShared && distinctNames == other.distinctNames && Set(files) == Set(other.files)
+      && scope == other.scope
   }
 
   /// Whether who has this has all of the other one, as far as that is plain from the patterns.
@@ -92,6 +100,10 @@ extension ReservationRequest {
         throw .invalid(field: "/names/\(index)", "must have 1 to \(Self.nameBytes) bytes, and no control characters")
       }
     }
+    guard scope.count <= Self.scopeLimit, scope.allSatisfy({ 1...Self.scopeElementBytes ~= $0.utf8.count }) else {
+      throw .invalid(
+        field: "/scope", "must have at most \(Self.scopeLimit) strings of 1 to \(Self.scopeElementBytes) bytes")
+    }
     guard purpose.utf8.count <= Self.purposeBytes else {
       throw .invalid(
         field: "/purpose", "must have at most \(Self.purposeBytes) bytes, not \(purpose.utf8.count)")
@@ -106,12 +118,17 @@ extension ReservationRequest {
 // MARK: - Binary form
 
 extension ReservationRequest {
+  private static let sharedFlag: UInt8 = 1
+  private static let scopeFlag: UInt8 = 2
+
   func encode(into writer: inout ByteWriter) {
     writer.count(names.count)
     for name in names { writer.string(name) }
     writer.count(files.count)
     for file in files { writer.string(file.text.string) }
-    writer.bool(isShared)
+    writer.byte((isShared ? Self.sharedFlag : 0) | (scope.isEmpty ? 0 : Self.scopeFlag))
+    if !scope.isEmpty { writer.count(scope.count) }
+    for element in scope { writer.string(element) }
     writer.string(purpose)
     writer.optional(milliseconds)
     writer.bool(lease != nil)
@@ -124,7 +141,16 @@ extension ReservationRequest {
       names.append(try reader.string("reservation.name", limit: Self.nameBytes))
     }
     files = try reader.filePatterns("reservation.files")
-    isShared = try reader.bool("reservation.shared")
+    let flags = try reader.byte("reservation.flags")
+    isShared = flags & Self.sharedFlag != 0
+    if flags & Self.scopeFlag != 0 {
+      for _ in 0..<(try reader.count("reservation.scope", bytesPerElement: 2, limit: Self.scopeLimit)) {
+        scope.append(try reader.string("reservation.scope", limit: Self.scopeElementBytes))
+      }
+    }
+    guard flags & ~Self.sharedFlag == (scope.isEmpty ? 0 : Self.scopeFlag) else {
+      throw reader.failure(.malformed("\(flags) is not a valid set of flags"), "reservation.flags")
+    }
     purpose = try reader.string("reservation.purpose", limit: Self.purposeBytes)
     milliseconds = try reader.optionalSigned("reservation.lease_ms")
     if try reader.bool("reservation.lease") { lease = try reader.lease("reservation.lease") }

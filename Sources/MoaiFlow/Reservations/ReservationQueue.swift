@@ -13,6 +13,8 @@ struct ReservationQueue: Sendable {
     var leftAt: Int64?
     /// When its agent was first told since then that it can have what it wants; nil: others had it at the last look.
     var told: (revision: Revision, at: Int64)?
+
+    var holder: ReservationHolder { ReservationHolder(agent: agent, scope: request.scope) }
   }
 
   /// How long a place is kept for an agent between two calls, in milliseconds, and how long it wants what it was told is free.
@@ -96,7 +98,7 @@ struct ReservationQueue: Sendable {
     var last: Revision?
     for place in wishes where place.agent == agent {
       guard let index = places.firstIndex(where: { $0.number == place.number }) else { continue }
-      let isHeld = held.contains { $0.agent != agent && $0.taken(from: place.request) != nil }
+      let isHeld = held.contains { place.holder.excludes($0) && $0.taken(from: place.request) != nil }
       if isHeld || rival(of: place, before: .max, { held }) != nil {
         places[index].told = nil
       } else if let told = place.told {
@@ -126,25 +128,25 @@ struct ReservationQueue: Sendable {
   private func rival(
     of own: Place, before number: Int, _ holdings: () -> [ReservationTable.Holding]
   ) -> (place: Place, what: String)? {
-    let ahead = waiting.lazy.filter { $0.number < number && $0.agent != own.agent }.compactMap { place in
+    let ahead = waiting.lazy.filter { $0.number < number && own.holder.excludes($0.holder) }.compactMap { place in
       own.request.conflict(with: place.request).map { (place: place, what: $0.own) }
     }
     guard let first = ahead.first else { return nil }
     let held = holdings()
-    guard held.contains(where: { $0.agent == own.agent }) else { return first }
-    return ahead.first { !waits($0.place, for: own.agent, held) }
+    guard held.contains(where: { !own.holder.excludes($0) }) else { return first }
+    return ahead.first { !waits($0.place, for: own.holder, held) }
   }
 
-  /// Whether somebody waits for what an agent has, or for others who do.
-  private func waits(_ place: Place, for agent: AgentID, _ holdings: [ReservationTable.Holding]) -> Bool {
+  /// Whether a caller waits for what a holder has, directly or through other waiting callers.
+  private func waits(_ place: Place, for holder: ReservationHolder, _ holdings: [ReservationTable.Holding]) -> Bool {
     var (seen, left) = (Set([place.number]), [place])
     while let next = left.popLast() {
-      let holders = Set(
-        holdings.filter { $0.agent != next.agent && $0.taken(from: next.request) != nil }.map(\.agent))
-      if holders.contains(agent) { return true }
-      for other in waiting where other.agent != agent && other.agent != next.agent && !seen.contains(other.number) {
+      let obstacles = holdings.filter { next.holder.excludes($0) && $0.taken(from: next.request) != nil }
+      if obstacles.contains(where: { !holder.excludes($0) }) { return true }
+      for other in waiting
+      where other.holder.excludes(holder) && other.holder.excludes(next.holder) && !seen.contains(other.number) {
         let isBefore = other.number < next.number && next.request.conflict(with: other.request) != nil
-        guard isBefore || holders.contains(other.agent) else { continue }
+        guard isBefore || obstacles.contains(where: { !other.holder.excludes($0) }) else { continue }
         seen.insert(other.number)
         left.append(other)
       }

@@ -60,23 +60,23 @@ struct ReservationTable: Sendable {
           until: record.expiresAt))
     }
     for id in tasks.withFiles {
-      guard let task = tasks[id], let lease = task.lease, lease.agent != agent else { continue }
-      let token = LeaseToken(task: id, epoch: lease.epoch, revision: lease.revision)
-      found.append(
-        Holding(
-          token: token, agent: lease.agent,
-          request: ReservationRequest(files: task.specification.files, purpose: task.specification.label, lease: token),
-          since: lease.expiresAt - lease.milliseconds, until: lease.expiresAt))
+      if tasks[id]?.lease?.agent != agent, let holding = tasks.holding(of: id) { found.append(holding) }
     }
     return found.sorted { $0.token.task < $1.token.task }
   }
 
-  /// The first thing that another agent has and that stands in the way.
+  /// The holdings that a holder must wait for, oldest first.
+  func holdings(excluding holder: ReservationHolder, _ tasks: TaskTable) -> [Holding] {
+    holdings(ofOthersThan: holder.scope.isEmpty ? holder.agent : nil, tasks).filter { holder.excludes($0) }
+  }
+
+  /// The first file or name of a request that another holder has.
   func obstacle(
     to request: ReservationRequest, by agent: AgentID, _ tasks: TaskTable
   ) -> ReservationRefusal.Taken? {
     guard !records.isEmpty || !tasks.withFiles.isEmpty else { return nil }
-    return holdings(ofOthersThan: agent, tasks).lazy.compactMap { $0.taken(from: request) }.first
+    let holder = ReservationHolder(agent: agent, scope: request.scope)
+    return holdings(excluding: holder, tasks).lazy.compactMap { $0.taken(from: request) }.first
   }
 
   // MARK: Commands

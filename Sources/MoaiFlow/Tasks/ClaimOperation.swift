@@ -7,6 +7,7 @@ struct ClaimOperation: LocalOperation {
   private let request: Request
   private let command: TaskCommand
   private let lease: Int64
+  private let separatesFiles: Bool
   private let hash: UInt64
   private let id: CommandID
   /// An empty attempt is recorded as an outcome, so each attempt needs its own command ID.
@@ -20,11 +21,16 @@ struct ClaimOperation: LocalOperation {
   var agent: AgentID? { request.author }
 
   /// - Throws: `.invalid` if the count or the lease duration is out of range.
-  init(_ count: Int, leaseMilliseconds: Int64, as agent: AgentID, via: AgentID?, id: CommandID) throws(SwarmError) {
+  init(
+    _ count: Int, leaseMilliseconds: Int64, separatingFiles: Bool = false, as agent: AgentID, via: AgentID?,
+    id: CommandID
+  ) throws(SwarmError) {
     command = .claim(count: count, leaseMilliseconds: leaseMilliseconds)
     try command.check()
     lease = leaseMilliseconds
-    request = Request(author: agent, via: via, id: id, body: .task(command))
+    separatesFiles = separatingFiles
+    request = Request(
+      author: agent, via: via, id: id, form: separatingFiles ? "separate_files" : nil, body: .task(command))
     hash = request.hash()
     self.id = id
   }
@@ -66,13 +72,17 @@ struct ClaimOperation: LocalOperation {
     }
     // A new call recovers a failed agent. An agent that was declared failed while it waited must call again.
     if !hasWaited || swarm.core.roster[agent]?.failure == nil, swarm.lastClaimableAt > vainAt,
-      swarm.core.hasTask(for: agent)
+      swarm.core.hasTask(for: agent, separatingFiles: separatesFiles)
     {
       let (id, command) = (id.attempt(attempt), Command.task(command, swarm.epoch))
-      return .append(Entry(author: agent, via: request.via, id: id, requestHash: hash, command: command))
+      let entry = Entry(author: agent, via: request.via, id: id, requestHash: hash, command: command)
+      return .append(entry.followingWorkerRules(if: separatesFiles))
     }
     swarm.idle.add(agent, at: swarm.instant.monotonic)
-    return .wait(.init(key: .tasks) { core, _ in core.roster[agent]?.failure == nil && core.hasTask(for: agent) })
+    return .wait(
+      .init(key: .tasks) { [separatesFiles] core, _ in
+        core.roster[agent]?.failure == nil && core.hasTask(for: agent, separatingFiles: separatesFiles)
+      })
   }
 
   /// Returns nil if the attempt found nothing.

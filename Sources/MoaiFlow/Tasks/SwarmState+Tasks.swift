@@ -34,7 +34,9 @@ extension SwarmState {
         .task(
           tasks.claim(
             count, for: entry.author, capabilities: capabilities, capacity: capacity, lease: lease,
-            in: entry.followsSessionRules ? claimOrder : .original, reserved: reservedByOthers(than: entry.author),
+            in: entry.followsSessionRules ? claimOrder : .original,
+            reserved: reservedByOthers(than: entry.author, separatingFiles: entry.followsWorkerRules),
+            separatingFiles: entry.followsWorkerRules,
             moment, &deadlines)),
         []
       )
@@ -118,13 +120,13 @@ extension SwarmState {
   /// Whether a claim would get something now.
   ///
   /// - Parameter looks: how many tasks are looked at whose files others have reserved, before there is said to be one.
-  mutating func hasTask(for agent: AgentID, looks: Int = TaskTable.looks) -> Bool {
+  mutating func hasTask(for agent: AgentID, separatingFiles: Bool = false, looks: Int = TaskTable.looks) -> Bool {
     let (capabilities, capacity) = ability(of: agent)
     guard let next = tasks.nextTask(for: agent, capabilities: capabilities, capacity: capacity, in: claimOrder) else {
       return false
     }
     if tasks[next]?.specification.files.isEmpty != false { return true }
-    let reserved = reservedByOthers(than: agent)
+    let reserved = reservedByOthers(than: agent, separatingFiles: separatingFiles)
     return reserved.isEmpty || tasks.hasFreeTask(for: capabilities, in: claimOrder, reserved: reserved, looks: looks)
   }
 
@@ -152,8 +154,9 @@ extension SwarmState {
   }
 
   /// Files that others have, if any task names files.
-  private func reservedByOthers(than agent: AgentID) -> [ReservationTable.Holding] {
-    tasks.nameFiles ? reservations.holdings(ofOthersThan: agent, tasks) : []
+  private func reservedByOthers(than agent: AgentID, separatingFiles: Bool = false) -> [ReservationTable.Holding] {
+    guard tasks.nameFiles else { return [] }
+    return reservations.holdings(excluding: separatingFiles ? .newHandler(of: agent) : .init(agent: agent), tasks)
   }
 
   /// What a failed agent, and one that has left, holds goes to others.

@@ -120,6 +120,20 @@ public struct TaskAllocator: Sendable {
       .claim(count, lease: lease.milliseconds, timeout: limit, by: agent, via: via, id: id, clock: clock))
   }
 
+  /// Claims tasks for handlers that run at the same time.
+  ///
+  /// With `separatingFiles`, the claim skips a task whose files overlap those of another task of this agent, or a
+  /// reservation of this agent that has a scope.
+  public func claim(
+    _ count: Int = 1, separatingFiles: Bool, lease: Duration = TaskAllocator.lease, waiting limit: Duration = .zero,
+    id: CommandID? = nil, clock: any Clock<Duration> = .continuous
+  ) async throws(SwarmError) -> [Lease] {
+    try await connection.run(
+      .claim(
+        count, lease: lease.milliseconds, separatingFiles: separatingFiles, timeout: limit, by: agent, via: via, id: id,
+        clock: clock))
+  }
+
   /// Takes one certain task, which must be ready.
   ///
   /// - Throws: `.refused(.task(.wrongState))` if it is not; `.notForAgent` if this agent cannot have it.

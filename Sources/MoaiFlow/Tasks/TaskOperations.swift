@@ -21,13 +21,16 @@ extension SwarmOperation {
   }
 
   static func claim(
-    _ count: Int, lease: Int64, timeout: Duration, by agent: AgentID, via: AgentID?, id: CommandID?,
+    _ count: Int, lease: Int64, separatingFiles: Bool = false, timeout: Duration, by agent: AgentID, via: AgentID?,
+    id: CommandID?,
     clock: any Clock<Duration>
   ) -> Self where Value == [Lease] {
     Self(id: id, timeout: timeout, clock: clock) { id throws(SwarmError) in
-      try ClaimOperation(count, leaseMilliseconds: lease, as: agent, via: via, id: id)
+      try ClaimOperation(count, leaseMilliseconds: lease, separatingFiles: separatingFiles, as: agent, via: via, id: id)
     } request: {
-      .post("tasks", "claim", by: agent, WireFields(["count": .int(Int64(count)), "lease_ms": .int(lease)]))
+      var fields = WireFields(["count": .int(Int64(count)), "lease_ms": .int(lease)])
+      if separatingFiles { fields.add("separate_files", true) }
+      return .post("tasks", "claim", by: agent, fields)
     } decode: {
       try $0.list("tasks", Lease.form.read)
     }

@@ -14,6 +14,16 @@ extension TaskTable {
     }
   }
 
+  /// The files that a task reserves. Nil if it names none, or no agent holds it.
+  func holding(of id: TaskID) -> ReservationTable.Holding? {
+    guard withFiles.contains(id), let task = tasks[id], let lease = task.lease else { return nil }
+    let token = LeaseToken(task: id, epoch: lease.epoch, revision: lease.revision)
+    return ReservationTable.Holding(
+      token: token, agent: lease.agent,
+      request: ReservationRequest(files: task.specification.files, purpose: task.specification.label, lease: token),
+      since: lease.expiresAt - lease.milliseconds, until: lease.expiresAt)
+  }
+
   /// How many tasks wait for one that have not ended.
   func awaiting(_ task: TaskID) -> Int { dependents[task]?.count { tasks[$0]?.state.isFinal == false } ?? 0 }
 

@@ -154,16 +154,19 @@ struct TaskTable: Sendable {
   /// among that waits for them.
   mutating func claim(
     _ count: Int, for agent: AgentID, capabilities: Set<UTF8String>, capacity: Int64?, lease: Int64,
-    in order: ClaimOrder, reserved: [ReservationTable.Holding] = [], _ moment: Moment, _ deadlines: inout Deadlines
+    in order: ClaimOrder, reserved: [ReservationTable.Holding] = [], separatingFiles: Bool = false, _ moment: Moment,
+    _ deadlines: inout Deadlines
   ) -> TaskOutcome {
     var claimed: [ClaimedTask] = []
     var busy: [TaskID] = []
+    var reserved = reserved
     while claimed.count < min(count, room(for: agent, capacity: capacity)), let task = pop(for: capabilities, in: order)
     {
       if !reserved.isEmpty, holder(of: tasks[task]?.specification.files ?? [], among: reserved) != nil {
         busy.append(task)
       } else {
         claimed.append(give(task, to: agent, lease: lease, moment, &deadlines))
+        if separatingFiles, let files = holding(of: task) { reserved.append(files) }
       }
     }
     for task in busy { if let record = tasks[task] { queue.insert(task, record) } }

@@ -46,6 +46,7 @@ extension ReservationRequest {
     ) {
       ReservationRequest(names: $0, files: $1, isShared: $2, purpose: $3, milliseconds: $4, lease: $5)
     }
+    .adding(\.scope) { .some("scope", $0, list: .list(.string, atMost: ListLimit.names)) }
   }
 }
 

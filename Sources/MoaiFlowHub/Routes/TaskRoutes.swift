@@ -101,7 +101,7 @@ extension Route {
     },
     Route(
       .post, "\(tasks)/claim", "Claim tasks under a lease; can wait if none is ready", needs: .write,
-      takes: [.number("count"), .number("lease_ms"), .number("wait_ms"), .author],
+      takes: [.number("count"), .number("lease_ms"), .number("wait_ms"), .flag("separate_files"), .author],
       answers: [.list("tasks", Lease.form.answered).required, .record("outlook", TaskOutlook.form.answered)]
     ) {
       request, hub in
@@ -112,10 +112,11 @@ extension Route {
       let wait = try body.integer("wait_ms", in: 0...Int64(longestWait), default: 0)
       let swarm = try await hub.swarm(of: request)
       let id = try request.commandID(of: author.agent)
+      let separatesFiles = try body.flag("separate_files")
       let leases = try await request.waiting(upTo: .milliseconds(wait), in: swarm.name, of: hub) {
-        try await swarm.claim(
-          Int(count), leaseMilliseconds: lease, waiting: .milliseconds(wait), as: author.agent, via: author.via, id: id,
-          clock: .continuous)
+        try await TaskAllocator(connection: swarm, agent: author.agent, via: author.via).claim(
+          Int(count), separatingFiles: separatesFiles, lease: .milliseconds(lease), waiting: .milliseconds(wait), id: id
+        )
       }
       guard leases.isEmpty else { return .json(["tasks": .array(leases.map(\.json))]) }
       let outlook = try await TaskAllocator(connection: swarm, agent: author.agent).outlook()
