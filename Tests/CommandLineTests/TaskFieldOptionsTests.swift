@@ -31,7 +31,7 @@ import Testing
     let cleared = try moai.run(
       ["tasks", "change", plainID, "--json", "--priority", "medium", "--attempts", "3"] + empty
     ).json()
-    for name in TaskSpecification.form.asked.map(\.name) where name != "payload" {
+    for name in TaskSpecification.form.asked.map(\.name) where name != "payload" && name != "trace_context" {
       #expect(added[name] != plain[name], "tasks add has no option for \(name)")
       #expect(changed[name] == added[name], "tasks change has no option for \(name)")
       #expect(cleared[name] == plain[name], "tasks change cannot clear \(name)")

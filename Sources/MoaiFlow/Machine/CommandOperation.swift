@@ -36,7 +36,7 @@ struct CommandOperation<Answer: Sendable>: LocalOperation {
     // The hash covers the epoch. A retry of a command from before a restore must use the epoch of that time.
     let command = command(swarm.epoch(of: id, by: author))
     var writer = ByteWriter()
-    command.encode(into: &writer)
+    command.untraced.encode(into: &writer)
     if followsWorkerRules { writer.varint(Entry.workerRulesVersion) }
     let hash = writer.bytes.stableHash
     if let first = swarm.core.outcome(of: id, by: author, requestHash: hash) { return try finish(first, in: swarm) }

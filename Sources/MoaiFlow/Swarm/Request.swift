@@ -98,7 +98,7 @@ extension Request {
       command.encode(into: &writer)
     case .task(let command, let writes):
       writer.byte(6)
-      command.encode(into: &writer)
+      command.untraced.encode(into: &writer)
       for write in writes { write.encode(into: &writer) }
     case .message(let command):
       writer.byte(7)

@@ -121,7 +121,8 @@ extension Lease {
       payload: record?.specification.payload ?? .null, title: record?.specification.title,
       files: record?.specification.files ?? [], priority: record?.specification.priority ?? .medium,
       attempt: claimed.attempt, lastFailure: record?.failures.last { $0.time <= begun }, expiresAt: claimed.expiresAt,
-      milliseconds: milliseconds, number: record?.number, notes: record?.notes.filter { $0.time <= begun } ?? [])
+      milliseconds: milliseconds, number: record?.number, notes: record?.notes.filter { $0.time <= begun } ?? [],
+      traceContext: record?.specification.traceContext)
   }
 
   /// The same lease with the results of the task's dependencies.

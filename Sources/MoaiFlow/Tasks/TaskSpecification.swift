@@ -78,6 +78,7 @@ extension TaskSpecification {
       }
     }
     try checkNames()
+    try traceContext?.check()
     guard files.count <= ReservationRequest.thingLimit else {
       throw .invalid(field: "/files", "must have at most \(ReservationRequest.thingLimit) elements, not \(files.count)")
     }

@@ -43,6 +43,8 @@ public struct Lease: Sendable, Hashable {
   public internal(set) var notes: [TaskNote] = []
   /// The results of the tasks that this task depends on, as far as those tasks are still kept.
   public internal(set) var dependencies: [DependencyResult] = []
+  /// See ``TaskSpecification/traceContext``.
+  public internal(set) var traceContext: TraceContext?
 
   public var task: TaskID { token.task }
 }
@@ -66,6 +68,7 @@ extension TaskSpecification {
       .adding(\.approval) { .optional("approval", $0, .proposal) }
       .adding(\.name) { .optional("name", $0, .string) }
       .adding(\.plan) { .optional("plan", $0, .string) }
+      .adding(\.traceContext) { .optional("trace_context", $0, TraceContext.form.form) }
   }
 
   /// - Throws: `.invalid`, naming the field.
@@ -114,6 +117,7 @@ extension Lease {
   .adding(\.number) { .optional("number", $0, .count) }
   .adding(\.notes) { .some("notes", $0, TaskNote.form.form) }
   .adding(\.dependencies) { .some("dependencies", $0, DependencyResult.form.form) }
+  .adding(\.traceContext) { .optional("trace_context", $0, TraceContext.form.form) }
 
   private var terms: LeaseTerms { LeaseTerms(token: token, expiresAt: expiresAt, milliseconds: milliseconds) }
 

@@ -138,7 +138,7 @@ extension MCPTool {
   ///
   /// - Parameter omitted: fields that models rarely need. Each argument uses up every model's context.
   private static func taskFields(omitting omitted: Set<String>) -> [Argument] {
-    TaskSpecification.form.asked.filter { !omitted.contains($0.name) }.map { field in
+    TaskSpecification.form.asked.filter { !omitted.contains($0.name) && $0.name != "trace_context" }.map { field in
       let name = UTF8String(field.name)
       var argument = field.schema == JSONSchema.anything ? any(name) : Argument(name: name, schema: field.schema)
       if name == "deadline" {
