@@ -23,6 +23,9 @@ public protocol Coordinator: Sendable {
 
 /// A coordinator that can also tell an agent that nobody knows yet what became of its late answer.
 protocol SettlingCoordinator: Coordinator {
+  /// The coordinator of the agents that are connected to this process.
+  var here: SwarmCoordinator { get }
+
   func request(
     _ message: AgentMessage, to agents: [AgentID], timeout: Duration,
     settling late: @escaping @Sendable (AgentID, AgentReply) async -> SwarmCoordinator.AnswerFate

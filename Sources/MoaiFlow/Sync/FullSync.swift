@@ -22,6 +22,8 @@ struct FullSync: Sendable {
   let clock: any Clock<Duration>
   let id: CommandID
 
+  private var here: SwarmCoordinator? { (coordinator as? any SettlingCoordinator)?.here }
+
   func run(_ key: StateKey, timeout: Duration, quorum: Int?) async throws(SwarmError) -> SyncReport {
     let agents = await coordinator.agents()
     let needed = quorum ?? (agents.isEmpty ? 0 : agents.count / 2 + 1)
@@ -127,7 +129,7 @@ struct FullSync: Sendable {
         }
         merged.conflicts = conflicts(in: merged.contributions, overwriting: merged.discarded)
       }
-      if let last, last.answers != nil {
+      if let last, last.answers != nil, !last.outcome.isRepeat {
         (merged.reading, merged.revision) = (last.reading, last.outcome.revision)
       } else {
         merged.reading = try await connection.reading(of: key)
@@ -156,7 +158,7 @@ struct FullSync: Sendable {
       Written(contribution: .init(agent: agent, content: response.content, fate: fate))
     }
     let current = try await connection.reading(of: key)
-    let content: WriteRequest.Content
+    var content: WriteRequest.Content
     switch response.content {
     case .nothing: return nothing(.alreadyThere)
     case .operations(let operations): content = .operations(operations)
@@ -170,19 +172,38 @@ struct FullSync: Sendable {
       if response.base == nil { return nothing(.withoutBase) }
     }
     if try await isUnchanged(response, of: key, current) { return nothing(.alreadyThere) }
+    var command = CommandID(high: id.high, low: id.low ^ agent.stableHash)
+    if let base = response.base, case .value(let value) = response.content {
+      let earlier = here?.mergedValues.merge(of: key, by: agent, base: base)
+      if let earlier, earlier.valueHash == MergedValues.hash(of: value) {
+        return nothing(earlier.sync == id ? .merged(earlier.revision) : .alreadyThere)
+      }
+      if current?.type == .counter, let number = value.intValue {
+        // The journal remembers this ID, so concurrent syncs, other hubs and restarts cannot count the value twice.
+        command = CommandID(hashing: "sync/\(base.json)/\(earlier?.revision ?? 0)/\(key)")
+        if let counted = earlier?.number {
+          let step = number.subtractingReportingOverflow(counted)
+          guard !step.overflow else { return nothing(.refused("the difference does not fit in 64 bits")) }
+          content = .operations([.increment(step.partialValue)])
+        }
+      }
+    }
     // Somebody may write the key meanwhile, or have written it at another hub.
     let condition: RevisionReference? = response.base == nil ? .revision(0) : nil
     let request = Request(
-      author: agent, via: .coordinator, id: CommandID(high: id.high, low: id.low ^ agent.stableHash),
+      author: agent, via: .coordinator, id: command,
       body: .write([WriteRequest(key, content, base: response.base, ifRevision: condition)]))
     do {
       let aftermath = try await connection.performAndLook(request)
       switch aftermath.outcome.result {
       case .state(let state):
+        remember(response, of: agent, for: key, mergedAt: aftermath.outcome.revision)
         var written = nothing(.merged(aftermath.outcome.revision))
         (written.overwrote, written.aftermath) = (state.keys.flatMap(\.overwrote), aftermath)
         return written
       case .refused(.state(.conditionFailed)): return nothing(.withoutBase)
+      case .refused(.idempotencyMismatch):
+        return nothing(.refused("another answer with this base was sent before; read the key again to get a new base"))
       case .refused(let refusal): return nothing(.refused(refusal.description))
       default: return nothing(.alreadyThere)
       }
@@ -192,6 +213,13 @@ struct FullSync: Sendable {
       default: throw error
       }
     }
+  }
+
+  private func remember(_ response: SyncResponse, of agent: AgentID, for key: StateKey, mergedAt revision: Revision) {
+    guard let base = response.base, case .value(let value) = response.content else { return }
+    let merge = MergedValues.Merge(
+      base: base, valueHash: MergedValues.hash(of: value), number: value.intValue, sync: id, revision: revision)
+    here?.mergedValues.record(merge, of: key, by: agent)
   }
 
   private func writeLate(

@@ -8,7 +8,7 @@ struct SharedCoordinator: SettlingCoordinator {
   let swarm: Swarm
   let elsewhere: AgentsElsewhere
 
-  private var here: SwarmCoordinator { swarm.coordinator }
+  var here: SwarmCoordinator { swarm.coordinator }
 
   func agents() async -> [AgentID] {
     let hubs = await swarm.otherHubs.count { $0.silence < SharedCoordinator.memory }

@@ -46,6 +46,7 @@ public actor SwarmCoordinator: Coordinator {
   private var sessions: [AgentID: Session] = [:]
   /// Requests that are not answered yet.
   private var gatherings: [Int: Gathering] = [:]
+  nonisolated let mergedValues = MergedValues()
   private var requests = 0
   private var sessionCount = 0
   /// Whether its swarm is closed: there are no sessions any more.
@@ -194,4 +195,6 @@ public actor SwarmCoordinator: Coordinator {
   }
 }
 
-extension SwarmCoordinator: SettlingCoordinator {}
+extension SwarmCoordinator: SettlingCoordinator {
+  nonisolated var here: SwarmCoordinator { self }
+}
