@@ -66,6 +66,12 @@ struct StatePlanner {
     if type == .register { return ready([.assign(value)], base: base) }
     let parts = try parts(of: value, type: type, field: field)
 
+    if type == .counter, holds == nil, earlier == nil, base == nil, condition == nil, !replacing,
+      let sum = value.intValue
+    {
+      // The condition keeps two agents that create the counter at once from adding up their values.
+      return .ready(keyWrite(write, .value(.counter, [.increment(sum)]), base: nil, condition: 0))
+    }
     guard let known = base ?? condition ?? (replacing ? head : nil) else {
       if type == .counter {
         throw .invalid(
