@@ -14,8 +14,8 @@ extension SwarmConnection {
 /// The full sync of one key in six steps (rules §5.1, §5.2): ask everybody, collect, detect, resolve, write, tell.
 ///
 /// Resolving is the merge of the key's lattice: every answer is written as that agent's own write at the base that the
-/// agent had seen, so nothing is invented and everything has an author. It takes as long as the slowest answer, never
-/// longer than the timeout.
+/// agent had seen, so nothing is invented and everything has an author. It waits up to the timeout for the answers, and
+/// as long again for synchronized copies to fetch the result.
 struct FullSync: Sendable {
   let connection: any SwarmConnection
   let coordinator: any Coordinator
@@ -26,7 +26,8 @@ struct FullSync: Sendable {
 
   func run(_ key: StateKey, timeout: Duration, quorum: Int?) async throws(SwarmError) -> SyncReport {
     let agents = await coordinator.agents()
-    let needed = quorum ?? (agents.isEmpty ? 0 : agents.count / 2 + 1)
+    var asked = agents.count
+    var needed: Int { quorum ?? (asked == 0 ? 0 : asked / 2 + 1) }
     guard needed >= 0 else { throw .invalid(field: "/quorum", "must be 0 or more, not \(needed)") }
     let outcome = SyncOutcome()
     var gathered = GatheredAnswers(answers: [], missing: [:])
@@ -39,6 +40,10 @@ struct FullSync: Sendable {
           return await writeLate(response, of: agent, to: key)
         }
       }
+      // An agent that disconnected before it could be asked does not count either.
+      let missing = gathered.missing.filter { $1 != .hasNoCopy && $1 != .unreachable(.unknownAgent($0)) }
+      asked -= gathered.missing.count - missing.count
+      gathered = GatheredAnswers(answers: gathered.answers, missing: missing)
       // What is begun from here on is done, whoever still waits.
       result = Task.isCancelled ? .failure(.cancelled) : await merge(gathered, key: key, needed: needed)
     }
@@ -59,7 +64,7 @@ struct FullSync: Sendable {
       }
     }
     let report = SyncReport(
-      key: key, asked: agents.count, quorum: needed, responders: responders, missing: missing,
+      key: key, asked: asked, quorum: needed, responders: responders, missing: missing,
       conflicts: merged.conflicts, contributions: merged.contributions, discarded: merged.discarded,
       result: merged.reading, revision: merged.revision, duration: duration)
     guard responders.count >= needed else {
@@ -68,6 +73,10 @@ struct FullSync: Sendable {
     }
     await outcome.settle(succeeded: true)
     _ = await coordinator.broadcast(.stateUpdate(key, merged.reading), excluding: merged.unwritten)
+    if let copies = await here?.copies(of: key, heldBy: responders) {
+      // A second exchange gives each copy the result before the caller reads it.
+      _ = await CopySession.exchange(copies, for: SyncRequest(id: id, key: key, timeout: timeout))
+    }
     return report
   }
 
@@ -111,6 +120,7 @@ struct FullSync: Sendable {
         if case .state(let response) = answer.reply { (agent: answer.agent, response: response) } else { nil }
       }
       if responses.count >= needed {
+        try await catchUp(with: gathered.answers.compactMap(\.reply.position))
         for (agent, response) in responses {
           if response.content == .nothing { continue }
           let written: Written
@@ -140,6 +150,12 @@ struct FullSync: Sendable {
     } catch {
       return .failure(error)
     }
+  }
+
+  /// Waits for the edits that copies have sent through other hubs.
+  private func catchUp(with positions: [Cursor]) async throws(SwarmError) {
+    guard !positions.isEmpty, let shared = coordinator as? SharedCoordinator else { return }
+    try await shared.swarm.catchUpWithJournal()
   }
 
   /// Contributions that say different things, where more than one says something; and those that hid an unseen write.

@@ -44,6 +44,7 @@ public actor SwarmCoordinator: Coordinator {
 
   private let clock: any Clock<Duration>
   private var sessions: [AgentID: Session] = [:]
+  var copies: [AgentID: [CopySession]] = [:]
   /// Requests that are not answered yet.
   private var gatherings: [Int: Gathering] = [:]
   nonisolated let mergedValues = MergedValues()
@@ -145,7 +146,7 @@ public actor SwarmCoordinator: Coordinator {
   }
 
   public func agents() -> [AgentID] {
-    sessions.keys.sorted()
+    Set(sessions.keys).union(copies.keys).sorted()
   }
 
   public func send(_ message: AgentMessage, to agent: AgentID) throws(CoordinatorError) {
@@ -155,7 +156,7 @@ public actor SwarmCoordinator: Coordinator {
   public func broadcast(_ message: AgentMessage, excluding excluded: Set<AgentID> = []) -> [AgentID: CoordinatorError] {
     var failures: [AgentID: CoordinatorError] = [:]
     // In the order of names: what depends on the order of a hash table cannot be replayed.
-    for agent in agents() where !excluded.contains(agent) {
+    for agent in sessions.keys.sorted() where !excluded.contains(agent) {
       do { try send(message, to: agent) } catch { failures[agent] = error }
     }
     return failures
@@ -190,6 +191,14 @@ public actor SwarmCoordinator: Coordinator {
   }
 
   private func deliver(_ delivery: Delivery, to agent: AgentID) throws(CoordinatorError) {
+    if case .stateRequest(let request) = delivery.message, copies[agent] != nil {
+      // An agent's copies of the key answer in place of its session.
+      let held = copies(of: request.key, heldBy: [agent])
+      if !held.isEmpty || sessions[agent] == nil {
+        Task { _ = await delivery.answer?(await CopySession.exchange(held, for: request)) }
+        return
+      }
+    }
     guard let session = sessions[agent] else { throw .unknownAgent(agent) }
     guard session.deliver(delivery) else { throw .sessionFull(agent, limit: SwarmCoordinator.sessionLimit) }
   }

@@ -45,16 +45,17 @@ extension ReplicaCommand: FacetCommand {
 
 extension ReplicaDelta {
   package static let answered = described(
-    .text("replica").required, .number("last").required, .text("base"), .text("hash").required, as: JSONSchema.open)
+    .text("replica").required, .number("last").required, .text("base"), .text("hash").required,
+    .text("previous_hash").required, as: JSONSchema.open)
   /// What a request may have, whose path says of which replica it is.
   package static let asked = described(
-    .text("replica"), .number("last"), .reference("base"), .text("hash"), as: JSONSchema.closed)
+    .text("replica"), .number("last"), .reference("base"), .text("hash"), .text("previous_hash"), as: JSONSchema.closed)
 
   private static func described(
     _ fields: JSONSchema.Field..., as object: ([JSONSchema.Field]) -> StateValue
   ) -> [JSONSchema.Field] {
     fields + [
-      .number("n").required, .map("seen", of: ["type": "integer"]), .text("previous_hash").required, .timestamp,
+      .number("n").required, .map("seen", of: ["type": "integer"]), .timestamp,
       .logical, .list("ops", of: object(KeyWrite.delta(object(StateOperation.answered)))),
     ]
   }

@@ -35,7 +35,7 @@ struct AgentSession: Sendable {
     }
   }
 
-  private func answer(_ event: EventParser.Event) async {
+  func answer(_ event: EventParser.Event) async {
     guard let json = try? JSONParser().parse(event.data), let asked = try? WireObject(answer: json),
       let id = asked.optional("request_id")?.stringValue, let key = try? asked.key(),
       let request = CommandID(hexadecimal: id)

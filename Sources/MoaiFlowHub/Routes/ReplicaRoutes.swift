@@ -65,7 +65,7 @@ extension Route {
       .post, "\(replica)/deltas", "Upload an offline replica's writes", needs: .write,
       takes: [.list("deltas", of: JSONSchema.closed(ReplicaDelta.asked)).required, .author],
       answers: [
-        .number("accepted_to").required,
+        .number("accepted_to").required, .text("hash").required,
         .list("refused", [.number("n").required, .revision, .text("code").required, .text("detail").required]).required,
         .list("outcomes", Outcome.answered).required,
       ]
@@ -132,7 +132,7 @@ private struct ReplicaRequest {
     }
   }
 
-  /// `{accepted_to, refused: [{n, revision, code, detail}], outcomes}`. A delta that does not follow on what the journal has
+  /// `{accepted_to, hash, refused: [{n, revision, code, detail}], outcomes}`. A delta that does not follow on what the journal has
   /// is a problem if it is the first; else it ends the list, and what came before it stays.
   func deltas() async throws -> HubResponse {
     let replica = try request.replica()
@@ -141,18 +141,18 @@ private struct ReplicaRequest {
     let swarm = try await hub.swarm(of: request)
     var deltas: [ReplicaDelta] = []
     for (json, place) in try body.elements("deltas") ?? [] {
-      deltas.append(try ReplicaDelta(json: json, of: replica, in: swarm.epoch, at: place))
+      deltas.append(try ReplicaDelta(json: json, of: replica, in: swarm.epoch, after: deltas.last, at: place))
     }
     guard 1...ReplicaRequest.limit ~= deltas.count else {
       throw Problem.invalid("/deltas", "must have 1 to \(ReplicaRequest.limit) deltas, not \(deltas.count)")
     }
     let outcomes = try await swarm.send(deltas, as: author.agent, via: author.via)
     if case .refused(let refusal)? = outcomes.first?.result { throw Problem(refusal) }
-    var accepted: UInt64 = 0
+    var accepted: ReplicaDelta?
     var refused: [StateValue] = []
     for (delta, outcome) in zip(deltas, outcomes) {
       guard case .replica(let result) = outcome.result else { continue }
-      accepted = delta.last
+      accepted = delta
       guard case .kept(let refusal) = result else { continue }
       refused.append([
         "n": .int(Int64(delta.first)), "revision": .int(outcome.revision), "code": StateValue(refusal.code),
@@ -160,7 +160,8 @@ private struct ReplicaRequest {
       ])
     }
     return .json([
-      "accepted_to": .int(Int64(accepted)), "refused": .array(refused), "outcomes": .array(outcomes.map(\.json)),
+      "accepted_to": .int(Int64(accepted?.last ?? 0)), "hash": StateValue(Epoch(accepted?.hash ?? 0).description),
+      "refused": .array(refused), "outcomes": .array(outcomes.map(\.json)),
     ])
   }
 }

@@ -11,6 +11,12 @@ extension Route {
       try await AgentStream.open(for: request, hub)
     },
     Route(
+      .get, "\(swarm)/state/{state_key}/events", "Stream the events for a synchronized copy of a key", needs: .write,
+      query: ["agent_id"], answers: ResponseSchema(types: ["text/event-stream"])
+    ) { request, hub in
+      try await CopyStream.open(for: request, hub)
+    },
+    Route(
       .post, "\(swarm)/state/{state_key}/sync", "Request every connected agent's copy of a key",
       needs: .write, takes: [.number("timeout_ms"), .number("quorum")],
       answers: ResponseSchema(fields: SyncReport.answered)

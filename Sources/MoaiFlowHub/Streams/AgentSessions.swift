@@ -1,5 +1,6 @@
 import MoaiCRDT
 import MoaiFlow
+import NIOCore
 import Synchronization
 
 /// Who was asked by a full sync through this hub, and what was told those who have answered.
@@ -67,5 +68,23 @@ final class OpenRequests: Sendable {
       return fate
     }
     return await fate?.value
+  }
+}
+
+extension HubContext {
+  /// Registers a sync request, and returns its `state_request` event. Nil if too many requests are open.
+  func event(
+    opening request: SyncRequest, to agent: AgentID, in swarm: SwarmName, _ answer: @escaping SwarmCoordinator.Answering
+  ) -> ByteBuffer? {
+    let now = now()
+    let deadline = now + request.timeout.milliseconds
+    let expires = deadline + SwarmCoordinator.lateWindow.milliseconds
+    guard requests.add(request.id, to: agent, in: swarm, until: expires, now: now, answer) else { return nil }
+    return ServerSentEvent.buffer(
+      "state_request", id: nil,
+      [
+        "request_id": StateValue(request.id.description), "state_key": .string(request.key.name),
+        "deadline": StateValue(Timestamp(milliseconds: deadline).rfc3339),
+      ])
   }
 }

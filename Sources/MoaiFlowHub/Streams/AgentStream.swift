@@ -128,18 +128,8 @@ struct AgentStream: Sendable {
   private func receive(_ message: AgentMessage, _ answer: SwarmCoordinator.Answering?) -> Bool {
     switch message {
     case .stateRequest(let request):
-      let now = hub.now()
-      let deadline = now + request.timeout.milliseconds
-      let expires = deadline + SwarmCoordinator.lateWindow.milliseconds
-      guard let answer, hub.requests.add(request.id, to: agent, in: swarm.name, until: expires, now: now, answer)
-      else { return false }
-      return mailbox.put(
-        ServerSentEvent.buffer(
-          "state_request", id: nil,
-          [
-            "request_id": StateValue(request.id.description), "state_key": .string(request.key.name),
-            "deadline": StateValue(Timestamp(milliseconds: deadline).rfc3339),
-          ]))
+      guard let answer, let event = hub.event(opening: request, to: agent, in: swarm.name, answer) else { return false }
+      return mailbox.put(event)
     case .stateUpdate(let key, let reading):
       let content = reading?.json ?? ["state_key": .string(key.name), "deleted": true]
       return mailbox.put(ServerSentEvent.buffer("state_update", id: reading?.cursor, content))

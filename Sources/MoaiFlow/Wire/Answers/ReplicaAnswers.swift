@@ -7,8 +7,10 @@ extension ReplicaDelta {
   /// - Parameters:
   ///   - replica: whose it is; nil: the field says so.
   ///   - epoch: where a `base` that is a plain number counts; nil: it must be a cursor.
+  ///   - previous: the delta before it in the same request. Its hash is the default for `previous_hash`.
   package init(
-    json: StateValue, of replica: ReplicaID? = nil, in epoch: Epoch? = nil, at place: JSONPointer
+    json: StateValue, of replica: ReplicaID? = nil, in epoch: Epoch? = nil, after previous: ReplicaDelta? = nil,
+    at place: JSONPointer
   ) throws(WireError) {
     let fields = try WireObject(
       json, at: place,
@@ -33,9 +35,13 @@ extension ReplicaDelta {
     guard let id = replica ?? named, named.map({ $0 == id }) ?? true else {
       throw WireError(place.appending("replica"), "must be the same replica id as in the URL")
     }
+    let previousHash =
+      if let previous, fields.optional("previous_hash") == nil { previous.hash } else {
+        try fields.hash("previous_hash")
+      }
     self.init(
       replica: id, first: try fields.number("n"), base: try fields.base(in: epoch), seen: VectorClock(seen),
-      previousHash: try fields.hash("previous_hash"), timestamp: try fields.timestamp(), writes: writes)
+      previousHash: previousHash, timestamp: try fields.timestamp(), writes: writes)
     if fields.optional("hash") != nil, try fields.hash("hash") != hash {
       throw WireError(place.appending("hash"), "does not match the delta, which may have been changed in transit")
     }
