@@ -154,6 +154,8 @@ public struct HubClientOptions: Sendable {
   package var whenStale: (@Sendable () -> Void)?
   /// Positions that earlier processes have seen. Nil starts without any.
   var positions: SeenPositions?
+  /// Starts the folder's hub again after it has exited.
+  var launcher: HubLauncher?
   /// What one request waits for a revision at most, below the minute that a hub allows; a longer wait takes several.
   package var longestWait = Duration.seconds(30)
 

@@ -74,6 +74,9 @@ final class HubTransport: Sendable {
   private func relocate(from failed: String, to next: String? = nil) async {
     let next = next ?? FailoverPolicy.others(than: failed, of: bases).first ?? failed
     place.withLock { if $0.url == failed { $0.url = next } }
+    if let folder, let launcher = options.launcher, await HubClient.place(in: folder) == nil {
+      try? await launcher.launch()
+    }
     guard let folder, let found = await HubClient.place(in: folder) else { return }
     place.withLock { $0 = Place(url: found.url, hub: found.hub) }
   }
