@@ -38,7 +38,7 @@ help: ## list the targets
 	@printf '\nParts that make test-all adds: %s\n' '$(strip $(SECOND_TIER))' | fold -s -w 110
 
 .PHONY: setup
-setup: ## check the compiler; install libsqlite3-dev if it is missing
+setup: ## check the compiler; install libsqlite3-dev and zlib1g-dev if they are missing
 	@Tools/setup.sh
 
 .PHONY: demo

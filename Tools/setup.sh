@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes sure that the package can be built: a Swift compiler that is new enough, and SQLite's header and library.
-# Installs only the latter, only when missing. Says nothing when all is well.
+# Makes sure that the package can be built: a Swift compiler that is new enough, and the SQLite and zlib libraries.
+# Installs a library only if it is missing. Says nothing when all is well.
 set -eu
 
 fail() {
@@ -35,16 +35,20 @@ done
 
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-printf '#include <sqlite3.h>\nint main(void) { return sqlite3_libversion_number() == 0; }\n' >"$scratch/probe.c"
-has_sqlite() {
-  "$compiler" "$scratch/probe.c" -lsqlite3 -o "$scratch/probe" >/dev/null 2>&1
+
+# links HEADER LIBRARY: whether a program can use both.
+links() {
+  printf '#include <%s.h>\nint main(void) { return 0; }\n' "$1" >"$scratch/probe.c"
+  "$compiler" "$scratch/probe.c" "-l$2" -o "$scratch/probe" >/dev/null 2>&1
 }
 
-if has_sqlite; then
-  exit 0
-fi
+# require HEADER LIBRARY DEBIAN-PACKAGE
+require() {
+  links "$1" "$2" && return
+  command -v apt-get >/dev/null 2>&1 || fail "$1.h or its library is missing; install your system's equivalent of $3"
+  "$(dirname "$0")/apt-install.sh" "$3"
+  links "$1" "$2" || fail "$3 was installed, but $compiler still cannot use <$1.h> with -l$2"
+}
 
-command -v apt-get >/dev/null 2>&1 ||
-  fail "SQLite's header and library are missing; install them (sqlite-devel, sqlite-dev or libsqlite3-dev)"
-"$(dirname "$0")/apt-install.sh" libsqlite3-dev
-has_sqlite || fail "SQLite was installed, but $compiler still cannot use <sqlite3.h> with -lsqlite3"
+require sqlite3 sqlite3 libsqlite3-dev
+require zlib z zlib1g-dev
