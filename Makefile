@@ -182,6 +182,11 @@ bench-status: setup ## measure moai-flow status with 10,000 tasks
 	@Tools/build --configuration release --product moai-flow
 	Tools/bench-status .build/release/moai-flow
 
+.PHONY: bench-retention
+bench-retention: setup ## measure disk and memory use over 500,000 tasks, with retention set
+	@Tools/build --configuration release --product moai-flow
+	PYTHONPATH=clients/python/src python3 -B Tools/bench-retention .build/release/moai-flow
+
 .PHONY: bench-redis
 bench-redis: setup ## compare the task queue with Redis Streams
 	@Tools/python.sh
