@@ -67,6 +67,14 @@ class FaultProxy:
         with self._lock:
             return [fault for fault in self._faults if fault.times]
 
+    def disconnect(self) -> None:
+        """Closes all open connections, and keeps accepting new ones."""
+        with self._lock:
+            sockets = self._sockets
+            self._sockets = []
+        for each in sockets:
+            _close(each)
+
     def close(self) -> None:
         with self._lock:
             sockets = [self._listener, *self._sockets]

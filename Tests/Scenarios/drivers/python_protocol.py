@@ -42,3 +42,12 @@ def next_call() -> dict[str, Any]:
         os._exit(0)
     call: dict[str, Any] = json.loads(line)
     return call
+
+
+def edit_copies(copies: dict[str, Any], name: str, amount: int) -> None:
+    with copies["counter"].edit() as draft:
+        draft.value += amount
+    with copies["set"].edit() as draft:
+        draft.value = list(set(draft.value) ^ {name})
+    with copies["map"].edit() as draft:
+        draft.value[name] = draft.value.get(name, 0) + amount

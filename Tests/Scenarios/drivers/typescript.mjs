@@ -12,11 +12,22 @@ const options = {
   timeoutMs: Number(timeoutMs),
   exactFloats: true
 };
-const me = new Hub(urls, options).swarm().join("client");
+const swarm = new Hub(urls, options).swarm();
+const me = swarm.join("client");
+const copies = {};
 const running = new Map();
 let leaseToken;
 
 const report = message => console.log(stringify(message));
+
+const readCopies = () => ({counter: copies.counter.value, set: copies.set.value, map: copies.map.value});
+
+function editCopies(name, amount) {
+  const toggled = names => names.includes(name) ? names.filter(each => each !== name) : [...names, name];
+  copies.counter.edit(draft => void (draft.value += amount));
+  copies.set.edit(draft => void (draft.value = toggled(draft.value)));
+  copies.map.edit(draft => void (draft.value[name] = (draft.value[name] ?? 0) + amount));
+}
 
 async function perform({id, op, key, value, to, wait_ms: waitMs}, signal) {
   switch (op) {
@@ -28,6 +39,14 @@ async function perform({id, op, key, value, to, wait_ms: waitMs}, signal) {
       return void await me.state.increment(key, value, {signal});
     case "copy":
       return void await me.state.set(to, await me.state.get(key, {signal}), {signal});
+    case "open_copies":
+      for (const type of ["counter", "set", "map"]) copies[type] = await swarm.join(to).state.copy(type, type);
+      return null;
+    case "edit_copies":
+      editCopies(key, value);
+      return readCopies();
+    case "read_copies":
+      return readCopies();
     case "add_task":
       return void await me.tasks.add(value, {signal});
     case "claim": {

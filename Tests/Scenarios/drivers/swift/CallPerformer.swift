@@ -13,6 +13,7 @@ actor CallPerformer {
 
   private let member: HubMember
   private var leaseToken: LeaseToken?
+  private var copies: DriverCopies?
 
   init(member: HubMember) {
     self.member = member
@@ -46,6 +47,12 @@ actor CallPerformer {
     case "copy":
       let original = try await read(key)
       _ = try await member.state.set(target, to: original)
+    case "open_copies":
+      copies = try await DriverCopies(member.swarm.join(as: target).state)
+    case "edit_copies", "read_copies":
+      guard let copies else { throw InvalidCall(reason: "the copies are not open") }
+      if let amount = value.intValue { try await copies.edit(key, by: amount) }
+      return try await copies.read()
     case "add_task":
       _ = try await member.tasks.add(TaskSpecification(payload: value))
     case "claim":
