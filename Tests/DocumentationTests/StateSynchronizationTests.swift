@@ -99,6 +99,18 @@ import Testing
     #expect(report.result?.agent == bob.agent)
 
     // example begins
+    let alicesCopy = try await alice.state.copy(of: "pages", as: Int.self)
+    let bobsCopy = try await bob.state.copy(of: "pages", as: Int.self)
+    try await alicesCopy.edit { $0 += 5 }
+    try await bobsCopy.edit { $0 += 2 }
+
+    _ = try await swarm.state.synchronize("pages", quorum: 2, id: .random())
+    print(try await alicesCopy.value)  // 7
+    try await alicesCopy.close()
+    try await bobsCopy.close()
+    // example ends
+
+    // example begins
     try await alice.memory.store("PostgreSQL 16", as: "database", in: "findings")
     let finding = try await bob.memory.retrieve("database", from: "findings")
     print(finding?.value ?? .null)  // "PostgreSQL 16"

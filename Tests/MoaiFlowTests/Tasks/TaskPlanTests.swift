@@ -215,12 +215,18 @@ import Testing
   @Test("§9.14 a task is changed whose dependency ended so long ago that the swarm has forgotten it")
   func forgottenDependency() async throws {
     let bench = try await SwarmBench()
-    let swarm = try await bench.open { $0.tableLimits.endedTasks = 1 }
+    let swarm = try await bench.open()
+    var settings = SwarmSettings()
+    settings.limits.finishedTasks = TaskRetention(count: 2, bytes: 1)
+    try await swarm.replaceSettings(settings)
     let ann = try await swarm.join(as: "ann")
     let first = try await ann.tasks.add(TaskSpecification(payload: "first"))
     let second = try await ann.tasks.add(TaskSpecification(payload: "second"))
     let third = try await ann.tasks.add(TaskSpecification(payload: "third", dependencies: [first, second]))
     for _ in 0..<2 { try await ann.tasks.complete(#require(try await ann.tasks.claim().first).token) }
+    // A dependency can expire only while the task is cancelled.
+    try await ann.tasks.cancel(third)
+    try await ann.tasks.requeue(third)
     #expect(try await swarm.tasks.status(of: first) == nil)
     let changed = try await ann.tasks.change(third) { $0.title = "three" }
     #expect(changed.record.state == .ready && changed.record.specification.dependencies == [first, second])
