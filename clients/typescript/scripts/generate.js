@@ -6,8 +6,10 @@
 const SWARM = "/v1/swarms/{swarm}";
 
 // The routes that the client uses, each with a field that tells the hub's response from another server's.
-// "~" stands for the path of a swarm.
+// "~" stands for the path of a swarm. The field is empty if the response has no required field.
 const ROUTES = {
+  "POST /v1/detect": "conflicts",
+  "POST /v1/resolve": "state_key",
   "GET /v1/swarms": "swarms",
   "GET ~": "epoch",
   "PUT ~": "epoch",
@@ -17,30 +19,48 @@ const ROUTES = {
   "PUT ~/agents/{agent}": "incarnation",
   "DELETE ~/agents/{agent}": "unregistered",
   "POST ~/agents/{agent}/heartbeat": "incarnation",
+  "GET ~/agents/{agent}/history": "events",
   "GET ~/agents/{agent}/inbox": "messages",
   "POST ~/agents/{agent}/inbox/ack": "acknowledged",
   "POST ~/agents/{agent}/inbox/receive": "messages",
   "POST ~/batch": "keys",
   "GET ~/changes": "changes",
+  "GET ~/log": "entries",
+  "GET ~/memory": "namespaces",
+  "GET ~/memory/{namespace}": "entries",
+  "DELETE ~/memory/{namespace}": "deleted",
+  "GET ~/memory/{namespace}/{key}": "persistent",
+  "PUT ~/memory/{namespace}/{key}": "persistent",
+  "DELETE ~/memory/{namespace}/{key}": "deleted",
   "POST ~/messages": "recipients",
   "GET ~/proposals": "proposals",
   "POST ~/proposals": "decision",
   "GET ~/proposals/{proposal}": "decision",
   "POST ~/proposals/{proposal}/votes": "decision",
+  "POST ~/prune": "tasks",
   "GET ~/questions": "questions",
   "POST ~/questions": "question",
   "GET ~/questions/{question}": "question",
   "POST ~/questions/{question}/answer": "question",
   "POST ~/questions/{question}/withdraw": "question",
+  "GET ~/replicas/{replica}": "accepted_to",
+  "DELETE ~/replicas/{replica}": "closed",
+  "POST ~/replicas/{replica}/deltas": "accepted_to",
+  "POST ~/replicas/{replica}/resolve": "resolved",
   "GET ~/reservations": "reservations",
   "POST ~/reservations": "token",
   "POST ~/reservations/release": "released",
   "POST ~/reservations/renew": "expires_at",
+  "POST ~/rewind": "planned_at",
   "GET ~/state": "keys",
   "GET ~/state/{state_key}": "state_key",
   "PUT ~/state/{state_key}": "overwrote",
   "DELETE ~/state/{state_key}": "revision",
+  "GET ~/state/{state_key}/explain": "parts",
+  "GET ~/state/{state_key}/history": "changes",
   "POST ~/state/{state_key}/ops": "overwrote",
+  "POST ~/state/{state_key}/sync": "responders",
+  "POST ~/sync/{request_id}/responses": "",
   "GET ~/tasks": "tasks",
   "POST ~/tasks": "state",
   "POST ~/tasks/claim": "tasks",
@@ -48,15 +68,18 @@ const ROUTES = {
   "POST ~/tasks/plan": "tasks",
   "GET ~/tasks/{task}": "state",
   "PATCH ~/tasks/{task}": "state",
+  "GET ~/tasks/{task}/blockers": "tasks",
   "POST ~/tasks/{task}/cancel": "state",
   "POST ~/tasks/{task}/claim": "lease",
   "POST ~/tasks/{task}/complete": "state",
   "POST ~/tasks/{task}/fail": "state",
+  "GET ~/tasks/{task}/history": "events",
   "POST ~/tasks/{task}/notes": "state",
   "POST ~/tasks/{task}/release": "state",
   "POST ~/tasks/{task}/renew": "state",
   "POST ~/tasks/{task}/requeue": "state",
   "POST ~/tasks/{task}/unassign": "state",
+  "GET ~/topology": "revision",
 };
 
 // Each name has a route, followed by the fields that lead to the schema. Arrays on the way are entered.
@@ -93,11 +116,21 @@ const RESPONSE_TYPES = {
   PendingWrite: ["GET ~/proposals/{proposal}", "on_approval"],
   Tally: ["POST ~/proposals/{proposal}/votes"],
   Question: ["GET ~/questions/{question}"],
+  MemoryEntry: ["GET ~/memory/{namespace}/{key}"],
+  MemoryUsage: ["GET ~/memory", "namespaces"],
+  KeyEvent: ["GET ~/state/{state_key}/history", "changes"],
+  TaskEvent: ["GET ~/tasks/{task}/history", "events"],
+  AgentEvent: ["GET ~/agents/{agent}/history", "events"],
+  Explanation: ["GET ~/state/{state_key}/explain"],
+  RewindReport: ["POST ~/rewind"],
+  Contribution: ["POST ~/state/{state_key}/sync", "contributions"],
+  LogEntry: ["GET ~/log", "entries"],
+  LogOutcome: ["GET ~/log", "entries", "outcome"],
 };
 
 // Counter amounts have 64 bits. Other integers, such as revisions and durations, fit in a number.
-const WIDE_INTEGERS = new Set(["by", "share", "min", "max", "sum", "up", "down"]);
-const TIMES = new Set(["not_before", "deadline"]);
+const WIDE_INTEGERS = new Set(["by", "share", "min", "max", "sum", "amount", "up", "down"]);
+const TIMES = new Set(["not_before", "deadline", "ended_by", "timestamp"]);
 const WIDTH = 120;
 const HEADER = "// Generated from the hub's /openapi.json by `Tools/typescript generate`. Do not edit.\n\n";
 const KEYWORDS = new Set(
@@ -200,7 +233,8 @@ function describe(api, route) {
     return found.length ? {type: "object", properties, required} : undefined;
   };
   const response = (operation.responses["200"] ?? operation.responses["201"]).content["application/json"].schema;
-  if (!response.required.includes(ROUTES[route])) throw new Error(`${route} may respond without "${ROUTES[route]}"`);
+  const marker = ROUTES[route];
+  if (marker && !response.required.includes(marker)) throw new Error(`${route} may respond without "${marker}"`);
   const body = operation.requestBody?.content["application/json"].schema;
   return {path: parameters("path"), query: parameters("query"), body, response};
 }

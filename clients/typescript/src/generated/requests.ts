@@ -2,6 +2,9 @@
 
 export interface SwarmSettings {
   limits?: {
+    finishedTaskBytes?: number;
+    finishedTaskMs?: number;
+    finishedTasks?: number;
     replicaIdleMs?: number;
     retireAfterMs?: number;
     siblings?: number;
@@ -79,6 +82,7 @@ export interface NewTask {
   priority?: "critical" | "high" | "medium" | "low" | "background";
   requiredCapabilities?: ReadonlyArray<string>;
   title?: string;
+  traceContext?: {traceparent: string; tracestate?: string};
 }
 
 export interface OutgoingMessage {

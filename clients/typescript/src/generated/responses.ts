@@ -11,6 +11,9 @@ export interface SwarmStatus {
   hubs?: Array<{id: string; name: string; revision: number; silenceMs: number}>;
   keys: number;
   limits: {
+    finishedTaskBytes?: number;
+    finishedTaskMs?: number;
+    finishedTasks?: number;
     replicaIdleMs?: number;
     retireAfterMs?: number;
     siblings?: number;
@@ -193,6 +196,7 @@ export interface TaskRecord {
   revision: number;
   state: TaskState;
   title?: string;
+  traceContext?: {traceparent: string; tracestate?: string};
 }
 
 export type TaskState = "waiting" | "ready" | "leased" | "completed" | "dead" | "cancelled" | "blocked";
@@ -222,6 +226,7 @@ export interface TaskClaim {
   payload: Json;
   priority: TaskPriority;
   title?: string;
+  traceContext?: {traceparent: string; tracestate?: string};
 }
 
 export interface TaskTransition {id: string; revision: number; state: TaskState}
@@ -242,6 +247,7 @@ export interface Reservation {
   leaseMs?: number;
   names: Array<string>;
   purpose: string;
+  scope?: Array<string>;
   shared: boolean;
   since: string;
   token: string;
@@ -388,6 +394,277 @@ export interface Question {
   timeoutMs: number;
 }
 
+export interface MemoryEntry {
+  agentId: string;
+  key: string;
+  logical?: number;
+  namespace: string;
+  persistent: boolean;
+  revision?: number;
+  timestamp?: string;
+  value: Json;
+}
+
+export interface MemoryUsage {
+  namespace: string;
+  persistentBytes: number;
+  persistentEntries: number;
+  volatileBytes: number;
+  volatileEntries: number;
+}
+
+export interface KeyEvent {
+  agentId: string;
+  crdtType: "counter" | "set" | "map" | "register";
+  created?: boolean;
+  deleted?: boolean;
+  delta?: {ops?: Array<AppliedOperation>; replace?: Json};
+  logical?: number;
+  revision: number;
+  rewind?: {agentId?: string; revision?: number; since?: number};
+  timestamp: string;
+  version: number;
+  via?: string;
+}
+
+export interface TaskEvent {
+  agentId: string;
+  attempt: number;
+  holder?: string;
+  revision: number;
+  state: TaskState;
+  time: string;
+}
+
+export interface AgentEvent {
+  agentId: string;
+  became: string;
+  revision: number;
+  summary: string;
+  time: string;
+}
+
+export interface Explanation {
+  crdtType: "counter" | "set" | "map" | "register";
+  created?: {
+    agentId: string;
+    logical?: number;
+    revision: number;
+    timestamp: string;
+  };
+  cursor?: string;
+  deleted?: {
+    agentId: string;
+    logical?: number;
+    revision: number;
+    timestamp: string;
+  };
+  deletions: number;
+  horizon: number;
+  partCount: number;
+  parts: Array<{
+    element?: Json;
+    field?: string;
+    lost: Array<{
+      agentId: string;
+      by?: {
+        agentId: string;
+        logical?: number;
+        revision: number;
+        timestamp: string;
+      };
+      logical?: number;
+      restoredBy?: number;
+      revision: number;
+      rule: string;
+      timestamp: string;
+      value?: Json;
+    }>;
+    lostCount: number;
+    shown?: {
+      agentId: string;
+      logical?: number;
+      restoredBy?: number;
+      revision: number;
+      timestamp: string;
+      value?: Json;
+    };
+    survived: Array<{
+      agentId: string;
+      logical?: number;
+      revision: number;
+      timestamp: string;
+    }>;
+  }>;
+  reading?: Reading;
+  revision?: number;
+  shareCount: number;
+  shares: Array<{
+    agentId: string;
+    entries: number;
+    last: Array<{
+      agentId: string;
+      amount: number | bigint;
+      logical?: number;
+      revision: number;
+      rewind?: boolean;
+      timestamp: string;
+    }>;
+    share: number | bigint;
+  }>;
+  stateKey: string;
+  version?: number;
+}
+
+export interface RewindReport {
+  blocked: Array<{code: string; detail: string; stateKey: string}>;
+  changes: Array<{
+    after?: Json;
+    before?: Json;
+    crdtType: "counter" | "set" | "map" | "register";
+    deleted?: boolean;
+    delta?: {ops?: Array<AppliedOperation>; replace?: Json};
+    entries: number;
+    stateKey: string;
+  }>;
+  dependentCount: number;
+  dependents: Array<{agentId: string; revision: number; stateKey: string}>;
+  entries: number;
+  plannedAt: number;
+  revision: number | null;
+  unchanged: Array<string>;
+}
+
+export interface Contribution {
+  agentId: string;
+  fate: "merged" | "already_there" | "without_base" | "refused" | "failed";
+  ops?: Array<AppliedOperation>;
+  reason?: string;
+  revision?: number;
+  value?: Json;
+}
+
+export interface LogEntry {
+  agent?: Record<string, Json>;
+  agentId: string;
+  appendedAt: string;
+  became: string;
+  commandId: string;
+  consensus?: Record<string, Json>;
+  journal?: Record<string, Json>;
+  message?: Record<string, Json>;
+  outcome: LogOutcome;
+  question?: Record<string, Json>;
+  replica?: Record<string, Json>;
+  reservation?: Record<string, Json>;
+  revision: number;
+  rewind?: {
+    agentId?: string;
+    effects: Array<{
+      create?: string;
+      delete?: boolean;
+      removed?: number;
+      restored?: Array<{
+        agentId: string;
+        element?: Json;
+        field?: string;
+        logical?: number;
+        revision: number;
+        timestamp: string;
+        value?: Json;
+      }>;
+      shares?: Array<{agentId: string; share: number | bigint}>;
+      stateKey: string;
+    }>;
+    keys?: Array<string>;
+    partial?: boolean;
+    plannedAt: number;
+    revision?: number;
+    since?: number;
+  };
+  settings?: {
+    limits: {
+      finishedTaskBytes?: number;
+      finishedTaskMs?: number;
+      finishedTasks?: number;
+      replicaIdleMs?: number;
+      retireAfterMs?: number;
+      siblings?: number;
+      taskAgingMs?: number;
+      valueBytes?: number;
+    };
+    policies: Array<{
+      crdtType?: "counter" | "set" | "map" | "register";
+      max?: number | bigint;
+      min?: number | bigint;
+      pattern: string;
+      retention?: {idleMs?: number};
+      strategy?: "lww" | "vector";
+      writers?: Array<string>;
+    }>;
+    retention?: {historyEntries?: number; historyMs?: number};
+    topology?: {center?: string; kind: string; width: number};
+  };
+  summary: string;
+  task?: Record<string, Json>;
+  via?: string;
+  writes?: Array<PendingWrite>;
+}
+
+export interface LogOutcome {
+  agent?: Record<string, Json>;
+  consensus?: Record<string, Json>;
+  keys?: Array<KeyResult>;
+  message?: Record<string, Json>;
+  question?: Record<string, Json>;
+  refusal?: {
+    acceptedTo?: number;
+    after?: number;
+    agentId?: string;
+    asked?: string;
+    base?: number;
+    code: string;
+    current?: number;
+    decision?: string;
+    detail: string;
+    expired?: boolean;
+    head?: number;
+    held?: string;
+    holds?: string;
+    horizon?: number;
+    left?: {down: number | bigint; up: number | bigint};
+    limit?: number;
+    max?: number | bigint;
+    members?: number;
+    min?: number | bigint;
+    n?: number;
+    needed?: number;
+    owner?: string;
+    proposal?: string;
+    purpose?: string;
+    questionId?: string;
+    replica?: string;
+    reserved?: {down: number | bigint; up: number | bigint};
+    revision?: number;
+    since?: string;
+    state?: string;
+    stateKey?: string;
+    sum?: number | bigint;
+    taskId?: string;
+    to?: string;
+    token?: string;
+    until?: string | null;
+    what?: string;
+    why?: string;
+  };
+  repeated?: boolean;
+  replica?: Json;
+  reservation?: Record<string, Json>;
+  result: "applied" | "refused";
+  revision: number;
+  task?: Record<string, Json>;
+}
+
 export interface Problem {
   acceptedTo?: number;
   after?: number;
@@ -399,6 +676,7 @@ export interface Problem {
   current?: number;
   decision?: string;
   detail: string;
+  expired?: boolean;
   field?: string;
   head?: number;
   held?: string;
@@ -419,22 +697,8 @@ export interface Problem {
   replica?: string;
   report?: {
     asked: number;
-    conflicts: Array<{
-      agentId: string;
-      fate: "merged" | "already_there" | "without_base" | "refused" | "failed";
-      ops?: Array<AppliedOperation>;
-      reason?: string;
-      revision?: number;
-      value?: Json;
-    }>;
-    contributions: Array<{
-      agentId: string;
-      fate: "merged" | "already_there" | "without_base" | "refused" | "failed";
-      ops?: Array<AppliedOperation>;
-      reason?: string;
-      revision?: number;
-      value?: Json;
-    }>;
+    conflicts: Array<Contribution>;
+    contributions: Array<Contribution>;
     discarded: Array<{agentId: string; revision: number}>;
     durationMs: number;
     missing: Array<{agentId: string; reason: string}>;

@@ -1,9 +1,61 @@
 // Generated from the hub's /openapi.json by `Tools/typescript generate`. Do not edit.
 
+import type {Json} from "../json.js";
 import type * as Requests from "./requests.js";
 import type * as Responses from "./responses.js";
 
 export interface Routes {
+  "POST /v1/detect": {
+    body: {
+      strategy?: "lww" | "vector" | "crdt";
+      versions: ReadonlyArray<{
+        agentId: string;
+        crdtState?: unknown;
+        crdtType?: "counter" | "set" | "map" | "register";
+        logical?: number;
+        metadata?: Record<string, unknown>;
+        siblings?: unknown;
+        stateKey: string;
+        timestamp: string | Date;
+        value: unknown;
+        vectorClock?: Record<string, number>;
+        version: number;
+      }>;
+    };
+    response: {conflicts: Array<string>};
+  };
+  "POST /v1/resolve": {
+    body: {
+      stateKey?: string;
+      strategy: "lww" | "vector" | "crdt";
+      versions: ReadonlyArray<{
+        agentId: string;
+        crdtState?: unknown;
+        crdtType?: "counter" | "set" | "map" | "register";
+        logical?: number;
+        metadata?: Record<string, unknown>;
+        siblings?: unknown;
+        stateKey: string;
+        timestamp: string | Date;
+        value: unknown;
+        vectorClock?: Record<string, number>;
+        version: number;
+      }>;
+    };
+    response: {
+      agentId: string;
+      crdtState?: Json;
+      crdtType?: "counter" | "set" | "map" | "register";
+      logical?: number;
+      metadata?: Record<string, Json>;
+      siblings?: Json;
+      stateKey: string;
+      timestamp: string;
+      value: Json;
+      vectorClock?: Record<string, number>;
+      version: number;
+    };
+  };
   "GET /v1/swarms": {
     query: {after?: string; limit?: number};
     response: {next: string | null; swarms: Array<{swarm: string}>};
@@ -56,6 +108,16 @@ export interface Routes {
     };
     response: Responses.Agent;
   };
+  "GET ~/agents/{agent}/history": {
+    path: {agent: string};
+    query: {before?: number | string; limit?: number};
+    response: {
+      events: Array<Responses.AgentEvent>;
+      horizon: number;
+      next: string | null;
+      revision: number;
+    };
+  };
   "GET ~/agents/{agent}/inbox": {
     path: {agent: string};
     query: {
@@ -107,6 +169,61 @@ export interface Routes {
       waitMs?: number;
     };
     response: Responses.ChangesPage;
+  };
+  "GET ~/log": {
+    query: {
+      agent?: string;
+      before?: number | string;
+      from?: string;
+      key?: string;
+      kind?: "conflict" | "message";
+      limit?: number;
+      since?: string;
+      task?: string;
+      until?: string;
+    };
+    response: {
+      cursor: string;
+      entries: Array<Responses.LogEntry>;
+      next: string | null;
+      revision: number;
+    };
+  };
+  "GET ~/memory": {
+    response: {
+      namespaces: Array<Responses.MemoryUsage>;
+      next: string | null;
+      revision: number;
+    };
+  };
+  "GET ~/memory/{namespace}": {
+    path: {namespace: string};
+    query: {after?: string; limit?: number; pattern?: string};
+    response: {
+      entries: Array<Responses.MemoryEntry>;
+      next: string | null;
+      revision: number;
+    };
+  };
+  "DELETE ~/memory/{namespace}": {
+    path: {namespace: string};
+    query: {agentId?: string};
+    response: {deleted: number};
+  };
+  "GET ~/memory/{namespace}/{key}": {
+    path: {namespace: string; key: string};
+    response: Responses.MemoryEntry;
+  };
+  "PUT ~/memory/{namespace}/{key}": {
+    path: {namespace: string; key: string};
+    query: {persistent?: boolean};
+    body: {agentId?: string; value: unknown};
+    response: Responses.MemoryEntry;
+  };
+  "DELETE ~/memory/{namespace}/{key}": {
+    path: {namespace: string; key: string};
+    query: {agentId?: string};
+    response: {deleted: boolean};
   };
   "POST ~/messages": {
     body: {
@@ -177,6 +294,15 @@ export interface Routes {
     };
     response: Responses.Tally;
   };
+  "POST ~/prune": {
+    body: {
+      agentId?: string;
+      dead?: boolean;
+      dryRun?: boolean;
+      endedBy: string | Date;
+    };
+    response: {tasks: number};
+  };
   "GET ~/questions": {
     query: {after?: string; limit?: number; open?: boolean};
     response: {
@@ -214,6 +340,133 @@ export interface Routes {
     body: {agentId?: string};
     response: Responses.Question;
   };
+  "GET ~/replicas/{replica}": {
+    path: {replica: string};
+    query: {atLeast?: number | string; waitMs?: number};
+    response: {
+      acceptedTo: number;
+      agentId: string;
+      announcedTo: number;
+      closed: boolean;
+      hash: string;
+      lastSeen: string;
+      moreRefused: number;
+      onlyAnnounced?: boolean;
+      recent: Array<{hash: string; last: number}>;
+      refused: Array<{
+        acceptedTo?: number;
+        after?: number;
+        agentId?: string;
+        asked?: string;
+        base?: number;
+        code: string;
+        current?: number;
+        decision?: string;
+        delta: {
+          base?: string;
+          hash: string;
+          last: number;
+          logical?: number;
+          n: number;
+          ops?: Array<{
+            crdtType?: "counter" | "set" | "map" | "register";
+            delete?: boolean;
+            ops?: Array<Responses.AppliedOperation>;
+            stateKey: string;
+            strategy?: "lww" | "vector";
+            valueOf?: "counter" | "set" | "map" | "register";
+          }>;
+          previousHash: string;
+          replica: string;
+          seen?: Record<string, number>;
+          timestamp: string;
+        };
+        detail: string;
+        expired?: boolean;
+        head?: number;
+        held?: string;
+        holds?: string;
+        horizon?: number;
+        journalTime?: string;
+        left?: {down: number | bigint; up: number | bigint};
+        limit?: number;
+        logical?: number;
+        max?: number | bigint;
+        members?: number;
+        min?: number | bigint;
+        n?: number;
+        needed?: number;
+        owner?: string;
+        proposal?: string;
+        purpose?: string;
+        questionId?: string;
+        replica?: string;
+        reserved?: {down: number | bigint; up: number | bigint};
+        revision: number;
+        since?: string;
+        state?: string;
+        stateKey?: string;
+        sum?: number | bigint;
+        taskId?: string;
+        timestamp?: string;
+        to?: string;
+        token?: string;
+        until?: string | null;
+        what?: string;
+        why?: string;
+      }>;
+      replica: string;
+      rights: Record<string, {down: number | bigint; up: number | bigint}>;
+    };
+  };
+  "DELETE ~/replicas/{replica}": {
+    path: {replica: string};
+    query: {agentId?: string; evenIfUnknown?: boolean};
+    response: {closed: boolean};
+  };
+  "POST ~/replicas/{replica}/deltas": {
+    path: {replica: string};
+    body: {
+      agentId?: string;
+      deltas: ReadonlyArray<{
+        base?: number | string;
+        hash?: string;
+        last?: number;
+        logical?: number;
+        n: number;
+        ops?: ReadonlyArray<{
+          crdtType?: "counter" | "set" | "map" | "register";
+          delete?: boolean;
+          ops?: ReadonlyArray<{
+            by?: number | bigint;
+            element?: unknown;
+            field?: string;
+            op: "increment" | "share" | "add" | "remove" | "put" | "remove_field" | "assign";
+            share?: number | bigint;
+            value?: unknown;
+          }>;
+          stateKey: string;
+          strategy?: "lww" | "vector";
+          valueOf?: "counter" | "set" | "map" | "register";
+        }>;
+        previousHash?: string;
+        replica?: string;
+        seen?: Record<string, number>;
+        timestamp: string | Date;
+      }>;
+    };
+    response: {
+      acceptedTo: number;
+      hash: string;
+      outcomes: Array<Responses.LogOutcome>;
+      refused: Array<{code: string; detail: string; n: number; revision: number}>;
+    };
+  };
+  "POST ~/replicas/{replica}/resolve": {
+    path: {replica: string};
+    body: {agentId?: string; n: number};
+    response: {resolved: boolean};
+  };
   "GET ~/reservations": {
     query: {after?: string; file?: string; limit?: number};
     response: {
@@ -230,6 +483,7 @@ export interface Routes {
       leaseMs?: number;
       names?: ReadonlyArray<string>;
       purpose?: string;
+      scope?: ReadonlyArray<string>;
       shared?: boolean;
       waitMs?: number;
     };
@@ -242,6 +496,18 @@ export interface Routes {
   "POST ~/reservations/renew": {
     body: {agentId?: string; leaseMs: number; token: string};
     response: {expiresAt: string; token: string};
+  };
+  "POST ~/rewind": {
+    body: {
+      agentId?: string;
+      author?: string;
+      dryRun?: boolean;
+      keys?: ReadonlyArray<string>;
+      partial?: boolean;
+      revision?: number | string;
+      since?: number | string;
+    };
+    response: Responses.RewindReport;
   };
   "GET ~/state": {
     query: {
@@ -288,6 +554,33 @@ export interface Routes {
     };
     response: {cursor: string; revision: number};
   };
+  "GET ~/state/{state_key}/explain": {
+    path: {stateKey: string};
+    query: {
+      atLeast?: number | string;
+      element?: string;
+      field?: string;
+      limit?: number;
+      waitMs?: number;
+    };
+    response: Responses.Explanation;
+  };
+  "GET ~/state/{state_key}/history": {
+    path: {stateKey: string};
+    query: {
+      atLeast?: number | string;
+      before?: number | string;
+      limit?: number;
+      waitMs?: number;
+    };
+    response: {
+      changes: Array<Responses.KeyEvent>;
+      horizon: number;
+      next: string | null;
+      revision: number;
+      stateKey: string;
+    };
+  };
   "POST ~/state/{state_key}/ops": {
     path: {stateKey: string};
     body: {
@@ -300,6 +593,33 @@ export interface Routes {
       strategy?: "lww" | "vector";
     };
     response: Responses.Written;
+  };
+  "POST ~/state/{state_key}/sync": {
+    path: {stateKey: string};
+    body: {quorum?: number; timeoutMs?: number};
+    response: {
+      asked: number;
+      conflicts: Array<Responses.Contribution>;
+      contributions: Array<Responses.Contribution>;
+      discarded: Array<{agentId: string; revision: number}>;
+      durationMs: number;
+      missing: Array<{agentId: string; reason: string}>;
+      quorum: number;
+      responders: Array<string>;
+      result: Json;
+      revision: number;
+      stateKey: string;
+    };
+  };
+  "POST ~/sync/{request_id}/responses": {
+    path: {requestId: string};
+    body: {
+      agentId?: string;
+      base?: number | string;
+      ops?: ReadonlyArray<Requests.Operation>;
+      value?: unknown;
+    };
+    response: {accepted?: boolean; joined?: boolean};
   };
   "GET ~/tasks": {
     query: {
@@ -334,11 +654,18 @@ export interface Routes {
       priority?: "critical" | "high" | "medium" | "low" | "background";
       requiredCapabilities?: ReadonlyArray<string>;
       title?: string;
+      traceContext?: {traceparent: string; tracestate?: string};
     };
     response: Responses.TaskRecord;
   };
   "POST ~/tasks/claim": {
-    body: {agentId?: string; count?: number; leaseMs?: number; waitMs?: number};
+    body: {
+      agentId?: string;
+      count?: number;
+      leaseMs?: number;
+      separateFiles?: boolean;
+      waitMs?: number;
+    };
     response: {
       outlook?: {
         absentAssignee?: string;
@@ -376,7 +703,48 @@ export interface Routes {
     body: {agentId?: string; completions: ReadonlyArray<Requests.Completion>};
     response: {
       results: Array<{
-        error?: {code: string; detail: string; field?: string; status: number};
+        error?: {
+          acceptedTo?: number;
+          after?: number;
+          agentId?: string;
+          asked?: string;
+          base?: number;
+          code: string;
+          current?: number;
+          decision?: string;
+          detail: string;
+          expired?: boolean;
+          field?: string;
+          head?: number;
+          held?: string;
+          holds?: string;
+          horizon?: number;
+          left?: {down: number | bigint; up: number | bigint};
+          limit?: number;
+          max?: number | bigint;
+          members?: number;
+          min?: number | bigint;
+          n?: number;
+          needed?: number;
+          owner?: string;
+          proposal?: string;
+          purpose?: string;
+          questionId?: string;
+          replica?: string;
+          reserved?: {down: number | bigint; up: number | bigint};
+          revision?: number;
+          since?: string;
+          state?: string;
+          stateKey?: string;
+          status: number;
+          sum?: number | bigint;
+          taskId?: string;
+          to?: string;
+          token?: string;
+          until?: string | null;
+          what?: string;
+          why?: string;
+        };
         id: string;
         keys?: Array<Responses.KeyResult>;
         revision?: number;
@@ -415,8 +783,22 @@ export interface Routes {
       priority?: "critical" | "high" | "medium" | "low" | "background" | null;
       requiredCapabilities?: ReadonlyArray<string> | null;
       title?: string | null;
+      traceContext?: {traceparent: string; tracestate?: string} | null;
     };
     response: Responses.TaskRecord;
+  };
+  "GET ~/tasks/{task}/blockers": {
+    path: {task: string};
+    response: {
+      tasks: Array<{
+        agentId?: string;
+        id: string;
+        number?: number;
+        reason?: string;
+        state: Responses.TaskState;
+        title: string;
+      }>;
+    };
   };
   "POST ~/tasks/{task}/cancel": {
     path: {task: string};
@@ -450,6 +832,16 @@ export interface Routes {
     };
     response: Responses.TaskTransition;
   };
+  "GET ~/tasks/{task}/history": {
+    path: {task: string};
+    query: {before?: number | string; limit?: number};
+    response: {
+      events: Array<Responses.TaskEvent>;
+      horizon: number;
+      next: string | null;
+      revision: number;
+    };
+  };
   "POST ~/tasks/{task}/notes": {
     path: {task: string};
     body: {agentId?: string; text: string};
@@ -479,5 +871,30 @@ export interface Routes {
     path: {task: string};
     body: {agentId?: string};
     response: Responses.TaskTransition;
+  };
+  "GET ~/topology": {
+    query: {
+      after?: string;
+      atLeast?: number | string;
+      from?: string;
+      limit?: number;
+      to?: string;
+      waitMs?: number;
+    };
+    response: {
+      agents: Array<{
+        agentId: string;
+        health: "healthy" | "degraded" | "critical" | "failed";
+        linkCount: number;
+        links: Array<string>;
+        stuck: boolean;
+      }>;
+      linkCount: number;
+      next: string | null;
+      path?: Array<string>;
+      revision: number;
+      shape: "mesh" | "star" | "ring" | "hierarchical";
+      topology: {center?: string; kind: string; width: number};
+    };
   };
 }
