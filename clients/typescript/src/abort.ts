@@ -32,9 +32,15 @@ export class Scope extends AbortController {
   }
 }
 
+export interface Liveness {
+  /** Background work does not keep the process alive. */
+  isBackground?: boolean;
+}
+
 /** Calls `callback` after a delay, which may be infinite. Returns a function that cancels the timer. */
-export function after(ms: number, callback: () => void): () => void {
+export function after(ms: number, callback: () => void, {isBackground}: Liveness = {}): () => void {
   const timer = setTimeout(callback, Math.max(0, Math.min(ms, MAX_TIMER_MS)));
+  if (isBackground) (timer as unknown as {unref(): void}).unref();
   return () => clearTimeout(timer);
 }
 
@@ -46,12 +52,12 @@ export function abortable<T>(promise: Promise<T>, signal: AbortSignal|undefined)
   });
 }
 
-export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
+export function sleep(ms: number, signal?: AbortSignal, liveness?: Liveness): Promise<void> {
   return new Promise((resolve, reject) => {
     const cancel = after(ms, () => {
       unsubscribe();
       resolve();
-    });
+    }, liveness);
     const unsubscribe = onAbort(signal, () => {
       cancel();
       reject(signal?.reason);

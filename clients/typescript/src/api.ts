@@ -41,7 +41,12 @@ export class Api {
     return fromWire(await this.transport.send(this.request(route, parts, options)));
   }
 
-  request<R extends Route>(route: R, parts: Parts<R>, {idempotencyKey, ...delivery}: Options): Request {
+  request<R extends Route>(route: R, parts: Parts<R>, options: Options): Request {
+    return {...this.untypedRequest(route, parts, options), marker: MARKERS[route]};
+  }
+
+  /** For event streams, which have no generated types. */
+  untypedRequest(route: string, parts: object, {idempotencyKey, ...delivery}: Options): Request {
     const given = parts as {path?: object, query?: object, body?: object};
     const [path, query, body] = toWire([given.path, given.query, given.body]) as Array<object|undefined>;
     const [method = "", template = ""] = route.split(" ");
@@ -52,7 +57,7 @@ export class Api {
       method,
       path: pattern.replace(/\{(\w+)\}/g, (_, name: string) => segment(name, names[name])) + queryString(query ?? {}),
       swarm: this.swarm,
-      marker: MARKERS[route],
+      marker: undefined,
       headers: method === "GET" ? {} : {"idempotency-key": headerKey(idempotencyKey)},
       body: body && stringify(body),
     };
@@ -126,6 +131,13 @@ export async function* paginate<P extends Page, T>(ask: AskPage<P>, items: (page
     yield* items(page);
     after = page.next ?? undefined;
   } while (after !== undefined);
+}
+
+type AskOlder<P> = (page: {before: string|undefined, limit: number}) => Promise<P>;
+
+/** The items on all pages of a history, newest first. */
+export function paginateBack<P extends Page, T>(ask: AskOlder<P>, items: (page: P) => T[]): AsyncIterable<T> {
+  return paginate(({after, limit}) => ask({before: after, limit}), items);
 }
 
 /** Separates the options that control a call from the fields that the hub receives. */

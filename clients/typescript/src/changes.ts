@@ -2,17 +2,12 @@ import {Api, PAGE_SIZE} from "./api.js";
 import {hasCode, HubError} from "./errors.js";
 import type {Change, ChangesPage} from "./generated/responses.js";
 import type {ChangeBatch} from "./state.js";
-import {parse} from "./json-parser.js";
 import {Backoff} from "./transport/backoff.js";
 import type {Endpoint} from "./transport/endpoint.js";
-import {parseEvents} from "./transport/events.js";
 import {Fault} from "./transport/fault.js";
-import {mediaType} from "./transport/response.js";
-import {describe, Request} from "./transport/transport.js";
+import {decodeEvent, readEvents} from "./transport/stream.js";
+import {Delivery, describe, Request} from "./transport/transport.js";
 import {fromWire} from "./wire.js";
-
-// The hub sends a keep-alive comment every 15 s.
-const MAX_SILENCE_MS = 45_000;
 
 /** The data of the stream's events, which the OpenAPI description does not cover. */
 interface EventData {
@@ -22,7 +17,7 @@ interface EventData {
 }
 
 /** Merges pages of changes, so that each key appears once. */
-export class PageMerger {
+class PageMerger {
   private readonly changes = new Map<string, Change>();
   private snapshot: number|undefined;
 
@@ -42,6 +37,24 @@ export class PageMerger {
     const changes = [...this.changes.values()];
     this.changes.clear();
     return changes;
+  }
+}
+
+interface ChangesQuery {
+  since?: string;
+  prefix?: string;
+  as?: "delta"|"value";
+}
+
+/** Reads all pages of the changes since a position. */
+export async function readChanges(api: Api, first: ChangesQuery, delivery: Delivery): Promise<ChangeBatch> {
+  const merger = new PageMerger();
+  const query = {...first, limit: PAGE_SIZE};
+  while (true) {
+    const page = await api.call("GET ~/changes", {query}, delivery);
+    merger.add(page);
+    if (!page.more) return {changes: merger.take(), cursor: page.cursor, snapshot: page.snapshot};
+    query.since = page.next;
   }
 }
 
@@ -88,47 +101,28 @@ export class ChangeFeed {
     if (!page.more) yield {changes: this.snapshot.take(), cursor: page.cursor, snapshot: true};
   }
 
-  private async * stream(endpoint: Endpoint, plain: Request): AsyncGenerator<ChangeBatch, void> {
+  private async * stream(endpoint: Endpoint, request: Request): AsyncGenerator<ChangeBatch, void> {
     const {transport, swarm} = this.api;
-    const request = {...plain, headers: {accept: "text/event-stream"}, marker: undefined, isUrgent: true};
-    const exchange = transport.start(endpoint, request, this.signal);
-    try {
-      const response = await transport.head(exchange, request);
-      if (response.statusCode !== 200 || mediaType(response) !== "text/event-stream") {
-        // Without a marker, this throws the error that describes the response.
-        await transport.result(exchange, response, request);
-      }
+    const onOpen = () => {
       this.wasOpen = true;
       if (this.trouble?.kind === "wrong") this.trouble = undefined;
-      const silenceMs = Math.max(transport.timeoutMs, MAX_SILENCE_MS);
-      for await (const {name, id, data} of parseEvents(exchange.parts(response, silenceMs))) {
-        this.signal.throwIfAborted();
-        const {changes, agentId, reason} = this.decode(data);
-        if (name === "end") {
-          this.isDeleted = reason === "deleted";
-          if (this.isDeleted) return;
-          throw new Fault(new Error(`the hub ended the stream: ${reason}`));
-        }
-        this.trouble = undefined;
-        const hasChanges = name === "change" || name === "snapshot";
-        this.isBehind = hasChanges && id === undefined;
-        if (this.isBehind) return;
-        this.position = id ?? this.position;
-        // A single hub sends no Moai-Cursor header, and needs none.
-        if (transport.positions.cursor(swarm)) transport.positions.note(swarm, id);
-        if (hasChanges) yield {changes, cursor: id, snapshot: name === "snapshot", agentId};
+    };
+    for await (const {name, id, data} of readEvents(transport, endpoint, request, this.signal, onOpen)) {
+      this.signal.throwIfAborted();
+      const {changes, agentId, reason} = decodeEvent<EventData>(data, transport.exactFloats);
+      if (name === "end") {
+        this.isDeleted = reason === "deleted";
+        if (this.isDeleted) return;
+        throw new Fault(new Error(`the hub ended the stream: ${reason}`));
       }
-      throw new Fault(new Error("the stream was cut off"));
-    } finally {
-      exchange.close();
-    }
-  }
-
-  private decode(data: string): EventData {
-    try {
-      return fromWire(parse(data, this.api.transport.exactFloats));
-    } catch (cause) {
-      throw new Fault(new Error("an event is not valid JSON", {cause}));
+      this.trouble = undefined;
+      const hasChanges = name === "change" || name === "snapshot";
+      this.isBehind = hasChanges && id === undefined;
+      if (this.isBehind) return;
+      this.position = id ?? this.position;
+      // A single hub sends no Moai-Cursor header, and needs none.
+      if (transport.positions.cursor(swarm)) transport.positions.note(swarm, id);
+      if (hasChanges) yield {changes, cursor: id, snapshot: name === "snapshot", agentId};
     }
   }
 

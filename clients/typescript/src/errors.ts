@@ -1,4 +1,4 @@
-import type {ErrorCode, Problem} from "./generated/responses.js";
+import type {AppliedOperation, ErrorCode, Problem, TaskRecord} from "./generated/responses.js";
 
 /** The base class of the client's errors. An aborted call rejects with its signal's `reason` instead. */
 export class MoaiFlowError extends Error {
@@ -25,6 +25,38 @@ export class LeaseLostError extends HubError {
   override name = "LeaseLostError";
 }
 
+/** The task has finished, but the hub has since removed it and its result. */
+export class TaskExpiredError extends HubError {
+  override name = "TaskExpiredError";
+}
+
+/** The task has no result, because it is dead, cancelled or unfinished. Check `task.state`. */
+export class TaskNotCompletedError extends MoaiFlowError {
+  override name = "TaskNotCompletedError";
+
+  constructor(readonly task: TaskRecord) {
+    super(`task ${task.number ?? task.id} has no result, because ${whyNoResult(task)}`);
+  }
+}
+
+function whyNoResult({state, failures}: TaskRecord): string {
+  if (state === "dead") return `it is dead: ${failures.at(-1)?.reason ?? "no reason was recorded"}`;
+  if (state === "cancelled") return "it was cancelled";
+  if (state === "blocked") return "it is blocked; call tasks.blockers for the cause";
+  return `it is still ${state}; pass a longer waitMs`;
+}
+
+/** The hub rejected an edit of a synchronized copy. The copy has dropped that edit, and keeps working. */
+export class EditRejectedError extends MoaiFlowError {
+  override name = "EditRejectedError";
+
+  constructor(
+      readonly key: string, readonly code: ErrorCode, readonly detail: string,
+      readonly operations: readonly AppliedOperation[]) {
+    super(`the hub rejected an edit of "${key}" with ${code}: ${detail}`);
+  }
+}
+
 /** Another server responded at the hub's address, for example with a redirect or a login page. */
 export class NotTheHubError extends MoaiFlowError {
   override name = "NotTheHubError";
@@ -46,6 +78,7 @@ export class UnreachableError extends MoaiFlowError {
 
 /** @internal */
 export function errorFor(problem: Problem, request: string): HubError {
+  if (problem.code === "unknown_task" && problem.expired) return new TaskExpiredError(problem, request);
   return problem.code === "lease_lost" ? new LeaseLostError(problem, request) : new HubError(problem, request);
 }
 

@@ -1,13 +1,18 @@
-import {Api, paginate, split} from "./api.js";
+import {Api, paginate, paginateBack, split} from "./api.js";
 import {hasCode, unlessMissing} from "./errors.js";
 import type {SwarmSettings} from "./generated/requests.js";
-import type {Agent, SwarmStatus} from "./generated/responses.js";
+import type {Agent, AgentEvent, SwarmStatus} from "./generated/responses.js";
+import type {Json} from "./json.js";
 import {LockReader} from "./locks.js";
 import {Member} from "./member.js";
+import {MemoryReader} from "./memory.js";
 import type {HubOptions, ReadOptions, WriteOptions} from "./options.js";
 import {QuestionReader} from "./questions.js";
+import {detectConflicts, Resolution, resolve, StateVersion, Strategy} from "./resolution.js";
+import type {Query, Result} from "./route-types.js";
 import {StateReader} from "./state.js";
 import {TaskReader} from "./tasks.js";
+import {openFolder, targetFor} from "./transport/folder.js";
 import {Transport} from "./transport/transport.js";
 import {VoteReader} from "./votes.js";
 
@@ -21,6 +26,29 @@ export class Hub {
    */
   constructor(url?: string|readonly string[], options: HubOptions = {}) {
     this.transport = new Transport(url, options);
+  }
+
+  /**
+   * Connects to the hub of a data folder, and starts one whenever none is running. Such a hub exits after ten idle
+   * minutes. The binary is the environment variable `MOAI_FLOW`, or else `moai-flow` on the PATH.
+   */
+  static async open(folder: string, options: HubOptions&ReadOptions = {}): Promise<Hub> {
+    const found = await openFolder(targetFor(folder), options.token, options.signal);
+    const hub = new Hub(found.url, options);
+    hub.transport.follow(found);
+    return hub;
+  }
+
+  /** Merges versions of one key, without touching a swarm. The type `Value` is not checked. */
+  resolve<Value = Json>(versions: ReadonlyArray<StateVersion<unknown>>, strategy: Strategy, options: ReadOptions = {}):
+      Promise<Resolution<Value>> {
+    return resolve(new Api(this.transport), versions, strategy, options) as Promise<Resolution<Value>>;
+  }
+
+  /** Returns the keys whose versions conflict. The default strategy is "vector". */
+  detectConflicts(versions: ReadonlyArray<StateVersion<unknown>>, options: ReadOptions&{strategy?: Strategy} = {}):
+      Promise<string[]> {
+    return detectConflicts(new Api(this.transport), versions, options);
   }
 
   /** Returns a swarm without contacting the hub. A swarm other than "default" must be created first. */
@@ -57,6 +85,8 @@ export class Hub {
   /**
    * Aborts all calls, streams and workers, waits until their tasks are reported or released, and closes the
    * connections. Idle connections do not keep a process alive, so a program can also exit without this call.
+   *
+   * It also closes all copies. If one of them fails to deliver its edits, the call rejects at the end.
    */
   close(): Promise<void> {
     return this.transport.close();
@@ -67,6 +97,7 @@ export class Hub {
 export class Swarm {
   readonly name: string;
   readonly state: StateReader;
+  readonly memory: MemoryReader;
   readonly tasks: TaskReader;
   readonly locks: LockReader;
   readonly votes: VoteReader;
@@ -76,6 +107,7 @@ export class Swarm {
   constructor(private readonly api: Api, name: string) {
     this.name = name;
     this.state = new StateReader(api);
+    this.memory = new MemoryReader(api);
     this.tasks = new TaskReader(api);
     this.locks = new LockReader(api);
     this.votes = new VoteReader(api);
@@ -94,6 +126,22 @@ export class Swarm {
   /** Lists the registered agents and their health, by name. */
   agents({signal}: ReadOptions = {}): AsyncIterable<Agent> {
     return paginate(query => this.api.call("GET ~/agents", {query}, {signal}), page => page.agents);
+  }
+
+  /** Lists what an agent has done, newest first. */
+  agentHistory(agent: string, {signal}: ReadOptions = {}): AsyncIterable<AgentEvent> {
+    return paginateBack(
+        query => this.api.call("GET ~/agents/{agent}/history", {path: {agent}, query}, {signal}), page => page.events);
+  }
+
+  /** Returns one page of the journal, oldest first. With `before`, it is newest first. */
+  log({signal, ...query}: Query<"GET ~/log"> = {}): Promise<Result<"GET ~/log">> {
+    return this.api.call("GET ~/log", {query}, {signal});
+  }
+
+  /** Returns the topology with one page of its agents. With `from` and `to`, returns the path between two agents. */
+  topology({signal, ...query}: Query<"GET ~/topology"> = {}): Promise<Result<"GET ~/topology">> {
+    return this.api.call("GET ~/topology", {query}, {signal});
   }
 
   /** Returns an agent, or undefined if it is not registered. */

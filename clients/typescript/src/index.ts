@@ -1,3 +1,6 @@
+export {Draft, SynchronizedCopy} from "./copy/copy.js";
+export {Frozen} from "./copy/frozen.js";
+export {EditRejectedError, TaskExpiredError, TaskNotCompletedError} from "./errors.js";
 export {HubError, LeaseLostError, MoaiFlowError, NotTheHubError, UnreachableError} from "./errors.js";
 export * from "./generated/requests.js";
 export * from "./generated/responses.js";
@@ -6,9 +9,11 @@ export * from "./job.js";
 export {Float, Json, JsonObject} from "./json.js";
 export * from "./locks.js";
 export * from "./member.js";
+export * from "./memory.js";
 export * from "./messages.js";
 export {HubOptions, ReadOptions, WaitOptions, WriteOptions} from "./options.js";
 export * from "./questions.js";
+export {CrdtType, Resolution, StateVersion, Strategy} from "./resolution.js";
 export * from "./state.js";
 export * from "./tasks.js";
 export * from "./votes.js";

@@ -35,6 +35,17 @@ export class Float {
   }
 }
 
+export function isObject(value: Json): value is JsonObject {
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Float);
+}
+
+/** Copies an array or an object, with each child transformed. Returns any other value as it is. */
+export function mapChildren(value: Json, transform: (child: Json) => Json): Json {
+  if (Array.isArray(value)) return value.map(transform);
+  if (!isObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, child]) => [key, transform(child)]));
+}
+
 /** More than the hub accepts, and far less than the call stack allows. */
 export const MAX_DEPTH = 512;
 

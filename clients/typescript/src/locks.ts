@@ -1,10 +1,14 @@
 import {Api, CLEANUP, paginate, split} from "./api.js";
-import {mayRecover} from "./errors.js";
+import {HubError, mayRecover} from "./errors.js";
 import type {Reservation} from "./generated/responses.js";
+import {handlerScope, newBlockScope, runInBlockScope} from "./lock-scope.js";
 import type {ReadOptions, WriteOptions} from "./options.js";
 import {Renewal} from "./renewal.js";
 import type {Fields, Result} from "./route-types.js";
 import type {Delivery} from "./transport/transport.js";
+
+// How long a call without `waitMs` waits for another handler or block of the same agent.
+const OWN_LOCK_WAIT_MS = 300_000;
 
 /** `names` are any strings, and `files` are patterns as in .gitignore. */
 export type LockOptions = Fields<"POST ~/reservations">;
@@ -40,16 +44,24 @@ export class Locks extends LockReader {
 
   /**
    * Locks all of the names and files, or none. If another agent still holds one after `waitMs`, the call rejects with
-   * `reserved`. An aborted call releases a lock that the hub had already granted.
+   * `reserved`. An aborted call releases a lock that the hub had already granted. Without `waitMs`, the call waits up
+   * to five minutes if another handler or block of this agent holds the lock.
    *
    * The lock ends after `leaseMs`, with the task whose token is `lease`, or else when this agent leaves or fails.
    */
   async acquire(options: LockOptions): Promise<Reservation> {
     const [call, fields] = split(options);
-    const parts = (waitMs?: number) => ({body: {...fields, waitMs, agentId: this.agentId}});
+    const scope = fields.scope ?? handlerScope();
+    const parts = (waitMs?: number) => ({body: {...fields, scope, waitMs, agentId: this.agentId}});
     const giveBack = ({token}: Reservation) => this.unlock(token, CLEANUP);
     const ask = (waitMs?: number) => this.api.acquire("POST ~/reservations", parts, {...call, waitMs}, giveBack);
-    return this.api.pollPast("reserved", options, ask);
+    try {
+      return await this.api.pollPast("reserved", options, ask);
+    } catch (error) {
+      const holder = error instanceof HubError && error.code === "reserved" ? error.problem.agentId : undefined;
+      if (holder !== this.agentId || options.waitMs !== undefined) throw error;
+      return this.api.pollPast("reserved", {...call, waitMs: OWN_LOCK_WAIT_MS}, ask);
+    }
   }
 
   /** Extends a lock to `leaseMs` from now. */
@@ -67,16 +79,20 @@ export class Locks extends LockReader {
   /**
    * Acquires a lock, renews it while `body` runs, and then releases it. If the lock was lost in the meantime, the call
    * rejects with `reservation_lost`. `leaseMs` defaults to one minute.
+   *
+   * Concurrent calls exclude each other, even within one agent. A call inside `body` can take the same lock again.
    */
   async hold<T>(options: Omit<LockOptions, "lease">, body: (lock: HeldLock) => T | Promise<T>): Promise<T> {
     const {transport} = this.api;
     const {leaseMs = 60_000} = options;
     const requestedAt = performance.now();
-    const lock = await this.acquire({...options, leaseMs});
+    const block = options.scope ?? newBlockScope(options.idempotencyKey);
+    const lock = await this.acquire({...options, leaseMs, scope: block});
     const scope = transport.scope(options.signal);
     const renew = (delivery: Delivery) => this.renew(lock.token, leaseMs, delivery);
     const renewal = new Renewal(transport, leaseMs, requestedAt, renew, error => scope.abort(error));
-    const [outcome] = await Promise.allSettled([(async () => body({...lock, signal: scope.signal}))()]);
+    const running = runInBlockScope(block, async () => body({...lock, signal: scope.signal}));
+    const [outcome] = await Promise.allSettled([running]);
     renewal.stop();
     scope.dispose();
 

@@ -3,6 +3,7 @@ import type {Agent} from "./generated/responses.js";
 import type {Handler, WorkOptions, WorkSummary} from "./job.js";
 import type {Json} from "./json.js";
 import {Locks} from "./locks.js";
+import {Memory} from "./memory.js";
 import {Messages} from "./messages.js";
 import type {WriteOptions} from "./options.js";
 import {Questions} from "./questions.js";
@@ -20,6 +21,7 @@ export type RegisterOptions = Fields<"PUT ~/agents/{agent}">;
 export class Member {
   readonly agentId: string;
   readonly state: State;
+  readonly memory: Memory;
   readonly tasks: Tasks;
   readonly locks: Locks;
   readonly messages: Messages;
@@ -30,6 +32,7 @@ export class Member {
   constructor(private readonly api: Api, agentId: string) {
     this.agentId = agentId;
     this.state = new State(api, agentId);
+    this.memory = new Memory(api, agentId);
     this.tasks = new Tasks(api, agentId);
     this.locks = new Locks(api, agentId);
     this.messages = new Messages(api, agentId);

@@ -5,6 +5,7 @@ declare module "node:http" {
   export interface Socket {
     readonly connecting: boolean;
     end(): void;
+    unref(): void;
     once(event: "connect"|"secureConnect", listener: () => void): void;
   }
   export interface IncomingMessage extends AsyncIterable<Uint8Array> {
@@ -50,19 +51,43 @@ declare module "node:buffer" {
   }
 }
 
+declare module "node:child_process" {
+  interface Options {
+    env: Record<string, string|undefined>;
+    signal: AbortSignal|undefined;
+    timeout: number;
+  }
+  type Callback = (error: (Error&{code?: unknown})|null, stdout: string, stderr: string) => void;
+  export function execFile(file: string, words: string[], options: Options, callback: Callback): void;
+}
+
 declare module "node:crypto" {
   interface Hash {
     update(text: string): Hash;
     digest(encoding: "hex"): string;
   }
   export function createHash(algorithm: "sha256"): Hash;
+  export function randomBytes(count: number): {toString(encoding: "hex"): string};
   export function randomUUID(): string;
+}
+
+declare module "node:fs/promises" {
+  export function readFile(path: string, encoding: "utf8"): Promise<string>;
+}
+
+declare module "node:module" {
+  export function createRequire(from: string): (name: string) => unknown;
+}
+
+declare module "node:path" {
+  export function join(...parts: string[]): string;
+  export function resolve(path: string): string;
 }
 
 declare module "node:process" {
   interface Process {
     readonly env: Record<string, string|undefined>;
-    on(event: "exit"|"uncaughtExceptionMonitor", listener: (value: unknown) => void): Process;
+    on(event: "beforeExit"|"exit"|"uncaughtExceptionMonitor", listener: (value: unknown) => void): Process;
     off: Process["on"];
   }
   const process: Process;

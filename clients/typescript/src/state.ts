@@ -1,11 +1,18 @@
-import {Api, PAGE_SIZE, paginate, split} from "./api.js";
-import {ChangeFeed, PageMerger} from "./changes.js";
+import {Api, paginate, paginateBack, split} from "./api.js";
+import {ChangeFeed, readChanges} from "./changes.js";
+import {SynchronizedCopy} from "./copy/copy.js";
 import {unlessMissing} from "./errors.js";
 import type {Operation, Write} from "./generated/requests.js";
 import type {BatchResult, Change, KeySummary, Reading, Written} from "./generated/responses.js";
-import type {Json} from "./json.js";
+import type {Explanation, KeyEvent, RewindReport} from "./generated/responses.js";
+import {Json, JsonObject, stringify} from "./json.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
-import type {Fields} from "./route-types.js";
+import type {CrdtType} from "./resolution.js";
+import type {Fields, Result} from "./route-types.js";
+import {fromWire} from "./wire.js";
+
+// The hub's default.
+const SYNC_TIMEOUT_MS = 5000;
 
 /** A cursor from an earlier response, or a revision. */
 export type Position = string|number;
@@ -34,6 +41,24 @@ export interface ReadKeyOptions extends WaitOptions {
 }
 
 export type OperationOptions = Fields<"POST ~/state/{state_key}/ops", "ops">;
+
+export interface ExplainOptions extends ReadOptions {
+  /** Explains only this field of a map. */
+  field?: string;
+  /** Explains only this element of a set. */
+  element?: unknown;
+  limit?: number;
+}
+
+export interface RewindOptions extends Fields<"POST ~/rewind", "author"> {
+  /** The agent whose writes to undo. */
+  agentId?: string;
+}
+
+export interface SyncReport extends Omit<Result<"POST ~/state/{state_key}/sync">, "result"> {
+  /** The key after the sync, or null if it does not exist. */
+  result: Reading|null;
+}
 
 /** Reads shared state. */
 export class StateReader {
@@ -67,14 +92,31 @@ export class StateReader {
 
   /** Returns what has changed since a position, each key once. With `as: "value"`, changes are whole values. */
   async changes(options: ChangesOptions&{as?: "delta" | "value"} = {}): Promise<ChangeBatch> {
-    const merger = new PageMerger();
-    const query = {since: options.since?.toString(), prefix: options.prefix, as: options.as, limit: PAGE_SIZE};
-    while (true) {
-      const page = await this.api.call("GET ~/changes", {query}, {signal: options.signal});
-      merger.add(page);
-      if (!page.more) return {changes: merger.take(), cursor: page.cursor, snapshot: page.snapshot};
-      query.since = page.next;
-    }
+    const query = {since: options.since?.toString(), prefix: options.prefix, as: options.as};
+    return readChanges(this.api, query, {signal: options.signal});
+  }
+
+  /** Lists the retained changes of a key, newest first. */
+  history(key: string, {signal}: ReadOptions = {}): AsyncIterable<KeyEvent> {
+    return paginateBack(
+        query => this.api.call("GET ~/state/{state_key}/history", {path: {stateKey: key}, query}, {signal}),
+        page => page.changes);
+  }
+
+  /** Explains which writes gave a key its value, and which writes lost. */
+  async explain(key: string, {field, element, limit, signal}: ExplainOptions = {}): Promise<Explanation> {
+    const query = {field, element: element === undefined ? undefined : stringify(element), limit};
+    return this.api.call("GET ~/state/{state_key}/explain", {path: {stateKey: key}, query}, {signal});
+  }
+
+  /** Runs a full sync, which collects the edits of the key's open copies and gives each copy the result. */
+  async sync(key: string, options: Fields<"POST ~/state/{state_key}/sync"> = {}): Promise<SyncReport> {
+    const [call, body] = split(options);
+    // The hub asks the copies twice.
+    const delivery = {...call, waitMs: 2 * (body.timeoutMs ?? SYNC_TIMEOUT_MS)};
+    const report = await this.api.call("POST ~/state/{state_key}/sync", {path: {stateKey: key}, body}, delivery);
+    // Elsewhere, a field named "result" has the application's JSON, so it has not been converted.
+    return {...report, result: fromWire(report.result)};
   }
 
   /**
@@ -98,6 +140,20 @@ export class State extends StateReader {
   /** @internal */
   constructor(api: Api, private readonly agentId: string) {
     super(api);
+  }
+
+  /**
+   * Opens a synchronized local copy of a key. An absent key reads as 0, [], {} or null. The call rejects with
+   * `type_mismatch` if the key has another type. The type argument is not checked.
+   */
+  copy(key: string, type: "counter", options?: ReadOptions): Promise<SynchronizedCopy<number>>;
+  copy<T extends number|bigint>(key: string, type: "counter", options?: ReadOptions): Promise<SynchronizedCopy<T>>;
+  copy<Element = Json>(key: string, type: "set", options?: ReadOptions): Promise<SynchronizedCopy<Element[]>>;
+  copy<T extends object = JsonObject>(key: string, type: "map", options?: ReadOptions): Promise<SynchronizedCopy<T>>;
+  copy<T = Json>(key: string, type: "register", options?: ReadOptions): Promise<SynchronizedCopy<T|null>>;
+  copy(key: string, type: CrdtType, options?: ReadOptions): Promise<SynchronizedCopy>;
+  copy(key: string, type: CrdtType, options: ReadOptions = {}): Promise<unknown> {
+    return SynchronizedCopy.open(this.api, this.agentId, key, type, options);
   }
 
   /** Writes a whole value. A new key is a register, unless you pass `crdtType`. */
@@ -149,6 +205,12 @@ export class State extends StateReader {
     }
     const parts = {path: {stateKey: key}, query: {...conditions, agentId: this.agentId}};
     return await unlessMissing("unknown_key", this.api.call("DELETE ~/state/{state_key}", parts, call)) !== undefined;
+  }
+
+  /** Undoes the writes of `agentId` after `since`, or those of one `revision`. With `dryRun`, only reports them. */
+  async rewind(options: RewindOptions): Promise<RewindReport> {
+    const [call, fields] = split(options);
+    return this.api.call("POST ~/rewind", {body: {...fields, author: this.agentId}}, call);
   }
 
   /** Writes several keys atomically. */

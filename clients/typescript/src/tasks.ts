@@ -1,10 +1,12 @@
-import {Api, CLEANUP, paginate, pathOfLease, split} from "./api.js";
-import {errorFor, HubError, unlessMissing} from "./errors.js";
+import {Api, CLEANUP, paginate, paginateBack, pathOfLease, split} from "./api.js";
+import {errorFor, hasCode, HubError, TaskExpiredError, TaskNotCompletedError} from "./errors.js";
 import type {Completion, NewTask} from "./generated/requests.js";
-import type {Problem, TaskClaim, TaskCompletion, TaskRecord, TaskState, TaskTransition} from "./generated/responses.js";
+import type {Problem, TaskClaim, TaskCompletion, TaskEvent} from "./generated/responses.js";
+import type {TaskRecord, TaskState, TaskTransition} from "./generated/responses.js";
 import type {Json} from "./json.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
 import type {Fields, Result} from "./route-types.js";
+import {currentTraceContext} from "./tracing.js";
 
 /** A task's id, its number, its name, or "PLAN/NAME". */
 export type TaskReference = string|number;
@@ -33,18 +35,50 @@ export class TaskReader {
     this.api = api;
   }
 
-  /** Returns a task, or undefined if it does not exist. With `waitMs`, first waits for the task to finish. */
+  /** Returns a task, or undefined if it is unknown or expired. With `waitMs`, first waits for the task to finish. */
   async get(task: TaskReference, options: WaitOptions = {}): Promise<TaskRecord|undefined> {
-    const {signal} = options;
-    const ask = (waitMs?: number) =>
-        this.api.call("GET ~/tasks/{task}", {path: pathOf(task), query: {waitMs}}, {signal, waitMs});
-    return unlessMissing("unknown_task", this.api.poll(options, ask, found => FINISHED.includes(found.state)));
+    try {
+      return await this.wait(task, options);
+    } catch (error) {
+      if (!hasCode(error, "unknown_task")) throw error;
+      if (error instanceof TaskExpiredError) this.api.transport.warn(error.message);
+      return undefined;
+    }
+  }
+
+  /**
+   * Returns the result of a completed task. With `waitMs`, first waits for the task to finish. Otherwise it rejects,
+   * with a `TaskNotCompletedError`, a `TaskExpiredError` or `unknown_task`. The type `T` is not checked.
+   */
+  async result<T = Json>(task: TaskReference, options: WaitOptions = {}): Promise<T> {
+    const found = await this.wait(task, options);
+    if (found.state !== "completed") throw new TaskNotCompletedError(found);
+    return (found.result ?? null) as T;
+  }
+
+  /** Lists the changes of a task, newest first. */
+  history(task: TaskReference, {signal}: ReadOptions = {}): AsyncIterable<TaskEvent> {
+    return paginateBack(
+        query => this.api.call("GET ~/tasks/{task}/history", {path: pathOf(task), query}, {signal}),
+        page => page.events);
+  }
+
+  /** Returns the root causes that block a task. */
+  blockers(task: TaskReference, {signal}: ReadOptions = {}): Promise<Result<"GET ~/tasks/{task}/blockers">> {
+    return this.api.call("GET ~/tasks/{task}/blockers", {path: pathOf(task)}, {signal});
   }
 
   /** Lists tasks, oldest first. You can filter by `state` or by `plan`, but not by both. */
   list({state, plan, signal}: ReadOptions&{state?: TaskState, plan?: string} = {}): AsyncIterable<TaskRecord> {
     return paginate(
         page => this.api.call("GET ~/tasks", {query: {...page, state, plan}}, {signal}), page => page.tasks);
+  }
+
+  private wait(task: TaskReference, options: WaitOptions): Promise<TaskRecord> {
+    const {signal} = options;
+    const ask = (waitMs?: number) =>
+        this.api.call("GET ~/tasks/{task}", {path: pathOf(task), query: {waitMs}}, {signal, waitMs});
+    return this.api.poll(options, ask, found => FINISHED.includes(found.state));
   }
 }
 
@@ -57,13 +91,16 @@ export class Tasks extends TaskReader {
 
   async add(payload: unknown, options: Fields<"POST ~/tasks", "payload"|"leaseMs"> = {}): Promise<TaskRecord> {
     const [call, fields] = split(options);
-    return this.api.call("POST ~/tasks", {body: {...fields, payload, agentId: this.agentId}}, call);
+    const body = {traceContext: currentTraceContext(), ...fields, payload, agentId: this.agentId};
+    return this.api.call("POST ~/tasks", {body}, call);
   }
 
   /** Adds several tasks atomically, and returns their ids. `dependsOn` can refer to another task's `name`. */
   async addPlan(tasks: readonly NewTask[], options: Fields<"POST ~/tasks/plan", "tasks"> = {}): Promise<string[]> {
     const [call, fields] = split(options);
-    const added = await this.api.call("POST ~/tasks/plan", {body: {...fields, tasks, agentId: this.agentId}}, call);
+    const traceContext = currentTraceContext();
+    const body = {...fields, tasks: tasks.map(task => ({traceContext, ...task})), agentId: this.agentId};
+    const added = await this.api.call("POST ~/tasks/plan", {body}, call);
     return added.tasks.map(task => task.id);
   }
 
@@ -150,6 +187,12 @@ export class Tasks extends TaskReader {
   addNote(task: TaskReference, text: string, options: WriteOptions = {}): Promise<TaskTransition> {
     const parts = {path: pathOf(task), body: {text, agentId: this.agentId}};
     return this.api.call("POST ~/tasks/{task}/notes", parts, options);
+  }
+
+  /** Removes the finished tasks that ended by a time, but dead tasks only with `dead`. Returns the count. */
+  async prune(endedBy: Date|string, options: Fields<"POST ~/prune", "endedBy"> = {}): Promise<number> {
+    const [call, fields] = split(options);
+    return (await this.api.call("POST ~/prune", {body: {...fields, endedBy, agentId: this.agentId}}, call)).tasks;
   }
 
   private async giveBack(tasks: readonly TaskClaim[]): Promise<void> {

@@ -5,11 +5,14 @@ import {Api, CLEANUP, MAX_WAIT_MS, pathOfLease} from "./api.js";
 import {CompletionQueue, REPORT} from "./completions.js";
 import {hasCode, mayRecover, MoaiFlowError} from "./errors.js";
 import {Handler, Job, TaskFailure, WorkOptions, WorkSummary} from "./job.js";
+import {runInHandlerScope} from "./lock-scope.js";
 import {checkDuration} from "./options.js";
 import {Renewal} from "./renewal.js";
+import {SkippedTasks} from "./skipped-tasks.js";
 import {TaskRetries} from "./task-retries.js";
 import type {ClaimedTask, Tasks} from "./tasks.js";
 import {HandlerTimeout, TimeLimit} from "./time-limit.js";
+import {runTraced} from "./tracing.js";
 import type {Delivery} from "./transport/transport.js";
 import {guardExit, runGuarded} from "./watchdog/exit-guard.js";
 import {Watchdog} from "./watchdog/watchdog.js";
@@ -17,7 +20,7 @@ import {Watchdog} from "./watchdog/watchdog.js";
 const MAX_CLAIM_SIZE = 1000;
 const MAX_REASON_BYTES = 1024;
 const PAUSE_AFTER_OUTAGE_MS = 1000;
-// How long one claim waits for a retry, which another worker may get instead.
+// How long one claim waits for a retry or a skipped task, which another worker may get instead.
 const RETRY_WAIT_MS = 1000;
 
 /** One call of `Member.work`. A task occupies a slot from its claim until the hub has recorded its outcome. */
@@ -83,6 +86,7 @@ export class Worker<Payload> {
   private async claimUntilStopped(): Promise<void> {
     const {signal} = this.stopping;
     const {stopWhenIdle} = this.options;
+    const skipped = new SkippedTasks(this.tasks);
     let hasReachedHub = false;
     let waitMs = 0;
     while (true) {
@@ -93,11 +97,12 @@ export class Worker<Payload> {
       const count = Math.min(this.freeSlots, MAX_CLAIM_SIZE);
       if (count <= 0) continue;
       const requestedAt = performance.now();
-      const awaitsRetries = this.retries.arePending(requestedAt);
+      let expectsMore = this.retries.arePending(requestedAt);
       let claimed: Array<ClaimedTask<Payload>>;
       this.watchdog.setClaiming(true);
       try {
-        claimed = await this.tasks.claim<Payload>({count, leaseMs: this.leaseMs, waitMs, signal});
+        claimed = await this.tasks.claim<Payload>({count, leaseMs: this.leaseMs, separateFiles: true, waitMs, signal});
+        if (stopWhenIdle && busy === 0 && claimed.length === 0) expectsMore ||= await skipped.remain(signal);
       } catch (error) {
         if (!hasReachedHub || !mayRecover(error)) throw error;
         this.api.transport.warn(`cannot claim tasks, retrying: ${String(error)}`);
@@ -112,7 +117,7 @@ export class Worker<Payload> {
       this.watchdog.setClaiming(false);
       for (const task of claimed) this.start(task, requestedAt);
       if (!stopWhenIdle || claimed.length > 0) continue;
-      if (awaitsRetries) {
+      if (expectsMore) {
         waitMs = RETRY_WAIT_MS;
       } else {
         if (busy === 0) return;
@@ -175,7 +180,8 @@ export class Worker<Payload> {
   }
 
   private async handle(job: Job<Payload>): Promise<unknown> {
-    return runGuarded(() => this.handler(job), cause => {
+    const run = () => runInHandlerScope(job.lease.token, () => runTraced(job, () => this.handler(job)));
+    return runGuarded(run, cause => {
       this.report(cause, job);
       this.watchdog.failAtExit({...this.failure(job, cause), token: job.lease.token});
     });

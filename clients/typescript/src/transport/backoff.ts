@@ -1,4 +1,4 @@
-import {sleep} from "../abort.js";
+import {Liveness, sleep} from "../abort.js";
 import type {Endpoint} from "./endpoint.js";
 
 const FIRST_PAUSE_MS = 50;
@@ -12,7 +12,8 @@ export class Backoff {
   /** When each hub may be asked again, according to its Retry-After header. */
   private readonly availableAt = new Map<Endpoint, number>();
 
-  constructor(private readonly patienceMs: number, private readonly signal: AbortSignal) {}
+  constructor(private readonly patienceMs: number, readonly signal: AbortSignal, private readonly liveness?: Liveness) {
+  }
 
   /**
    * Pauses after a failure, and returns the hub to ask next. Returns undefined once time has run out and each hub has
@@ -36,7 +37,7 @@ export class Backoff {
     if (now >= this.deadline) return false;
     const pauseMs = Math.max(this.nextPauseMs * (0.5 + Math.random()), atLeastMs * (1 + Math.random() / 4));
     this.nextPauseMs = Math.min(this.nextPauseMs * 2, MAX_PAUSE_MS);
-    await sleep(Math.min(pauseMs, this.deadline - now), this.signal);
+    await sleep(Math.min(pauseMs, this.deadline - now), this.signal, this.liveness);
     return true;
   }
 }

@@ -25,7 +25,8 @@ export class Endpoint {
   private probe: Promise<boolean>|undefined;
   private readyAt = -Infinity;
 
-  constructor(address: string) {
+  /** @param hubId If it is given, any other hub at this address rejects the requests. */
+  constructor(address: string, readonly hubId?: string) {
     this.base = parseAddress(address.trim());
     this.url = this.base.href.replace(/\/+$/, "");
     this.isSecure = this.base.protocol === "https:";

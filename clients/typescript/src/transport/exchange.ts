@@ -2,7 +2,7 @@ import type {ClientRequest, IncomingMessage} from "node:http";
 import {pipeline} from "node:stream";
 import {createUnzip} from "node:zlib";
 
-import {after, onAbort} from "../abort.js";
+import {after, Liveness, onAbort} from "../abort.js";
 import {MoaiFlowError} from "../errors.js";
 import {Endpoint, PROBE_AFTER_MS} from "./endpoint.js";
 import {Fault} from "./fault.js";
@@ -13,7 +13,7 @@ export const MAX_TEXT_LENGTH = 256 * 1024 * 1024;
 const DRAIN_MS = 1000;
 const TLS_ERROR = /CERT|^ERR_SSL_|^ERR_TLS_|^EPROTO$|^UNABLE_TO_/;
 
-export interface Attempt {
+export interface Attempt extends Liveness {
   method: string;
   path: string;
   headers: Record<string, string>;
@@ -38,6 +38,7 @@ export class Exchange {
   constructor(readonly endpoint: Endpoint, private readonly attempt: Attempt) {
     this.request = endpoint.request(attempt.method, attempt.path, attempt.headers, attempt.bypassesQueue);
     this.request.on("socket", socket => {
+      if (attempt.isBackground) socket.unref();
       this.isConnected = !socket.connecting;
       if (socket.connecting)
         socket.once(endpoint.isSecure ? "secureConnect" : "connect", () => this.isConnected = true);
@@ -97,18 +98,19 @@ export class Exchange {
 
   /** Waits for one step of the exchange, unless the exchange fails or the hub stays silent. */
   private async watch<T>(step: Promise<T>, limitMs: number): Promise<T> {
-    const cancelTimeout = after(limitMs, () => this.fail(new Error(`no response within ${Math.round(limitMs)} ms`)));
+    const timeOut = () => this.fail(new Error(`no response within ${Math.round(limitMs)} ms`));
+    const cancelTimeout = after(limitMs, timeOut, this.attempt);
     let isWaiting = true;
     const probe = async () => {
       const isReady = await this.endpoint.isReady();
       if (!isWaiting) return;
       if (isReady) {
-        cancelProbe = after(PROBE_AFTER_MS, probe);
+        cancelProbe = after(PROBE_AFTER_MS, probe, this.attempt);
       } else {
         this.fail(new Error("the hub stopped responding, or is not ready"));
       }
     };
-    let cancelProbe = this.attempt.probes ? after(PROBE_AFTER_MS, probe) : undefined;
+    let cancelProbe = this.attempt.probes ? after(PROBE_AFTER_MS, probe, this.attempt) : undefined;
     try {
       return await new Promise<T>((resolve, reject) => {
         this.interrupt = reject;

@@ -15,7 +15,7 @@ const MAX_RETRY_AFTER_MS = 10_000;
 export interface Expectation {
   /** The method and URL, for error messages. */
   request: string;
-  /** A field that the result has. Without it, no JSON counts as a result. */
+  /** A field that the result has. Without it, no JSON counts as a result. If it is empty, any object does. */
   marker: string|undefined;
   exactFloats: boolean;
 }
@@ -28,7 +28,8 @@ export function mediaType(response: IncomingMessage): string {
 export function interpret(response: IncomingMessage, text: string, expected: Expectation): JsonObject {
   const status = response.statusCode;
   const body = parseObject(response, text, expected.exactFloats);
-  if (body && status < 300 && expected.marker !== undefined && expected.marker in body) return body;
+  const {marker} = expected;
+  if (body && status < 300 && marker !== undefined && (marker === "" || marker in body)) return body;
 
   const retryAfterMs = retryAfter(response);
   if (body && status >= 400 && typeof body.code === "string" && typeof body.detail === "string") {

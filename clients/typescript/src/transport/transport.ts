@@ -1,19 +1,20 @@
 import {Buffer} from "node:buffer";
 import type {IncomingMessage} from "node:http";
 
-import {Scope} from "../abort.js";
-import {MoaiFlowError} from "../errors.js";
+import {abortable, Liveness, Scope} from "../abort.js";
+import {hasCode, HubError, MoaiFlowError} from "../errors.js";
 import type {JsonObject} from "../json.js";
 import {checkDuration, HubOptions} from "../options.js";
 import {Backoff} from "./backoff.js";
 import {defaultEndpoints, Endpoint, parseEndpoints} from "./endpoint.js";
 import {Exchange} from "./exchange.js";
 import {Fault} from "./fault.js";
+import {FolderHub, openFolder} from "./folder.js";
 import {Positions} from "./positions.js";
 import {interpret} from "./response.js";
 
 /** How to send a request. The client's options supply the defaults. */
-export interface Delivery {
+export interface Delivery extends Liveness {
   signal?: AbortSignal;
   timeoutMs?: number;
   patienceMs?: number;
@@ -26,6 +27,7 @@ export interface Delivery {
   /** After an abort, wait briefly for the response, and return it if it arrives. */
   drains?: boolean;
   exactFloats?: boolean;
+  consistency?: HubOptions["consistency"];
   /** Called for each attempt that may have taken effect but got no response. */
   onUncertain?: () => void;
 }
@@ -48,11 +50,17 @@ export class Transport {
   readonly exactFloats: boolean;
   readonly warn: (message: string) => void;
   readonly positions = new Positions();
-  private readonly endpoints: readonly Endpoint[];
+  readonly consistency: string;
+  /** The hub that the client follows, if it was opened on a folder. */
+  folderHub: FolderHub|undefined;
+  private reopening: Promise<void>|undefined;
+  private endpoints: readonly Endpoint[];
   private readonly headers: Record<string, string> = {"accept-encoding": "identity"};
-  private readonly consistency: string;
   private readonly closing = new AbortController();
+  /** Aborted once a folder's hub is no longer worth a restart. */
+  private readonly following = new AbortController();
   private readonly unfinished = new Set<Promise<unknown>>();
+  private readonly closers = new Set<() => Promise<void>>();
   private current: Endpoint;
 
   constructor(urls: string|readonly string[]|undefined, options: HubOptions) {
@@ -83,6 +91,15 @@ export class Transport {
     return this.current;
   }
 
+  /** Sends all requests to this hub, and to the folder's next hub once this one is gone. */
+  follow(hub: FolderHub): void {
+    if (hub.id === this.folderHub?.id) return;
+    this.disconnect();
+    this.folderHub = hub;
+    this.current = new Endpoint(hub.url, hub.id);
+    this.endpoints = [this.current];
+  }
+
   /** A scope that is aborted by `signal`, or when the client is closed. */
   scope(signal: AbortSignal|undefined): Scope {
     return new Scope(signal, this.closing.signal);
@@ -92,7 +109,7 @@ export class Transport {
   async send(request: Request): Promise<JsonObject> {
     const scope = request.outlivesClose ? new Scope(request.signal) : this.scope(request.signal);
     const {signal} = scope;
-    const backoff = new Backoff(request.patienceMs ?? this.patienceMs, signal);
+    const backoff = new Backoff(request.patienceMs ?? this.patienceMs, signal, request);
     let mayHaveApplied = false;
     try {
       while (true) {
@@ -128,17 +145,18 @@ export class Transport {
 
   /** Starts one attempt. The caller must close the exchange. */
   start(endpoint: Endpoint, request: Request, signal: AbortSignal): Exchange {
-    const {method, path} = request;
+    const {method, path, isBackground, consistency = this.consistency} = request;
     const headers = {...this.headers, ...request.headers};
     const body = request.body === undefined ? undefined : Buffer.from(request.body);
     if (body) Object.assign(headers, {"content-type": "application/json", "content-length": String(body.length)});
-    if (method === "GET" && this.consistency !== "session") headers["moai-consistency"] = this.consistency;
+    if (method === "GET" && consistency !== "session") headers["moai-consistency"] = consistency;
+    if (endpoint.hubId) headers["moai-hub"] = endpoint.hubId;
     const cursor = this.positions.cursor(request.swarm);
     if (cursor) headers["moai-cursor"] = cursor;
     const bypassesQueue = Boolean(request.waitMs || request.isUrgent);
     const probes = this.endpoints.length > 1;
     const drains = request.drains ?? false;
-    return new Exchange(endpoint, {method, path, headers, body, signal, bypassesQueue, probes, drains});
+    return new Exchange(endpoint, {method, path, headers, body, signal, bypassesQueue, probes, drains, isBackground});
   }
 
   async head(exchange: Exchange, request: Request): Promise<IncomingMessage> {
@@ -150,12 +168,24 @@ export class Transport {
   async result(exchange: Exchange, response: IncomingMessage, request: Request): Promise<JsonObject> {
     const text = await exchange.text(response, request.timeoutMs ?? this.timeoutMs);
     const {marker, exactFloats = this.exactFloats} = request;
-    return interpret(response, text, {request: describe(exchange.endpoint, request), marker, exactFloats});
+    try {
+      return interpret(response, text, {request: describe(exchange.endpoint, request), marker, exactFloats});
+    } catch (error) {
+      const isStranger = hasCode(error, "misdirected") || (error instanceof Fault && error.isPermanent);
+      if (!this.folderHub || !isStranger) throw error;
+      throw new Fault(new Error("another server has taken the hub's port"), {hadNoEffect: true});
+    }
   }
 
   /** Pauses after a fault, and switches to the next hub. Returns false if time has run out. */
   async failOver(failed: Endpoint, fault: Fault, backoff: Backoff): Promise<boolean> {
-    const next = await backoff.next(failed, this.endpoints, fault.retryAfterMs);
+    if (this.folderHub && this.current === failed && !(fault.error instanceof HubError)) {
+      this.reopening ??= this.reopen(this.folderHub).finally(() => this.reopening = undefined);
+      await abortable(this.reopening, backoff.signal);
+    }
+    // A folder's new hub gets one attempt even if time has run out, like any hub that has not been tried.
+    const endpoints = this.endpoints.includes(failed) ? this.endpoints : [failed, this.current];
+    const next = await backoff.next(failed, endpoints, fault.retryAfterMs);
     // Another call may already have switched.
     if (next && this.current === failed) this.current = next;
     return next !== undefined;
@@ -169,15 +199,35 @@ export class Transport {
     return work;
   }
 
+  /** Makes `close` call `closer`, and pass on its error. Returns a function that unsubscribes. */
+  onClose(closer: () => Promise<void>): () => void {
+    this.closers.add(closer);
+    return () => this.closers.delete(closer);
+  }
+
   async close(): Promise<void> {
     this.closing.abort(new MoaiFlowError("the client is closed; create a new Hub"));
+    const closed = Array.from(this.closers, closer => closer());
+    await Promise.allSettled(closed);
+    this.following.abort();
     while (this.unfinished.size > 0) await Promise.allSettled(this.unfinished);
     this.disconnect();
+    await Promise.all(closed);
   }
 
   /** Closes all connections at once. */
   disconnect(): void {
     for (const endpoint of this.endpoints) endpoint.close();
+  }
+
+  private async reopen(hub: FolderHub): Promise<void> {
+    const {signal} = this.following;
+    try {
+      signal.throwIfAborted();
+      this.follow(await openFolder(hub, this.token, signal));
+    } catch (error) {
+      if (!signal.aborted) this.warn(String(error));
+    }
   }
 }
 

@@ -1,5 +1,7 @@
 // The data that a worker shares with its watchdog thread.
 
+import type {FolderHub} from "../transport/folder.js";
+
 /** The event loop counts as blocked if it runs fewer than half of these ticks between two checks. */
 export const TICKS_PER_CHECK = 10;
 /** After this time, a blocked worker counts as hung. Its leases then expire, so that other workers get the tasks. */
@@ -7,6 +9,7 @@ export const MAX_BLOCKED_MS = 600_000;
 
 export interface Setup {
   urls: string[];
+  folderHub: FolderHub|undefined;
   token: string|undefined;
   swarm: string|undefined;
   agentId: string;

@@ -17,6 +17,7 @@ const limits = {
   patienceMs: intervalMs / 2
 };
 const api = new Api(new Transport(setup.urls, {token: setup.token}), setup.swarm);
+if (setup.folderHub) api.transport.follow(setup.folderHub);
 const tasks = new Tasks(api, agentId);
 /** The label of each task, by lease token. */
 const held = new Map<string, string>();

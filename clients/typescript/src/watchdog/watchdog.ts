@@ -13,10 +13,10 @@ export class Watchdog {
   private ticker: number|undefined;
 
   constructor(private readonly api: Api, agentId: string, leaseMs: number) {
-    const {urls, token} = api.transport;
+    const {urls, folderHub, token} = api.transport;
     const intervalMs = Math.max(50, Math.min(leaseMs / 6, 3000));
     const shared = {ticks: sharedInteger(), isClaiming: sharedInteger()};
-    this.setup = {urls, token, swarm: api.swarm, agentId, leaseMs, intervalMs, ...shared};
+    this.setup = {urls, folderHub, token, swarm: api.swarm, agentId, leaseMs, intervalMs, ...shared};
   }
 
   hold(token: string, label: string): void {

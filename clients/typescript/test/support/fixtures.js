@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
+import {execFile} from "node:child_process";
 import {once} from "node:events";
 import http from "node:http";
 import {buffer} from "node:stream/consumers";
 import {after, test as nodeTest} from "node:test";
 import {setTimeout as sleep} from "node:timers/promises";
+import {promisify} from "node:util";
 
 import {Hub} from "../../dist/index.js";
 import {RealHub} from "./real-hub.js";
@@ -69,6 +71,13 @@ export async function eventually(condition) {
     assert(performance.now() < deadline, `not true within 60 s: ${condition}`);
     await sleep(10);
   }
+}
+
+/** Runs a program that has imported `Hub`. It must exit by itself, with status 0. */
+export function runProgram(source, env) {
+  const program = `import {Hub} from "${new URL("../../dist/index.js", import.meta.url)}"; ${source}`;
+  const options = {env: {...process.env, FORCE_COLOR: undefined, ...env}, timeout: 120_000};
+  return promisify(execFile)(process.execPath, ["--input-type=module", "--eval", program], options);
 }
 
 export async function collect(iterable) {

@@ -1,6 +1,6 @@
 // Compiled against the installed package, but never run. tsc fails if a line that expects an error has none.
 
-import {HubError, Job, Member, TaskState} from "moaiflow";
+import {Hub, HubError, Job, Member, StateVersion, TaskState} from "moaiflow";
 
 interface Page {
   url: string;
@@ -21,4 +21,29 @@ export async function use(member: Member, page: Page, error: HubError): Promise<
   (await member.state.read("key")).value;
   // @ts-expect-error: not an error code
   return [state, urls, error.code === "lease_gone"];
+}
+
+export async function useCore(hub: Hub, member: Member, version: StateVersion<Page>): Promise<Date> {
+  const counter = await member.state.copy("counter", "counter");
+  const pages = await member.state.copy<Page>("pages", "set");
+  const config = await member.state.copy("config", "map");
+  counter.edit(draft => draft.value += pages.value.length);
+  config.edit(draft => {
+    draft.value.isSet = config.value.retries === 3;
+  });
+  (await member.state.copy<number|bigint>("big", "counter")).edit(draft => draft.value = BigInt(draft.value) + 1n);
+
+  // @ts-expect-error: the value is read-only
+  counter.value = 1;
+  // @ts-expect-error: so is everything in it
+  pages.value[0].url = "";
+  // @ts-expect-error: a counter is a number
+  counter.edit(draft => draft.value = "one");
+  // @ts-expect-error: an edit cannot be async
+  counter.edit(async draft => draft.value++);
+  // @ts-expect-error: the type is required
+  await member.state.copy("counter");
+  // @ts-expect-error: not a strategy
+  await hub.resolve([version], "newest");
+  return (await hub.resolve([version], "lww")).version.timestamp;
 }
