@@ -27,6 +27,8 @@ struct CopyState: Sendable {
   private(set) var replica: ReplicaID
   /// The newest delta of ``replica`` that the swarm has.
   private(set) var lastDelta: AcceptedDelta?
+  /// The writes of the previous replica. An edit may remove what they added, although its base is older.
+  private var seen = VectorClock<ReplicaID>()
 
   init(key: StateKey, type: CRDTType, replica: ReplicaID) {
     self.key = key
@@ -59,7 +61,7 @@ struct CopyState: Sendable {
     var bytes = 0
     for edit in edits[delivered...].prefix(Self.batchEdits) where bytes < Self.batchBytes {
       let delta = ReplicaDelta(
-        replica: replica, first: previous.last + 1, base: edit.base, seen: VectorClock(), previousHash: previous.hash,
+        replica: replica, first: previous.last + 1, base: edit.base, seen: seen, previousHash: previous.hash,
         timestamp: edit.timestamp, writes: [edit.write])
       inFlight.append(delta)
       previous = AcceptedDelta(last: delta.last, hash: delta.hash)
@@ -81,6 +83,7 @@ struct CopyState: Sendable {
 
   /// Continues under a new ID. The swarm must be unable to accept the deltas in flight.
   mutating func renumber(as id: ReplicaID) {
+    if let lastDelta { seen = VectorClock([(replica, lastDelta.last)]) }
     replica = id
     lastDelta = nil
     inFlight = []

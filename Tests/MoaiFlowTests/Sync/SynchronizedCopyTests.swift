@@ -95,6 +95,18 @@ import Testing
     #expect(try await swarm.replicas().count == 2)
   }
 
+  @Test("§5.9 an edit removes what the copy added under its previous replica")
+  func removalAfterRenumbering() async throws {
+    var state = CopyState(key: try StateKey("tags"), type: .set, replica: ReplicaID(1))
+    for (index, operation) in [StateOperation.add("x"), .remove("x")].enumerated() {
+      try state.edit([operation], at: bench.time.now)
+      _ = try await swarm.send(state.batch(), as: ann.agent, via: nil)
+      #expect(state.acknowledge(upTo: 2) == 1)
+      state.renumber(as: ReplicaID(UInt64(index + 2)))
+    }
+    #expect(try await swarm.state.read("tags")?.value == [])
+  }
+
   @Test func badInputChangesNothing() async throws {
     try await ann.state.set("note", to: "short")
     await #expect(throws: SwarmError.self) { try await ann.state.copy(of: "note", as: Int.self) }
