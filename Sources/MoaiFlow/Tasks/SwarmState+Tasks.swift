@@ -154,7 +154,7 @@ extension SwarmState {
   }
 
   /// Files that others have, if any task names files.
-  private func reservedByOthers(than agent: AgentID, separatingFiles: Bool = false) -> [ReservationTable.Holding] {
+  func reservedByOthers(than agent: AgentID, separatingFiles: Bool = false) -> [ReservationTable.Holding] {
     guard tasks.nameFiles else { return [] }
     return reservations.holdings(excluding: separatingFiles ? .newHandler(of: agent) : .init(agent: agent), tasks)
   }

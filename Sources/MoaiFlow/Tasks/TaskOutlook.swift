@@ -123,7 +123,7 @@ extension TaskOutlook.Holding {
 }
 
 extension SwarmMachine {
-  func outlook(for agent: AgentID) -> TaskOutlook {
+  func outlook(for agent: AgentID, separatingFiles: Bool = false) -> TaskOutlook {
     let tasks = core.tasks
     let awaited = tasks.held.filter { $0.key != agent }.values.joined().map { (waiting: tasks.awaiting($0), task: $0) }
     let first = awaited.sorted { ($1.waiting, $0.task) < ($0.waiting, $1.task) }.prefix(TaskOutlook.holdingLimit)
@@ -134,7 +134,7 @@ extension SwarmMachine {
         silence: health.standing(of: holder, at: instant.monotonic)?.silence, waiting: waiting)
     }
     func count(_ state: TaskState) -> Int { tasks.counts[state] ?? 0 }
-    let (reasons, fileHolder, absentAssignee) = core.reasonsAgainstTasks(for: agent)
+    let (reasons, fileHolder, absentAssignee) = core.reasonsAgainstTasks(for: agent, separatingFiles: separatingFiles)
     return TaskOutlook(
       ready: count(.ready), held: count(.leased), waiting: count(.waiting), blocked: count(.blocked),
       dead: count(.dead), completed: count(.completed), reasons: reasons, fileHolder: fileHolder, holdings: holdings,
@@ -190,17 +190,24 @@ extension SwarmMachine {
   }
 }
 
+extension Swarm {
+  /// Why a claim found nothing.
+  package func outlook(for agent: AgentID, separatingFiles: Bool) -> TaskOutlook {
+    step { $0.outlook(for: agent, separatingFiles: separatingFiles) }
+  }
+}
+
 extension SwarmState {
   /// Why an agent does not get tasks that nobody holds, and who has files that one of them needs.
   fileprivate func reasonsAgainstTasks(
-    for agent: AgentID
+    for agent: AgentID, separatingFiles: Bool
   ) -> (reasons: [TaskOutlook.Reason: Int], fileHolder: AgentID?, absentAssignee: AgentID?) {
     let open: [TaskState] = [.ready, .waiting, .blocked]
     var left = min(TaskOutlook.looks, open.reduce(0) { $0 + (tasks.counts[$1] ?? 0) })
     guard left > 0 else { return ([:], nil, nil) }
     let (capabilities, capacity) = ability(of: agent)
     let hasRoom = tasks.hasRoom(for: agent, capacity: capacity)
-    let reserved = tasks.nameFiles ? reservations.holdings(ofOthersThan: agent, tasks) : []
+    let reserved = reservedByOthers(than: agent, separatingFiles: separatingFiles)
 
     var fileHolder: AgentID?
     var absentAssignee: AgentID?
@@ -217,7 +224,8 @@ extension SwarmState {
         if !wanted.requiredCapabilities.allSatisfy({ capabilities.contains(UTF8String($0)) }) { return .capabilities }
         if !hasRoom { return .capacity }
         guard let holder = tasks.holder(of: wanted.files, among: reserved) else { return nil }
-        fileHolder = fileHolder ?? holder
+        // A worker that stops when it is idle must know whether it waits for its own agent.
+        if fileHolder == nil || holder == agent { fileHolder = holder }
         return .files
       case .waiting:
         if task.missing == 0 { return .time }

@@ -119,7 +119,7 @@ extension Route {
         )
       }
       guard leases.isEmpty else { return .json(["tasks": .array(leases.map(\.json))]) }
-      let outlook = try await TaskAllocator(connection: swarm, agent: author.agent).outlook()
+      let outlook = await swarm.outlook(for: author.agent, separatingFiles: separatesFiles)
       return .json(["tasks": [], "outlook": outlook.json])
     },
     Route(

@@ -115,12 +115,18 @@ export class Tasks extends TaskReader {
    * any task that the hub had already granted, without using up an attempt.
    */
   async claim<Payload = Json>(options: ClaimOptions = {}): Promise<Array<ClaimedTask<Payload>>> {
+    return (await this.claimWithOutlook<Payload>(options)).tasks;
+  }
+
+  /** @internal */
+  async claimWithOutlook<Payload>(options: ClaimOptions):
+      Promise<{tasks: Array<ClaimedTask<Payload>>, awaitsOwnFiles: boolean}> {
     const [call, fields] = split(options);
     const parts = (waitMs?: number) => ({body: {...fields, waitMs, agentId: this.agentId}});
     const giveBack = ({tasks}: {tasks: TaskClaim[]}) => this.giveBack(tasks);
     const ask = (waitMs?: number) => this.api.acquire("POST ~/tasks/claim", parts, {...call, waitMs}, giveBack);
-    const {tasks} = await this.api.poll(options, ask, claimed => claimed.tasks.length > 0);
-    return tasks as Array<ClaimedTask<Payload>>;
+    const {tasks, outlook} = await this.api.poll(options, ask, claimed => claimed.tasks.length > 0);
+    return {tasks: tasks as Array<ClaimedTask<Payload>>, awaitsOwnFiles: outlook?.fileHolder === this.agentId};
   }
 
   /** Claims one particular task, which must be ready. An aborted call releases it. */

@@ -8,7 +8,6 @@ import {Handler, Job, TaskFailure, WorkOptions, WorkSummary} from "./job.js";
 import {runInHandlerScope} from "./lock-scope.js";
 import {checkDuration} from "./options.js";
 import {Renewal} from "./renewal.js";
-import {SkippedTasks} from "./skipped-tasks.js";
 import {TaskRetries} from "./task-retries.js";
 import type {ClaimedTask, Tasks} from "./tasks.js";
 import {HandlerTimeout, TimeLimit} from "./time-limit.js";
@@ -86,7 +85,6 @@ export class Worker<Payload> {
   private async claimUntilStopped(): Promise<void> {
     const {signal} = this.stopping;
     const {stopWhenIdle} = this.options;
-    const skipped = new SkippedTasks(this.tasks);
     let hasReachedHub = false;
     let waitMs = 0;
     while (true) {
@@ -101,8 +99,10 @@ export class Worker<Payload> {
       let claimed: Array<ClaimedTask<Payload>>;
       this.watchdog.setClaiming(true);
       try {
-        claimed = await this.tasks.claim<Payload>({count, leaseMs: this.leaseMs, separateFiles: true, waitMs, signal});
-        if (stopWhenIdle && busy === 0 && claimed.length === 0) expectsMore ||= await skipped.remain(signal);
+        const request = {count, leaseMs: this.leaseMs, separateFiles: true, waitMs, signal};
+        const {tasks, awaitsOwnFiles} = await this.tasks.claimWithOutlook<Payload>(request);
+        claimed = tasks;
+        expectsMore ||= busy === 0 && awaitsOwnFiles;
       } catch (error) {
         if (!hasReachedHub || !mayRecover(error)) throw error;
         this.api.transport.warn(`cannot claim tasks, retrying: ${String(error)}`);
