@@ -118,9 +118,10 @@ lint-python:
 	.build-python/bin/mypy
 
 .PHONY: api
-api: build ## check that the public Swift API is compatible with every release
+api: build ## check that the public Swift API is compatible with every release, and covers every route
 	@Tools/symbol-graphs .build/symbols
 	@Tests/Released/symbols.py .build/symbols Tests/Released/*/api.txt
+	@Tests/Released/symbols.py .build/symbols | python3 -B Tests/Clients/swift_routes.py .build/debug/moai-flow
 
 .PHONY: api-list
 api-list: setup ## print the public symbols of the libraries
