@@ -196,7 +196,7 @@ struct FullSync: Sendable {
       }
       if current?.type == .counter, let number = value.intValue {
         // The journal remembers this ID, so concurrent syncs, other hubs and restarts cannot count the value twice.
-        command = CommandID(hashing: "sync/\(base.json)/\(earlier?.revision ?? 0)/\(key)")
+        command = CommandID(merging: key, of: agent, base: base, after: earlier?.revision ?? 0)
         if let counted = earlier?.number {
           let step = number.subtractingReportingOverflow(counted)
           guard !step.overflow else { return nothing(.refused("the difference does not fit in 64 bits")) }

@@ -44,3 +44,10 @@ final class MergedValues: Sendable {
     return writer.bytes.stableHash
   }
 }
+
+extension CommandID {
+  /// The ID under which an agent's counter value is merged. `previous` is its last merge with that base, or 0.
+  package init(merging key: StateKey, of agent: AgentID, base: RevisionReference, after previous: Revision) {
+    self.init(hashing: "sync/\(agent)/\(base.json)/\(previous)/\(key)")
+  }
+}

@@ -26,6 +26,7 @@ extension RunJudge {
     for id in stored.keys.sorted(by: { $0.low < $1.low }) where seen.commands[id] == nil && !seen.waits.contains(id) {
       // The swarm itself sends some.
       if let index = stored[id]?.first, chronicle.entries[index].entry.author == .journal { continue }
+      if stored[id]?.allSatisfy({ isCounterAnswer(at: $0, chronicle) }) == true { continue }
       violation("§10.1", "entry \((stored[id]?.first ?? 0) + 1) is of a command that nobody sent")
     }
     if chronicle.isLast { judgeTallies(effects) }

@@ -44,12 +44,14 @@ extension RunJudge {
         stored[decoded.id.high, default: []].append((decoded.id, era.epoch, entry.revision, decoded))
       }
     }
+    // Their IDs do not name the sync.
+    let counterAnswers = stored.values.joined().filter { seen.commands[$0.id] == nil }
     for sync in seen.syncs {
       let entries = stored[sync.id.high] ?? []
       switch sync.report {
       case .failure(.quorumNotReached) where !entries.isEmpty:
         violation("§5.1", "a full sync of \(sync.key) without a quorum wrote entry \(entries[0].revision)")
-      case .success(let report): judge(report, entries)
+      case .success(let report): judge(report, entries + counterAnswers)
       default: break
       }
     }

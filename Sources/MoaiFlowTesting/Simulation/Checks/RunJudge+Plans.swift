@@ -88,6 +88,11 @@ extension RunJudge {
     _ asked: WriteRequest, _ planned: KeyWrite, after earlier: [KeyWrite], _ model: PlainModel
   ) -> String? {
     if asked.key != planned.key { return "it writes \(planned.key)" }
+    if case .value(.int(let sum), false) = asked.content, asked.base == nil, asked.ifRevision == nil,
+      planned.content == .value(.counter, [.increment(sum)])
+    {
+      return planned.condition == 0 ? nil : "it sets a counter that may exist"
+    }
     if asked.ifRevision?.number != planned.condition { return "its condition is another one" }
     if asked.type != planned.declaredType || asked.strategy != planned.strategy { return "its type is another one" }
     switch (asked.content, planned.content) {
@@ -185,7 +190,7 @@ extension WriteRequest {
 }
 
 extension RevisionReference {
-  fileprivate var number: Revision {
+  var number: Revision {
     switch self {
     case .revision(let revision): revision
     case .cursor(let cursor): cursor.revision
