@@ -8,12 +8,13 @@ import Testing
 @Suite struct MCPToolFieldsTests {
   /// Fields of a route that its tool deliberately does not offer.
   private static let omitted: [String: Set<String>] = [
-    "task_add": ["name", "not_before", "plan"], "task_list": ["order", "plan"], "wait": ["include"],
-    "task_change": ["if_revision", "max_attempts", "name", "not_before", "plan"], "release": ["force"],
+    "task_add": ["name", "not_before", "plan", "trace_context"], "task_list": ["order", "plan"], "wait": ["include"],
+    "task_change": ["if_revision", "max_attempts", "name", "not_before", "plan", "trace_context"], "release": ["force"],
     "state_set": ["replace", "share", "strategy"], "state_update": ["base", "crdt_type", "strategy"],
     "state_delete": ["base"], "state_changes": ["limit", "origins"], "state_explain": ["element", "field", "limit"],
     "state_sync": ["quorum"], "memory_store": ["persistent"], "propose": ["f", "fallback", "participation"],
     "vote": ["signature"], "send_message": ["reply_within_ms", "routed"], "read_inbox": ["reply_to"],
+    "task_claim": ["separate_files"], "reserve": ["scope"],
   ]
   /// Arguments that a tool's handler uses itself.
   private static let handled: [String: Set<String>] = [
