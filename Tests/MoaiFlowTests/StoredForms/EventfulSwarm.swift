@@ -49,7 +49,7 @@ struct EventfulSwarm {
       .note(task, text: "half done"), .unassign(task), .cancel(other), .prune(endedBy: 1 << 50),
       .take(task, leaseMilliseconds: 60_000),
     ]
-    for command in commands { apply(.task(command, epoch)) }
+    for command in commands { apply(.task(command, epoch), version: command == .cancel(other) ? 0 : nil) }
     apply(
       .reservation(.conflict(.init(what: "src/a", agent: ann, purpose: "parser", since: 1, until: 2)), epoch), by: "ben"
     )
@@ -59,6 +59,33 @@ struct EventfulSwarm {
     apply(.consensus(.propose(choice, writes: [], proposed: nil), epoch))
     apply(.consensus(.detailedVote(proposal, .for, option: "b", reason: "short"), epoch))
     apply(.agent(.fail(ann, incarnation: incarnation, lastSign: nil)), by: "journal", cause: .disconnected)
+  }
+
+  /// A third swarm with the entries of version 5.
+  init(workerRules: Void) throws {
+    writesReleasedVersions = false
+    var settings = SwarmSettings()
+    settings.limits.finishedTasks = TaskRetention(count: 1, milliseconds: 5, bytes: 9_000)
+    apply(.settings(.replace(settings)), by: "operator")
+    var traced = TaskSpecification(payload: 1)
+    traced.files = [try FilePattern("a")]
+    traced.traceContext = TraceContext(parent: "parent", state: "a=1")
+    let tasks = (0..<3).map { TaskID(epoch: epoch, revision: next + $0) }
+    for _ in tasks { apply(.task(.create(traced), epoch)) }
+    for task in tasks.prefix(2) {
+      let token = LeaseToken(task: task, epoch: epoch, revision: next)
+      apply(.task(.claim(count: 3, leaseMilliseconds: 60_000), epoch), version: Entry.workerRulesVersion)
+      let failure = TaskCommand.fail(token, reason: "broken", retry: false, afterMilliseconds: 0)
+      apply(.task(task == tasks[0] ? .complete(token, result: 1, writes: [], messages: []) : failure, epoch))
+    }
+    let cutoff = harness.now
+    apply(.task(.cancel(tasks[2]), epoch))
+    apply(.task(.prune(endedBy: cutoff), epoch), version: Entry.workerRulesVersion)
+    var request = ReservationRequest(names: ["deploy"], milliseconds: 60_000)
+    for scope in ["first", "second"] {
+      request.scope = [scope]
+      apply(.reservation(.reserve(request), epoch))
+    }
   }
 
   /// The revision of the next entry.
