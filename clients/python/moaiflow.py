@@ -1,5 +1,6 @@
 # The sync MoaiFlow client as one file, which you can copy into your project.
 # Generated from clients/python/src/moaiflow by Tools/generate-python. Do not edit.
+# mypy: warn-return-any=False
 """The Python client for a MoaiFlow hub: shared state, tasks and votes for swarms of agents.
 
     from moaiflow import Hub
@@ -58,26 +59,879 @@ import types
 import urllib.parse
 import uuid
 import zlib
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, IO, Protocol, TypeVar
+from typing import Any, Generic, IO, Literal, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, overload
 
 __all__ = [
-    "Answer", "Batch", "Change", "Hub", "HubError", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader",
-    "NotTheHub", "Reading", "State", "StateReader", "Swarm", "TaskFailure", "Unreachable", "WaitEnded", "Work",
-    "Written", "ballot",
+    "Answer", "Batch", "Change", "Discarded", "Hub", "HubError", "Lease", "LeaseLost", "Member", "Memory",
+    "MemoryReader", "NotTheHub", "Reading", "Resolution", "State", "StateReader", "StateVersion", "Swarm",
+    "TaskFailure", "Unreachable", "WaitEnded", "Work", "Written", "ballot",
 ]
 
 __version__ = "0.3.0"
 
 
+# types.py: Static types for requests and responses. At run time, the values are plain dicts and strings.
+
+CRDTType = Literal["counter", "set", "map", "register"]
+KeyStrategy = Literal["lww", "vector"]
+Strategy = Literal["lww", "vector", "crdt"]
+Vote = Literal["for", "against", "abstain"]
+Priority = Literal["critical", "high", "medium", "low", "background"]
+TaskState = Literal["waiting", "ready", "leased", "completed", "dead", "cancelled", "blocked"]
+Health = Literal["healthy", "degraded", "critical", "failed"]
+Role = Literal["observer", "agent", "host", "admin"]
+
+
+class _OperationBase(TypedDict):
+    op: Literal["increment", "add", "remove", "put", "remove_field", "assign"]
+
+
+class Operation(_OperationBase, total=False):
+    by: int
+    element: Any
+    field: str
+    value: Any
+
+
+class _WriteBase(TypedDict):
+    state_key: str
+
+
+class Write(_WriteBase, total=False):
+    base: int | str
+    crdt_type: CRDTType
+    delete: bool
+    if_revision: int | str
+    ops: list[Operation]
+    replace: bool
+    share: int
+    strategy: KeyStrategy
+    value: Any
+
+
+class _NewTaskBase(TypedDict):
+    payload: Any
+
+
+class NewTask(_NewTaskBase, total=False):
+    approval: str
+    assigned_to: str
+    deadline: str | datetime.datetime | None
+    depends_on: Sequence[str | int] | None
+    files: list[str]
+    max_attempts: int
+    name: str
+    not_before: str | datetime.datetime | None
+    plan: str
+    priority: Priority
+    required_capabilities: list[str]
+    title: str
+
+
+class TaskChanges(TypedDict, total=False):
+    agent_id: str
+    approval: str | None
+    assigned_to: str | None
+    deadline: str | datetime.datetime | None
+    depends_on: Sequence[str | int] | None
+    files: list[str] | None
+    if_revision: int
+    max_attempts: int | None
+    name: str | None
+    not_before: str | datetime.datetime | None
+    payload: Any
+    plan: str | None
+    priority: Priority | None
+    required_capabilities: list[str] | None
+    title: str | None
+
+
+class _NewMessageBase(TypedDict):
+    body: Any
+    to: str
+
+
+class NewMessage(_NewMessageBase, total=False):
+    reply_to: str
+    reply_within_ms: int
+    routed: bool
+
+
+class _CompletionBase(TypedDict):
+    token: str
+
+
+class Completion(_CompletionBase, total=False):
+    messages: list[NewMessage]
+    result: Any
+    writes: list[Write]
+
+
+class ProposalSubject(TypedDict):
+    revision: int | str
+    state_key: str
+
+
+class Limits(TypedDict, total=False):
+    replica_idle_ms: int
+    retire_after_ms: int
+    siblings: int
+    task_aging_ms: int
+    value_bytes: int
+
+
+class _PolicyBase(TypedDict):
+    pattern: str
+
+
+class Policy(_PolicyBase, total=False):
+    crdt_type: CRDTType
+    max: int
+    min: int
+    retention: dict[str, Any]
+    strategy: KeyStrategy
+    writers: list[str]
+
+
+class Retention(TypedDict, total=False):
+    history_entries: int
+    history_ms: int
+
+
+class Settings(TypedDict, total=False):
+    limits: Limits
+    policies: list[Policy]
+    retention: Retention
+    topology: Literal["mesh", "star", "ring", "hierarchical", "adaptive"] | dict[str, Any]
+
+
+class Overwritten(TypedDict):
+    agent_id: str
+    revision: int
+
+
+class KeyOutcome(TypedDict):
+    changed: bool
+    overwrote: list[Overwritten]
+    revision: int
+    state_key: str
+    version: int
+
+
+class _BatchOutcomeBase(TypedDict):
+    cursor: str
+    keys: list[KeyOutcome]
+    revision: int
+
+
+class BatchOutcome(_BatchOutcomeBase, total=False):
+    repeated: bool
+
+
+class _KeyReadingBase(TypedDict):
+    agent_id: str
+    crdt_type: CRDTType
+    cursor: str
+    revision: int
+    state_key: str
+    strategy: KeyStrategy
+    timestamp: str
+    value: Any
+    version: int
+
+
+class KeyReading(_KeyReadingBase, total=False):
+    logical: int
+    siblings: Any
+
+
+class _KeyEventBase(TypedDict):
+    agent_id: str
+    crdt_type: CRDTType
+    revision: int
+    timestamp: str
+    version: int
+
+
+class KeyEvent(_KeyEventBase, total=False):
+    created: bool
+    deleted: bool
+    delta: dict[str, Any]
+    logical: int
+    rewind: dict[str, Any]
+    via: str
+
+
+class KeyHistory(TypedDict):
+    changes: list[KeyEvent]
+    horizon: int
+    next: str | None
+    revision: int
+    state_key: str
+
+
+class _ExplainedPartBase(TypedDict):
+    lost: list[dict[str, Any]]
+    lost_count: int
+    survived: list[dict[str, Any]]
+
+
+class ExplainedPart(_ExplainedPartBase, total=False):
+    element: Any
+    field: str
+    shown: dict[str, Any]
+
+
+class ExplainedShare(TypedDict):
+    agent_id: str
+    entries: int
+    last: list[dict[str, Any]]
+    share: int
+
+
+class _ExplanationBase(TypedDict):
+    crdt_type: CRDTType
+    deletions: int
+    horizon: int
+    part_count: int
+    parts: list[ExplainedPart]
+    share_count: int
+    shares: list[ExplainedShare]
+    state_key: str
+
+
+class Explanation(_ExplanationBase, total=False):
+    created: dict[str, Any]
+    cursor: str
+    deleted: dict[str, Any]
+    reading: KeyReading
+    revision: int
+    version: int
+
+
+class _RewoundKeyBase(TypedDict):
+    crdt_type: CRDTType
+    entries: int
+    state_key: str
+
+
+class RewoundKey(_RewoundKeyBase, total=False):
+    after: Any
+    before: Any
+    deleted: bool
+    delta: dict[str, Any]
+
+
+class RewindReport(TypedDict):
+    blocked: list[dict[str, Any]]
+    changes: list[RewoundKey]
+    dependent_count: int
+    dependents: list[dict[str, Any]]
+    entries: int
+    planned_at: int
+    revision: int | None
+    unchanged: list[str]
+
+
+class _ContributionBase(TypedDict):
+    agent_id: str
+    fate: Literal["merged", "already_there", "without_base", "refused", "failed"]
+
+
+class Contribution(_ContributionBase, total=False):
+    ops: list[dict[str, Any]]
+    reason: str
+    revision: int
+    value: Any
+
+
+class MissingAgent(TypedDict):
+    agent_id: str
+    reason: str
+
+
+class SyncReport(TypedDict):
+    asked: int
+    conflicts: list[Contribution]
+    contributions: list[Contribution]
+    discarded: list[Overwritten]
+    duration_ms: int
+    missing: list[MissingAgent]
+    quorum: int
+    responders: list[str]
+    result: KeyReading | None
+    revision: int
+    state_key: str
+
+
+class _ResolvedVersionBase(TypedDict):
+    agent_id: str
+    state_key: str
+    timestamp: str
+    value: Any
+    version: int
+
+
+class ResolvedVersion(_ResolvedVersionBase, total=False):
+    crdt_state: dict[str, Any]
+    crdt_type: CRDTType
+    logical: int
+    metadata: dict[str, Any]
+    siblings: list[dict[str, Any]]
+    vector_clock: dict[str, Any]
+
+
+class NamespaceStatistics(TypedDict):
+    namespace: str
+    persistent_bytes: int
+    persistent_entries: int
+    volatile_bytes: int
+    volatile_entries: int
+
+
+class Failure(TypedDict):
+    agent_id: str | None
+    attempt: int
+    reason: str
+    time: str
+
+
+class Note(TypedDict):
+    agent_id: str
+    text: str
+    time: str
+
+
+class TaskLease(TypedDict):
+    agent_id: str
+    expires_at: str
+    lease_ms: int
+    token: str
+
+
+class _TaskBase(TypedDict):
+    agent_id: str
+    attempt: int
+    created_at: str
+    depends_on: list[str]
+    failures: list[Failure]
+    id: str
+    lease: TaskLease | None
+    max_attempts: int
+    payload: Any
+    priority: Priority
+    required_capabilities: list[str]
+    revision: int
+    state: TaskState
+
+
+class Task(_TaskBase, total=False):
+    approval: str
+    assigned_to: str
+    completed_by: str
+    deadline: str
+    end_revision: int
+    ended_at: str
+    files: list[str]
+    name: str
+    not_before: str
+    notes: list[Note]
+    number: int
+    plan: str
+    ready_at: str
+    result: Any
+    retry_at: str
+    title: str
+
+
+class _DependencyBase(TypedDict):
+    id: str
+    title: str
+
+
+class Dependency(_DependencyBase, total=False):
+    number: int
+    result: Any
+    result_preview: str
+
+
+class _TaskSummaryBase(TypedDict):
+    id: str
+    state: TaskState
+    title: str
+
+
+class TaskSummary(_TaskSummaryBase, total=False):
+    agent_id: str
+    number: int
+    reason: str
+
+
+class _TaskOutcomeBase(TypedDict):
+    id: str
+    revision: int
+    state: TaskState
+
+
+class TaskOutcome(_TaskOutcomeBase, total=False):
+    keys: list[KeyOutcome]
+
+
+class Renewal(TypedDict):
+    expires_at: str
+    id: str
+    revision: int
+    state: TaskState
+
+
+class _CompletionErrorBase(TypedDict):
+    code: str
+    detail: str
+    status: int
+
+
+class CompletionError(_CompletionErrorBase, total=False):
+    field: str
+
+
+class _CompletionOutcomeBase(TypedDict):
+    id: str
+
+
+class CompletionOutcome(_CompletionOutcomeBase, total=False):
+    error: CompletionError
+    keys: list[KeyOutcome]
+    revision: int
+    state: Literal["completed"]
+
+
+class _TaskEventBase(TypedDict):
+    agent_id: str
+    attempt: int
+    revision: int
+    state: TaskState
+    time: str
+
+
+class TaskEvent(_TaskEventBase, total=False):
+    holder: str
+
+
+class TaskHistory(TypedDict):
+    events: list[TaskEvent]
+    horizon: int
+    next: str | None
+    revision: int
+
+
+class _OutlookBase(TypedDict):
+    blocked: int
+    completed: int
+    dead: int
+    detail: str
+    held: int
+    holdings: list[dict[str, Any]]
+    ready: int
+    reasons: dict[str, Any]
+    waiting: int
+
+
+class Outlook(_OutlookBase, total=False):
+    absent_assignee: str
+    file_holder: str
+
+
+class _ReservationBase(TypedDict):
+    agent_id: str
+    expires_at: str | None
+    files: list[str]
+    names: list[str]
+    purpose: str
+    shared: bool
+    since: str
+    token: str
+
+
+class Reservation(_ReservationBase, total=False):
+    ends_with: str
+    lease: str
+    lease_ms: int
+
+
+_MessageBase = TypedDict("_MessageBase", {"body": Any, "delivery": int, "from": str, "id": str, "sent_at": str})
+
+
+class Message(_MessageBase, total=False):
+    hidden_until: str
+    path: list[str]
+    reply_to: str
+
+
+class _QuestionBase(TypedDict):
+    agent_id: str
+    answer: str | None
+    asked_at: str
+    deadline: str
+    id: str
+    on_answer: dict[str, Any]
+    question: str
+    revision: int
+    state: Literal["open", "answered", "expired", "withdrawn"]
+    timeout_ms: int
+
+
+class Question(_QuestionBase, total=False):
+    answered_by: str
+    applied: bool
+    choices: list[str]
+    default: str
+    ended_at: str
+    person: str
+    reason: str
+    role: str
+
+
+class _CastVoteBase(TypedDict):
+    agent_id: str
+    revision: int
+    vote: Vote
+
+
+class CastVote(_CastVoteBase, total=False):
+    option: str
+    reason: str
+    signature: str
+
+
+class _ProposalBase(TypedDict):
+    abstentions: int
+    agent_id: str
+    algorithm: str
+    body: Any
+    deadline: str
+    decision: Literal["approved", "rejected", "timeout"] | None
+    electorate: list[dict[str, Any]]
+    id: str
+    missing: int
+    on_approval: list[dict[str, Any]]
+    opened_at: str
+    participants: int
+    revision: int
+    timeout_ms: int
+    votes: list[CastVote]
+    votes_against: int
+    votes_for: int
+
+
+class Proposal(_ProposalBase, total=False):
+    about: ProposalSubject
+    applied: bool
+    decided_at: str
+    decided_revision: int
+    equivocations: list[dict[str, Any]]
+    f: int
+    fallback: Strategy
+    keys: list[KeyOutcome]
+    late_voters: bool
+    option_votes: list[int]
+    options: list[str]
+    participation: str | list[int]
+    reason: str
+    threshold: str | list[int]
+    winner: str
+
+
+class _ProposalSummaryBase(TypedDict):
+    abstentions: int
+    agent_id: str
+    algorithm: str
+    body: Any
+    deadline: str
+    decision: Literal["approved", "rejected", "timeout"] | None
+    id: str
+    missing: int
+    on_approval: list[dict[str, Any]]
+    opened_at: str
+    participants: int
+    revision: int
+    timeout_ms: int
+    votes_against: int
+    votes_for: int
+
+
+class ProposalSummary(_ProposalSummaryBase, total=False):
+    about: ProposalSubject
+    applied: bool
+    decided_at: str
+    decided_revision: int
+    f: int
+    fallback: Strategy
+    keys: list[KeyOutcome]
+    late_voters: bool
+    option_votes: list[int]
+    options: list[str]
+    participation: str | list[int]
+    reason: str
+    threshold: str | list[int]
+    winner: str
+
+
+class _TallyBase(TypedDict):
+    abstentions: int
+    decision: Literal["approved", "rejected", "timeout"] | None
+    id: str
+    missing: int
+    revision: int
+    votes_against: int
+    votes_for: int
+
+
+class Tally(_TallyBase, total=False):
+    applied: bool
+    equivocated: bool
+    keys: list[KeyOutcome]
+    reason: str
+
+
+class _AgentStatusBase(TypedDict):
+    agent_id: str
+    capabilities: list[str]
+    capacity: int | None
+    health: Health
+    heartbeat_interval_ms: int
+    incarnation: int
+    last_seen: str | None
+    leases: list[dict[str, Any]]
+    metadata: dict[str, Any]
+    registered_at: str
+    revision: int
+    silence_ms: int | None
+    stuck: bool
+    suspicion: float
+    weight: int
+
+
+class AgentStatus(_AgentStatusBase, total=False):
+    busy_for_ms: int
+    failed_at: str
+    failed_revision: int
+    last_sign: str | None
+    progress: Any
+    public_key: str
+    status: Any
+
+
+class AgentHistory(TypedDict):
+    events: list[dict[str, Any]]
+    horizon: int
+    next: str | None
+    revision: int
+
+
+class Notice(TypedDict):
+    messages: int
+    tasks: int
+    votes: int
+
+
+class _CatchUpBase(TypedDict):
+    cursor: str
+    items: list[dict[str, Any]]
+    more: bool
+
+
+class CatchUp(_CatchUpBase, total=False):
+    incomplete: bool
+
+
+class _ConcernsBase(TypedDict):
+    cursor: str
+    kinds: list[
+        Literal["task", "message", "vote_wanted", "decision", "outcome", "answer", "reservation", "agent", "state"]]
+    waiting: Notice
+
+
+class Concerns(_ConcernsBase, total=False):
+    events: list[dict[str, Any]]
+    lost_leases: int
+
+
+class TaskCounts(TypedDict):
+    blocked: int
+    cancelled: int
+    completed: int
+    dead: int
+    leased: int
+    ready: int
+    waiting: int
+
+
+class _PlanProgressBase(TypedDict):
+    cancelled: int
+    completed: int
+    failed: int
+    name: str
+    total: int
+
+
+class PlanProgress(_PlanProgressBase, total=False):
+    finished_at: str
+
+
+class Overview(TypedDict):
+    blocked: list[dict[str, Any]]
+    counts: TaskCounts
+    failed: list[TaskSummary]
+    next: list[TaskSummary]
+    open_questions: int
+    plans: list[PlanProgress]
+    questions: list[Question]
+    revision: int
+    stuck: int
+    working: list[TaskSummary]
+
+
+class _SearchMatchBase(TypedDict):
+    excerpt: str
+    id: str
+    kind: Literal["task", "question", "proposal", "message", "key"]
+    title: str
+
+
+class SearchMatch(_SearchMatchBase, total=False):
+    agent_id: str
+    number: int
+
+
+class SearchResults(TypedDict):
+    more: bool
+    results: list[SearchMatch]
+
+
+class _LogEntryBase(TypedDict):
+    agent_id: str
+    appended_at: str
+    became: str
+    command_id: str
+    outcome: dict[str, Any]
+    revision: int
+    summary: str
+
+
+class LogEntry(_LogEntryBase, total=False):
+    agent: dict[str, Any]
+    consensus: dict[str, Any]
+    journal: dict[str, Any]
+    message: dict[str, Any]
+    question: dict[str, Any]
+    replica: dict[str, Any]
+    reservation: dict[str, Any]
+    rewind: dict[str, Any]
+    settings: dict[str, Any]
+    task: dict[str, Any]
+    via: str
+    writes: list[dict[str, Any]]
+
+
+class _ReplicaStatusBase(TypedDict):
+    accepted_to: int
+    agent_id: str
+    announced_to: int
+    closed: bool
+    hash: str
+    last_seen: str
+    more_refused: int
+    recent: list[dict[str, Any]]
+    refused: list[dict[str, Any]]
+    replica: str
+    rights: dict[str, Any]
+
+
+class ReplicaStatus(_ReplicaStatusBase, total=False):
+    only_announced: bool
+
+
+class _TopologyBase(TypedDict):
+    agents: list[dict[str, Any]]
+    link_count: int
+    next: str | None
+    revision: int
+    shape: Literal["mesh", "star", "ring", "hierarchical"]
+    topology: dict[str, Any]
+
+
+class Topology(_TopologyBase, total=False):
+    path: list[str]
+
+
+class _SwarmStatusBase(TypedDict):
+    chain: str
+    checkpoint: int
+    cursor: str
+    epoch: str
+    horizon: int
+    keys: int
+    limits: Limits
+    policies: list[Policy]
+    revision: int
+    swarm: str
+
+
+class SwarmStatus(_SwarmStatusBase, total=False):
+    hubs: list[dict[str, Any]]
+    retention: Retention
+    topology: dict[str, Any]
+
+
+class _TokenBase(TypedDict):
+    created_at: str
+    id: str
+    role: Role
+
+
+class Token(_TokenBase, total=False):
+    agent: str
+    covers: str
+    expires_at: str
+    note: str
+    requests_per_s: int
+    swarm: str
+
+
+class _CreatedTokenBase(TypedDict):
+    created_at: str
+    id: str
+    role: Role
+    token: str
+
+
+class CreatedToken(_CreatedTokenBase, total=False):
+    agent: str
+    covers: str
+    expires_at: str
+    note: str
+    requests_per_s: int
+    swarm: str
+
+
 # _models.py: The values that the clients return and accept.
+
+if TYPE_CHECKING:
+    # Defaults need Python 3.13. Type checkers know this module even if it is not installed.
+    import typing_extensions
+
+    _Payload_co = typing_extensions.TypeVar("_Payload_co", covariant=True, default=Any)
+else:
+    _Payload_co = TypeVar("_Payload_co", covariant=True)
 
 JSON = Any
 # A task's id, its number, its name, or "PLAN/NAME".
 _TaskRef = str | int
 # The name, id and data of a server-sent event.
 _Event = tuple[str, str | None, dict[str, JSON]]
+_ConsistencyLevel = Literal["session", "linearizable", "stale"]
 # The default of an argument for which None is a value.
 _OMITTED: Any = object()
 
@@ -93,8 +947,8 @@ class Reading:
 
     key: str
     value: JSON
-    type: str
-    strategy: str
+    type: CRDTType
+    strategy: KeyStrategy
     version: int
     revision: int
     # The swarm's position at the time of the read. Pass it as `base` to a write.
@@ -120,7 +974,7 @@ class Written:
     cursor: str
     # None if the key is absent.
     reading: Reading | None
-    overwrote: list[dict[str, JSON]]
+    overwrote: list[Overwritten]
 
     @staticmethod
     def _from_json(body: dict[str, JSON]) -> Written:
@@ -137,9 +991,9 @@ class Change:
     revision: int
     agent: str
     timestamp: str
-    type: str
+    type: CRDTType
     deleted: bool = False
-    ops: list[dict[str, JSON]] | None = None
+    ops: list[Operation] | None = None
     value: JSON = None
 
     @staticmethod
@@ -164,14 +1018,17 @@ class Batch:
 
 
 @dataclass(frozen=True)
-class Lease:
-    """A claimed task, which the agent holds until the lease ends."""
+class Lease(Generic[_Payload_co]):
+    """A claimed task, which the agent holds until the lease ends.
+
+    `Lease[T]` declares the type of the payload for type checkers. The payload is always plain JSON.
+    """
 
     # The task's id.
     id: str
     # JSON fields are left out of the hash, because they can contain lists and objects.
-    payload: JSON = field(hash=False)
-    priority: str
+    payload: _Payload_co = field(hash=False)
+    priority: Priority
     # Starts at 1.
     attempt: int
     # Proves the lease. It is valid only for the agent that claimed the task.
@@ -183,19 +1040,19 @@ class Lease:
     # The files that are reserved with the lease.
     files: tuple[str, ...] = ()
     # The agent, reason and time of the previous attempt's failure.
-    last_failure: dict[str, JSON] | None = field(default=None, hash=False)
+    last_failure: Failure | None = field(default=None, hash=False)
     # The local clocks when the claim was sent. The lease lasts at least `lease_ms` from then.
     _requested_at: tuple[float, float] = field(default=(-math.inf, -math.inf), repr=False, compare=False)
     # The short id that people see. None for a task of an earlier release, until the next task is added.
     number: int | None = None
     # Notes from earlier holders and from people, oldest first: `agent_id`, `text` and `time`.
-    notes: tuple[dict[str, JSON], ...] = field(default=(), hash=False)
+    notes: tuple[Note, ...] = field(default=(), hash=False)
     # The tasks that it depends on: `id`, `number`, `title`, and `result` or, above 2,000 bytes, `result_preview`.
     # Only claims fill it in.
-    dependencies: tuple[dict[str, JSON], ...] = field(default=(), hash=False)
+    dependencies: tuple[Dependency, ...] = field(default=(), hash=False)
 
     @staticmethod
-    def _from_json(task: dict[str, JSON], requested_at: tuple[float, float] = (-math.inf, -math.inf)) -> Lease:
+    def _from_json(task: Mapping[str, JSON], requested_at: tuple[float, float] = (-math.inf, -math.inf)) -> Lease:
         lease = task["lease"]
         return Lease(
             task["id"], task["payload"], task["priority"], task["attempt"], lease["token"], lease["expires_at"],
@@ -211,7 +1068,7 @@ class Answer:
     """
 
     base: str | int | None = None
-    ops: list[dict[str, JSON]] | None = None
+    ops: list[Operation] | None = None
     value: JSON = _OMITTED
     # None if no value was passed. Unlike False, that lets `dataclasses.replace` add a value.
     has_value: bool | None = _OMITTED
@@ -272,7 +1129,7 @@ def _is_pydantic_model(value: object) -> bool:
 _ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_to_json)
 
 
-def ballot(swarm: str, proposal: dict[str, JSON], agent: str, vote: str) -> bytes:
+def ballot(swarm: str, proposal: Mapping[str, JSON], agent: str, vote: Vote) -> bytes:
     """Returns the bytes that an agent signs to vote. They bind the vote to this proposal and its content."""
     content = _canonical_json({"body": proposal["body"], "on_approval": proposal["on_approval"]})
     return _canonical_json({
@@ -359,8 +1216,8 @@ def _timestamp(moment: str | datetime.datetime | None) -> str | None:
     return None if moment is None else moment.isoformat(timespec="milliseconds")
 
 
-def _with_timestamps(task: dict[str, Any]) -> dict[str, JSON]:
-    return task | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}
+def _with_timestamps(task: Mapping[str, Any]) -> dict[str, JSON]:
+    return dict(task) | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}
 
 
 # _errors.py: The exceptions that the clients raise, and the logger for errors that they handle.
@@ -443,6 +1300,81 @@ def _failure_reason(error: BaseException) -> str:
     message = str(error).strip() if isinstance(error, TaskFailure) else ""
     reason = message or "".join(traceback.format_exception_only(error)).strip()
     return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")
+
+
+# _versions.py: The inputs and results of conflict resolution.
+
+@dataclass(frozen=True)
+class StateVersion:
+    """One agent's version of a key, for `Hub.resolve` and `Hub.conflicts`."""
+
+    key: str
+    value: JSON
+    agent: str
+    version: int
+    # Needs a time zone. The hub compares milliseconds.
+    timestamp: datetime.datetime
+    # The number of each agent's writes that this version has seen.
+    vector_clock: dict[str, int] | None = None
+    # Without a type, the `crdt` strategy infers it from the values.
+    crdt_type: CRDTType | None = None
+    # Orders versions with the same timestamp.
+    logical: int | None = field(default=None, repr=False)
+    metadata: dict[str, JSON] | None = field(default=None, repr=False)
+    # In a result, each agent's contribution. A later merge needs it unchanged.
+    crdt_state: JSON = field(default=None, repr=False)
+
+    @staticmethod
+    def _from_json(key: str, body: Mapping[str, JSON]) -> StateVersion:
+        # Python 3.10 does not parse "Z".
+        timestamp = datetime.datetime.fromisoformat(body["timestamp"].replace("Z", "+00:00"))
+        return StateVersion(
+            key, body["value"], body["agent_id"], body["version"], timestamp, body.get("vector_clock"),
+            body.get("crdt_type"), body.get("logical"), body.get("metadata"), body.get("crdt_state"))
+
+
+@dataclass(frozen=True)
+class Discarded:
+    """A version that lost a conflict, and the rule that decided it, such as `timestamp`."""
+
+    agent: str
+    version: int
+    rule: str
+
+
+@dataclass(frozen=True)
+class Resolution:
+    """The result of `Hub.resolve`. To merge more versions later, include `version` in the input, unchanged."""
+
+    value: JSON
+    version: StateVersion
+    # The concurrent versions that the `vector` strategy keeps beside the value.
+    siblings: list[StateVersion]
+    discarded: list[Discarded]
+
+    @staticmethod
+    def _from_json(body: ResolvedVersion) -> Resolution:
+        key = body["state_key"]
+        siblings = [StateVersion._from_json(key, sibling) for sibling in body.get("siblings", [])]
+        losers = body.get("metadata", {}).get("discarded", [])
+        discarded = [Discarded(loser["agent_id"], loser["version"], loser["rule"]) for loser in losers]
+        return Resolution(body["value"], StateVersion._from_json(key, body), siblings, discarded)
+
+
+def _version_fields(version: StateVersion | Mapping[str, JSON]) -> dict[str, JSON]:
+    """A version with the field names of the HTTP API."""
+    if isinstance(version, StateVersion):
+        fields = _without_none(**vars(version)) | {"value": version.value}
+    elif isinstance(version, Mapping):
+        fields = dict(version)
+    else:
+        raise TypeError(f"a version must be a StateVersion or a dict, such as a result's `version`, not {version!r}")
+    for name, wire_name in [("key", "state_key"), ("agent", "agent_id")]:
+        if name in fields and wire_name not in fields:
+            fields[wire_name] = fields.pop(name)
+    if isinstance(fields.get("timestamp"), datetime.datetime):
+        fields["timestamp"] = _timestamp(fields["timestamp"])
+    return fields
 
 
 # _endpoint.py: Validates the addresses of hubs and access tokens.
@@ -1007,15 +1939,15 @@ class _Undelivered:
     """Messages that the hub has delivered but no caller has seen. Each is dropped when the hub would redeliver it."""
 
     def __init__(self) -> None:
-        self._messages: list[tuple[_Mailbox, float, dict[str, JSON]]] = []
+        self._messages: list[tuple[_Mailbox, float, Message]] = []
 
-    def keep(self, mailbox: _Mailbox, messages: list[dict[str, JSON]], seconds: float) -> None:
+    def keep(self, mailbox: _Mailbox, messages: list[Message], seconds: float) -> None:
         self._messages += [(mailbox, time.monotonic() + seconds, message) for message in messages]
 
-    def take(self, mailbox: _Mailbox, limit: int) -> list[dict[str, JSON]]:
+    def take(self, mailbox: _Mailbox, limit: int) -> list[Message]:
         if not self._messages:
             return []
-        taken: list[dict[str, JSON]] = []
+        taken: list[Message] = []
         entries, self._messages = self._messages, []
         for owner, expires_at, message in entries:
             if expires_at <= time.monotonic():
@@ -1454,7 +2386,7 @@ class _Client:
 
     def __init__(
         self, url: str | None = None, *, token: str | None = None, timeout: float = 30.0,
-        patience: float = 30.0, consistency: str = "session",
+        patience: float = 30.0, consistency: _ConsistencyLevel = "session",
     ) -> None:
         self._consistency = _Consistency(consistency)
         self._endpoints = _default_endpoints() if url is None else _parse_endpoints(url)
@@ -1478,7 +2410,7 @@ class _Client:
         self, method: str, path: str, body: JSON = None, *, query: dict[str, Any] | None = None,
         key: str | None = None, timeout: float | None = None, patience: float | None = None, wait_ms: int = 0,
         waits: _Waits | None = None, is_read_only: bool = False, has: str | None = None,
-    ) -> dict[str, JSON]:
+    ) -> JSON:
         """Sends a request, and retries it until the hub responds.
 
         `body` is a value, or bytes that are already encoded. `has` names a field that a hub's response contains.
@@ -1528,7 +2460,7 @@ class _Client:
 
     def _pages(
         self, path: str, name: str, query: dict[str, Any] | None = None, limit: int | None = None
-    ) -> Generator[dict[str, JSON], None, None]:
+    ) -> Generator[JSON, None, None]:
         """Yields the items of a paginated list, which each page has in its field `name`."""
         query = dict(query or {})
         remaining = math.inf if limit is None else limit
@@ -1863,14 +2795,14 @@ class _Agent:
 
     def _post(
         self, path: str, fields: dict[str, JSON], id: str | None = None, *, has: str | None, **options: Any
-    ) -> dict[str, JSON]:
+    ) -> JSON:
         """Sends a command with this agent's name and an idempotency key."""
         body = {"agent_id": self.agent} | fields
         return self.swarm._call("POST", path, body, key=_idempotency_key(id), has=has, **options)
 
     def _post_and_wait(
         self, path: str, fields: dict[str, JSON], id: str | None, *, wait_ms: int, waits: _Waits, has: str
-    ) -> dict[str, JSON]:
+    ) -> JSON:
         """Sends a command that waits for something that only one agent gets, such as a task.
 
         If the wait is interrupted without a response, the hub may have granted the request. Repeating it with the same
@@ -1895,7 +2827,7 @@ class _Locks(_Agent):
     def lock(
         self, *files: str, names: list[str] | None = None, shared: bool = False, purpose: str = "",
         lease_ms: int | None = None, lease: str | None = None, wait_ms: int = 0, id: str | None = None,
-    ) -> dict[str, JSON]:
+    ) -> Reservation:
         """Reserves all of `files` (patterns as in `.gitignore`) and `names`, or none of them.
 
         It waits up to `wait_ms` if another agent holds one. It then raises a `HubError` with the code `reserved`, which
@@ -1907,7 +2839,7 @@ class _Locks(_Agent):
         fields = _without_none(
             files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
 
-        def attempt(waits: _Waits) -> dict[str, JSON]:
+        def attempt(waits: _Waits) -> Reservation:
             poll = _LongPoll(wait_ms, waits)
             while True:
                 try:
@@ -1924,7 +2856,7 @@ class _Locks(_Agent):
         self._post("/reservations/release", _without_none(token=token, force=force or None), id, has="released")
 
     @contextlib.contextmanager
-    def locked(self, *files: str, lease_ms: int = 60_000, **more: Any) -> Iterator[dict[str, JSON]]:
+    def locked(self, *files: str, lease_ms: int = 60_000, **more: Any) -> Iterator[Reservation]:
         """Holds and renews a reservation for the duration of a block. Takes the arguments of `lock`.
 
         If the reservation was lost, the end of the block raises a `HubError` with the code `reservation_lost`. A
@@ -1985,7 +2917,7 @@ class _Mail(_Agent):
     def receive(
         self, max: int = 10, *, wait_ms: int = 0, visibility_ms: int = 30_000, reply_to: str | None = None,
         id: str | None = None,
-    ) -> list[dict[str, JSON]]:
+    ) -> list[Message]:
         """Receives the oldest messages and hides them for `visibility_ms`. Waits up to `wait_ms` if there are none.
 
         Each has an `id`, `from`, `body`, `sent_at`, `delivery` (starting at 1) and, if it is a reply, `reply_to`.
@@ -2000,7 +2932,7 @@ class _Mail(_Agent):
             return kept
         fields = _without_none(max=max, visibility_ms=visibility_ms, reply_to=reply_to)
 
-        def attempt(waits: _Waits) -> list[dict[str, JSON]]:
+        def attempt(waits: _Waits) -> list[Message]:
             poll = _LongPoll(wait_ms, waits)
             while True:
                 # Retries share an idempotency key, so they get the messages of a lost response.
@@ -2010,7 +2942,7 @@ class _Mail(_Agent):
                 if response["messages"] or poll.is_over:
                     return list(response["messages"])
 
-        def undo(messages: list[dict[str, JSON]]) -> None:
+        def undo(messages: list[Message]) -> None:
             undelivered.keep(mailbox, messages, visibility_ms / 1000)
 
         return self.swarm.hub._runtime.acquire(attempt, undo)
@@ -2022,11 +2954,11 @@ class _Mail(_Agent):
         response = self._post(f"{self._agent_path}/inbox/ack", {"ids": list(ids)}, id, has="acknowledged")
         return int(response["acknowledged"])
 
-    def reply(self, message: dict[str, JSON], body: JSON, *, id: str | None = None) -> str:
+    def reply(self, message: Message, body: JSON, *, id: str | None = None) -> str:
         """Replies to a message, and returns the reply's id."""
         return self.send(message["from"], body, reply_to=message["id"], id=id)
 
-    def request(self, to: str, body: JSON, *, within_ms: int) -> dict[str, JSON] | None:
+    def request(self, to: str, body: JSON, *, within_ms: int) -> Message | None:
         """Sends a message and returns its reply, which no other `receive` gets.
 
         Returns None if no reply arrives in time. A later reply is delivered as an ordinary message.
@@ -2038,15 +2970,15 @@ class _Mail(_Agent):
         self.acknowledge(replies[0]["id"])
         return replies[0]
 
-    def inbox(self, *, dead: bool = False, limit: int | None = None) -> Generator[dict[str, JSON], None, None]:
+    def inbox(self, *, dead: bool = False, limit: int | None = None) -> Generator[Message, None, None]:
         """Yields messages without receiving them. `dead` selects those that were never acknowledged in five tries."""
         return self.swarm._pages(f"{self._agent_path}/inbox", "messages", {"dead": "true" if dead else None}, limit)
 
     def ask_person(
         self, question: str, *, choices: list[str] | None = None, default: str | None = None,
         person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
-        on_answer: dict[str, JSON] | None = None, wait_ms: int = 0, id: str | None = None,
-    ) -> dict[str, JSON]:
+        on_answer: dict[str, list[Write]] | None = None, wait_ms: int = 0, id: str | None = None,
+    ) -> Question:
         """Asks a person, waits up to `wait_ms` for the `answer`, and returns the question.
 
         Without `choices`, any answer is allowed. `default` applies if there is no answer within `timeout_ms`, which
@@ -2055,12 +2987,12 @@ class _Mail(_Agent):
         fields = _without_none(
             question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
             on_answer=on_answer)
-        asked = self._post("/questions", fields, id, has="state")
+        asked: Question = self._post("/questions", fields, id, has="state")
         if wait_ms <= 0 or asked["state"] != "open":
             return asked
         return self.swarm.question(str(asked["id"]), wait_ms=wait_ms)
 
-    def answer_question(self, question: str, answer: str, *, id: str | None = None) -> dict[str, JSON]:
+    def answer_question(self, question: str, answer: str, *, id: str | None = None) -> Question:
         """Answers a question, as a person."""
         return self._post(f"/questions/{_quote(question)}/answer", {"answer": answer}, id, has="state")
 
@@ -2087,7 +3019,7 @@ class MemoryReader:
         for entry in self._swarm._pages(f"/memory/{_quote(namespace)}", "entries", {"pattern": pattern}):
             yield entry["key"], entry["value"]
 
-    def statistics(self) -> builtins.list[dict[str, JSON]]:
+    def statistics(self) -> builtins.list[NamespaceStatistics]:
         """Returns the namespaces with their sizes."""
         response = self._swarm._call("GET", "/memory", has="namespaces")
         return list(response["namespaces"])
@@ -2153,7 +3085,7 @@ class _Presence(_Agent):
 
     def heartbeat(
         self, *, busy_for_ms: int | None = None, progress: JSON = None, status: JSON = None,
-    ) -> dict[str, JSON]:
+    ) -> AgentStatus:
         """Sends a heartbeat, and returns the agent's health. Every other request also counts as a heartbeat.
 
         `busy_for_ms` pauses failure detection during a long call. `progress` is any value that changes with the work.
@@ -2161,14 +3093,20 @@ class _Presence(_Agent):
         return self._heartbeat(_without_none(busy_for_ms=busy_for_ms, progress=progress, status=status))
 
     @contextlib.contextmanager
-    def alive(self, **profile: Any) -> Iterator[int]:
+    def alive(
+        self, *, capabilities: list[str] | None = None, weight: int | None = None, capacity: int | None = None,
+        heartbeat_interval_ms: int | None = None, public_key: str | None = None,
+        metadata: dict[str, JSON] | None = None,
+    ) -> Iterator[int]:
         """Registers this agent, and sends heartbeats in the background until the block ends.
 
         It takes the arguments of `register`, and yields the incarnation number. The agent stays registered after the
         block. If it is removed from the swarm during the block, or a backup is restored, the client logs a warning. The
         agent then gets no tasks until it registers again.
         """
-        incarnation = self.register(**profile)
+        incarnation = self.register(
+            capabilities=capabilities, weight=weight, capacity=capacity, heartbeat_interval_ms=heartbeat_interval_ms,
+            public_key=public_key, metadata=metadata)
         interval = 5.0
 
         def beat() -> float | None:
@@ -2189,7 +3127,7 @@ class _Presence(_Agent):
         with self.swarm.hub._runtime.repeating(f"moaiflow-{self.agent}", 0.0, beat):
             yield incarnation
 
-    def catch_up(self, *, ack: str | None = None, max_bytes: int | None = None) -> dict[str, JSON]:
+    def catch_up(self, *, ack: str | None = None, max_bytes: int | None = None) -> CatchUp:
         """Returns this agent's unacknowledged notifications, the most urgent first.
 
         The result has the `items`, whether there are `more`, and a `cursor`. Pass the cursor as `ack` once you have
@@ -2198,13 +3136,13 @@ class _Presence(_Agent):
         body = _without_none(ack=ack, max_bytes=max_bytes)
         return self.swarm._call("POST", f"{self._agent_path}/catch-up", body, key=_idempotency_key(), has="items")
 
-    def notice(self) -> dict[str, JSON]:
+    def notice(self) -> Notice:
         """Returns the numbers of `messages`, `votes` and `tasks` that are waiting for this agent."""
         return self.swarm._call("GET", f"{self._agent_path}/notice", has="messages")
 
     def wait(
         self, *, since: str | None = None, key: str | None = None, wait_ms: int = 60_000, events: bool = False
-    ) -> dict[str, JSON]:
+    ) -> Concerns:
         """Waits for a notification for this agent, or for a change to a key that starts with `key`.
 
         `kinds` in the result says what happened, and is empty after a timeout. Pass the result's `cursor` as `since` to
@@ -2224,7 +3162,7 @@ class _Presence(_Agent):
         """
         return self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=True, since=since)
 
-    def _heartbeat(self, body: dict[str, JSON], **limits: float) -> dict[str, JSON]:
+    def _heartbeat(self, body: dict[str, JSON], **limits: float) -> AgentStatus:
         return self.swarm._call(
             "POST", f"{self._agent_path}/heartbeat", body, key=_idempotency_key(), has="heartbeat_interval_ms",
             **limits)
@@ -2391,16 +3329,16 @@ class StateReader:
                     changes, snapshot = list(snapshot.values()), {}
                 yield Batch(changes, data.get("cursor"), name == "snapshot", data.get("agent_id"))
 
-    def history(self, key: str, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+    def history(self, key: str, limit: int = 50, before: str | int | None = None) -> KeyHistory:
         """Returns a page of a key's changes with their authors, newest first."""
         query = {"limit": limit, "before": before}
         return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
 
-    def explain(self, key: str) -> dict[str, JSON]:
+    def explain(self, key: str) -> Explanation:
         """Returns the writes that make up a key's current value."""
         return self._swarm._call("GET", f"/state/{_quote(key)}/explain", has="parts")
 
-    def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> dict[str, JSON]:
+    def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> SyncReport:
         """Asks every agent with an open session for its copy of a key, and merges the answers."""
         body = _without_none(timeout_ms=timeout_ms, quorum=quorum)
         return self._swarm._call(
@@ -2447,7 +3385,7 @@ class State(StateReader):
         return self.perform(key, [{"op": "remove_field", "field": name}], base=base, lease=lease, id=id)
 
     def perform(
-        self, key: str, ops: list[dict[str, JSON]], *, base: str | int | None = None,
+        self, key: str, ops: Sequence[Operation], *, base: str | int | None = None,
         if_revision: str | int | None = None, lease: str | None = None, id: str | None = None,
     ) -> Written:
         """Applies several operations to one key atomically. `if_revision` works as in `set`."""
@@ -2456,7 +3394,7 @@ class State(StateReader):
             "POST", f"/state/{_quote(key)}/ops", body, key=_idempotency_key(id), has="overwrote"))
 
     def set(
-        self, key: str, value: JSON, *, type: str | None = None, strategy: str | None = None,
+        self, key: str, value: JSON, *, type: CRDTType | None = None, strategy: KeyStrategy | None = None,
         base: str | int | None = None, if_revision: str | int | None = None, replace: bool = False,
         lease: str | None = None, id: str | None = None,
     ) -> Written:
@@ -2484,7 +3422,7 @@ class State(StateReader):
         if lease is not None:
             # Only a batch accepts a lease for a deletion.
             write = _without_none(state_key=key, delete=True, base=base, if_revision=if_revision)
-            response = self.batch([write], lease=lease, id=id)
+            response = self.batch([cast(Write, write)], lease=lease, id=id)
             return bool(response["keys"][0]["changed"] or response["keys"][0]["revision"] > 0)
         query = {"agent_id": self.agent, "base": base, "if_revision": if_revision}
         try:
@@ -2497,8 +3435,8 @@ class State(StateReader):
         return True
 
     def batch(
-        self, writes: list[dict[str, JSON]], *, lease: str | None = None, id: str | None = None
-    ) -> dict[str, JSON]:
+        self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
+    ) -> BatchOutcome:
         """Applies several writes atomically."""
         body = _without_none(agent_id=self.agent, writes=writes, lease=lease)
         return self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
@@ -2506,7 +3444,7 @@ class State(StateReader):
     def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
         keys: list[str] | None = None, partial: bool = False, dry_run: bool = False, id: str | None = None,
-    ) -> dict[str, JSON]:
+    ) -> RewindReport:
         """Reverts an agent's writes since a revision, or the writes of one journal entry.
 
         Each item in `changes` has `before` and `after`. They are None for an absent key, and are omitted for a value of
@@ -2524,12 +3462,12 @@ class _Tasks(_Agent):
     """A member's calls for tasks. A call with the token of a lease that has ended raises `LeaseLost`."""
 
     def add_task(
-        self, payload: JSON, *, priority: str | None = None, required_capabilities: list[str] | None = None,
+        self, payload: JSON, *, priority: Priority | None = None, required_capabilities: list[str] | None = None,
         depends_on: Sequence[_TaskRef] | None = None, not_before: str | datetime.datetime | None = None,
         deadline: str | datetime.datetime | None = None, max_attempts: int | None = None, id: str | None = None,
         title: str | None = None, assigned_to: str | None = None, files: list[str] | None = None,
         approval: str | None = None, lease_ms: int | None = None, name: str | None = None, plan: str | None = None,
-    ) -> dict[str, JSON]:
+    ) -> Task:
         """Adds a task and returns it. Other calls accept its `id`, its `number` or its `name`.
 
         Args:
@@ -2552,10 +3490,11 @@ class _Tasks(_Agent):
         if lease_ms is None:
             return self._post("/tasks", fields, id, has="id")
         return self.swarm.hub._runtime.acquire(
-            lambda _: self._post("/tasks", fields, id, has="id"), lambda task: self.release(task["lease"]["token"]))
+            lambda _: self._post("/tasks", fields, id, has="id"),
+            lambda task: self.release(Lease._from_json(task).token))
 
     def add_plan(
-        self, tasks: list[dict[str, JSON]], *, plan: str | None = None, id: str | None = None
+        self, tasks: Sequence[NewTask], *, plan: str | None = None, id: str | None = None
     ) -> list[str]:
         """Adds several tasks atomically, and returns their ids.
 
@@ -2567,8 +3506,8 @@ class _Tasks(_Agent):
         return [str(task["id"]) for task in response["tasks"]]
 
     def change_task(
-        self, task: _TaskRef, changes: dict[str, JSON], *, if_revision: int | None = None, id: str | None = None
-    ) -> dict[str, JSON]:
+        self, task: _TaskRef, changes: TaskChanges, *, if_revision: int | None = None, id: str | None = None
+    ) -> Task:
         """Changes a task that no agent holds. `changes` uses the names of `add_task`, and None clears a field.
 
         With `if_revision`, the call fails if the task has changed since that revision.
@@ -2606,9 +3545,10 @@ class _Tasks(_Agent):
     def leases(self) -> list[Lease]:
         """Returns this agent's leases, including those from before a restart. Reads all leased tasks to find them."""
         tasks = self.swarm.tasks("leased")
-        return [Lease._from_json(task) for task in tasks if task["lease"]["agent_id"] == self.agent]
+        return [
+            Lease._from_json(task) for task in tasks if task["lease"] and task["lease"]["agent_id"] == self.agent]
 
-    def outlook(self) -> dict[str, JSON]:
+    def outlook(self) -> Outlook:
         """Explains why a claim finds nothing.
 
         The result has a sentence in `detail`, the number of tasks in each state, the number of tasks for each of the
@@ -2616,14 +3556,14 @@ class _Tasks(_Agent):
         """
         return self.swarm._call("GET", f"{self._agent_path}/outlook", has="detail")
 
-    def renew(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> dict[str, JSON]:
+    def renew(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> Renewal:
         """Extends a lease to `lease_ms` from now. `expires_at` in the result is its new end."""
         return self._lease_command(token, "renew", {"lease_ms": lease_ms}, id)
 
     def complete(
-        self, token: str, result: JSON = None, *, writes: list[dict[str, JSON]] | None = None,
-        messages: list[dict[str, JSON]] | None = None, id: str | None = None,
-    ) -> dict[str, JSON]:
+        self, token: str, result: JSON = None, *, writes: Sequence[Write] | None = None,
+        messages: Sequence[NewMessage] | None = None, id: str | None = None,
+    ) -> TaskOutcome:
         """Completes a task, applies `writes` (as in `State.batch`) and sends `messages`, all atomically.
 
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`.
@@ -2631,7 +3571,7 @@ class _Tasks(_Agent):
         fields = _without_none(result=result, writes=writes, messages=messages)
         return self._lease_command(token, "complete", fields, id)
 
-    def complete_many(self, completions: Sequence[dict[str, JSON]]) -> list[dict[str, JSON]]:
+    def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
         """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
 
         Each item has a `token`, and optionally the `result`, `writes` and `messages` of `complete`. Items succeed or
@@ -2647,7 +3587,7 @@ class _Tasks(_Agent):
 
     def fail(
         self, token: str, reason: str, *, retry: bool = True, after_ms: int = 0, id: str | None = None
-    ) -> dict[str, JSON]:
+    ) -> TaskOutcome:
         """Reports a failed attempt, with a reason of at most 1,024 bytes.
 
         The task is ready again after `after_ms`. It becomes dead if this was its last attempt or `retry` is False.
@@ -2655,23 +3595,23 @@ class _Tasks(_Agent):
         fields = _without_none(reason=reason, retry=retry, after_ms=after_ms)
         return self._lease_command(token, "fail", fields, id)
 
-    def release(self, token: str, *, id: str | None = None) -> dict[str, JSON]:
+    def release(self, token: str, *, id: str | None = None) -> TaskOutcome:
         """Returns a task to the queue without using an attempt."""
         return self._lease_command(token, "release", {}, id)
 
-    def requeue(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+    def requeue(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
         """Makes a dead or cancelled task ready again, with all its attempts."""
         return self._post(f"{_task_path(task)}/requeue", {}, id, has="state")
 
-    def cancel(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+    def cancel(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
         """Cancels a task. Its holder loses the lease."""
         return self._post(f"{_task_path(task)}/cancel", {}, id, has="state")
 
-    def unassign(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+    def unassign(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
         """Takes a task from its holder and clears its assignee, so that any agent can claim it. No attempt is used."""
         return self._post(f"{_task_path(task)}/unassign", {}, id, has="state")
 
-    def add_note(self, task: _TaskRef, text: str, *, id: str | None = None) -> dict[str, JSON]:
+    def add_note(self, task: _TaskRef, text: str, *, id: str | None = None) -> TaskOutcome:
         """Adds a note of at most 2,000 bytes to a task that is not completed. A claim includes the last ten notes."""
         return self._post(f"{_task_path(task)}/notes", {"text": text}, id, has="state")
 
@@ -2708,7 +3648,7 @@ class _Tasks(_Agent):
 
     def _lease_command(
         self, token: str, command: str, fields: dict[str, JSON], id: str | None, **limits: Any
-    ) -> dict[str, JSON]:
+    ) -> JSON:
         # A token starts with its task's id.
         path = f"{_task_path(token.partition('.')[0])}/{command}"
         return self._post(path, {"token": token} | fields, id, has="state", **limits)
@@ -2716,16 +3656,20 @@ class _Tasks(_Agent):
 
 # _sync/votes.py: Proposals and votes.
 
+_Algorithm = Literal["quorum", "weighted", "byzantine"]
+_Threshold = Literal["simple", "supermajority", "strong", "unanimous"] | list[int]
+
+
 class _Votes(_Agent):
     """A member's calls for proposals and votes."""
 
     def propose(
-        self, body: JSON, *, algorithm: str | None = None, f: int | None = None,
-        threshold: str | list[int] | None = None, participation: str | list[int] | None = None,
-        electorate: list[str] | None = None, timeout_ms: int | None = None, about: dict[str, JSON] | None = None,
-        on_approval: list[dict[str, JSON]] | None = None, fallback: str | None = None, id: str | None = None,
+        self, body: JSON, *, algorithm: _Algorithm | None = None, f: int | None = None,
+        threshold: _Threshold | None = None, participation: _Threshold | None = None,
+        electorate: list[str] | None = None, timeout_ms: int | None = None, about: ProposalSubject | None = None,
+        on_approval: Sequence[Write] | None = None, fallback: Strategy | None = None, id: str | None = None,
         options: list[str] | None = None, late_voters: bool = False,
-    ) -> dict[str, JSON]:
+    ) -> Proposal:
         """Opens a proposal and returns it. Agents vote on it by its `id`.
 
         Args:
@@ -2748,10 +3692,10 @@ class _Votes(_Agent):
         return self._post("/proposals", fields | {"body": body}, id, has="decision")
 
     def vote(
-        self, proposal: str, vote: str, *, sign: Callable[[bytes], bytes] | None = None, id: str | None = None,
+        self, proposal: str, vote: Vote, *, sign: Callable[[bytes], bytes] | None = None, id: str | None = None,
         option: str | None = None, reason: str | None = None,
-    ) -> dict[str, JSON]:
-        """Casts or changes a vote (for, against or abstain), and returns the updated proposal.
+    ) -> Tally:
+        """Casts or changes a vote (for, against or abstain), and returns the updated tally.
 
         If votes are signed, `sign` must make an Ed25519 signature that matches the agent's registered public key. An
         example is `Ed25519PrivateKey.sign` from the package cryptography.
@@ -2816,21 +3760,21 @@ class Work:
             raise self._lost
 
     def complete(
-        self, result: JSON = None, *, writes: list[dict[str, JSON]] | None = None,
-        messages: list[dict[str, JSON]] | None = None,
-    ) -> dict[str, JSON]:
+        self, result: JSON = None, *, writes: Sequence[Write] | None = None,
+        messages: Sequence[NewMessage] | None = None,
+    ) -> TaskOutcome:
         """Completes the task. See `Member.complete`."""
         return self._end(lambda: self._member.complete(self.token, result, writes=writes, messages=messages))
 
-    def fail(self, reason: str, *, retry: bool = True, after_ms: int = 0) -> dict[str, JSON]:
+    def fail(self, reason: str, *, retry: bool = True, after_ms: int = 0) -> TaskOutcome:
         """Reports a failed attempt. See `Member.fail`."""
         return self._end(lambda: self._member.fail(self.token, reason, retry=retry, after_ms=after_ms))
 
-    def release(self) -> dict[str, JSON]:
+    def release(self) -> TaskOutcome:
         """Returns the task to the queue. See `Member.release`."""
         return self._end(lambda: self._member.release(self.token))
 
-    def _end(self, request: Callable[[], dict[str, JSON]]) -> dict[str, JSON]:
+    def _end(self, request: Callable[[], TaskOutcome]) -> TaskOutcome:
         # Renewals continue, because the response may take long.
         self._is_ending = True
         try:
@@ -3143,7 +4087,7 @@ class _Reporter:
             self._complete_alone(lease, item)
 
     def _complete_alone(self, lease: Lease, item: bytes) -> None:
-        def request() -> dict[str, JSON]:
+        def request() -> TaskOutcome:
             return self._member.complete(**json.loads(item))
 
         self._singles.add(functools.partial(self._persist, request), functools.partial(self._completion_sent, lease))
@@ -3157,7 +4101,7 @@ class _Reporter:
         self._settled(lease)
 
     def _end(
-        self, lease: Lease, command: Callable[..., dict[str, JSON]], after_ms: int = 0
+        self, lease: Lease, command: Callable[..., TaskOutcome], after_ms: int = 0
     ) -> None:
         def done(response: JSON, error: BaseException | None) -> None:
             if error is None and response["state"] == "waiting":
@@ -3169,7 +4113,7 @@ class _Reporter:
         request = functools.partial(command, id=_idempotency_key())
         self._singles.add(functools.partial(self._persist, request), done)
 
-    def _persist(self, request: Callable[[], dict[str, JSON]]) -> dict[str, JSON]:
+    def _persist(self, request: Callable[[], TaskOutcome]) -> TaskOutcome:
         while True:
             try:
                 return request()
@@ -3470,7 +4414,7 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         self.memory = Memory(swarm, agent)
 
     @contextlib.contextmanager
-    def working(self, lease: Lease | dict[str, JSON]) -> Iterator[Work]:
+    def working(self, lease: Lease | Task) -> Iterator[Work]:
         """Renews a lease in the background, after each third of its length, and ends the task when the block ends.
 
         It accepts a `Lease`, or the result of `add_task` with `lease_ms`.
@@ -3538,6 +4482,10 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
 
 # _sync/swarm.py: The calls that read a swarm or change its settings.
 
+_LogKind = Literal["conflict", "message"]
+_TopologyKind = Literal["mesh", "star", "ring", "hierarchical", "adaptive"]
+
+
 class Swarm:
     """One swarm of a hub. To write to it, `join` it as an agent.
 
@@ -3555,11 +4503,11 @@ class Swarm:
         """Returns a handle that acts as `agent`, without sending a request."""
         return Member(self, agent)
 
-    def status(self) -> dict[str, JSON]:
+    def status(self) -> SwarmStatus:
         """Returns the swarm's position and settings."""
         return self._call("GET", "", has="epoch")
 
-    def overview(self, limit: int = 20) -> dict[str, JSON]:
+    def overview(self, limit: int = 20) -> Overview:
         """Returns what `moai-flow status` shows. Each list has at most `limit` items.
 
         The result has the `counts` of tasks by state, the open `questions`, the `failed`, `working`, `next` and
@@ -3567,7 +4515,7 @@ class Swarm:
         """
         return self._call("GET", "/overview", query={"limit": limit}, has="counts")
 
-    def search(self, query: str, limit: int = 20, *, messages: bool = True) -> dict[str, JSON]:
+    def search(self, query: str, limit: int = 20, *, messages: bool = True) -> SearchResults:
         """Finds the tasks, questions, proposals, messages and keys that contain all words of `query`, ignoring case.
 
         `results` has at most `limit` matches of each kind, and `more` says whether any were omitted. With tokens, only
@@ -3578,9 +4526,9 @@ class Swarm:
 
     def log(
         self, since: str | int | None = None, limit: int = 100, *, before: str | int | None = None,
-        agent: str | None = None, task: _TaskRef | None = None, key: str | None = None, kind: str | None = None,
+        agent: str | None = None, task: _TaskRef | None = None, key: str | None = None, kind: _LogKind | None = None,
         from_time: str | datetime.datetime | None = None, until: str | datetime.datetime | None = None,
-    ) -> tuple[list[dict[str, JSON]], str | None]:
+    ) -> tuple[list[LogEntry], str | None]:
         """Returns a page of journal entries, and the cursor of the next page or None. Needs the admin role.
 
         Entries are oldest first. With `before`, which can be "head", they are newest first. `agent`, `task`, `key`,
@@ -3594,15 +4542,15 @@ class Swarm:
 
     def follow_log(
         self, since: str | int | None = None, *, agent: str | None = None, task: _TaskRef | None = None,
-        key: str | None = None, kind: str | None = None, from_time: str | datetime.datetime | None = None,
+        key: str | None = None, kind: _LogKind | None = None, from_time: str | datetime.datetime | None = None,
         until: str | datetime.datetime | None = None,
-    ) -> Generator[dict[str, JSON], None, None]:
+    ) -> Generator[LogEntry, None, None]:
         """Yields the journal entries after `since`, then each new entry. Takes the same filters as `log`."""
         query = _log_filter(agent, task, key, kind, from_time, until) | {"since": since}
         with contextlib.closing(self.hub._events(f"{self._path}/log", query, resumes=True)) as events:
             for name, _, data in events:
                 if name == "entry":
-                    yield data
+                    yield cast(LogEntry, data)
 
     def skip(
         self, revision: int, reason: str, *, dry_run: bool = False, even_if_intact: bool = False
@@ -3611,36 +4559,36 @@ class Swarm:
         body = {"revision": revision, "reason": reason, "dry_run": dry_run, "even_if_intact": even_if_intact}
         return self._call("POST", "/skip", body, is_read_only=dry_run, has="revision")
 
-    def replicas(self) -> list[dict[str, JSON]]:
+    def replicas(self) -> list[ReplicaStatus]:
         """Returns the offline replicas that the journal knows."""
         return [replica for replica in self._pages("/replicas", "replicas")]
 
-    def replica(self, id: str) -> dict[str, JSON] | None:
+    def replica(self, id: str) -> ReplicaStatus | None:
         """Returns an offline replica, or None if it is unknown."""
         return self._find(f"/replicas/{_quote(id)}", "unknown_replica", has="replica")
 
-    def agents(self) -> list[dict[str, JSON]]:
+    def agents(self) -> list[AgentStatus]:
         """Returns the registered agents with their health, sorted by name."""
         return [agent for agent in self._pages("/agents", "agents")]
 
-    def agent(self, name: str) -> dict[str, JSON] | None:
+    def agent(self, name: str) -> AgentStatus | None:
         """Returns an agent with its health, or None if it is not registered."""
         return self._find(f"/agents/{_quote(name)}", "unknown_agent", has="agent_id")
 
-    def agent_history(self, name: str, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+    def agent_history(self, name: str, limit: int = 50, before: str | int | None = None) -> AgentHistory:
         """Returns a page of an agent's journal entries, newest first. Needs the admin role."""
         query = {"limit": limit, "before": before}
         return self._call("GET", f"/agents/{_quote(name)}/history", query=query, has="events")
 
-    def task_history(self, id: _TaskRef, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+    def task_history(self, id: _TaskRef, limit: int = 50, before: str | int | None = None) -> TaskHistory:
         """Returns a page of a task's changes, newest first."""
         query = {"limit": limit, "before": before}
         return self._call("GET", f"{_task_path(id)}/history", query=query, has="events")
 
     def tasks(
-        self, state: str | None = None, *, after: _TaskRef | None = None, limit: int | None = None,
+        self, state: TaskState | None = None, *, after: _TaskRef | None = None, limit: int | None = None,
         plan: str | None = None,
-    ) -> Generator[dict[str, JSON], None, None]:
+    ) -> Generator[Task, None, None]:
         """Yields at most `limit` tasks that were added after the task `after`, oldest first.
 
         Filter by `state` (waiting, ready, leased, completed, dead, cancelled or blocked) or by `plan`, but not by both.
@@ -3648,7 +4596,7 @@ class Swarm:
         """
         return self._pages("/tasks", "tasks", {"state": state, "plan": plan, "after": after}, limit)
 
-    def task(self, id: _TaskRef, *, wait_ms: int = 0) -> dict[str, JSON] | None:
+    def task(self, id: _TaskRef, *, wait_ms: int = 0) -> Task | None:
         """Returns a task, after waiting up to `wait_ms` for it to be completed, dead or cancelled.
 
         Returns None if the task does not exist or ended long ago.
@@ -3661,7 +4609,7 @@ class Swarm:
                 return None
             raise
 
-    def blockers(self, task: _TaskRef) -> list[dict[str, JSON]]:
+    def blockers(self, task: _TaskRef) -> list[TaskSummary]:
         """Returns the root causes that keep a task from ever becoming ready, such as a dead indirect dependency.
 
         Each has an `id`, a `number`, a `title`, a `state` and possibly a `reason`. The list is empty if the task only
@@ -3670,15 +4618,15 @@ class Swarm:
         response = self._call("GET", f"{_task_path(task)}/blockers", has="tasks")
         return list(response["tasks"])
 
-    def reservations(self, file: str | None = None) -> Generator[dict[str, JSON], None, None]:
+    def reservations(self, file: str | None = None) -> Generator[Reservation, None, None]:
         """Yields all reservations, oldest first, or those that cover `file`, a path from the project's root."""
         return self._pages("/reservations", "reservations", {"file": file})
 
-    def questions(self, *, open: bool | None = None) -> Generator[dict[str, JSON], None, None]:
+    def questions(self, *, open: bool | None = None) -> Generator[Question, None, None]:
         """Yields the agents' questions to people, oldest first. `open` selects only the open or the closed ones."""
         return self._pages("/questions", "questions", {"open": _query_flag(open)})
 
-    def question(self, id: str, *, wait_ms: int = 0) -> dict[str, JSON]:
+    def question(self, id: str, *, wait_ms: int = 0) -> Question:
         """Returns a question, after waiting up to `wait_ms` for its answer.
 
         Its `state` is open, answered, expired or withdrawn.
@@ -3687,11 +4635,11 @@ class Swarm:
 
     def proposals(
         self, *, open: bool | None = None, after: str | None = None
-    ) -> Generator[dict[str, JSON], None, None]:
+    ) -> Generator[ProposalSummary, None, None]:
         """Yields the proposals without their votes, oldest first. `open` selects only the open or the decided ones."""
         return self._pages("/proposals", "proposals", {"open": _query_flag(open), "after": after})
 
-    def proposal(self, id: str, *, wait_ms: int = 0) -> dict[str, JSON] | None:
+    def proposal(self, id: str, *, wait_ms: int = 0) -> Proposal | None:
         """Returns a proposal, after waiting up to `wait_ms` for its decision.
 
         Its `decision` is None, approved, rejected or timeout, and `applied` says whether its writes were made. Returns
@@ -3704,18 +4652,18 @@ class Swarm:
                 return None
             raise
 
-    def topology(self) -> dict[str, JSON]:
+    def topology(self) -> Topology:
         """Returns the topology's `shape`, and the `agents` with their `links` and health."""
-        found = self._call("GET", "/topology", query={"limit": _PAGE_SIZE}, has="shape")
+        found: Topology = self._call("GET", "/topology", query={"limit": _PAGE_SIZE}, has="shape")
         while found["next"] is not None:
             query = {"limit": _PAGE_SIZE, "after": found["next"]}
             page = self._call("GET", "/topology", query=query, has="shape")
             found = page | {"agents": found["agents"] + page["agents"]}
         return found
 
-    def set_topology(self, kind: str, *, center: str | None = None, width: int | None = None) -> None:
+    def set_topology(self, kind: _TopologyKind, *, center: str | None = None, width: int | None = None) -> None:
         """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
-        status = self.status()
+        status = dict(self.status())
         settings = {name: status[name] for name in status if name in ("policies", "limits", "retention", "quorum")}
         settings["topology"] = _without_none(kind=kind, center=center, width=width)
         self._call("PUT", "", settings, key=_idempotency_key(), has="epoch")
@@ -3723,18 +4671,18 @@ class Swarm:
     def path(self, sender: str, recipient: str) -> list[str] | None:
         """Returns the route from one agent to another along the topology's links, or None if there is no route."""
         query = {"from": sender, "to": recipient, "limit": 1}
-        response = self._call("GET", "/topology", query=query, has="shape")
+        response: Topology = self._call("GET", "/topology", query=query, has="shape")
         return response.get("path")
 
-    def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> dict[str, JSON]:
+    def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
         return self.hub._call(method, self._path + path, body, **options)
 
     def _pages(
         self, path: str, name: str, query: dict[str, Any] | None = None, limit: int | None = None
-    ) -> Generator[dict[str, JSON], None, None]:
+    ) -> Generator[JSON, None, None]:
         return self.hub._pages(self._path + path, name, query, limit)
 
-    def _find(self, path: str, missing_code: str, *, has: str) -> dict[str, JSON] | None:
+    def _find(self, path: str, missing_code: str, *, has: str) -> JSON:
         """Reads a resource. Returns None if the hub responds with `missing_code`."""
         try:
             return self._call("GET", path, has=has)
@@ -3745,7 +4693,7 @@ class Swarm:
 
     def _poll(
         self, path: str, wait_ms: int, name: str, is_final: Callable[[JSON], bool], query: dict[str, Any] | None = None
-    ) -> dict[str, JSON]:
+    ) -> JSON:
         """Reads a resource with long polls until its field `name` has a final value, or `wait_ms` has passed."""
         poll = self.hub._long_poll(wait_ms)
         while True:
@@ -3756,7 +4704,7 @@ class Swarm:
 
 
 def _log_filter(
-    agent: str | None, task: _TaskRef | None, key: str | None, kind: str | None,
+    agent: str | None, task: _TaskRef | None, key: str | None, kind: _LogKind | None,
     from_time: str | datetime.datetime | None, until: str | datetime.datetime | None,
 ) -> dict[str, Any]:
     return {
@@ -3801,7 +4749,7 @@ class Hub(_StreamingClient):
         """Returns the names of all swarms."""
         return [swarm["swarm"] for swarm in self._pages("/v1/swarms", "swarms")]
 
-    def create_swarm(self, name: str, settings: dict[str, JSON] | None = None) -> dict[str, JSON]:
+    def create_swarm(self, name: str, settings: Settings | None = None) -> SwarmStatus:
         """Creates a swarm. If it exists and you pass `settings`, they replace its settings."""
         return self._call("PUT", f"/v1/swarms/{_quote(name)}", settings, key=_idempotency_key(), has="epoch")
 
@@ -3814,14 +4762,14 @@ class Hub(_StreamingClient):
             if not (error._was_retried and error.code == "unknown_swarm"):
                 raise
 
-    def tokens(self) -> list[dict[str, JSON]]:
+    def tokens(self) -> list[Token]:
         """Returns the tokens that the caller may revoke, without their secrets. Needs the admin role."""
         return [token for token in self._pages("/v1/tokens", "tokens")]
 
     def create_token(
-        self, role: str, *, swarm: str | None = None, agent: str | None = None, covers: str | None = None,
+        self, role: Role, *, swarm: str | None = None, agent: str | None = None, covers: str | None = None,
         note: str | None = None, expires_in_ms: int | None = None, requests_per_s: int | None = None,
-    ) -> dict[str, JSON]:
+    ) -> CreatedToken:
         """Creates a token. `token` in the result is its secret, which is shown only once. Needs the admin role.
 
         The request is not retried if its response is lost. In that case, find the token with `tokens` and revoke it.
@@ -3856,16 +4804,38 @@ class Hub(_StreamingClient):
                 os.unlink(path)
                 raise
 
-    def resolve(self, strategy: str, versions: list[dict[str, JSON]], key: str | None = None) -> dict[str, JSON]:
-        """Merges versions of one key, without a swarm. `key` defaults to the first key that a version names."""
-        if key is None:
-            key = next((version["state_key"] for version in versions if "state_key" in version), None)
-        body = _without_none(strategy=strategy, versions=versions, state_key=key)
-        return self._call("POST", "/v1/resolve", body, is_read_only=True, has="value")
+    @overload
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[StateVersion], key: str | None = None
+    ) -> Resolution: ...
 
-    def conflicts(self, versions: list[dict[str, JSON]], strategy: str | None = None) -> list[str]:
+    @overload
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[Mapping[str, JSON]], key: str | None = None
+    ) -> ResolvedVersion: ...
+
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[StateVersion | Mapping[str, JSON]], key: str | None = None
+    ) -> Resolution | ResolvedVersion:
+        """Merges versions of one key, without a swarm. `key` defaults to the first key that a version names.
+
+        Pass `StateVersion` objects to get a `Resolution`. If you pass only dicts, the result is a dict too. A dict can
+        use the field names of `StateVersion` or those of the HTTP API.
+        """
+        versions = list(versions)
+        encoded = [_version_fields(version) for version in versions]
+        if key is None:
+            key = next((version["state_key"] for version in encoded if "state_key" in version), None)
+        body = _without_none(strategy=strategy, versions=encoded, state_key=key)
+        result: ResolvedVersion = self._call("POST", "/v1/resolve", body, is_read_only=True, has="value")
+        is_typed = any(isinstance(version, StateVersion) for version in versions)
+        return Resolution._from_json(result) if is_typed else result
+
+    def conflicts(
+        self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None
+    ) -> list[str]:
         """Returns the keys whose versions conflict."""
-        body = _without_none(versions=versions, strategy=strategy)
+        body = _without_none(versions=[_version_fields(version) for version in versions], strategy=strategy)
         response = self._call("POST", "/v1/detect", body, is_read_only=True, has="conflicts")
         return list(response["conflicts"])
 

@@ -164,7 +164,7 @@ class PackageTests(unittest.TestCase):
         self.assertEqual(run(python, "-c", "import moaiflow", cwd=self.folder).returncode, 0)
         program = self.folder / "program.py"
         rightly, wrongly = "Hub().swarm().join('bob').claim()[0]", "'task-7'"
-        for lease, code, said in ((rightly, 0, "no issues"), (wrongly, 1, 'expected "Lease"')):
+        for lease, code, said in ((rightly, 0, "no issues"), (wrongly, 1, 'expected "Lease[Any]"')):
             program.write_text(PROGRAM % lease)
             options = ["--strict", "--python-executable", python, "--cache-dir", self.folder / "cache"]
             checked = run(TOOLS / "mypy", *options, program, cwd=self.folder)

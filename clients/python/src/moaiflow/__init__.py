@@ -39,12 +39,41 @@ from ._sync.memory import Memory, MemoryReader
 from ._sync.state import State, StateReader
 from ._sync.swarm import Swarm
 from ._sync.work import Work
+from ._versions import Discarded, Resolution, StateVersion
 
 __all__ = [
-    "Answer", "AsyncHub", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState", "AsyncStateReader",
-    "AsyncSwarm", "AsyncWork", "Batch", "Change", "Hub", "HubError", "Lease", "LeaseLost", "Member", "Memory",
-    "MemoryReader", "NotTheHub", "Reading", "State", "StateReader", "Swarm", "TaskFailure", "Unreachable", "WaitEnded",
-    "Work", "Written", "ballot",
+    "Answer",
+    "AsyncHub",
+    "AsyncMember",
+    "AsyncMemory",
+    "AsyncMemoryReader",
+    "AsyncState",
+    "AsyncStateReader",
+    "AsyncSwarm",
+    "AsyncWork",
+    "Batch",
+    "Change",
+    "Discarded",
+    "Hub",
+    "HubError",
+    "Lease",
+    "LeaseLost",
+    "Member",
+    "Memory",
+    "MemoryReader",
+    "NotTheHub",
+    "Reading",
+    "Resolution",
+    "State",
+    "StateReader",
+    "StateVersion",
+    "Swarm",
+    "TaskFailure",
+    "Unreachable",
+    "WaitEnded",
+    "Work",
+    "Written",
+    "ballot",
 ]
 
 __version__ = "0.3.0"

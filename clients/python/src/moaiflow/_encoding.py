@@ -8,15 +8,17 @@ import hashlib
 import json
 import urllib.parse
 import uuid
+from collections.abc import Mapping
 from typing import Any
 
 from ._models import JSON, _TaskRef
 from ._values import _to_json, _with_json_keys
+from .types import Vote
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_to_json)
 
 
-def ballot(swarm: str, proposal: dict[str, JSON], agent: str, vote: str) -> bytes:
+def ballot(swarm: str, proposal: Mapping[str, JSON], agent: str, vote: Vote) -> bytes:
     """Returns the bytes that an agent signs to vote. They bind the vote to this proposal and its content."""
     content = _canonical_json({"body": proposal["body"], "on_approval": proposal["on_approval"]})
     return _canonical_json({
@@ -103,5 +105,5 @@ def _timestamp(moment: str | datetime.datetime | None) -> str | None:
     return None if moment is None else moment.isoformat(timespec="milliseconds")
 
 
-def _with_timestamps(task: dict[str, Any]) -> dict[str, JSON]:
-    return task | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}
+def _with_timestamps(task: Mapping[str, Any]) -> dict[str, JSON]:
+    return dict(task) | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}

@@ -4,14 +4,26 @@ from __future__ import annotations
 
 import math
 import time
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
+
+from .types import CRDTType, Dependency, Failure, KeyStrategy, Note, Operation, Overwritten, Priority
+
+if TYPE_CHECKING:
+    # Defaults need Python 3.13. Type checkers know this module even if it is not installed.
+    import typing_extensions
+
+    _Payload_co = typing_extensions.TypeVar("_Payload_co", covariant=True, default=Any)
+else:
+    _Payload_co = TypeVar("_Payload_co", covariant=True)
 
 JSON = Any
 # A task's id, its number, its name, or "PLAN/NAME".
 _TaskRef = str | int
 # The name, id and data of a server-sent event.
 _Event = tuple[str, str | None, dict[str, JSON]]
+_ConsistencyLevel = Literal["session", "linearizable", "stale"]
 # The default of an argument for which None is a value.
 _OMITTED: Any = object()
 
@@ -27,8 +39,8 @@ class Reading:
 
     key: str
     value: JSON
-    type: str
-    strategy: str
+    type: CRDTType
+    strategy: KeyStrategy
     version: int
     revision: int
     # The swarm's position at the time of the read. Pass it as `base` to a write.
@@ -54,7 +66,7 @@ class Written:
     cursor: str
     # None if the key is absent.
     reading: Reading | None
-    overwrote: list[dict[str, JSON]]
+    overwrote: list[Overwritten]
 
     @staticmethod
     def _from_json(body: dict[str, JSON]) -> Written:
@@ -71,9 +83,9 @@ class Change:
     revision: int
     agent: str
     timestamp: str
-    type: str
+    type: CRDTType
     deleted: bool = False
-    ops: list[dict[str, JSON]] | None = None
+    ops: list[Operation] | None = None
     value: JSON = None
 
     @staticmethod
@@ -98,14 +110,17 @@ class Batch:
 
 
 @dataclass(frozen=True)
-class Lease:
-    """A claimed task, which the agent holds until the lease ends."""
+class Lease(Generic[_Payload_co]):
+    """A claimed task, which the agent holds until the lease ends.
+
+    `Lease[T]` declares the type of the payload for type checkers. The payload is always plain JSON.
+    """
 
     # The task's id.
     id: str
     # JSON fields are left out of the hash, because they can contain lists and objects.
-    payload: JSON = field(hash=False)
-    priority: str
+    payload: _Payload_co = field(hash=False)
+    priority: Priority
     # Starts at 1.
     attempt: int
     # Proves the lease. It is valid only for the agent that claimed the task.
@@ -117,19 +132,19 @@ class Lease:
     # The files that are reserved with the lease.
     files: tuple[str, ...] = ()
     # The agent, reason and time of the previous attempt's failure.
-    last_failure: dict[str, JSON] | None = field(default=None, hash=False)
+    last_failure: Failure | None = field(default=None, hash=False)
     # The local clocks when the claim was sent. The lease lasts at least `lease_ms` from then.
     _requested_at: tuple[float, float] = field(default=(-math.inf, -math.inf), repr=False, compare=False)
     # The short id that people see. None for a task of an earlier release, until the next task is added.
     number: int | None = None
     # Notes from earlier holders and from people, oldest first: `agent_id`, `text` and `time`.
-    notes: tuple[dict[str, JSON], ...] = field(default=(), hash=False)
+    notes: tuple[Note, ...] = field(default=(), hash=False)
     # The tasks that it depends on: `id`, `number`, `title`, and `result` or, above 2,000 bytes, `result_preview`.
     # Only claims fill it in.
-    dependencies: tuple[dict[str, JSON], ...] = field(default=(), hash=False)
+    dependencies: tuple[Dependency, ...] = field(default=(), hash=False)
 
     @staticmethod
-    def _from_json(task: dict[str, JSON], requested_at: tuple[float, float] = (-math.inf, -math.inf)) -> Lease:
+    def _from_json(task: Mapping[str, JSON], requested_at: tuple[float, float] = (-math.inf, -math.inf)) -> Lease:
         lease = task["lease"]
         return Lease(
             task["id"], task["payload"], task["priority"], task["attempt"], lease["token"], lease["expires_at"],
@@ -145,7 +160,7 @@ class Answer:
     """
 
     base: str | int | None = None
-    ops: list[dict[str, JSON]] | None = None
+    ops: list[Operation] | None = None
     value: JSON = _OMITTED
     # None if no value was passed. Unlike False, that lets `dataclasses.replace` add a value.
     has_value: bool | None = _OMITTED

@@ -26,14 +26,14 @@ class _AsyncAgent:
 
     async def _post(
         self, path: str, fields: dict[str, JSON], id: str | None = None, *, has: str | None, **options: Any
-    ) -> dict[str, JSON]:
+    ) -> JSON:
         """Sends a command with this agent's name and an idempotency key."""
         body = {"agent_id": self.agent} | fields
         return await self.swarm._call("POST", path, body, key=_idempotency_key(id), has=has, **options)
 
     async def _post_and_wait(
         self, path: str, fields: dict[str, JSON], id: str | None, *, wait_ms: int, waits: _Waits, has: str
-    ) -> dict[str, JSON]:
+    ) -> JSON:
         """Sends a command that waits for something that only one agent gets, such as a task.
 
         If the wait is interrupted without a response, the hub may have granted the request. Repeating it with the same

@@ -1,13 +1,17 @@
+# mypy: warn-return-any=False
 """The entry point of the client, and the calls that do not belong to one swarm."""
 
 from __future__ import annotations
 
 import os
-from typing import IO
+from collections.abc import Mapping, Sequence
+from typing import IO, overload
 
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
 from .._models import JSON
+from .._versions import Resolution, StateVersion, _version_fields
+from ..types import CreatedToken, ResolvedVersion, Role, Settings, Strategy, SwarmStatus, Token
 from .streams import _AsyncStreamingClient
 from .swarm import AsyncSwarm
 
@@ -46,7 +50,7 @@ class AsyncHub(_AsyncStreamingClient):
         """Returns the names of all swarms."""
         return [swarm["swarm"] async for swarm in self._pages("/v1/swarms", "swarms")]
 
-    async def create_swarm(self, name: str, settings: dict[str, JSON] | None = None) -> dict[str, JSON]:
+    async def create_swarm(self, name: str, settings: Settings | None = None) -> SwarmStatus:
         """Creates a swarm. If it exists and you pass `settings`, they replace its settings."""
         return await self._call("PUT", f"/v1/swarms/{_quote(name)}", settings, key=_idempotency_key(), has="epoch")
 
@@ -59,14 +63,14 @@ class AsyncHub(_AsyncStreamingClient):
             if not (error._was_retried and error.code == "unknown_swarm"):
                 raise
 
-    async def tokens(self) -> list[dict[str, JSON]]:
+    async def tokens(self) -> list[Token]:
         """Returns the tokens that the caller may revoke, without their secrets. Needs the admin role."""
         return [token async for token in self._pages("/v1/tokens", "tokens")]
 
     async def create_token(
-        self, role: str, *, swarm: str | None = None, agent: str | None = None, covers: str | None = None,
+        self, role: Role, *, swarm: str | None = None, agent: str | None = None, covers: str | None = None,
         note: str | None = None, expires_in_ms: int | None = None, requests_per_s: int | None = None,
-    ) -> dict[str, JSON]:
+    ) -> CreatedToken:
         """Creates a token. `token` in the result is its secret, which is shown only once. Needs the admin role.
 
         The request is not retried if its response is lost. In that case, find the token with `tokens` and revoke it.
@@ -101,16 +105,38 @@ class AsyncHub(_AsyncStreamingClient):
                 os.unlink(path)
                 raise
 
-    async def resolve(self, strategy: str, versions: list[dict[str, JSON]], key: str | None = None) -> dict[str, JSON]:
-        """Merges versions of one key, without a swarm. `key` defaults to the first key that a version names."""
-        if key is None:
-            key = next((version["state_key"] for version in versions if "state_key" in version), None)
-        body = _without_none(strategy=strategy, versions=versions, state_key=key)
-        return await self._call("POST", "/v1/resolve", body, is_read_only=True, has="value")
+    @overload
+    async def resolve(
+        self, strategy: Strategy, versions: Sequence[StateVersion], key: str | None = None
+    ) -> Resolution: ...
 
-    async def conflicts(self, versions: list[dict[str, JSON]], strategy: str | None = None) -> list[str]:
+    @overload
+    async def resolve(
+        self, strategy: Strategy, versions: Sequence[Mapping[str, JSON]], key: str | None = None
+    ) -> ResolvedVersion: ...
+
+    async def resolve(
+        self, strategy: Strategy, versions: Sequence[StateVersion | Mapping[str, JSON]], key: str | None = None
+    ) -> Resolution | ResolvedVersion:
+        """Merges versions of one key, without a swarm. `key` defaults to the first key that a version names.
+
+        Pass `StateVersion` objects to get a `Resolution`. If you pass only dicts, the result is a dict too. A dict can
+        use the field names of `StateVersion` or those of the HTTP API.
+        """
+        versions = list(versions)
+        encoded = [_version_fields(version) for version in versions]
+        if key is None:
+            key = next((version["state_key"] for version in encoded if "state_key" in version), None)
+        body = _without_none(strategy=strategy, versions=encoded, state_key=key)
+        result: ResolvedVersion = await self._call("POST", "/v1/resolve", body, is_read_only=True, has="value")
+        is_typed = any(isinstance(version, StateVersion) for version in versions)
+        return Resolution._from_json(result) if is_typed else result
+
+    async def conflicts(
+        self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None
+    ) -> list[str]:
         """Returns the keys whose versions conflict."""
-        body = _without_none(versions=versions, strategy=strategy)
+        body = _without_none(versions=[_version_fields(version) for version in versions], strategy=strategy)
         response = await self._call("POST", "/v1/detect", body, is_read_only=True, has="conflicts")
         return list(response["conflicts"])
 

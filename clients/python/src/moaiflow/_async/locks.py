@@ -1,3 +1,4 @@
+# mypy: warn-return-any=False
 """Reservations: advisory locks on files and names."""
 
 from __future__ import annotations
@@ -10,9 +11,9 @@ from typing import Any
 
 from .._encoding import _without_none
 from .._errors import HubError, Unreachable, _is_transient
-from .._models import JSON
 from .._retry import _cleanup_limits, _renewal_limits
 from .._waits import _LongPoll, _Waits
+from ..types import Reservation
 from .agent import _AsyncAgent
 
 
@@ -22,7 +23,7 @@ class _AsyncLocks(_AsyncAgent):
     async def lock(
         self, *files: str, names: list[str] | None = None, shared: bool = False, purpose: str = "",
         lease_ms: int | None = None, lease: str | None = None, wait_ms: int = 0, id: str | None = None,
-    ) -> dict[str, JSON]:
+    ) -> Reservation:
         """Reserves all of `files` (patterns as in `.gitignore`) and `names`, or none of them.
 
         It waits up to `wait_ms` if another agent holds one. It then raises a `HubError` with the code `reserved`, which
@@ -34,7 +35,7 @@ class _AsyncLocks(_AsyncAgent):
         fields = _without_none(
             files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
 
-        async def attempt(waits: _Waits) -> dict[str, JSON]:
+        async def attempt(waits: _Waits) -> Reservation:
             poll = _LongPoll(wait_ms, waits)
             while True:
                 try:
@@ -51,7 +52,7 @@ class _AsyncLocks(_AsyncAgent):
         await self._post("/reservations/release", _without_none(token=token, force=force or None), id, has="released")
 
     @contextlib.asynccontextmanager
-    async def locked(self, *files: str, lease_ms: int = 60_000, **more: Any) -> AsyncIterator[dict[str, JSON]]:
+    async def locked(self, *files: str, lease_ms: int = 60_000, **more: Any) -> AsyncIterator[Reservation]:
         """Holds and renews a reservation for the duration of a block. Takes the arguments of `lock`.
 
         If the reservation was lost, the end of the block raises a `HubError` with the code `reservation_lost`. A

@@ -1,3 +1,4 @@
+# mypy: warn-return-any=False
 """Messages between agents, and questions to people."""
 
 from __future__ import annotations
@@ -7,6 +8,7 @@ from collections.abc import AsyncGenerator
 from .._encoding import _quote, _without_none
 from .._models import JSON
 from .._waits import _LongPoll, _Waits
+from ..types import Message, Question, Write
 from .agent import _AsyncAgent
 
 
@@ -32,7 +34,7 @@ class _AsyncMail(_AsyncAgent):
     async def receive(
         self, max: int = 10, *, wait_ms: int = 0, visibility_ms: int = 30_000, reply_to: str | None = None,
         id: str | None = None,
-    ) -> list[dict[str, JSON]]:
+    ) -> list[Message]:
         """Receives the oldest messages and hides them for `visibility_ms`. Waits up to `wait_ms` if there are none.
 
         Each has an `id`, `from`, `body`, `sent_at`, `delivery` (starting at 1) and, if it is a reply, `reply_to`.
@@ -47,7 +49,7 @@ class _AsyncMail(_AsyncAgent):
             return kept
         fields = _without_none(max=max, visibility_ms=visibility_ms, reply_to=reply_to)
 
-        async def attempt(waits: _Waits) -> list[dict[str, JSON]]:
+        async def attempt(waits: _Waits) -> list[Message]:
             poll = _LongPoll(wait_ms, waits)
             while True:
                 # Retries share an idempotency key, so they get the messages of a lost response.
@@ -57,7 +59,7 @@ class _AsyncMail(_AsyncAgent):
                 if response["messages"] or poll.is_over:
                     return list(response["messages"])
 
-        async def undo(messages: list[dict[str, JSON]]) -> None:
+        async def undo(messages: list[Message]) -> None:
             undelivered.keep(mailbox, messages, visibility_ms / 1000)
 
         return await self.swarm.hub._runtime.acquire(attempt, undo)
@@ -69,11 +71,11 @@ class _AsyncMail(_AsyncAgent):
         response = await self._post(f"{self._agent_path}/inbox/ack", {"ids": list(ids)}, id, has="acknowledged")
         return int(response["acknowledged"])
 
-    async def reply(self, message: dict[str, JSON], body: JSON, *, id: str | None = None) -> str:
+    async def reply(self, message: Message, body: JSON, *, id: str | None = None) -> str:
         """Replies to a message, and returns the reply's id."""
         return await self.send(message["from"], body, reply_to=message["id"], id=id)
 
-    async def request(self, to: str, body: JSON, *, within_ms: int) -> dict[str, JSON] | None:
+    async def request(self, to: str, body: JSON, *, within_ms: int) -> Message | None:
         """Sends a message and returns its reply, which no other `receive` gets.
 
         Returns None if no reply arrives in time. A later reply is delivered as an ordinary message.
@@ -85,15 +87,15 @@ class _AsyncMail(_AsyncAgent):
         await self.acknowledge(replies[0]["id"])
         return replies[0]
 
-    def inbox(self, *, dead: bool = False, limit: int | None = None) -> AsyncGenerator[dict[str, JSON], None]:
+    def inbox(self, *, dead: bool = False, limit: int | None = None) -> AsyncGenerator[Message, None]:
         """Yields messages without receiving them. `dead` selects those that were never acknowledged in five tries."""
         return self.swarm._pages(f"{self._agent_path}/inbox", "messages", {"dead": "true" if dead else None}, limit)
 
     async def ask_person(
         self, question: str, *, choices: list[str] | None = None, default: str | None = None,
         person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
-        on_answer: dict[str, JSON] | None = None, wait_ms: int = 0, id: str | None = None,
-    ) -> dict[str, JSON]:
+        on_answer: dict[str, list[Write]] | None = None, wait_ms: int = 0, id: str | None = None,
+    ) -> Question:
         """Asks a person, waits up to `wait_ms` for the `answer`, and returns the question.
 
         Without `choices`, any answer is allowed. `default` applies if there is no answer within `timeout_ms`, which
@@ -102,12 +104,12 @@ class _AsyncMail(_AsyncAgent):
         fields = _without_none(
             question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
             on_answer=on_answer)
-        asked = await self._post("/questions", fields, id, has="state")
+        asked: Question = await self._post("/questions", fields, id, has="state")
         if wait_ms <= 0 or asked["state"] != "open":
             return asked
         return await self.swarm.question(str(asked["id"]), wait_ms=wait_ms)
 
-    async def answer_question(self, question: str, answer: str, *, id: str | None = None) -> dict[str, JSON]:
+    async def answer_question(self, question: str, answer: str, *, id: str | None = None) -> Question:
         """Answers a question, as a person."""
         return await self._post(f"/questions/{_quote(question)}/answer", {"answer": answer}, id, has="state")
 

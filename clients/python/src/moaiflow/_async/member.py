@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from .._models import JSON, Lease
 from .._task_retries import _TaskRetries
+from ..types import Task
 from .locks import _AsyncLocks
 from .mail import _AsyncMail
 from .memory import AsyncMemory
@@ -37,7 +38,7 @@ class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVo
         self.memory = AsyncMemory(swarm, agent)
 
     @contextlib.asynccontextmanager
-    async def working(self, lease: Lease | dict[str, JSON]) -> AsyncIterator[AsyncWork]:
+    async def working(self, lease: Lease | Task) -> AsyncIterator[AsyncWork]:
         """Renews a lease in the background, after each third of its length, and ends the task when the block ends.
 
         It accepts a `Lease`, or the result of `add_task` with `lease_ms`.

@@ -1,15 +1,16 @@
+# mypy: warn-return-any=False
 """An agent's registration, heartbeats and notifications."""
 
 from __future__ import annotations
 
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator
-from typing import Any
 
 from .._encoding import _idempotency_key, _without_none
 from .._errors import HubError, Unreachable, _log
 from .._models import JSON, _Event
 from .._retry import _renewal_limits
+from ..types import AgentStatus, CatchUp, Concerns, Notice
 from .agent import _AsyncAgent
 
 
@@ -34,7 +35,7 @@ class _AsyncPresence(_AsyncAgent):
 
     async def heartbeat(
         self, *, busy_for_ms: int | None = None, progress: JSON = None, status: JSON = None,
-    ) -> dict[str, JSON]:
+    ) -> AgentStatus:
         """Sends a heartbeat, and returns the agent's health. Every other request also counts as a heartbeat.
 
         `busy_for_ms` pauses failure detection during a long call. `progress` is any value that changes with the work.
@@ -42,14 +43,20 @@ class _AsyncPresence(_AsyncAgent):
         return await self._heartbeat(_without_none(busy_for_ms=busy_for_ms, progress=progress, status=status))
 
     @contextlib.asynccontextmanager
-    async def alive(self, **profile: Any) -> AsyncIterator[int]:
+    async def alive(
+        self, *, capabilities: list[str] | None = None, weight: int | None = None, capacity: int | None = None,
+        heartbeat_interval_ms: int | None = None, public_key: str | None = None,
+        metadata: dict[str, JSON] | None = None,
+    ) -> AsyncIterator[int]:
         """Registers this agent, and sends heartbeats in the background until the block ends.
 
         It takes the arguments of `register`, and yields the incarnation number. The agent stays registered after the
         block. If it is removed from the swarm during the block, or a backup is restored, the client logs a warning. The
         agent then gets no tasks until it registers again.
         """
-        incarnation = await self.register(**profile)
+        incarnation = await self.register(
+            capabilities=capabilities, weight=weight, capacity=capacity, heartbeat_interval_ms=heartbeat_interval_ms,
+            public_key=public_key, metadata=metadata)
         interval = 5.0
 
         async def beat() -> float | None:
@@ -70,7 +77,7 @@ class _AsyncPresence(_AsyncAgent):
         async with self.swarm.hub._runtime.repeating(f"moaiflow-{self.agent}", 0.0, beat):
             yield incarnation
 
-    async def catch_up(self, *, ack: str | None = None, max_bytes: int | None = None) -> dict[str, JSON]:
+    async def catch_up(self, *, ack: str | None = None, max_bytes: int | None = None) -> CatchUp:
         """Returns this agent's unacknowledged notifications, the most urgent first.
 
         The result has the `items`, whether there are `more`, and a `cursor`. Pass the cursor as `ack` once you have
@@ -79,13 +86,13 @@ class _AsyncPresence(_AsyncAgent):
         body = _without_none(ack=ack, max_bytes=max_bytes)
         return await self.swarm._call("POST", f"{self._agent_path}/catch-up", body, key=_idempotency_key(), has="items")
 
-    async def notice(self) -> dict[str, JSON]:
+    async def notice(self) -> Notice:
         """Returns the numbers of `messages`, `votes` and `tasks` that are waiting for this agent."""
         return await self.swarm._call("GET", f"{self._agent_path}/notice", has="messages")
 
     async def wait(
         self, *, since: str | None = None, key: str | None = None, wait_ms: int = 60_000, events: bool = False
-    ) -> dict[str, JSON]:
+    ) -> Concerns:
         """Waits for a notification for this agent, or for a change to a key that starts with `key`.
 
         `kinds` in the result says what happened, and is empty after a timeout. Pass the result's `cursor` as `since` to
@@ -105,7 +112,7 @@ class _AsyncPresence(_AsyncAgent):
         """
         return self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=True, since=since)
 
-    async def _heartbeat(self, body: dict[str, JSON], **limits: float) -> dict[str, JSON]:
+    async def _heartbeat(self, body: dict[str, JSON], **limits: float) -> AgentStatus:
         return await self.swarm._call(
             "POST", f"{self._agent_path}/heartbeat", body, key=_idempotency_key(), has="heartbeat_interval_ms",
             **limits)

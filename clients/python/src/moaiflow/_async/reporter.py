@@ -14,6 +14,7 @@ from .._encoding import _encode_json, _idempotency_key
 from .._errors import HubError, NotTheHub, Unreachable, _log
 from .._models import JSON, Lease
 from .._task_retries import _failure_fields, _TaskRetries
+from ..types import TaskOutcome
 from .concurrency import _AsyncExecutor
 
 if TYPE_CHECKING:
@@ -134,7 +135,7 @@ class _AsyncReporter:
             self._complete_alone(lease, item)
 
     def _complete_alone(self, lease: Lease, item: bytes) -> None:
-        async def request() -> dict[str, JSON]:
+        async def request() -> TaskOutcome:
             return await self._member.complete(**json.loads(item))
 
         self._singles.add(functools.partial(self._persist, request), functools.partial(self._completion_sent, lease))
@@ -148,7 +149,7 @@ class _AsyncReporter:
         self._settled(lease)
 
     def _end(
-        self, lease: Lease, command: Callable[..., Coroutine[Any, Any, dict[str, JSON]]], after_ms: int = 0
+        self, lease: Lease, command: Callable[..., Coroutine[Any, Any, TaskOutcome]], after_ms: int = 0
     ) -> None:
         def done(response: JSON, error: BaseException | None) -> None:
             if error is None and response["state"] == "waiting":
@@ -160,7 +161,7 @@ class _AsyncReporter:
         request = functools.partial(command, id=_idempotency_key())
         self._singles.add(functools.partial(self._persist, request), done)
 
-    async def _persist(self, request: Callable[[], Coroutine[Any, Any, dict[str, JSON]]]) -> dict[str, JSON]:
+    async def _persist(self, request: Callable[[], Coroutine[Any, Any, TaskOutcome]]) -> TaskOutcome:
         while True:
             try:
                 return await request()

@@ -1,14 +1,26 @@
+# mypy: warn-return-any=False
 """Reads and writes the shared state."""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncGenerator
-from typing import TYPE_CHECKING
+from collections.abc import AsyncGenerator, Sequence
+from typing import TYPE_CHECKING, cast
 
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
 from .._models import JSON, Batch, Change, Reading, Written
+from ..types import (
+    BatchOutcome,
+    CRDTType,
+    Explanation,
+    KeyHistory,
+    KeyStrategy,
+    Operation,
+    RewindReport,
+    SyncReport,
+    Write,
+)
 from .client import _PAGE_SIZE
 
 if TYPE_CHECKING:
@@ -103,16 +115,16 @@ class AsyncStateReader:
                     changes, snapshot = list(snapshot.values()), {}
                 yield Batch(changes, data.get("cursor"), name == "snapshot", data.get("agent_id"))
 
-    async def history(self, key: str, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+    async def history(self, key: str, limit: int = 50, before: str | int | None = None) -> KeyHistory:
         """Returns a page of a key's changes with their authors, newest first."""
         query = {"limit": limit, "before": before}
         return await self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
 
-    async def explain(self, key: str) -> dict[str, JSON]:
+    async def explain(self, key: str) -> Explanation:
         """Returns the writes that make up a key's current value."""
         return await self._swarm._call("GET", f"/state/{_quote(key)}/explain", has="parts")
 
-    async def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> dict[str, JSON]:
+    async def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> SyncReport:
         """Asks every agent with an open session for its copy of a key, and merges the answers."""
         body = _without_none(timeout_ms=timeout_ms, quorum=quorum)
         return await self._swarm._call(
@@ -159,7 +171,7 @@ class AsyncState(AsyncStateReader):
         return await self.perform(key, [{"op": "remove_field", "field": name}], base=base, lease=lease, id=id)
 
     async def perform(
-        self, key: str, ops: list[dict[str, JSON]], *, base: str | int | None = None,
+        self, key: str, ops: Sequence[Operation], *, base: str | int | None = None,
         if_revision: str | int | None = None, lease: str | None = None, id: str | None = None,
     ) -> Written:
         """Applies several operations to one key atomically. `if_revision` works as in `set`."""
@@ -168,7 +180,7 @@ class AsyncState(AsyncStateReader):
             "POST", f"/state/{_quote(key)}/ops", body, key=_idempotency_key(id), has="overwrote"))
 
     async def set(
-        self, key: str, value: JSON, *, type: str | None = None, strategy: str | None = None,
+        self, key: str, value: JSON, *, type: CRDTType | None = None, strategy: KeyStrategy | None = None,
         base: str | int | None = None, if_revision: str | int | None = None, replace: bool = False,
         lease: str | None = None, id: str | None = None,
     ) -> Written:
@@ -196,7 +208,7 @@ class AsyncState(AsyncStateReader):
         if lease is not None:
             # Only a batch accepts a lease for a deletion.
             write = _without_none(state_key=key, delete=True, base=base, if_revision=if_revision)
-            response = await self.batch([write], lease=lease, id=id)
+            response = await self.batch([cast(Write, write)], lease=lease, id=id)
             return bool(response["keys"][0]["changed"] or response["keys"][0]["revision"] > 0)
         query = {"agent_id": self.agent, "base": base, "if_revision": if_revision}
         try:
@@ -209,8 +221,8 @@ class AsyncState(AsyncStateReader):
         return True
 
     async def batch(
-        self, writes: list[dict[str, JSON]], *, lease: str | None = None, id: str | None = None
-    ) -> dict[str, JSON]:
+        self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
+    ) -> BatchOutcome:
         """Applies several writes atomically."""
         body = _without_none(agent_id=self.agent, writes=writes, lease=lease)
         return await self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
@@ -218,7 +230,7 @@ class AsyncState(AsyncStateReader):
     async def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
         keys: list[str] | None = None, partial: bool = False, dry_run: bool = False, id: str | None = None,
-    ) -> dict[str, JSON]:
+    ) -> RewindReport:
         """Reverts an agent's writes since a revision, or the writes of one journal entry.
 
         Each item in `changes` has `before` and `after`. They are None for an absent key, and are omitted for a value of

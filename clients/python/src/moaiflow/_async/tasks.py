@@ -1,3 +1,4 @@
+# mypy: warn-return-any=False
 """Adds, claims and ends tasks."""
 
 from __future__ import annotations
@@ -12,6 +13,19 @@ from .._encoding import _idempotency_key, _task_path, _timestamp, _with_timestam
 from .._errors import LeaseLost
 from .._models import JSON, Lease, _clocks, _TaskRef
 from .._waits import _LongPoll, _Waits
+from ..types import (
+    Completion,
+    CompletionOutcome,
+    NewMessage,
+    NewTask,
+    Outlook,
+    Priority,
+    Renewal,
+    Task,
+    TaskChanges,
+    TaskOutcome,
+    Write,
+)
 from .agent import _AsyncAgent
 
 
@@ -19,12 +33,12 @@ class _AsyncTasks(_AsyncAgent):
     """A member's calls for tasks. A call with the token of a lease that has ended raises `LeaseLost`."""
 
     async def add_task(
-        self, payload: JSON, *, priority: str | None = None, required_capabilities: list[str] | None = None,
+        self, payload: JSON, *, priority: Priority | None = None, required_capabilities: list[str] | None = None,
         depends_on: Sequence[_TaskRef] | None = None, not_before: str | datetime.datetime | None = None,
         deadline: str | datetime.datetime | None = None, max_attempts: int | None = None, id: str | None = None,
         title: str | None = None, assigned_to: str | None = None, files: list[str] | None = None,
         approval: str | None = None, lease_ms: int | None = None, name: str | None = None, plan: str | None = None,
-    ) -> dict[str, JSON]:
+    ) -> Task:
         """Adds a task and returns it. Other calls accept its `id`, its `number` or its `name`.
 
         Args:
@@ -47,10 +61,11 @@ class _AsyncTasks(_AsyncAgent):
         if lease_ms is None:
             return await self._post("/tasks", fields, id, has="id")
         return await self.swarm.hub._runtime.acquire(
-            lambda _: self._post("/tasks", fields, id, has="id"), lambda task: self.release(task["lease"]["token"]))
+            lambda _: self._post("/tasks", fields, id, has="id"),
+            lambda task: self.release(Lease._from_json(task).token))
 
     async def add_plan(
-        self, tasks: list[dict[str, JSON]], *, plan: str | None = None, id: str | None = None
+        self, tasks: Sequence[NewTask], *, plan: str | None = None, id: str | None = None
     ) -> list[str]:
         """Adds several tasks atomically, and returns their ids.
 
@@ -62,8 +77,8 @@ class _AsyncTasks(_AsyncAgent):
         return [str(task["id"]) for task in response["tasks"]]
 
     async def change_task(
-        self, task: _TaskRef, changes: dict[str, JSON], *, if_revision: int | None = None, id: str | None = None
-    ) -> dict[str, JSON]:
+        self, task: _TaskRef, changes: TaskChanges, *, if_revision: int | None = None, id: str | None = None
+    ) -> Task:
         """Changes a task that no agent holds. `changes` uses the names of `add_task`, and None clears a field.
 
         With `if_revision`, the call fails if the task has changed since that revision.
@@ -101,9 +116,10 @@ class _AsyncTasks(_AsyncAgent):
     async def leases(self) -> list[Lease]:
         """Returns this agent's leases, including those from before a restart. Reads all leased tasks to find them."""
         tasks = self.swarm.tasks("leased")
-        return [Lease._from_json(task) async for task in tasks if task["lease"]["agent_id"] == self.agent]
+        return [
+            Lease._from_json(task) async for task in tasks if task["lease"] and task["lease"]["agent_id"] == self.agent]
 
-    async def outlook(self) -> dict[str, JSON]:
+    async def outlook(self) -> Outlook:
         """Explains why a claim finds nothing.
 
         The result has a sentence in `detail`, the number of tasks in each state, the number of tasks for each of the
@@ -111,14 +127,14 @@ class _AsyncTasks(_AsyncAgent):
         """
         return await self.swarm._call("GET", f"{self._agent_path}/outlook", has="detail")
 
-    async def renew(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> dict[str, JSON]:
+    async def renew(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> Renewal:
         """Extends a lease to `lease_ms` from now. `expires_at` in the result is its new end."""
         return await self._lease_command(token, "renew", {"lease_ms": lease_ms}, id)
 
     async def complete(
-        self, token: str, result: JSON = None, *, writes: list[dict[str, JSON]] | None = None,
-        messages: list[dict[str, JSON]] | None = None, id: str | None = None,
-    ) -> dict[str, JSON]:
+        self, token: str, result: JSON = None, *, writes: Sequence[Write] | None = None,
+        messages: Sequence[NewMessage] | None = None, id: str | None = None,
+    ) -> TaskOutcome:
         """Completes a task, applies `writes` (as in `AsyncState.batch`) and sends `messages`, all atomically.
 
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`.
@@ -126,7 +142,7 @@ class _AsyncTasks(_AsyncAgent):
         fields = _without_none(result=result, writes=writes, messages=messages)
         return await self._lease_command(token, "complete", fields, id)
 
-    async def complete_many(self, completions: Sequence[dict[str, JSON]]) -> list[dict[str, JSON]]:
+    async def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
         """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
 
         Each item has a `token`, and optionally the `result`, `writes` and `messages` of `complete`. Items succeed or
@@ -142,7 +158,7 @@ class _AsyncTasks(_AsyncAgent):
 
     async def fail(
         self, token: str, reason: str, *, retry: bool = True, after_ms: int = 0, id: str | None = None
-    ) -> dict[str, JSON]:
+    ) -> TaskOutcome:
         """Reports a failed attempt, with a reason of at most 1,024 bytes.
 
         The task is ready again after `after_ms`. It becomes dead if this was its last attempt or `retry` is False.
@@ -150,23 +166,23 @@ class _AsyncTasks(_AsyncAgent):
         fields = _without_none(reason=reason, retry=retry, after_ms=after_ms)
         return await self._lease_command(token, "fail", fields, id)
 
-    async def release(self, token: str, *, id: str | None = None) -> dict[str, JSON]:
+    async def release(self, token: str, *, id: str | None = None) -> TaskOutcome:
         """Returns a task to the queue without using an attempt."""
         return await self._lease_command(token, "release", {}, id)
 
-    async def requeue(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+    async def requeue(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
         """Makes a dead or cancelled task ready again, with all its attempts."""
         return await self._post(f"{_task_path(task)}/requeue", {}, id, has="state")
 
-    async def cancel(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+    async def cancel(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
         """Cancels a task. Its holder loses the lease."""
         return await self._post(f"{_task_path(task)}/cancel", {}, id, has="state")
 
-    async def unassign(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+    async def unassign(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
         """Takes a task from its holder and clears its assignee, so that any agent can claim it. No attempt is used."""
         return await self._post(f"{_task_path(task)}/unassign", {}, id, has="state")
 
-    async def add_note(self, task: _TaskRef, text: str, *, id: str | None = None) -> dict[str, JSON]:
+    async def add_note(self, task: _TaskRef, text: str, *, id: str | None = None) -> TaskOutcome:
         """Adds a note of at most 2,000 bytes to a task that is not completed. A claim includes the last ten notes."""
         return await self._post(f"{_task_path(task)}/notes", {"text": text}, id, has="state")
 
@@ -203,7 +219,7 @@ class _AsyncTasks(_AsyncAgent):
 
     async def _lease_command(
         self, token: str, command: str, fields: dict[str, JSON], id: str | None, **limits: Any
-    ) -> dict[str, JSON]:
+    ) -> JSON:
         # A token starts with its task's id.
         path = f"{_task_path(token.partition('.')[0])}/{command}"
         return await self._post(path, {"token": token} | fields, id, has="state", **limits)

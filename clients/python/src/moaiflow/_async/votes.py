@@ -1,25 +1,31 @@
+# mypy: warn-return-any=False
 """Proposals and votes."""
 
 from __future__ import annotations
 
 import base64
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import Literal
 
 from .._encoding import _quote, _without_none, ballot
 from .._models import JSON
+from ..types import Proposal, ProposalSubject, Strategy, Tally, Vote, Write
 from .agent import _AsyncAgent
+
+_Algorithm = Literal["quorum", "weighted", "byzantine"]
+_Threshold = Literal["simple", "supermajority", "strong", "unanimous"] | list[int]
 
 
 class _AsyncVotes(_AsyncAgent):
     """A member's calls for proposals and votes."""
 
     async def propose(
-        self, body: JSON, *, algorithm: str | None = None, f: int | None = None,
-        threshold: str | list[int] | None = None, participation: str | list[int] | None = None,
-        electorate: list[str] | None = None, timeout_ms: int | None = None, about: dict[str, JSON] | None = None,
-        on_approval: list[dict[str, JSON]] | None = None, fallback: str | None = None, id: str | None = None,
+        self, body: JSON, *, algorithm: _Algorithm | None = None, f: int | None = None,
+        threshold: _Threshold | None = None, participation: _Threshold | None = None,
+        electorate: list[str] | None = None, timeout_ms: int | None = None, about: ProposalSubject | None = None,
+        on_approval: Sequence[Write] | None = None, fallback: Strategy | None = None, id: str | None = None,
         options: list[str] | None = None, late_voters: bool = False,
-    ) -> dict[str, JSON]:
+    ) -> Proposal:
         """Opens a proposal and returns it. Agents vote on it by its `id`.
 
         Args:
@@ -42,10 +48,10 @@ class _AsyncVotes(_AsyncAgent):
         return await self._post("/proposals", fields | {"body": body}, id, has="decision")
 
     async def vote(
-        self, proposal: str, vote: str, *, sign: Callable[[bytes], bytes] | None = None, id: str | None = None,
+        self, proposal: str, vote: Vote, *, sign: Callable[[bytes], bytes] | None = None, id: str | None = None,
         option: str | None = None, reason: str | None = None,
-    ) -> dict[str, JSON]:
-        """Casts or changes a vote (for, against or abstain), and returns the updated proposal.
+    ) -> Tally:
+        """Casts or changes a vote (for, against or abstain), and returns the updated tally.
 
         If votes are signed, `sign` must make an Ed25519 signature that matches the agent's registered public key. An
         example is `Ed25519PrivateKey.sign` from the package cryptography.

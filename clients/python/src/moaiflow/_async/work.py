@@ -5,13 +5,14 @@ from __future__ import annotations
 import contextlib
 import os
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING
 
 from .._errors import HubError, LeaseLost, Unreachable, _is_transient, _log
 from .._models import JSON, Lease, _clocks
 from .._retry import _cleanup_limits, _renewal_limits
 from .._task_retries import _failure_fields
+from ..types import NewMessage, TaskOutcome, Write
 from .concurrency import _AsyncRuntime
 
 if TYPE_CHECKING:
@@ -65,21 +66,21 @@ class AsyncWork:
             raise self._lost
 
     async def complete(
-        self, result: JSON = None, *, writes: list[dict[str, JSON]] | None = None,
-        messages: list[dict[str, JSON]] | None = None,
-    ) -> dict[str, JSON]:
+        self, result: JSON = None, *, writes: Sequence[Write] | None = None,
+        messages: Sequence[NewMessage] | None = None,
+    ) -> TaskOutcome:
         """Completes the task. See `AsyncMember.complete`."""
         return await self._end(lambda: self._member.complete(self.token, result, writes=writes, messages=messages))
 
-    async def fail(self, reason: str, *, retry: bool = True, after_ms: int = 0) -> dict[str, JSON]:
+    async def fail(self, reason: str, *, retry: bool = True, after_ms: int = 0) -> TaskOutcome:
         """Reports a failed attempt. See `AsyncMember.fail`."""
         return await self._end(lambda: self._member.fail(self.token, reason, retry=retry, after_ms=after_ms))
 
-    async def release(self) -> dict[str, JSON]:
+    async def release(self) -> TaskOutcome:
         """Returns the task to the queue. See `AsyncMember.release`."""
         return await self._end(lambda: self._member.release(self.token))
 
-    async def _end(self, request: Callable[[], Awaitable[dict[str, JSON]]]) -> dict[str, JSON]:
+    async def _end(self, request: Callable[[], Awaitable[TaskOutcome]]) -> TaskOutcome:
         # Renewals continue, because the response may take long.
         self._is_ending = True
         try:

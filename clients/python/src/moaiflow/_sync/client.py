@@ -12,7 +12,7 @@ from .._consistency import _Consistency
 from .._encoding import _encode_json, _query_string
 from .._endpoint import _PROBE_TIMEOUT, _clean_token, _default_endpoints, _Endpoint, _parse_endpoints
 from .._errors import HubError, WaitEnded
-from .._models import JSON
+from .._models import JSON, _ConsistencyLevel
 from .._responses import _Head, _Response
 from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
 from .._waits import _LongPoll, _Waits
@@ -31,7 +31,7 @@ class _Client:
 
     def __init__(
         self, url: str | None = None, *, token: str | None = None, timeout: float = 30.0,
-        patience: float = 30.0, consistency: str = "session",
+        patience: float = 30.0, consistency: _ConsistencyLevel = "session",
     ) -> None:
         self._consistency = _Consistency(consistency)
         self._endpoints = _default_endpoints() if url is None else _parse_endpoints(url)
@@ -55,7 +55,7 @@ class _Client:
         self, method: str, path: str, body: JSON = None, *, query: dict[str, Any] | None = None,
         key: str | None = None, timeout: float | None = None, patience: float | None = None, wait_ms: int = 0,
         waits: _Waits | None = None, is_read_only: bool = False, has: str | None = None,
-    ) -> dict[str, JSON]:
+    ) -> JSON:
         """Sends a request, and retries it until the hub responds.
 
         `body` is a value, or bytes that are already encoded. `has` names a field that a hub's response contains.
@@ -105,7 +105,7 @@ class _Client:
 
     def _pages(
         self, path: str, name: str, query: dict[str, Any] | None = None, limit: int | None = None
-    ) -> Generator[dict[str, JSON], None, None]:
+    ) -> Generator[JSON, None, None]:
         """Yields the items of a paginated list, which each page has in its field `name`."""
         query = dict(query or {})
         remaining = math.inf if limit is None else limit

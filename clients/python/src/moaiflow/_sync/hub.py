@@ -1,14 +1,18 @@
 # Generated from _async/hub.py by Tools/generate-python. Do not edit.
+# mypy: warn-return-any=False
 """The entry point of the client, and the calls that do not belong to one swarm."""
 
 from __future__ import annotations
 
 import os
-from typing import IO
+from collections.abc import Mapping, Sequence
+from typing import IO, overload
 
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
 from .._models import JSON
+from .._versions import Resolution, StateVersion, _version_fields
+from ..types import CreatedToken, ResolvedVersion, Role, Settings, Strategy, SwarmStatus, Token
 from .streams import _StreamingClient
 from .swarm import Swarm
 
@@ -47,7 +51,7 @@ class Hub(_StreamingClient):
         """Returns the names of all swarms."""
         return [swarm["swarm"] for swarm in self._pages("/v1/swarms", "swarms")]
 
-    def create_swarm(self, name: str, settings: dict[str, JSON] | None = None) -> dict[str, JSON]:
+    def create_swarm(self, name: str, settings: Settings | None = None) -> SwarmStatus:
         """Creates a swarm. If it exists and you pass `settings`, they replace its settings."""
         return self._call("PUT", f"/v1/swarms/{_quote(name)}", settings, key=_idempotency_key(), has="epoch")
 
@@ -60,14 +64,14 @@ class Hub(_StreamingClient):
             if not (error._was_retried and error.code == "unknown_swarm"):
                 raise
 
-    def tokens(self) -> list[dict[str, JSON]]:
+    def tokens(self) -> list[Token]:
         """Returns the tokens that the caller may revoke, without their secrets. Needs the admin role."""
         return [token for token in self._pages("/v1/tokens", "tokens")]
 
     def create_token(
-        self, role: str, *, swarm: str | None = None, agent: str | None = None, covers: str | None = None,
+        self, role: Role, *, swarm: str | None = None, agent: str | None = None, covers: str | None = None,
         note: str | None = None, expires_in_ms: int | None = None, requests_per_s: int | None = None,
-    ) -> dict[str, JSON]:
+    ) -> CreatedToken:
         """Creates a token. `token` in the result is its secret, which is shown only once. Needs the admin role.
 
         The request is not retried if its response is lost. In that case, find the token with `tokens` and revoke it.
@@ -102,16 +106,38 @@ class Hub(_StreamingClient):
                 os.unlink(path)
                 raise
 
-    def resolve(self, strategy: str, versions: list[dict[str, JSON]], key: str | None = None) -> dict[str, JSON]:
-        """Merges versions of one key, without a swarm. `key` defaults to the first key that a version names."""
-        if key is None:
-            key = next((version["state_key"] for version in versions if "state_key" in version), None)
-        body = _without_none(strategy=strategy, versions=versions, state_key=key)
-        return self._call("POST", "/v1/resolve", body, is_read_only=True, has="value")
+    @overload
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[StateVersion], key: str | None = None
+    ) -> Resolution: ...
 
-    def conflicts(self, versions: list[dict[str, JSON]], strategy: str | None = None) -> list[str]:
+    @overload
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[Mapping[str, JSON]], key: str | None = None
+    ) -> ResolvedVersion: ...
+
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[StateVersion | Mapping[str, JSON]], key: str | None = None
+    ) -> Resolution | ResolvedVersion:
+        """Merges versions of one key, without a swarm. `key` defaults to the first key that a version names.
+
+        Pass `StateVersion` objects to get a `Resolution`. If you pass only dicts, the result is a dict too. A dict can
+        use the field names of `StateVersion` or those of the HTTP API.
+        """
+        versions = list(versions)
+        encoded = [_version_fields(version) for version in versions]
+        if key is None:
+            key = next((version["state_key"] for version in encoded if "state_key" in version), None)
+        body = _without_none(strategy=strategy, versions=encoded, state_key=key)
+        result: ResolvedVersion = self._call("POST", "/v1/resolve", body, is_read_only=True, has="value")
+        is_typed = any(isinstance(version, StateVersion) for version in versions)
+        return Resolution._from_json(result) if is_typed else result
+
+    def conflicts(
+        self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None
+    ) -> list[str]:
         """Returns the keys whose versions conflict."""
-        body = _without_none(versions=versions, strategy=strategy)
+        body = _without_none(versions=[_version_fields(version) for version in versions], strategy=strategy)
         response = self._call("POST", "/v1/detect", body, is_read_only=True, has="conflicts")
         return list(response["conflicts"])
 

@@ -1,4 +1,5 @@
 # Generated from _async/locks.py by Tools/generate-python. Do not edit.
+# mypy: warn-return-any=False
 """Reservations: advisory locks on files and names."""
 
 from __future__ import annotations
@@ -11,9 +12,9 @@ from typing import Any
 
 from .._encoding import _without_none
 from .._errors import HubError, Unreachable, _is_transient
-from .._models import JSON
 from .._retry import _cleanup_limits, _renewal_limits
 from .._waits import _LongPoll, _Waits
+from ..types import Reservation
 from .agent import _Agent
 
 
@@ -23,7 +24,7 @@ class _Locks(_Agent):
     def lock(
         self, *files: str, names: list[str] | None = None, shared: bool = False, purpose: str = "",
         lease_ms: int | None = None, lease: str | None = None, wait_ms: int = 0, id: str | None = None,
-    ) -> dict[str, JSON]:
+    ) -> Reservation:
         """Reserves all of `files` (patterns as in `.gitignore`) and `names`, or none of them.
 
         It waits up to `wait_ms` if another agent holds one. It then raises a `HubError` with the code `reserved`, which
@@ -35,7 +36,7 @@ class _Locks(_Agent):
         fields = _without_none(
             files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
 
-        def attempt(waits: _Waits) -> dict[str, JSON]:
+        def attempt(waits: _Waits) -> Reservation:
             poll = _LongPoll(wait_ms, waits)
             while True:
                 try:
@@ -52,7 +53,7 @@ class _Locks(_Agent):
         self._post("/reservations/release", _without_none(token=token, force=force or None), id, has="released")
 
     @contextlib.contextmanager
-    def locked(self, *files: str, lease_ms: int = 60_000, **more: Any) -> Iterator[dict[str, JSON]]:
+    def locked(self, *files: str, lease_ms: int = 60_000, **more: Any) -> Iterator[Reservation]:
         """Holds and renews a reservation for the duration of a block. Takes the arguments of `lock`.
 
         If the reservation was lost, the end of the block raises a `HubError` with the code `reservation_lost`. A

@@ -1,4 +1,5 @@
 # Generated from _async/mail.py by Tools/generate-python. Do not edit.
+# mypy: warn-return-any=False
 """Messages between agents, and questions to people."""
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from collections.abc import Generator
 from .._encoding import _quote, _without_none
 from .._models import JSON
 from .._waits import _LongPoll, _Waits
+from ..types import Message, Question, Write
 from .agent import _Agent
 
 
@@ -33,7 +35,7 @@ class _Mail(_Agent):
     def receive(
         self, max: int = 10, *, wait_ms: int = 0, visibility_ms: int = 30_000, reply_to: str | None = None,
         id: str | None = None,
-    ) -> list[dict[str, JSON]]:
+    ) -> list[Message]:
         """Receives the oldest messages and hides them for `visibility_ms`. Waits up to `wait_ms` if there are none.
 
         Each has an `id`, `from`, `body`, `sent_at`, `delivery` (starting at 1) and, if it is a reply, `reply_to`.
@@ -48,7 +50,7 @@ class _Mail(_Agent):
             return kept
         fields = _without_none(max=max, visibility_ms=visibility_ms, reply_to=reply_to)
 
-        def attempt(waits: _Waits) -> list[dict[str, JSON]]:
+        def attempt(waits: _Waits) -> list[Message]:
             poll = _LongPoll(wait_ms, waits)
             while True:
                 # Retries share an idempotency key, so they get the messages of a lost response.
@@ -58,7 +60,7 @@ class _Mail(_Agent):
                 if response["messages"] or poll.is_over:
                     return list(response["messages"])
 
-        def undo(messages: list[dict[str, JSON]]) -> None:
+        def undo(messages: list[Message]) -> None:
             undelivered.keep(mailbox, messages, visibility_ms / 1000)
 
         return self.swarm.hub._runtime.acquire(attempt, undo)
@@ -70,11 +72,11 @@ class _Mail(_Agent):
         response = self._post(f"{self._agent_path}/inbox/ack", {"ids": list(ids)}, id, has="acknowledged")
         return int(response["acknowledged"])
 
-    def reply(self, message: dict[str, JSON], body: JSON, *, id: str | None = None) -> str:
+    def reply(self, message: Message, body: JSON, *, id: str | None = None) -> str:
         """Replies to a message, and returns the reply's id."""
         return self.send(message["from"], body, reply_to=message["id"], id=id)
 
-    def request(self, to: str, body: JSON, *, within_ms: int) -> dict[str, JSON] | None:
+    def request(self, to: str, body: JSON, *, within_ms: int) -> Message | None:
         """Sends a message and returns its reply, which no other `receive` gets.
 
         Returns None if no reply arrives in time. A later reply is delivered as an ordinary message.
@@ -86,15 +88,15 @@ class _Mail(_Agent):
         self.acknowledge(replies[0]["id"])
         return replies[0]
 
-    def inbox(self, *, dead: bool = False, limit: int | None = None) -> Generator[dict[str, JSON], None, None]:
+    def inbox(self, *, dead: bool = False, limit: int | None = None) -> Generator[Message, None, None]:
         """Yields messages without receiving them. `dead` selects those that were never acknowledged in five tries."""
         return self.swarm._pages(f"{self._agent_path}/inbox", "messages", {"dead": "true" if dead else None}, limit)
 
     def ask_person(
         self, question: str, *, choices: list[str] | None = None, default: str | None = None,
         person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
-        on_answer: dict[str, JSON] | None = None, wait_ms: int = 0, id: str | None = None,
-    ) -> dict[str, JSON]:
+        on_answer: dict[str, list[Write]] | None = None, wait_ms: int = 0, id: str | None = None,
+    ) -> Question:
         """Asks a person, waits up to `wait_ms` for the `answer`, and returns the question.
 
         Without `choices`, any answer is allowed. `default` applies if there is no answer within `timeout_ms`, which
@@ -103,12 +105,12 @@ class _Mail(_Agent):
         fields = _without_none(
             question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
             on_answer=on_answer)
-        asked = self._post("/questions", fields, id, has="state")
+        asked: Question = self._post("/questions", fields, id, has="state")
         if wait_ms <= 0 or asked["state"] != "open":
             return asked
         return self.swarm.question(str(asked["id"]), wait_ms=wait_ms)
 
-    def answer_question(self, question: str, answer: str, *, id: str | None = None) -> dict[str, JSON]:
+    def answer_question(self, question: str, answer: str, *, id: str | None = None) -> Question:
         """Answers a question, as a person."""
         return self._post(f"/questions/{_quote(question)}/answer", {"answer": answer}, id, has="state")
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from .._models import JSON, Lease
 from .._task_retries import _TaskRetries
+from ..types import Task
 from .locks import _Locks
 from .mail import _Mail
 from .memory import Memory
@@ -38,7 +39,7 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         self.memory = Memory(swarm, agent)
 
     @contextlib.contextmanager
-    def working(self, lease: Lease | dict[str, JSON]) -> Iterator[Work]:
+    def working(self, lease: Lease | Task) -> Iterator[Work]:
         """Renews a lease in the background, after each third of its length, and ends the task when the block ends.
 
         It accepts a `Lease`, or the result of `add_task` with `lease_ms`.

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from .._encoding import _idempotency_key, _query_flag, _quote
 from .._errors import HubError
 from .._models import JSON
+from ..types import NamespaceStatistics
 
 if TYPE_CHECKING:
     from .swarm import Swarm
@@ -31,7 +32,7 @@ class MemoryReader:
         for entry in self._swarm._pages(f"/memory/{_quote(namespace)}", "entries", {"pattern": pattern}):
             yield entry["key"], entry["value"]
 
-    def statistics(self) -> builtins.list[dict[str, JSON]]:
+    def statistics(self) -> builtins.list[NamespaceStatistics]:
         """Returns the namespaces with their sizes."""
         response = self._swarm._call("GET", "/memory", has="namespaces")
         return list(response["namespaces"])

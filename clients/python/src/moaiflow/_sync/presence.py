@@ -1,16 +1,17 @@
 # Generated from _async/presence.py by Tools/generate-python. Do not edit.
+# mypy: warn-return-any=False
 """An agent's registration, heartbeats and notifications."""
 
 from __future__ import annotations
 
 import contextlib
 from collections.abc import Generator, Iterator
-from typing import Any
 
 from .._encoding import _idempotency_key, _without_none
 from .._errors import HubError, Unreachable, _log
 from .._models import JSON, _Event
 from .._retry import _renewal_limits
+from ..types import AgentStatus, CatchUp, Concerns, Notice
 from .agent import _Agent
 
 
@@ -35,7 +36,7 @@ class _Presence(_Agent):
 
     def heartbeat(
         self, *, busy_for_ms: int | None = None, progress: JSON = None, status: JSON = None,
-    ) -> dict[str, JSON]:
+    ) -> AgentStatus:
         """Sends a heartbeat, and returns the agent's health. Every other request also counts as a heartbeat.
 
         `busy_for_ms` pauses failure detection during a long call. `progress` is any value that changes with the work.
@@ -43,14 +44,20 @@ class _Presence(_Agent):
         return self._heartbeat(_without_none(busy_for_ms=busy_for_ms, progress=progress, status=status))
 
     @contextlib.contextmanager
-    def alive(self, **profile: Any) -> Iterator[int]:
+    def alive(
+        self, *, capabilities: list[str] | None = None, weight: int | None = None, capacity: int | None = None,
+        heartbeat_interval_ms: int | None = None, public_key: str | None = None,
+        metadata: dict[str, JSON] | None = None,
+    ) -> Iterator[int]:
         """Registers this agent, and sends heartbeats in the background until the block ends.
 
         It takes the arguments of `register`, and yields the incarnation number. The agent stays registered after the
         block. If it is removed from the swarm during the block, or a backup is restored, the client logs a warning. The
         agent then gets no tasks until it registers again.
         """
-        incarnation = self.register(**profile)
+        incarnation = self.register(
+            capabilities=capabilities, weight=weight, capacity=capacity, heartbeat_interval_ms=heartbeat_interval_ms,
+            public_key=public_key, metadata=metadata)
         interval = 5.0
 
         def beat() -> float | None:
@@ -71,7 +78,7 @@ class _Presence(_Agent):
         with self.swarm.hub._runtime.repeating(f"moaiflow-{self.agent}", 0.0, beat):
             yield incarnation
 
-    def catch_up(self, *, ack: str | None = None, max_bytes: int | None = None) -> dict[str, JSON]:
+    def catch_up(self, *, ack: str | None = None, max_bytes: int | None = None) -> CatchUp:
         """Returns this agent's unacknowledged notifications, the most urgent first.
 
         The result has the `items`, whether there are `more`, and a `cursor`. Pass the cursor as `ack` once you have
@@ -80,13 +87,13 @@ class _Presence(_Agent):
         body = _without_none(ack=ack, max_bytes=max_bytes)
         return self.swarm._call("POST", f"{self._agent_path}/catch-up", body, key=_idempotency_key(), has="items")
 
-    def notice(self) -> dict[str, JSON]:
+    def notice(self) -> Notice:
         """Returns the numbers of `messages`, `votes` and `tasks` that are waiting for this agent."""
         return self.swarm._call("GET", f"{self._agent_path}/notice", has="messages")
 
     def wait(
         self, *, since: str | None = None, key: str | None = None, wait_ms: int = 60_000, events: bool = False
-    ) -> dict[str, JSON]:
+    ) -> Concerns:
         """Waits for a notification for this agent, or for a change to a key that starts with `key`.
 
         `kinds` in the result says what happened, and is empty after a timeout. Pass the result's `cursor` as `since` to
@@ -106,7 +113,7 @@ class _Presence(_Agent):
         """
         return self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=True, since=since)
 
-    def _heartbeat(self, body: dict[str, JSON], **limits: float) -> dict[str, JSON]:
+    def _heartbeat(self, body: dict[str, JSON], **limits: float) -> AgentStatus:
         return self.swarm._call(
             "POST", f"{self._agent_path}/heartbeat", body, key=_idempotency_key(), has="heartbeat_interval_ms",
             **limits)

@@ -15,6 +15,7 @@ from .._encoding import _encode_json, _idempotency_key
 from .._errors import HubError, NotTheHub, Unreachable, _log
 from .._models import JSON, Lease
 from .._task_retries import _failure_fields, _TaskRetries
+from ..types import TaskOutcome
 from .concurrency import _Executor
 
 if TYPE_CHECKING:
@@ -135,7 +136,7 @@ class _Reporter:
             self._complete_alone(lease, item)
 
     def _complete_alone(self, lease: Lease, item: bytes) -> None:
-        def request() -> dict[str, JSON]:
+        def request() -> TaskOutcome:
             return self._member.complete(**json.loads(item))
 
         self._singles.add(functools.partial(self._persist, request), functools.partial(self._completion_sent, lease))
@@ -149,7 +150,7 @@ class _Reporter:
         self._settled(lease)
 
     def _end(
-        self, lease: Lease, command: Callable[..., dict[str, JSON]], after_ms: int = 0
+        self, lease: Lease, command: Callable[..., TaskOutcome], after_ms: int = 0
     ) -> None:
         def done(response: JSON, error: BaseException | None) -> None:
             if error is None and response["state"] == "waiting":
@@ -161,7 +162,7 @@ class _Reporter:
         request = functools.partial(command, id=_idempotency_key())
         self._singles.add(functools.partial(self._persist, request), done)
 
-    def _persist(self, request: Callable[[], dict[str, JSON]]) -> dict[str, JSON]:
+    def _persist(self, request: Callable[[], TaskOutcome]) -> TaskOutcome:
         while True:
             try:
                 return request()

@@ -1,15 +1,27 @@
 # Generated from _async/state.py by Tools/generate-python. Do not edit.
+# mypy: warn-return-any=False
 """Reads and writes the shared state."""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Generator
-from typing import TYPE_CHECKING
+from collections.abc import Generator, Sequence
+from typing import TYPE_CHECKING, cast
 
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
 from .._models import JSON, Batch, Change, Reading, Written
+from ..types import (
+    BatchOutcome,
+    CRDTType,
+    Explanation,
+    KeyHistory,
+    KeyStrategy,
+    Operation,
+    RewindReport,
+    SyncReport,
+    Write,
+)
 from .client import _PAGE_SIZE
 
 if TYPE_CHECKING:
@@ -104,16 +116,16 @@ class StateReader:
                     changes, snapshot = list(snapshot.values()), {}
                 yield Batch(changes, data.get("cursor"), name == "snapshot", data.get("agent_id"))
 
-    def history(self, key: str, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+    def history(self, key: str, limit: int = 50, before: str | int | None = None) -> KeyHistory:
         """Returns a page of a key's changes with their authors, newest first."""
         query = {"limit": limit, "before": before}
         return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
 
-    def explain(self, key: str) -> dict[str, JSON]:
+    def explain(self, key: str) -> Explanation:
         """Returns the writes that make up a key's current value."""
         return self._swarm._call("GET", f"/state/{_quote(key)}/explain", has="parts")
 
-    def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> dict[str, JSON]:
+    def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> SyncReport:
         """Asks every agent with an open session for its copy of a key, and merges the answers."""
         body = _without_none(timeout_ms=timeout_ms, quorum=quorum)
         return self._swarm._call(
@@ -160,7 +172,7 @@ class State(StateReader):
         return self.perform(key, [{"op": "remove_field", "field": name}], base=base, lease=lease, id=id)
 
     def perform(
-        self, key: str, ops: list[dict[str, JSON]], *, base: str | int | None = None,
+        self, key: str, ops: Sequence[Operation], *, base: str | int | None = None,
         if_revision: str | int | None = None, lease: str | None = None, id: str | None = None,
     ) -> Written:
         """Applies several operations to one key atomically. `if_revision` works as in `set`."""
@@ -169,7 +181,7 @@ class State(StateReader):
             "POST", f"/state/{_quote(key)}/ops", body, key=_idempotency_key(id), has="overwrote"))
 
     def set(
-        self, key: str, value: JSON, *, type: str | None = None, strategy: str | None = None,
+        self, key: str, value: JSON, *, type: CRDTType | None = None, strategy: KeyStrategy | None = None,
         base: str | int | None = None, if_revision: str | int | None = None, replace: bool = False,
         lease: str | None = None, id: str | None = None,
     ) -> Written:
@@ -197,7 +209,7 @@ class State(StateReader):
         if lease is not None:
             # Only a batch accepts a lease for a deletion.
             write = _without_none(state_key=key, delete=True, base=base, if_revision=if_revision)
-            response = self.batch([write], lease=lease, id=id)
+            response = self.batch([cast(Write, write)], lease=lease, id=id)
             return bool(response["keys"][0]["changed"] or response["keys"][0]["revision"] > 0)
         query = {"agent_id": self.agent, "base": base, "if_revision": if_revision}
         try:
@@ -210,8 +222,8 @@ class State(StateReader):
         return True
 
     def batch(
-        self, writes: list[dict[str, JSON]], *, lease: str | None = None, id: str | None = None
-    ) -> dict[str, JSON]:
+        self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
+    ) -> BatchOutcome:
         """Applies several writes atomically."""
         body = _without_none(agent_id=self.agent, writes=writes, lease=lease)
         return self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
@@ -219,7 +231,7 @@ class State(StateReader):
     def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
         keys: list[str] | None = None, partial: bool = False, dry_run: bool = False, id: str | None = None,
-    ) -> dict[str, JSON]:
+    ) -> RewindReport:
         """Reverts an agent's writes since a revision, or the writes of one journal entry.
 
         Each item in `changes` has `before` and `after`. They are None for an absent key, and are omitted for a value of

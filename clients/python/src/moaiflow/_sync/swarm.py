@@ -1,4 +1,5 @@
 # Generated from _async/swarm.py by Tools/generate-python. Do not edit.
+# mypy: warn-return-any=False
 """The calls that read a swarm or change its settings."""
 
 from __future__ import annotations
@@ -6,11 +7,29 @@ from __future__ import annotations
 import contextlib
 import datetime
 from collections.abc import Generator, Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal, cast
 
 from .._encoding import _idempotency_key, _query_flag, _quote, _task_path, _timestamp, _without_none
 from .._errors import HubError
 from .._models import JSON, _TaskRef
+from ..types import (
+    AgentHistory,
+    AgentStatus,
+    LogEntry,
+    Overview,
+    Proposal,
+    ProposalSummary,
+    Question,
+    ReplicaStatus,
+    Reservation,
+    SearchResults,
+    SwarmStatus,
+    Task,
+    TaskHistory,
+    TaskState,
+    TaskSummary,
+    Topology,
+)
 from .client import _PAGE_SIZE
 from .member import Member
 from .memory import MemoryReader
@@ -18,6 +37,9 @@ from .state import StateReader
 
 if TYPE_CHECKING:
     from .hub import Hub
+
+_LogKind = Literal["conflict", "message"]
+_TopologyKind = Literal["mesh", "star", "ring", "hierarchical", "adaptive"]
 
 
 class Swarm:
@@ -37,11 +59,11 @@ class Swarm:
         """Returns a handle that acts as `agent`, without sending a request."""
         return Member(self, agent)
 
-    def status(self) -> dict[str, JSON]:
+    def status(self) -> SwarmStatus:
         """Returns the swarm's position and settings."""
         return self._call("GET", "", has="epoch")
 
-    def overview(self, limit: int = 20) -> dict[str, JSON]:
+    def overview(self, limit: int = 20) -> Overview:
         """Returns what `moai-flow status` shows. Each list has at most `limit` items.
 
         The result has the `counts` of tasks by state, the open `questions`, the `failed`, `working`, `next` and
@@ -49,7 +71,7 @@ class Swarm:
         """
         return self._call("GET", "/overview", query={"limit": limit}, has="counts")
 
-    def search(self, query: str, limit: int = 20, *, messages: bool = True) -> dict[str, JSON]:
+    def search(self, query: str, limit: int = 20, *, messages: bool = True) -> SearchResults:
         """Finds the tasks, questions, proposals, messages and keys that contain all words of `query`, ignoring case.
 
         `results` has at most `limit` matches of each kind, and `more` says whether any were omitted. With tokens, only
@@ -60,9 +82,9 @@ class Swarm:
 
     def log(
         self, since: str | int | None = None, limit: int = 100, *, before: str | int | None = None,
-        agent: str | None = None, task: _TaskRef | None = None, key: str | None = None, kind: str | None = None,
+        agent: str | None = None, task: _TaskRef | None = None, key: str | None = None, kind: _LogKind | None = None,
         from_time: str | datetime.datetime | None = None, until: str | datetime.datetime | None = None,
-    ) -> tuple[list[dict[str, JSON]], str | None]:
+    ) -> tuple[list[LogEntry], str | None]:
         """Returns a page of journal entries, and the cursor of the next page or None. Needs the admin role.
 
         Entries are oldest first. With `before`, which can be "head", they are newest first. `agent`, `task`, `key`,
@@ -76,15 +98,15 @@ class Swarm:
 
     def follow_log(
         self, since: str | int | None = None, *, agent: str | None = None, task: _TaskRef | None = None,
-        key: str | None = None, kind: str | None = None, from_time: str | datetime.datetime | None = None,
+        key: str | None = None, kind: _LogKind | None = None, from_time: str | datetime.datetime | None = None,
         until: str | datetime.datetime | None = None,
-    ) -> Generator[dict[str, JSON], None, None]:
+    ) -> Generator[LogEntry, None, None]:
         """Yields the journal entries after `since`, then each new entry. Takes the same filters as `log`."""
         query = _log_filter(agent, task, key, kind, from_time, until) | {"since": since}
         with contextlib.closing(self.hub._events(f"{self._path}/log", query, resumes=True)) as events:
             for name, _, data in events:
                 if name == "entry":
-                    yield data
+                    yield cast(LogEntry, data)
 
     def skip(
         self, revision: int, reason: str, *, dry_run: bool = False, even_if_intact: bool = False
@@ -93,36 +115,36 @@ class Swarm:
         body = {"revision": revision, "reason": reason, "dry_run": dry_run, "even_if_intact": even_if_intact}
         return self._call("POST", "/skip", body, is_read_only=dry_run, has="revision")
 
-    def replicas(self) -> list[dict[str, JSON]]:
+    def replicas(self) -> list[ReplicaStatus]:
         """Returns the offline replicas that the journal knows."""
         return [replica for replica in self._pages("/replicas", "replicas")]
 
-    def replica(self, id: str) -> dict[str, JSON] | None:
+    def replica(self, id: str) -> ReplicaStatus | None:
         """Returns an offline replica, or None if it is unknown."""
         return self._find(f"/replicas/{_quote(id)}", "unknown_replica", has="replica")
 
-    def agents(self) -> list[dict[str, JSON]]:
+    def agents(self) -> list[AgentStatus]:
         """Returns the registered agents with their health, sorted by name."""
         return [agent for agent in self._pages("/agents", "agents")]
 
-    def agent(self, name: str) -> dict[str, JSON] | None:
+    def agent(self, name: str) -> AgentStatus | None:
         """Returns an agent with its health, or None if it is not registered."""
         return self._find(f"/agents/{_quote(name)}", "unknown_agent", has="agent_id")
 
-    def agent_history(self, name: str, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+    def agent_history(self, name: str, limit: int = 50, before: str | int | None = None) -> AgentHistory:
         """Returns a page of an agent's journal entries, newest first. Needs the admin role."""
         query = {"limit": limit, "before": before}
         return self._call("GET", f"/agents/{_quote(name)}/history", query=query, has="events")
 
-    def task_history(self, id: _TaskRef, limit: int = 50, before: str | int | None = None) -> dict[str, JSON]:
+    def task_history(self, id: _TaskRef, limit: int = 50, before: str | int | None = None) -> TaskHistory:
         """Returns a page of a task's changes, newest first."""
         query = {"limit": limit, "before": before}
         return self._call("GET", f"{_task_path(id)}/history", query=query, has="events")
 
     def tasks(
-        self, state: str | None = None, *, after: _TaskRef | None = None, limit: int | None = None,
+        self, state: TaskState | None = None, *, after: _TaskRef | None = None, limit: int | None = None,
         plan: str | None = None,
-    ) -> Generator[dict[str, JSON], None, None]:
+    ) -> Generator[Task, None, None]:
         """Yields at most `limit` tasks that were added after the task `after`, oldest first.
 
         Filter by `state` (waiting, ready, leased, completed, dead, cancelled or blocked) or by `plan`, but not by both.
@@ -130,7 +152,7 @@ class Swarm:
         """
         return self._pages("/tasks", "tasks", {"state": state, "plan": plan, "after": after}, limit)
 
-    def task(self, id: _TaskRef, *, wait_ms: int = 0) -> dict[str, JSON] | None:
+    def task(self, id: _TaskRef, *, wait_ms: int = 0) -> Task | None:
         """Returns a task, after waiting up to `wait_ms` for it to be completed, dead or cancelled.
 
         Returns None if the task does not exist or ended long ago.
@@ -143,7 +165,7 @@ class Swarm:
                 return None
             raise
 
-    def blockers(self, task: _TaskRef) -> list[dict[str, JSON]]:
+    def blockers(self, task: _TaskRef) -> list[TaskSummary]:
         """Returns the root causes that keep a task from ever becoming ready, such as a dead indirect dependency.
 
         Each has an `id`, a `number`, a `title`, a `state` and possibly a `reason`. The list is empty if the task only
@@ -152,15 +174,15 @@ class Swarm:
         response = self._call("GET", f"{_task_path(task)}/blockers", has="tasks")
         return list(response["tasks"])
 
-    def reservations(self, file: str | None = None) -> Generator[dict[str, JSON], None, None]:
+    def reservations(self, file: str | None = None) -> Generator[Reservation, None, None]:
         """Yields all reservations, oldest first, or those that cover `file`, a path from the project's root."""
         return self._pages("/reservations", "reservations", {"file": file})
 
-    def questions(self, *, open: bool | None = None) -> Generator[dict[str, JSON], None, None]:
+    def questions(self, *, open: bool | None = None) -> Generator[Question, None, None]:
         """Yields the agents' questions to people, oldest first. `open` selects only the open or the closed ones."""
         return self._pages("/questions", "questions", {"open": _query_flag(open)})
 
-    def question(self, id: str, *, wait_ms: int = 0) -> dict[str, JSON]:
+    def question(self, id: str, *, wait_ms: int = 0) -> Question:
         """Returns a question, after waiting up to `wait_ms` for its answer.
 
         Its `state` is open, answered, expired or withdrawn.
@@ -169,11 +191,11 @@ class Swarm:
 
     def proposals(
         self, *, open: bool | None = None, after: str | None = None
-    ) -> Generator[dict[str, JSON], None, None]:
+    ) -> Generator[ProposalSummary, None, None]:
         """Yields the proposals without their votes, oldest first. `open` selects only the open or the decided ones."""
         return self._pages("/proposals", "proposals", {"open": _query_flag(open), "after": after})
 
-    def proposal(self, id: str, *, wait_ms: int = 0) -> dict[str, JSON] | None:
+    def proposal(self, id: str, *, wait_ms: int = 0) -> Proposal | None:
         """Returns a proposal, after waiting up to `wait_ms` for its decision.
 
         Its `decision` is None, approved, rejected or timeout, and `applied` says whether its writes were made. Returns
@@ -186,18 +208,18 @@ class Swarm:
                 return None
             raise
 
-    def topology(self) -> dict[str, JSON]:
+    def topology(self) -> Topology:
         """Returns the topology's `shape`, and the `agents` with their `links` and health."""
-        found = self._call("GET", "/topology", query={"limit": _PAGE_SIZE}, has="shape")
+        found: Topology = self._call("GET", "/topology", query={"limit": _PAGE_SIZE}, has="shape")
         while found["next"] is not None:
             query = {"limit": _PAGE_SIZE, "after": found["next"]}
             page = self._call("GET", "/topology", query=query, has="shape")
             found = page | {"agents": found["agents"] + page["agents"]}
         return found
 
-    def set_topology(self, kind: str, *, center: str | None = None, width: int | None = None) -> None:
+    def set_topology(self, kind: _TopologyKind, *, center: str | None = None, width: int | None = None) -> None:
         """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
-        status = self.status()
+        status = dict(self.status())
         settings = {name: status[name] for name in status if name in ("policies", "limits", "retention", "quorum")}
         settings["topology"] = _without_none(kind=kind, center=center, width=width)
         self._call("PUT", "", settings, key=_idempotency_key(), has="epoch")
@@ -205,18 +227,18 @@ class Swarm:
     def path(self, sender: str, recipient: str) -> list[str] | None:
         """Returns the route from one agent to another along the topology's links, or None if there is no route."""
         query = {"from": sender, "to": recipient, "limit": 1}
-        response = self._call("GET", "/topology", query=query, has="shape")
+        response: Topology = self._call("GET", "/topology", query=query, has="shape")
         return response.get("path")
 
-    def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> dict[str, JSON]:
+    def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
         return self.hub._call(method, self._path + path, body, **options)
 
     def _pages(
         self, path: str, name: str, query: dict[str, Any] | None = None, limit: int | None = None
-    ) -> Generator[dict[str, JSON], None, None]:
+    ) -> Generator[JSON, None, None]:
         return self.hub._pages(self._path + path, name, query, limit)
 
-    def _find(self, path: str, missing_code: str, *, has: str) -> dict[str, JSON] | None:
+    def _find(self, path: str, missing_code: str, *, has: str) -> JSON:
         """Reads a resource. Returns None if the hub responds with `missing_code`."""
         try:
             return self._call("GET", path, has=has)
@@ -227,7 +249,7 @@ class Swarm:
 
     def _poll(
         self, path: str, wait_ms: int, name: str, is_final: Callable[[JSON], bool], query: dict[str, Any] | None = None
-    ) -> dict[str, JSON]:
+    ) -> JSON:
         """Reads a resource with long polls until its field `name` has a final value, or `wait_ms` has passed."""
         poll = self.hub._long_poll(wait_ms)
         while True:
@@ -238,7 +260,7 @@ class Swarm:
 
 
 def _log_filter(
-    agent: str | None, task: _TaskRef | None, key: str | None, kind: str | None,
+    agent: str | None, task: _TaskRef | None, key: str | None, kind: _LogKind | None,
     from_time: str | datetime.datetime | None, until: str | datetime.datetime | None,
 ) -> dict[str, Any]:
     return {

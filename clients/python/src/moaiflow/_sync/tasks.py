@@ -1,4 +1,5 @@
 # Generated from _async/tasks.py by Tools/generate-python. Do not edit.
+# mypy: warn-return-any=False
 """Adds, claims and ends tasks."""
 
 from __future__ import annotations
@@ -13,6 +14,19 @@ from .._encoding import _idempotency_key, _task_path, _timestamp, _with_timestam
 from .._errors import LeaseLost
 from .._models import JSON, Lease, _clocks, _TaskRef
 from .._waits import _LongPoll, _Waits
+from ..types import (
+    Completion,
+    CompletionOutcome,
+    NewMessage,
+    NewTask,
+    Outlook,
+    Priority,
+    Renewal,
+    Task,
+    TaskChanges,
+    TaskOutcome,
+    Write,
+)
 from .agent import _Agent
 
 
@@ -20,12 +34,12 @@ class _Tasks(_Agent):
     """A member's calls for tasks. A call with the token of a lease that has ended raises `LeaseLost`."""
 
     def add_task(
-        self, payload: JSON, *, priority: str | None = None, required_capabilities: list[str] | None = None,
+        self, payload: JSON, *, priority: Priority | None = None, required_capabilities: list[str] | None = None,
         depends_on: Sequence[_TaskRef] | None = None, not_before: str | datetime.datetime | None = None,
         deadline: str | datetime.datetime | None = None, max_attempts: int | None = None, id: str | None = None,
         title: str | None = None, assigned_to: str | None = None, files: list[str] | None = None,
         approval: str | None = None, lease_ms: int | None = None, name: str | None = None, plan: str | None = None,
-    ) -> dict[str, JSON]:
+    ) -> Task:
         """Adds a task and returns it. Other calls accept its `id`, its `number` or its `name`.
 
         Args:
@@ -48,10 +62,11 @@ class _Tasks(_Agent):
         if lease_ms is None:
             return self._post("/tasks", fields, id, has="id")
         return self.swarm.hub._runtime.acquire(
-            lambda _: self._post("/tasks", fields, id, has="id"), lambda task: self.release(task["lease"]["token"]))
+            lambda _: self._post("/tasks", fields, id, has="id"),
+            lambda task: self.release(Lease._from_json(task).token))
 
     def add_plan(
-        self, tasks: list[dict[str, JSON]], *, plan: str | None = None, id: str | None = None
+        self, tasks: Sequence[NewTask], *, plan: str | None = None, id: str | None = None
     ) -> list[str]:
         """Adds several tasks atomically, and returns their ids.
 
@@ -63,8 +78,8 @@ class _Tasks(_Agent):
         return [str(task["id"]) for task in response["tasks"]]
 
     def change_task(
-        self, task: _TaskRef, changes: dict[str, JSON], *, if_revision: int | None = None, id: str | None = None
-    ) -> dict[str, JSON]:
+        self, task: _TaskRef, changes: TaskChanges, *, if_revision: int | None = None, id: str | None = None
+    ) -> Task:
         """Changes a task that no agent holds. `changes` uses the names of `add_task`, and None clears a field.
 
         With `if_revision`, the call fails if the task has changed since that revision.
@@ -102,9 +117,10 @@ class _Tasks(_Agent):
     def leases(self) -> list[Lease]:
         """Returns this agent's leases, including those from before a restart. Reads all leased tasks to find them."""
         tasks = self.swarm.tasks("leased")
-        return [Lease._from_json(task) for task in tasks if task["lease"]["agent_id"] == self.agent]
+        return [
+            Lease._from_json(task) for task in tasks if task["lease"] and task["lease"]["agent_id"] == self.agent]
 
-    def outlook(self) -> dict[str, JSON]:
+    def outlook(self) -> Outlook:
         """Explains why a claim finds nothing.
 
         The result has a sentence in `detail`, the number of tasks in each state, the number of tasks for each of the
@@ -112,14 +128,14 @@ class _Tasks(_Agent):
         """
         return self.swarm._call("GET", f"{self._agent_path}/outlook", has="detail")
 
-    def renew(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> dict[str, JSON]:
+    def renew(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> Renewal:
         """Extends a lease to `lease_ms` from now. `expires_at` in the result is its new end."""
         return self._lease_command(token, "renew", {"lease_ms": lease_ms}, id)
 
     def complete(
-        self, token: str, result: JSON = None, *, writes: list[dict[str, JSON]] | None = None,
-        messages: list[dict[str, JSON]] | None = None, id: str | None = None,
-    ) -> dict[str, JSON]:
+        self, token: str, result: JSON = None, *, writes: Sequence[Write] | None = None,
+        messages: Sequence[NewMessage] | None = None, id: str | None = None,
+    ) -> TaskOutcome:
         """Completes a task, applies `writes` (as in `State.batch`) and sends `messages`, all atomically.
 
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`.
@@ -127,7 +143,7 @@ class _Tasks(_Agent):
         fields = _without_none(result=result, writes=writes, messages=messages)
         return self._lease_command(token, "complete", fields, id)
 
-    def complete_many(self, completions: Sequence[dict[str, JSON]]) -> list[dict[str, JSON]]:
+    def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
         """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
 
         Each item has a `token`, and optionally the `result`, `writes` and `messages` of `complete`. Items succeed or
@@ -143,7 +159,7 @@ class _Tasks(_Agent):
 
     def fail(
         self, token: str, reason: str, *, retry: bool = True, after_ms: int = 0, id: str | None = None
-    ) -> dict[str, JSON]:
+    ) -> TaskOutcome:
         """Reports a failed attempt, with a reason of at most 1,024 bytes.
 
         The task is ready again after `after_ms`. It becomes dead if this was its last attempt or `retry` is False.
@@ -151,23 +167,23 @@ class _Tasks(_Agent):
         fields = _without_none(reason=reason, retry=retry, after_ms=after_ms)
         return self._lease_command(token, "fail", fields, id)
 
-    def release(self, token: str, *, id: str | None = None) -> dict[str, JSON]:
+    def release(self, token: str, *, id: str | None = None) -> TaskOutcome:
         """Returns a task to the queue without using an attempt."""
         return self._lease_command(token, "release", {}, id)
 
-    def requeue(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+    def requeue(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
         """Makes a dead or cancelled task ready again, with all its attempts."""
         return self._post(f"{_task_path(task)}/requeue", {}, id, has="state")
 
-    def cancel(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+    def cancel(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
         """Cancels a task. Its holder loses the lease."""
         return self._post(f"{_task_path(task)}/cancel", {}, id, has="state")
 
-    def unassign(self, task: _TaskRef, *, id: str | None = None) -> dict[str, JSON]:
+    def unassign(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
         """Takes a task from its holder and clears its assignee, so that any agent can claim it. No attempt is used."""
         return self._post(f"{_task_path(task)}/unassign", {}, id, has="state")
 
-    def add_note(self, task: _TaskRef, text: str, *, id: str | None = None) -> dict[str, JSON]:
+    def add_note(self, task: _TaskRef, text: str, *, id: str | None = None) -> TaskOutcome:
         """Adds a note of at most 2,000 bytes to a task that is not completed. A claim includes the last ten notes."""
         return self._post(f"{_task_path(task)}/notes", {"text": text}, id, has="state")
 
@@ -204,7 +220,7 @@ class _Tasks(_Agent):
 
     def _lease_command(
         self, token: str, command: str, fields: dict[str, JSON], id: str | None, **limits: Any
-    ) -> dict[str, JSON]:
+    ) -> JSON:
         # A token starts with its task's id.
         path = f"{_task_path(token.partition('.')[0])}/{command}"
         return self._post(path, {"token": token} | fields, id, has="state", **limits)

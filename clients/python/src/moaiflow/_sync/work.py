@@ -6,13 +6,14 @@ from __future__ import annotations
 import contextlib
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from .._errors import HubError, LeaseLost, Unreachable, _is_transient, _log
 from .._models import JSON, Lease, _clocks
 from .._retry import _cleanup_limits, _renewal_limits
 from .._task_retries import _failure_fields
+from ..types import NewMessage, TaskOutcome, Write
 from .concurrency import _Runtime
 
 if TYPE_CHECKING:
@@ -66,21 +67,21 @@ class Work:
             raise self._lost
 
     def complete(
-        self, result: JSON = None, *, writes: list[dict[str, JSON]] | None = None,
-        messages: list[dict[str, JSON]] | None = None,
-    ) -> dict[str, JSON]:
+        self, result: JSON = None, *, writes: Sequence[Write] | None = None,
+        messages: Sequence[NewMessage] | None = None,
+    ) -> TaskOutcome:
         """Completes the task. See `Member.complete`."""
         return self._end(lambda: self._member.complete(self.token, result, writes=writes, messages=messages))
 
-    def fail(self, reason: str, *, retry: bool = True, after_ms: int = 0) -> dict[str, JSON]:
+    def fail(self, reason: str, *, retry: bool = True, after_ms: int = 0) -> TaskOutcome:
         """Reports a failed attempt. See `Member.fail`."""
         return self._end(lambda: self._member.fail(self.token, reason, retry=retry, after_ms=after_ms))
 
-    def release(self) -> dict[str, JSON]:
+    def release(self) -> TaskOutcome:
         """Returns the task to the queue. See `Member.release`."""
         return self._end(lambda: self._member.release(self.token))
 
-    def _end(self, request: Callable[[], dict[str, JSON]]) -> dict[str, JSON]:
+    def _end(self, request: Callable[[], TaskOutcome]) -> TaskOutcome:
         # Renewals continue, because the response may take long.
         self._is_ending = True
         try:

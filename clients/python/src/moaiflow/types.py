@@ -1,0 +1,847 @@
+# Generated from the hub's /openapi.json by Tools/generate-python-types. Do not edit.
+"""Static types for requests and responses. At run time, the values are plain dicts and strings."""
+
+import datetime
+from collections.abc import Sequence
+from typing import Any, Literal, TypedDict
+
+CRDTType = Literal["counter", "set", "map", "register"]
+KeyStrategy = Literal["lww", "vector"]
+Strategy = Literal["lww", "vector", "crdt"]
+Vote = Literal["for", "against", "abstain"]
+Priority = Literal["critical", "high", "medium", "low", "background"]
+TaskState = Literal["waiting", "ready", "leased", "completed", "dead", "cancelled", "blocked"]
+Health = Literal["healthy", "degraded", "critical", "failed"]
+Role = Literal["observer", "agent", "host", "admin"]
+
+
+class _OperationBase(TypedDict):
+    op: Literal["increment", "add", "remove", "put", "remove_field", "assign"]
+
+
+class Operation(_OperationBase, total=False):
+    by: int
+    element: Any
+    field: str
+    value: Any
+
+
+class _WriteBase(TypedDict):
+    state_key: str
+
+
+class Write(_WriteBase, total=False):
+    base: int | str
+    crdt_type: CRDTType
+    delete: bool
+    if_revision: int | str
+    ops: list[Operation]
+    replace: bool
+    share: int
+    strategy: KeyStrategy
+    value: Any
+
+
+class _NewTaskBase(TypedDict):
+    payload: Any
+
+
+class NewTask(_NewTaskBase, total=False):
+    approval: str
+    assigned_to: str
+    deadline: str | datetime.datetime | None
+    depends_on: Sequence[str | int] | None
+    files: list[str]
+    max_attempts: int
+    name: str
+    not_before: str | datetime.datetime | None
+    plan: str
+    priority: Priority
+    required_capabilities: list[str]
+    title: str
+
+
+class TaskChanges(TypedDict, total=False):
+    agent_id: str
+    approval: str | None
+    assigned_to: str | None
+    deadline: str | datetime.datetime | None
+    depends_on: Sequence[str | int] | None
+    files: list[str] | None
+    if_revision: int
+    max_attempts: int | None
+    name: str | None
+    not_before: str | datetime.datetime | None
+    payload: Any
+    plan: str | None
+    priority: Priority | None
+    required_capabilities: list[str] | None
+    title: str | None
+
+
+class _NewMessageBase(TypedDict):
+    body: Any
+    to: str
+
+
+class NewMessage(_NewMessageBase, total=False):
+    reply_to: str
+    reply_within_ms: int
+    routed: bool
+
+
+class _CompletionBase(TypedDict):
+    token: str
+
+
+class Completion(_CompletionBase, total=False):
+    messages: list[NewMessage]
+    result: Any
+    writes: list[Write]
+
+
+class ProposalSubject(TypedDict):
+    revision: int | str
+    state_key: str
+
+
+class Limits(TypedDict, total=False):
+    replica_idle_ms: int
+    retire_after_ms: int
+    siblings: int
+    task_aging_ms: int
+    value_bytes: int
+
+
+class _PolicyBase(TypedDict):
+    pattern: str
+
+
+class Policy(_PolicyBase, total=False):
+    crdt_type: CRDTType
+    max: int
+    min: int
+    retention: dict[str, Any]
+    strategy: KeyStrategy
+    writers: list[str]
+
+
+class Retention(TypedDict, total=False):
+    history_entries: int
+    history_ms: int
+
+
+class Settings(TypedDict, total=False):
+    limits: Limits
+    policies: list[Policy]
+    retention: Retention
+    topology: Literal["mesh", "star", "ring", "hierarchical", "adaptive"] | dict[str, Any]
+
+
+class Overwritten(TypedDict):
+    agent_id: str
+    revision: int
+
+
+class KeyOutcome(TypedDict):
+    changed: bool
+    overwrote: list[Overwritten]
+    revision: int
+    state_key: str
+    version: int
+
+
+class _BatchOutcomeBase(TypedDict):
+    cursor: str
+    keys: list[KeyOutcome]
+    revision: int
+
+
+class BatchOutcome(_BatchOutcomeBase, total=False):
+    repeated: bool
+
+
+class _KeyReadingBase(TypedDict):
+    agent_id: str
+    crdt_type: CRDTType
+    cursor: str
+    revision: int
+    state_key: str
+    strategy: KeyStrategy
+    timestamp: str
+    value: Any
+    version: int
+
+
+class KeyReading(_KeyReadingBase, total=False):
+    logical: int
+    siblings: Any
+
+
+class _KeyEventBase(TypedDict):
+    agent_id: str
+    crdt_type: CRDTType
+    revision: int
+    timestamp: str
+    version: int
+
+
+class KeyEvent(_KeyEventBase, total=False):
+    created: bool
+    deleted: bool
+    delta: dict[str, Any]
+    logical: int
+    rewind: dict[str, Any]
+    via: str
+
+
+class KeyHistory(TypedDict):
+    changes: list[KeyEvent]
+    horizon: int
+    next: str | None
+    revision: int
+    state_key: str
+
+
+class _ExplainedPartBase(TypedDict):
+    lost: list[dict[str, Any]]
+    lost_count: int
+    survived: list[dict[str, Any]]
+
+
+class ExplainedPart(_ExplainedPartBase, total=False):
+    element: Any
+    field: str
+    shown: dict[str, Any]
+
+
+class ExplainedShare(TypedDict):
+    agent_id: str
+    entries: int
+    last: list[dict[str, Any]]
+    share: int
+
+
+class _ExplanationBase(TypedDict):
+    crdt_type: CRDTType
+    deletions: int
+    horizon: int
+    part_count: int
+    parts: list[ExplainedPart]
+    share_count: int
+    shares: list[ExplainedShare]
+    state_key: str
+
+
+class Explanation(_ExplanationBase, total=False):
+    created: dict[str, Any]
+    cursor: str
+    deleted: dict[str, Any]
+    reading: KeyReading
+    revision: int
+    version: int
+
+
+class _RewoundKeyBase(TypedDict):
+    crdt_type: CRDTType
+    entries: int
+    state_key: str
+
+
+class RewoundKey(_RewoundKeyBase, total=False):
+    after: Any
+    before: Any
+    deleted: bool
+    delta: dict[str, Any]
+
+
+class RewindReport(TypedDict):
+    blocked: list[dict[str, Any]]
+    changes: list[RewoundKey]
+    dependent_count: int
+    dependents: list[dict[str, Any]]
+    entries: int
+    planned_at: int
+    revision: int | None
+    unchanged: list[str]
+
+
+class _ContributionBase(TypedDict):
+    agent_id: str
+    fate: Literal["merged", "already_there", "without_base", "refused", "failed"]
+
+
+class Contribution(_ContributionBase, total=False):
+    ops: list[dict[str, Any]]
+    reason: str
+    revision: int
+    value: Any
+
+
+class MissingAgent(TypedDict):
+    agent_id: str
+    reason: str
+
+
+class SyncReport(TypedDict):
+    asked: int
+    conflicts: list[Contribution]
+    contributions: list[Contribution]
+    discarded: list[Overwritten]
+    duration_ms: int
+    missing: list[MissingAgent]
+    quorum: int
+    responders: list[str]
+    result: KeyReading | None
+    revision: int
+    state_key: str
+
+
+class _ResolvedVersionBase(TypedDict):
+    agent_id: str
+    state_key: str
+    timestamp: str
+    value: Any
+    version: int
+
+
+class ResolvedVersion(_ResolvedVersionBase, total=False):
+    crdt_state: dict[str, Any]
+    crdt_type: CRDTType
+    logical: int
+    metadata: dict[str, Any]
+    siblings: list[dict[str, Any]]
+    vector_clock: dict[str, Any]
+
+
+class NamespaceStatistics(TypedDict):
+    namespace: str
+    persistent_bytes: int
+    persistent_entries: int
+    volatile_bytes: int
+    volatile_entries: int
+
+
+class Failure(TypedDict):
+    agent_id: str | None
+    attempt: int
+    reason: str
+    time: str
+
+
+class Note(TypedDict):
+    agent_id: str
+    text: str
+    time: str
+
+
+class TaskLease(TypedDict):
+    agent_id: str
+    expires_at: str
+    lease_ms: int
+    token: str
+
+
+class _TaskBase(TypedDict):
+    agent_id: str
+    attempt: int
+    created_at: str
+    depends_on: list[str]
+    failures: list[Failure]
+    id: str
+    lease: TaskLease | None
+    max_attempts: int
+    payload: Any
+    priority: Priority
+    required_capabilities: list[str]
+    revision: int
+    state: TaskState
+
+
+class Task(_TaskBase, total=False):
+    approval: str
+    assigned_to: str
+    completed_by: str
+    deadline: str
+    end_revision: int
+    ended_at: str
+    files: list[str]
+    name: str
+    not_before: str
+    notes: list[Note]
+    number: int
+    plan: str
+    ready_at: str
+    result: Any
+    retry_at: str
+    title: str
+
+
+class _DependencyBase(TypedDict):
+    id: str
+    title: str
+
+
+class Dependency(_DependencyBase, total=False):
+    number: int
+    result: Any
+    result_preview: str
+
+
+class _TaskSummaryBase(TypedDict):
+    id: str
+    state: TaskState
+    title: str
+
+
+class TaskSummary(_TaskSummaryBase, total=False):
+    agent_id: str
+    number: int
+    reason: str
+
+
+class _TaskOutcomeBase(TypedDict):
+    id: str
+    revision: int
+    state: TaskState
+
+
+class TaskOutcome(_TaskOutcomeBase, total=False):
+    keys: list[KeyOutcome]
+
+
+class Renewal(TypedDict):
+    expires_at: str
+    id: str
+    revision: int
+    state: TaskState
+
+
+class _CompletionErrorBase(TypedDict):
+    code: str
+    detail: str
+    status: int
+
+
+class CompletionError(_CompletionErrorBase, total=False):
+    field: str
+
+
+class _CompletionOutcomeBase(TypedDict):
+    id: str
+
+
+class CompletionOutcome(_CompletionOutcomeBase, total=False):
+    error: CompletionError
+    keys: list[KeyOutcome]
+    revision: int
+    state: Literal["completed"]
+
+
+class _TaskEventBase(TypedDict):
+    agent_id: str
+    attempt: int
+    revision: int
+    state: TaskState
+    time: str
+
+
+class TaskEvent(_TaskEventBase, total=False):
+    holder: str
+
+
+class TaskHistory(TypedDict):
+    events: list[TaskEvent]
+    horizon: int
+    next: str | None
+    revision: int
+
+
+class _OutlookBase(TypedDict):
+    blocked: int
+    completed: int
+    dead: int
+    detail: str
+    held: int
+    holdings: list[dict[str, Any]]
+    ready: int
+    reasons: dict[str, Any]
+    waiting: int
+
+
+class Outlook(_OutlookBase, total=False):
+    absent_assignee: str
+    file_holder: str
+
+
+class _ReservationBase(TypedDict):
+    agent_id: str
+    expires_at: str | None
+    files: list[str]
+    names: list[str]
+    purpose: str
+    shared: bool
+    since: str
+    token: str
+
+
+class Reservation(_ReservationBase, total=False):
+    ends_with: str
+    lease: str
+    lease_ms: int
+
+
+_MessageBase = TypedDict("_MessageBase", {"body": Any, "delivery": int, "from": str, "id": str, "sent_at": str})
+
+
+class Message(_MessageBase, total=False):
+    hidden_until: str
+    path: list[str]
+    reply_to: str
+
+
+class _QuestionBase(TypedDict):
+    agent_id: str
+    answer: str | None
+    asked_at: str
+    deadline: str
+    id: str
+    on_answer: dict[str, Any]
+    question: str
+    revision: int
+    state: Literal["open", "answered", "expired", "withdrawn"]
+    timeout_ms: int
+
+
+class Question(_QuestionBase, total=False):
+    answered_by: str
+    applied: bool
+    choices: list[str]
+    default: str
+    ended_at: str
+    person: str
+    reason: str
+    role: str
+
+
+class _CastVoteBase(TypedDict):
+    agent_id: str
+    revision: int
+    vote: Vote
+
+
+class CastVote(_CastVoteBase, total=False):
+    option: str
+    reason: str
+    signature: str
+
+
+class _ProposalBase(TypedDict):
+    abstentions: int
+    agent_id: str
+    algorithm: str
+    body: Any
+    deadline: str
+    decision: Literal["approved", "rejected", "timeout"] | None
+    electorate: list[dict[str, Any]]
+    id: str
+    missing: int
+    on_approval: list[dict[str, Any]]
+    opened_at: str
+    participants: int
+    revision: int
+    timeout_ms: int
+    votes: list[CastVote]
+    votes_against: int
+    votes_for: int
+
+
+class Proposal(_ProposalBase, total=False):
+    about: ProposalSubject
+    applied: bool
+    decided_at: str
+    decided_revision: int
+    equivocations: list[dict[str, Any]]
+    f: int
+    fallback: Strategy
+    keys: list[KeyOutcome]
+    late_voters: bool
+    option_votes: list[int]
+    options: list[str]
+    participation: str | list[int]
+    reason: str
+    threshold: str | list[int]
+    winner: str
+
+
+class _ProposalSummaryBase(TypedDict):
+    abstentions: int
+    agent_id: str
+    algorithm: str
+    body: Any
+    deadline: str
+    decision: Literal["approved", "rejected", "timeout"] | None
+    id: str
+    missing: int
+    on_approval: list[dict[str, Any]]
+    opened_at: str
+    participants: int
+    revision: int
+    timeout_ms: int
+    votes_against: int
+    votes_for: int
+
+
+class ProposalSummary(_ProposalSummaryBase, total=False):
+    about: ProposalSubject
+    applied: bool
+    decided_at: str
+    decided_revision: int
+    f: int
+    fallback: Strategy
+    keys: list[KeyOutcome]
+    late_voters: bool
+    option_votes: list[int]
+    options: list[str]
+    participation: str | list[int]
+    reason: str
+    threshold: str | list[int]
+    winner: str
+
+
+class _TallyBase(TypedDict):
+    abstentions: int
+    decision: Literal["approved", "rejected", "timeout"] | None
+    id: str
+    missing: int
+    revision: int
+    votes_against: int
+    votes_for: int
+
+
+class Tally(_TallyBase, total=False):
+    applied: bool
+    equivocated: bool
+    keys: list[KeyOutcome]
+    reason: str
+
+
+class _AgentStatusBase(TypedDict):
+    agent_id: str
+    capabilities: list[str]
+    capacity: int | None
+    health: Health
+    heartbeat_interval_ms: int
+    incarnation: int
+    last_seen: str | None
+    leases: list[dict[str, Any]]
+    metadata: dict[str, Any]
+    registered_at: str
+    revision: int
+    silence_ms: int | None
+    stuck: bool
+    suspicion: float
+    weight: int
+
+
+class AgentStatus(_AgentStatusBase, total=False):
+    busy_for_ms: int
+    failed_at: str
+    failed_revision: int
+    last_sign: str | None
+    progress: Any
+    public_key: str
+    status: Any
+
+
+class AgentHistory(TypedDict):
+    events: list[dict[str, Any]]
+    horizon: int
+    next: str | None
+    revision: int
+
+
+class Notice(TypedDict):
+    messages: int
+    tasks: int
+    votes: int
+
+
+class _CatchUpBase(TypedDict):
+    cursor: str
+    items: list[dict[str, Any]]
+    more: bool
+
+
+class CatchUp(_CatchUpBase, total=False):
+    incomplete: bool
+
+
+class _ConcernsBase(TypedDict):
+    cursor: str
+    kinds: list[
+        Literal["task", "message", "vote_wanted", "decision", "outcome", "answer", "reservation", "agent", "state"]]
+    waiting: Notice
+
+
+class Concerns(_ConcernsBase, total=False):
+    events: list[dict[str, Any]]
+    lost_leases: int
+
+
+class TaskCounts(TypedDict):
+    blocked: int
+    cancelled: int
+    completed: int
+    dead: int
+    leased: int
+    ready: int
+    waiting: int
+
+
+class _PlanProgressBase(TypedDict):
+    cancelled: int
+    completed: int
+    failed: int
+    name: str
+    total: int
+
+
+class PlanProgress(_PlanProgressBase, total=False):
+    finished_at: str
+
+
+class Overview(TypedDict):
+    blocked: list[dict[str, Any]]
+    counts: TaskCounts
+    failed: list[TaskSummary]
+    next: list[TaskSummary]
+    open_questions: int
+    plans: list[PlanProgress]
+    questions: list[Question]
+    revision: int
+    stuck: int
+    working: list[TaskSummary]
+
+
+class _SearchMatchBase(TypedDict):
+    excerpt: str
+    id: str
+    kind: Literal["task", "question", "proposal", "message", "key"]
+    title: str
+
+
+class SearchMatch(_SearchMatchBase, total=False):
+    agent_id: str
+    number: int
+
+
+class SearchResults(TypedDict):
+    more: bool
+    results: list[SearchMatch]
+
+
+class _LogEntryBase(TypedDict):
+    agent_id: str
+    appended_at: str
+    became: str
+    command_id: str
+    outcome: dict[str, Any]
+    revision: int
+    summary: str
+
+
+class LogEntry(_LogEntryBase, total=False):
+    agent: dict[str, Any]
+    consensus: dict[str, Any]
+    journal: dict[str, Any]
+    message: dict[str, Any]
+    question: dict[str, Any]
+    replica: dict[str, Any]
+    reservation: dict[str, Any]
+    rewind: dict[str, Any]
+    settings: dict[str, Any]
+    task: dict[str, Any]
+    via: str
+    writes: list[dict[str, Any]]
+
+
+class _ReplicaStatusBase(TypedDict):
+    accepted_to: int
+    agent_id: str
+    announced_to: int
+    closed: bool
+    hash: str
+    last_seen: str
+    more_refused: int
+    recent: list[dict[str, Any]]
+    refused: list[dict[str, Any]]
+    replica: str
+    rights: dict[str, Any]
+
+
+class ReplicaStatus(_ReplicaStatusBase, total=False):
+    only_announced: bool
+
+
+class _TopologyBase(TypedDict):
+    agents: list[dict[str, Any]]
+    link_count: int
+    next: str | None
+    revision: int
+    shape: Literal["mesh", "star", "ring", "hierarchical"]
+    topology: dict[str, Any]
+
+
+class Topology(_TopologyBase, total=False):
+    path: list[str]
+
+
+class _SwarmStatusBase(TypedDict):
+    chain: str
+    checkpoint: int
+    cursor: str
+    epoch: str
+    horizon: int
+    keys: int
+    limits: Limits
+    policies: list[Policy]
+    revision: int
+    swarm: str
+
+
+class SwarmStatus(_SwarmStatusBase, total=False):
+    hubs: list[dict[str, Any]]
+    retention: Retention
+    topology: dict[str, Any]
+
+
+class _TokenBase(TypedDict):
+    created_at: str
+    id: str
+    role: Role
+
+
+class Token(_TokenBase, total=False):
+    agent: str
+    covers: str
+    expires_at: str
+    note: str
+    requests_per_s: int
+    swarm: str
+
+
+class _CreatedTokenBase(TypedDict):
+    created_at: str
+    id: str
+    role: Role
+    token: str
+
+
+class CreatedToken(_CreatedTokenBase, total=False):
+    agent: str
+    covers: str
+    expires_at: str
+    note: str
+    requests_per_s: int
+    swarm: str
