@@ -32,6 +32,7 @@ import base64
 import builtins
 import collections
 import contextlib
+import contextvars
 import dataclasses
 import datetime
 import email.utils
@@ -39,8 +40,10 @@ import enum
 import functools
 import hashlib
 import http.client
+import importlib
 import inspect
 import io
+import itertools
 import json
 import logging
 import math
@@ -48,9 +51,12 @@ import os
 import queue
 import random
 import re
+import secrets
 import select
+import shutil
 import signal
 import socket
+import subprocess
 import sys
 import threading
 import time
@@ -61,12 +67,14 @@ import uuid
 import zlib
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic, IO, Literal, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, overload
+from typing import (
+    Any, Generic, IO, Literal, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
 
 __all__ = [
-    "Answer", "Batch", "Change", "Discarded", "Hub", "HubError", "Lease", "LeaseLost", "Member", "Memory",
-    "MemoryReader", "NotTheHub", "Reading", "Resolution", "State", "StateReader", "StateVersion", "Swarm",
-    "TaskFailure", "Unreachable", "WaitEnded", "Work", "Written", "ballot",
+    "Answer", "Batch", "Change", "Discarded", "Draft", "EditRejected", "Hub", "HubError", "Lease", "LeaseLost",
+    "Member", "Memory", "MemoryReader", "NotTheHub", "Reading", "Resolution", "State", "StateReader", "StateVersion",
+    "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Unreachable", "WaitEnded", "Work",
+    "Written", "ballot",
 ]
 
 __version__ = "0.3.0"
@@ -128,6 +136,7 @@ class NewTask(_NewTaskBase, total=False):
     priority: Priority
     required_capabilities: list[str]
     title: str
+    trace_context: dict[str, Any]
 
 
 class TaskChanges(TypedDict, total=False):
@@ -146,6 +155,7 @@ class TaskChanges(TypedDict, total=False):
     priority: Priority | None
     required_capabilities: list[str] | None
     title: str | None
+    trace_context: dict[str, Any] | None
 
 
 class _NewMessageBase(TypedDict):
@@ -175,6 +185,9 @@ class ProposalSubject(TypedDict):
 
 
 class Limits(TypedDict, total=False):
+    finished_task_bytes: int
+    finished_task_ms: int
+    finished_tasks: int
     replica_idle_ms: int
     retire_after_ms: int
     siblings: int
@@ -444,6 +457,7 @@ class Task(_TaskBase, total=False):
     result: Any
     retry_at: str
     title: str
+    trace_context: dict[str, Any]
 
 
 class _DependencyBase(TypedDict):
@@ -493,7 +507,43 @@ class _CompletionErrorBase(TypedDict):
 
 
 class CompletionError(_CompletionErrorBase, total=False):
+    accepted_to: int
+    after: int
+    agent_id: str
+    asked: str
+    base: int
+    current: int
+    decision: str
+    expired: bool
     field: str
+    head: int
+    held: str
+    holds: str
+    horizon: int
+    left: dict[str, Any]
+    limit: int
+    max: int
+    members: int
+    min: int
+    n: int
+    needed: int
+    owner: str
+    proposal: str
+    purpose: str
+    question_id: str
+    replica: str
+    reserved: dict[str, Any]
+    revision: int
+    since: str
+    state: str
+    state_key: str
+    sum: int
+    task_id: str
+    to: str
+    token: str
+    until: str | None
+    what: str
+    why: str
 
 
 class _CompletionOutcomeBase(TypedDict):
@@ -558,6 +608,7 @@ class Reservation(_ReservationBase, total=False):
     ends_with: str
     lease: str
     lease_ms: int
+    scope: list[str]
 
 
 _MessageBase = TypedDict("_MessageBase", {"body": Any, "delivery": int, "from": str, "id": str, "sent_at": str})
@@ -1050,6 +1101,8 @@ class Lease(Generic[_Payload_co]):
     # The tasks that it depends on: `id`, `number`, `title`, and `result` or, above 2,000 bytes, `result_preview`.
     # Only claims fill it in.
     dependencies: tuple[Dependency, ...] = field(default=(), hash=False)
+    # The producer's W3C `traceparent` and `tracestate`.
+    trace_context: dict[str, str] | None = field(default=None, hash=False, repr=False)
 
     @staticmethod
     def _from_json(task: Mapping[str, JSON], requested_at: tuple[float, float] = (-math.inf, -math.inf)) -> Lease:
@@ -1057,7 +1110,8 @@ class Lease(Generic[_Payload_co]):
         return Lease(
             task["id"], task["payload"], task["priority"], task["attempt"], lease["token"], lease["expires_at"],
             lease["lease_ms"], task.get("title"), tuple(task.get("files", ())), task.get("last_failure"), requested_at,
-            task.get("number"), tuple(task.get("notes", ())), tuple(task.get("dependencies", ())))
+            task.get("number"), tuple(task.get("notes", ())), tuple(task.get("dependencies", ())),
+            task.get("trace_context"))
 
 
 @dataclass(frozen=True)
@@ -1220,6 +1274,77 @@ def _with_timestamps(task: Mapping[str, Any]) -> dict[str, JSON]:
     return dict(task) | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}
 
 
+# _endpoint.py: Validates the addresses of hubs and access tokens.
+
+_DEFAULT_URL = "http://127.0.0.1:8420"
+# Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
+# drop it after a few minutes without any notice.
+_MAX_IDLE = 60.0
+# With several hubs: the seconds of silence after which a hub is probed, and the seconds that it has to respond.
+_PROBE_AFTER = 1.5
+_PROBE_TIMEOUT = 2.0
+
+
+class _Endpoint:
+    """The address of one hub. A URL with parts that the client would ignore is rejected."""
+
+    def __init__(self, url: str, hub_id: str | None = None) -> None:
+        # For a folder's hub, the id that makes any other hub at this address reject the request.
+        self.hub_id = hub_id
+        url = url.strip()
+        # Error messages must not reveal a password or token.
+        redacted, has_user = re.subn(r"^(\w+://)?[^/]*@", r"\1…@", url)
+        redacted, has_query = re.subn(r"[?#].*", "?…", redacted, flags=re.DOTALL)
+        try:
+            parts = urllib.parse.urlsplit(url)
+            port = parts.port
+        except ValueError:
+            parts, port = urllib.parse.urlsplit(""), 0
+        if has_user:
+            raise ValueError(f"{redacted!r} cannot have a user or password; pass a token instead: Hub(url, token=…)")
+        if has_query:
+            raise ValueError(f"{redacted!r} cannot have a query or fragment; remove everything after the path")
+        if parts.scheme not in ("http", "https") or not parts.hostname or port == 0:
+            raise ValueError(f"{redacted!r} is not the URL of a hub; it must have the form http://127.0.0.1:8420")
+        self.url = url.rstrip("/")
+        self.scheme = parts.scheme
+        self.host = parts.hostname
+        self.port = port or (443 if parts.scheme == "https" else 80)
+        self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
+        self._ready_at = -math.inf
+
+    @property
+    def was_just_ready(self) -> bool:
+        """Whether the hub passed a probe so recently that another is not needed."""
+        return time.monotonic() - self._ready_at < _PROBE_AFTER / 3
+
+    def record_probe(self, status: int) -> bool:
+        """Returns whether a status from /readyz means ready. A proxy that does not forward the path counts as ready."""
+        if 502 <= status <= 504:
+            return False
+        self._ready_at = time.monotonic()
+        return True
+
+
+def _parse_endpoints(urls: str) -> list[_Endpoint]:
+    return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
+
+
+def _default_endpoints() -> list[_Endpoint]:
+    try:
+        return _parse_endpoints(os.environ.get("MOAI_FLOW_HUB", "").strip() or _DEFAULT_URL)
+    except ValueError as error:
+        raise ValueError(f"MOAI_FLOW_HUB is invalid: {error}") from None
+
+
+def _clean_token(token: str | None) -> str | None:
+    """Strips the line break and byte-order mark that a token has when it is read from a file."""
+    token = (token or "").strip("\ufeff \t\r\n")
+    if not (token.isascii() and token.isprintable()) or " " in token:
+        raise ValueError("the token contains invalid characters; use the output of 'moai-flow token create'")
+    return token or None
+
+
 # _errors.py: The exceptions that the clients raise, and the logger for errors that they handle.
 
 _log = logging.getLogger("moaiflow")
@@ -1255,6 +1380,40 @@ class HubError(Exception):
 
 class LeaseLost(HubError):
     """The lease expired, its agent failed, or its task ended. The hub rejects all further requests with its token."""
+
+
+class TaskExpired(HubError):
+    """The task finished, and the hub has since removed it with its result."""
+
+
+class TaskNotCompleted(Exception):
+    """The task has no result, because it is dead, cancelled or unfinished. `task` has its state and its failures."""
+
+    def __init__(self, task: Task) -> None:
+        super().__init__(task)
+        self.task = task
+
+    def __str__(self) -> str:
+        state = self.task["state"]
+        failures = self.task["failures"]
+        cause = f" (last failure: {failures[-1]['reason']})" if failures else ""
+        advice = "requeue it to run it again" if state in ("dead", "cancelled") else "pass wait_ms to wait longer"
+        return f"task {self.task['id']} has no result because it is {state}{cause}; {advice}"
+
+
+class EditRejected(Exception):
+    """The hub rejected an edit of a synchronized copy, so the copy no longer shows it."""
+
+    def __init__(self, code: str, detail: str, operations: list[Operation]) -> None:
+        super().__init__(code, detail, operations)
+        self.code = code
+        self.detail = detail
+        self.operations = operations
+        # Up to 100 later edits that were also rejected since the previous flush.
+        self.others: list[EditRejected] = []
+
+    def __str__(self) -> str:
+        return f"{self.code}: {self.detail}" + (f" (and {len(self.others)} more)" if self.others else "")
 
 
 class NotTheHub(HubError):
@@ -1300,6 +1459,83 @@ def _failure_reason(error: BaseException) -> str:
     message = str(error).strip() if isinstance(error, TaskFailure) else ""
     reason = message or "".join(traceback.format_exception_only(error)).strip()
     return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")
+
+
+# _folder.py: Finds the `moai-flow` binary, and finds or starts the hub of a data folder.
+
+# Seconds for `moai-flow open`, which itself waits 20 s for a hub to start.
+_OPEN_TIMEOUT = 60.0
+# One lock per process and folder, because a fork can copy a lock that another thread holds.
+_FOLDER_LOCKS: dict[tuple[int, str], threading.RLock] = {}
+
+
+def _find_binary() -> str:
+    if named := os.environ.get("MOAI_FLOW"):
+        found = shutil.which(named)
+        problem = f"MOAI_FLOW is {named!r}, which is not an executable file; correct or unset it"
+    else:
+        found = _wheel_binary() or shutil.which("moai-flow")
+        problem = "cannot find the moai-flow binary; install it on your PATH, or set MOAI_FLOW to its path"
+    if found is None:
+        raise FileNotFoundError(problem)
+    return os.path.abspath(found)
+
+
+def _wheel_binary() -> str | None:
+    """The platform wheel's binary, which is not on the PATH unless its virtual environment is activated."""
+    from importlib import metadata  # This import is slow, and few programs need it.
+
+    with contextlib.suppress(metadata.PackageNotFoundError):
+        for file in metadata.files("moaiflow") or []:
+            if file.name == "moai-flow":
+                return shutil.which(str(file.locate()))
+    return None
+
+
+class _FolderHub:
+    """The hub of a data folder. Creating this object finds or starts the hub, and blocks until it is ready."""
+
+    def __init__(self, folder: str | os.PathLike[str], token: str | None) -> None:
+        if not os.fspath(folder):
+            raise ValueError("the data folder cannot be empty; name a folder")
+        self._path = os.path.realpath(os.path.expanduser(folder))
+        self._token = token
+        self._binary = _find_binary()
+        self._checked_at = -math.inf
+        self.endpoint = self._open()
+
+    def refresh(self, failed: _Endpoint, failed_at: float) -> None:
+        """Updates `endpoint` after a failed request. Concurrent callers share one check."""
+        with _FOLDER_LOCKS.setdefault((os.getpid(), self._path), threading.RLock()):
+            # A background request must not bring a deleted folder back.
+            if self.endpoint is not failed or self._checked_at > failed_at or not os.path.isdir(self._path):
+                return
+            try:
+                found = self._open()
+                if (found.url, found.hub_id) != (failed.url, failed.hub_id):
+                    self.endpoint = found
+            except Unreachable as error:
+                _log.warning("%s", error)
+            self._checked_at = time.monotonic()
+
+    def _open(self) -> _Endpoint:
+        ignored = ("MOAI_FLOW_HUB", "MOAI_FLOW_SWARM")
+        environment = {name: value for name, value in os.environ.items() if name not in ignored}
+        if self._token:
+            environment["MOAI_FLOW_TOKEN"] = self._token
+        try:
+            subprocess.run(
+                [self._binary, "open", "--print", "--json", "--data", self._path], env=environment, check=True,
+                stdin=subprocess.DEVNULL, capture_output=True, errors="replace", timeout=_OPEN_TIMEOUT)
+            # Unlike the command's output, this file also has the hub's id.
+            with open(os.path.join(self._path, "hub.json"), encoding="utf-8") as file:
+                note = json.load(file)
+            return _Endpoint(note["url"], note["id"])
+        except subprocess.CalledProcessError as error:
+            cause = (error.stderr or error.stdout).strip() or error
+            raise Unreachable(f"cannot open the hub of {self._path}: {cause}") from None
+        except (OSError, ValueError, KeyError, subprocess.TimeoutExpired) as error:
+            raise Unreachable(f"cannot open the hub of {self._path}: {error}") from error
 
 
 # _versions.py: The inputs and results of conflict resolution.
@@ -1377,73 +1613,103 @@ def _version_fields(version: StateVersion | Mapping[str, JSON]) -> dict[str, JSO
     return fields
 
 
-# _endpoint.py: Validates the addresses of hubs and access tokens.
+# _undelivered.py: Keeps the messages of cancelled `receive` calls, because the hub has no way to take a delivery back.
 
-_DEFAULT_URL = "http://127.0.0.1:8420"
-# Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
-# drop it after a few minutes without any notice.
-_MAX_IDLE = 60.0
-# With several hubs: the seconds of silence after which a hub is probed, and the seconds that it has to respond.
-_PROBE_AFTER = 1.5
-_PROBE_TIMEOUT = 2.0
+# The swarm, the agent, and the `reply_to` of the call.
+_Mailbox = tuple[str, str, str | None]
 
 
-class _Endpoint:
-    """The address of one hub. A URL with parts that the client would ignore is rejected."""
+class _Undelivered:
+    """Messages that the hub has delivered but no caller has seen. Each is dropped when the hub would redeliver it."""
 
-    def __init__(self, url: str) -> None:
-        url = url.strip()
-        # Error messages must not reveal a password or token.
-        redacted, has_user = re.subn(r"^(\w+://)?[^/]*@", r"\1…@", url)
-        redacted, has_query = re.subn(r"[?#].*", "?…", redacted, flags=re.DOTALL)
-        try:
-            parts = urllib.parse.urlsplit(url)
-            port = parts.port
-        except ValueError:
-            parts, port = urllib.parse.urlsplit(""), 0
-        if has_user:
-            raise ValueError(f"{redacted!r} cannot have a user or password; pass a token instead: Hub(url, token=…)")
-        if has_query:
-            raise ValueError(f"{redacted!r} cannot have a query or fragment; remove everything after the path")
-        if parts.scheme not in ("http", "https") or not parts.hostname or port == 0:
-            raise ValueError(f"{redacted!r} is not the URL of a hub; it must have the form http://127.0.0.1:8420")
-        self.url = url.rstrip("/")
-        self.scheme = parts.scheme
-        self.host = parts.hostname
-        self.port = port or (443 if parts.scheme == "https" else 80)
-        self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
-        self._ready_at = -math.inf
+    def __init__(self) -> None:
+        self._messages: list[tuple[_Mailbox, float, Message]] = []
+
+    def keep(self, mailbox: _Mailbox, messages: list[Message], seconds: float) -> None:
+        self._messages += [(mailbox, time.monotonic() + seconds, message) for message in messages]
+
+    def take(self, mailbox: _Mailbox, limit: int) -> list[Message]:
+        if not self._messages:
+            return []
+        taken: list[Message] = []
+        entries, self._messages = self._messages, []
+        for owner, expires_at, message in entries:
+            if expires_at <= time.monotonic():
+                continue
+            if owner == mailbox and len(taken) < limit:
+                taken.append(message)
+            else:
+                self._messages.append((owner, expires_at, message))
+        return taken
+
+
+# _waits.py: Tracks the calls that wait for an event at the hub, so that they can be interrupted.
+
+# Milliseconds that one request waits at the hub, which allows up to 60,000. A higher value saves requests. A lower
+# value gives fewer tasks to claims whose client has died.
+_MAX_WAIT_MS = 20_000
+# Seconds that an interrupted call or an exiting program waits for an unresponsive hub.
+_EXIT_TIMEOUT = 1.0
+
+
+class _Waits:
+    """A group of waiting calls that end together. Ending a group also ends the groups that have it as their parent.
+
+    It uses no lock, because a signal handler can call `end` at any point, and a process can fork at any point.
+    """
+
+    def __init__(self, parent: _Waits | None = None) -> None:
+        self._groups: list[_Waits] = [] if parent is None else [parent, *parent._groups]
+        self._is_ended = False
+        # The callback that interrupts each wait, with the id of the process that waits.
+        self._interrupts: dict[object, tuple[int, Callable[[], object]]] = {}
 
     @property
-    def was_just_ready(self) -> bool:
-        """Whether the hub passed a probe so recently that another is not needed."""
-        return time.monotonic() - self._ready_at < _PROBE_AFTER / 3
+    def is_ended(self) -> bool:
+        return self._is_ended or any(group._is_ended for group in self._groups)
 
-    def record_probe(self, status: int) -> bool:
-        """Returns whether a status from /readyz means ready. A proxy that does not forward the path counts as ready."""
-        if 502 <= status <= 504:
-            return False
-        self._ready_at = time.monotonic()
-        return True
+    def end(self) -> None:
+        self._is_ended = True
+        for process, interrupt in list(self._interrupts.values()):
+            if process == os.getpid():
+                interrupt()
+
+    def check(self) -> None:
+        if self.is_ended:
+            raise WaitEnded("the client was closed, or end_waits was called") from None
+
+    @contextlib.contextmanager
+    def on_end(self, interrupt: Callable[[], object]) -> Iterator[None]:
+        """Calls `interrupt` if the group ends before or during the block, from any thread and possibly repeatedly."""
+        key = object()
+        for group in (self, *self._groups):
+            group._interrupts[key] = os.getpid(), interrupt
+        try:
+            if self.is_ended:
+                interrupt()
+            yield
+        finally:
+            for group in (self, *self._groups):
+                del group._interrupts[key]
 
 
-def _parse_endpoints(urls: str) -> list[_Endpoint]:
-    return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
+class _LongPoll:
+    """Splits a wait of any length into requests that the hub accepts."""
 
+    def __init__(self, wait_ms: float, waits: _Waits) -> None:
+        self._deadline = time.monotonic() + wait_ms / 1000
+        self._waits = waits
 
-def _default_endpoints() -> list[_Endpoint]:
-    try:
-        return _parse_endpoints(os.environ.get("MOAI_FLOW_HUB", "").strip() or _DEFAULT_URL)
-    except ValueError as error:
-        raise ValueError(f"MOAI_FLOW_HUB is invalid: {error}") from None
+    @property
+    def is_over(self) -> bool:
+        return time.monotonic() >= self._deadline
 
-
-def _clean_token(token: str | None) -> str | None:
-    """Strips the line break and byte-order mark that a token has when it is read from a file."""
-    token = (token or "").strip("\ufeff \t\r\n")
-    if not (token.isascii() and token.isprintable()) or " " in token:
-        raise ValueError("the token contains invalid characters; use the output of 'moai-flow token create'")
-    return token or None
+    def next_wait_ms(self) -> int:
+        """The wait of the next request. Raises WaitEnded if there is time left but the group has ended."""
+        remaining = (self._deadline - time.monotonic()) * 1000
+        if remaining > 0:
+            self._waits.check()
+        return round(max(0, min(remaining, _MAX_WAIT_MS)))
 
 
 # _signals.py: Cooperates with the program's signal handlers.
@@ -1515,75 +1781,6 @@ def _restore_handlers() -> None:
         number, handler = _replaced_handlers.popitem()
         if signal.getsignal(number) is _handle_stop_signal:
             signal.signal(number, handler)
-
-
-# _waits.py: Tracks the calls that wait for an event at the hub, so that they can be interrupted.
-
-# Milliseconds that one request waits at the hub, which allows up to 60,000. A higher value saves requests. A lower
-# value gives fewer tasks to claims whose client has died.
-_MAX_WAIT_MS = 20_000
-# Seconds that an interrupted call or an exiting program waits for an unresponsive hub.
-_EXIT_TIMEOUT = 1.0
-
-
-class _Waits:
-    """A group of waiting calls that end together. Ending a group also ends the groups that have it as their parent.
-
-    It uses no lock, because a signal handler can call `end` at any point, and a process can fork at any point.
-    """
-
-    def __init__(self, parent: _Waits | None = None) -> None:
-        self._groups: list[_Waits] = [] if parent is None else [parent, *parent._groups]
-        self._is_ended = False
-        # The callback that interrupts each wait, with the id of the process that waits.
-        self._interrupts: dict[object, tuple[int, Callable[[], object]]] = {}
-
-    @property
-    def is_ended(self) -> bool:
-        return self._is_ended or any(group._is_ended for group in self._groups)
-
-    def end(self) -> None:
-        self._is_ended = True
-        for process, interrupt in list(self._interrupts.values()):
-            if process == os.getpid():
-                interrupt()
-
-    def check(self) -> None:
-        if self.is_ended:
-            raise WaitEnded("the client was closed, or end_waits was called") from None
-
-    @contextlib.contextmanager
-    def on_end(self, interrupt: Callable[[], object]) -> Iterator[None]:
-        """Calls `interrupt` if the group ends before or during the block, from any thread and possibly repeatedly."""
-        key = object()
-        for group in (self, *self._groups):
-            group._interrupts[key] = os.getpid(), interrupt
-        try:
-            if self.is_ended:
-                interrupt()
-            yield
-        finally:
-            for group in (self, *self._groups):
-                del group._interrupts[key]
-
-
-class _LongPoll:
-    """Splits a wait of any length into requests that the hub accepts."""
-
-    def __init__(self, wait_ms: float, waits: _Waits) -> None:
-        self._deadline = time.monotonic() + wait_ms / 1000
-        self._waits = waits
-
-    @property
-    def is_over(self) -> bool:
-        return time.monotonic() >= self._deadline
-
-    def next_wait_ms(self) -> int:
-        """The wait of the next request. Raises WaitEnded if there is time left but the group has ended."""
-        remaining = (self._deadline - time.monotonic()) * 1000
-        if remaining > 0:
-            self._waits.check()
-        return round(max(0, min(remaining, _MAX_WAIT_MS)))
 
 
 # _retry.py: Decides when a failed request is retried, at which hub, and which error the caller gets in the end.
@@ -1667,6 +1864,10 @@ class _Backoff:
         self._failures = 0
         # The time until which each hub has asked not to be retried.
         self._not_before: dict[_Endpoint, float] = {}
+
+    @property
+    def has_started(self) -> bool:
+        return self._deadline is not None
 
     def next_delay(self, at_least: float = 0.0, *, is_endless: bool = False) -> float | None:
         """The seconds to sleep, or None if the time is up. The last delay ends at the deadline."""
@@ -1809,7 +2010,10 @@ class _Response:
         if isinstance(content, dict):
             if status >= 400 and isinstance(content.get("code"), str) and isinstance(content.get("detail"), str):
                 code = content["code"]
-                error = (LeaseLost if code == "lease_lost" else HubError)(status, content, request)
+                error = _error_class(content)(status, content, request)
+                if code == "misdirected":
+                    # Another hub now has the port of a folder's hub.
+                    return _AttemptFailed(error, had_no_effect=True, is_permanent=True)
                 if status in (408, 429, 503) and code != "not_reached":
                     had_no_effect = code in ("busy", "not_ready", "rate_limited", "shutting_down")
                     return _AttemptFailed(error, retry_after=retry_after, had_no_effect=had_no_effect)
@@ -1872,6 +2076,12 @@ class _EventParser:
                 self._name, self._id, self._data = "message", None, []
 
 
+def _error_class(problem: dict[str, JSON]) -> type[HubError]:
+    if problem["code"] == "unknown_task" and problem.get("expired"):
+        return TaskExpired
+    return LeaseLost if problem["code"] == "lease_lost" else HubError
+
+
 def _parse_retry_after(retry_after: str | None, date: str | None) -> float | None:
     """Converts Retry-After to seconds (RFC 9110, section 10.2.3). A date in it is relative to the server's clock."""
     if retry_after is None:
@@ -1889,74 +2099,6 @@ def _parse_retry_after(retry_after: str | None, date: str | None) -> float | Non
 def _parse_http_date(date: str) -> float:
     """Accepts all three HTTP date formats. They are in UTC, although one of them has no time zone."""
     return email.utils.parsedate_to_datetime(date).replace(tzinfo=datetime.timezone.utc).timestamp()
-
-
-# _consistency.py: Session consistency: in a cluster, a client reads its own writes on whichever hub it reaches.
-
-_SWARM_PATH = re.compile(r"/v1/swarms/([^/?]+)")
-_CURSOR = re.compile(r"([0-9a-f]{16})-([0-9]{1,19})")
-# One lock per process, because a fork can copy a lock that another thread holds.
-_POSITION_LOCKS: dict[int, threading.RLock] = {}
-
-
-class _Consistency:
-    """Remembers the latest position that a client has seen in each swarm."""
-
-    def __init__(self, level: str) -> None:
-        if level not in ("session", "linearizable", "stale"):
-            raise ValueError(f"consistency must be session, linearizable or stale, not {level!r}")
-        self._level = level
-        # The epoch and revision for each swarm. Only hubs in a cluster report positions.
-        self.positions: dict[str, tuple[str, int]] = {}
-
-    def headers(self, method: str, path: str) -> dict[str, str]:
-        """The headers that make a hub wait until it has everything that this client has seen."""
-        headers = {}
-        if method == "GET" and self._level != "session":
-            headers["Moai-Consistency"] = self._level
-        if self.positions and (swarm := _SWARM_PATH.match(path)) and (seen := self.positions.get(swarm[1])):
-            headers["Moai-Cursor"] = f"{seen[0]}-{seen[1]}"
-        return headers
-
-    def record(self, path: str, cursor: str | None) -> None:
-        if cursor is None or not (swarm := _SWARM_PATH.match(path)) or not (parts := _CURSOR.fullmatch(cursor)):
-            return
-        epoch, revision = parts[1], int(parts[2])
-        with _POSITION_LOCKS.setdefault(os.getpid(), threading.RLock()):
-            known = self.positions.get(swarm[1])
-            # Another epoch means that the swarm has been replaced.
-            if known is None or known[0] != epoch or known[1] < revision:
-                self.positions[swarm[1]] = (epoch, revision)
-
-
-# _undelivered.py: Keeps the messages of cancelled `receive` calls, because the hub has no way to take a delivery back.
-
-# The swarm, the agent, and the `reply_to` of the call.
-_Mailbox = tuple[str, str, str | None]
-
-
-class _Undelivered:
-    """Messages that the hub has delivered but no caller has seen. Each is dropped when the hub would redeliver it."""
-
-    def __init__(self) -> None:
-        self._messages: list[tuple[_Mailbox, float, Message]] = []
-
-    def keep(self, mailbox: _Mailbox, messages: list[Message], seconds: float) -> None:
-        self._messages += [(mailbox, time.monotonic() + seconds, message) for message in messages]
-
-    def take(self, mailbox: _Mailbox, limit: int) -> list[Message]:
-        if not self._messages:
-            return []
-        taken: list[Message] = []
-        entries, self._messages = self._messages, []
-        for owner, expires_at, message in entries:
-            if expires_at <= time.monotonic():
-                continue
-            if owner == mailbox and len(taken) < limit:
-                taken.append(message)
-            else:
-                self._messages.append((owner, expires_at, message))
-        return taken
 
 
 # _sync/transport.py: Sends single HTTP requests with http.client. Each thread of each process has its own connection.
@@ -2214,6 +2356,7 @@ class _Runtime:
         self.transport = _Transport(can_fail_over=can_fail_over)
         self.waits = _Waits()
         self.undelivered = _Undelivered()
+        self.copies: set[SynchronizedCopy[Any]] = set()
         # In a background thread, `stopped` is the event that ends its retries.
         self._local = threading.local()
 
@@ -2233,7 +2376,8 @@ class _Runtime:
             time.sleep(seconds)
         return True
 
-    def run_blocking(self, function: Callable[[], _T]) -> _T:
+    @staticmethod
+    def run_blocking(function: Callable[[], _T]) -> _T:
         return function()
 
     @staticmethod
@@ -2274,6 +2418,17 @@ class _Runtime:
             if os.getpid() == process:
                 stopped.set()
                 thread.join(_EXIT_TIMEOUT)
+
+    def background(
+        self, name: str, function: Callable[[], None], at_shutdown: Callable[[], None] | None = None
+    ) -> Callable[[], object]:
+        """Starts `function`, and returns a function that stops its retries.
+
+        The thread keeps running during the program's exit handlers, so `at_shutdown` is not needed.
+        """
+        stopped = threading.Event()
+        self.start_thread(name, function, stopped)
+        return stopped.set
 
     @staticmethod
     def watchdog(
@@ -2361,7 +2516,7 @@ class _Executor:
         if self._busy > self._threads:
             self._threads += 1
             self._runtime.start_thread(f"moaiflow-worker-{self._threads}", self._serve, self._closed)
-        self._jobs.put(run)
+        self._jobs.put(functools.partial(contextvars.copy_context().run, run))
         return lambda: False
 
     def close(self) -> None:
@@ -2372,6 +2527,887 @@ class _Executor:
     def _serve(self) -> None:
         while job := self._jobs.get():
             job()
+
+
+# _frozen.py: Read-only lists and dicts. They compare, print and encode like plain ones, and their copies are plain.
+
+_READ_ONLY = "the value of a synchronized copy is read-only; change draft.value inside 'with copy.edit() as draft:'"
+
+
+def _reject_change(*_arguments: object, **_options: object) -> NoReturn:
+    raise TypeError(_READ_ONLY)
+
+
+class _FrozenList(list[JSON]):
+    __slots__ = ()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return list, (list(self),)
+
+
+class _FrozenDict(dict[str, JSON]):
+    __slots__ = ()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self),)
+
+
+def _disable_mutation(container: type, *methods: str) -> None:
+    for name in ("__setitem__", "__delitem__", "clear", "pop", *methods):
+        setattr(container, name, _reject_change)
+
+
+_disable_mutation(_FrozenList, "__iadd__", "__imul__", "append", "extend", "insert", "remove", "reverse", "sort")
+_disable_mutation(_FrozenDict, "__ior__", "popitem", "setdefault", "update")
+
+
+def _freeze(value: JSON) -> JSON:
+    """Shares the parts that are frozen already."""
+    if type(value) is list:
+        return _FrozenList(map(_freeze, value))
+    if type(value) is dict:
+        return _FrozenDict({name: _freeze(item) for name, item in value.items()})
+    return value
+
+
+def _thaw(value: JSON) -> JSON:
+    if isinstance(value, list):
+        return [_thaw(item) for item in value]
+    if isinstance(value, dict):
+        return {name: _thaw(item) for name, item in value.items()}
+    return value
+
+
+# _operations.py: Turns an edited value into operations, and applies operations to a value. Only the hub merges.
+
+_MAX_VALUE_BYTES = 512 << 10
+_MAX_OPERATIONS = 9999
+_VALUE_CLASSES: dict[CRDTType, type] = {"counter": int, "set": list, "map": dict}
+
+
+def _absent_value(kind: CRDTType) -> JSON:
+    return None if kind == "register" else _VALUE_CLASSES[kind]()
+
+
+def _difference(kind: CRDTType, before: JSON, edited: object) -> list[Operation]:
+    """Raises TypeError or ValueError if the hub could not accept the edit."""
+    after = _normalize(kind, edited)
+    operations: list[Operation] = []
+    if kind == "set":
+        old = _by_json(before)
+        new = _by_json(after)
+        operations += [{"op": "remove", "element": old[text]} for text in old if text not in new]
+        operations += [{"op": "add", "element": new[text]} for text in new if text not in old]
+    elif kind == "map":
+        operations += [{"op": "remove_field", "field": name} for name in before if name not in after]
+        operations += [
+            {"op": "put", "field": name, "value": value} for name, value in after.items()
+            if name not in before or _canonical_json(before[name]) != _canonical_json(value)]
+    elif _canonical_json(before) != _canonical_json(after):
+        operations.append(
+            {"op": "increment", "by": _int64(after - before)} if kind == "counter"
+            else {"op": "assign", "value": after})
+    if len(operations) > _MAX_OPERATIONS:
+        raise ValueError(f"the edit has {len(operations)} operations, but the limit is {_MAX_OPERATIONS}; split it")
+    return operations
+
+
+def _apply(kind: CRDTType, value: JSON, operations: Sequence[Operation]) -> JSON:
+    """Returns a new value. New set elements come last, until the hub has ordered them."""
+    if not operations:
+        return value
+    if kind == "counter":
+        return value + sum(operation["by"] for operation in operations)
+    if kind == "register":
+        return operations[-1]["value"]
+    if kind == "set":
+        elements = _by_json(value)
+        for operation in operations:
+            text = _canonical_json(operation["element"])
+            if operation["op"] == "add":
+                elements[text] = operation["element"]
+            else:
+                elements.pop(text, None)
+        return list(elements.values())
+    fields = dict(value)
+    for operation in operations:
+        if operation["op"] == "put":
+            fields[operation["field"]] = operation["value"]
+        else:
+            fields.pop(operation["field"], None)
+    return {name: fields[name] for name in sorted(fields)}
+
+
+def _normalize(kind: CRDTType, edited: object) -> JSON:
+    """Returns the value as the hub would store it. The result shares nothing with the caller's objects."""
+    encoded = _encode_json(list(edited) if kind == "set" and isinstance(edited, (set, frozenset)) else edited)
+    if len(encoded) > _MAX_VALUE_BYTES:
+        raise ValueError(f"the value has {len(encoded)} bytes, but the limit is {_MAX_VALUE_BYTES}; use several keys")
+    # Adding zero turns -0.0 into 0.0.
+    value = json.loads(encoded, parse_int=_int64, parse_float=lambda text: float(text) + 0.0)
+    if kind != "register" and type(value) is not _VALUE_CLASSES[kind]:
+        raise TypeError(f"the value of a {kind} must be {_VALUE_CLASSES[kind].__name__}, not {type(edited).__name__}")
+    return value
+
+
+def _int64(number: str | int) -> int:
+    if not -(1 << 63) <= int(number) < 1 << 63:
+        raise ValueError(f"{number} does not fit into a 64-bit integer")
+    return int(number)
+
+
+def _by_json(elements: list[JSON]) -> dict[bytes, JSON]:
+    """Python considers True, 1 and 1.0 equal, but the hub does not."""
+    return {_canonical_json(element): element for element in elements}
+
+
+# _edits.py: The data of a synchronized copy: the value that the hub has confirmed, and the edits on top of it.
+
+_Value = TypeVar("_Value")
+
+_MAX_UNSENT_EDITS = 10_000
+_MAX_UPLOAD_EDITS = 100
+_MAX_UPLOAD_BYTES = 1 << 20
+_MAX_OTHER_REJECTIONS = 100
+
+
+class Draft(Generic[_Value]):
+    """The editable value within `with copy.edit() as draft`. It becomes read-only when the block ends."""
+
+    __slots__ = ("_is_open", "_value")
+
+    def __init__(self, value: _Value) -> None:
+        self._value: _Value = _thaw(value)
+        self._is_open = True
+
+    @property
+    def value(self) -> _Value:
+        return self._value
+
+    @value.setter
+    def value(self, value: _Value) -> None:
+        if not self._is_open:
+            raise AttributeError(_READ_ONLY)
+        self._value = value
+
+    def _close(self, frozen: _Value) -> None:
+        self._value = frozen
+        self._is_open = False
+
+
+@dataclass(frozen=True)
+class _Edit:
+    operations: list[Operation]
+    # The cursor at which the draft began.
+    base: str | None
+    timestamp: datetime.datetime
+
+
+@dataclass(frozen=True)
+class _Progress:
+    """A number of exchanges, and a number of edits, both counted since the copy was opened."""
+
+    exchanges: int
+    edits: int
+
+
+class _EditLog:
+    """An edit is unsent, then delivered, and then confirmed by a download that includes it. The caller locks."""
+
+    def __init__(self, key: str, kind: CRDTType) -> None:
+        self._key = key
+        self._kind: CRDTType = kind
+        self._confirmed = _freeze(_absent_value(kind))
+        self._delivered_count = 0
+        self._started_exchanges = 0
+        self._rejection: EditRejected | None = None
+        self.unsent: collections.deque[_Edit] = collections.deque()
+        # The confirmed value with all delivered and unsent edits.
+        self.shown = self._confirmed
+        self.cursor: str | None = None
+        self.progress = _Progress(0, 0)
+
+    def add(self, edit: _Edit) -> None:
+        if len(self.unsent) >= _MAX_UNSENT_EDITS:
+            raise RuntimeError(f"the copy of {self._key} has {_MAX_UNSENT_EDITS} unsent edits; call flush() first")
+        self.shown = _freeze(_apply(self._kind, self.shown, edit.operations))
+        self.unsent.append(edit)
+
+    def goal(self) -> _Progress:
+        """What a flush that begins now waits for."""
+        return _Progress(self._started_exchanges + 1, self._delivered_count + len(self.unsent))
+
+    def has_reached(self, goal: _Progress) -> bool:
+        return self.progress.exchanges >= goal.exchanges and self.progress.edits >= goal.edits
+
+    def start_exchange(self) -> list[_Edit]:
+        """Returns the next batch to upload."""
+        self._started_exchanges += 1
+        batch: list[_Edit] = []
+        size = 0
+        for edit in itertools.islice(self.unsent, _MAX_UPLOAD_EDITS):
+            size += len(_encode_json(edit.operations))
+            if batch and size > _MAX_UPLOAD_BYTES:
+                break
+            batch.append(edit)
+        return batch
+
+    def deliver(self, rejection: EditRejected | None) -> None:
+        """Records the outcome of the oldest unsent edit, which stays in the shown value until `confirm`."""
+        self.unsent.popleft()
+        self._delivered_count += 1
+        if self._rejection is None:
+            self._rejection = rejection
+        elif rejection is not None and len(self._rejection.others) < _MAX_OTHER_REJECTIONS:
+            self._rejection.others.append(rejection)
+
+    def take_rejection(self) -> EditRejected | None:
+        rejection = self._rejection
+        self._rejection = None
+        return rejection
+
+    def confirm(self, batch: Batch) -> None:
+        """Ends an exchange. The changes must include every delivered edit, and no unsent edit."""
+        self._confirmed = _freeze(self._value_after(batch))
+        operations = [operation for edit in self.unsent for operation in edit.operations]
+        self.shown = _freeze(_apply(self._kind, self._confirmed, operations))
+        self.cursor = batch.cursor
+        self.progress = _Progress(self._started_exchanges, self._delivered_count)
+
+    def _value_after(self, batch: Batch) -> JSON:
+        value = _absent_value(self._kind) if batch.snapshot else self._confirmed
+        change = next((change for change in batch.changes if change.key == self._key), None)
+        if change is None:
+            return value
+        if change.deleted:
+            return _absent_value(self._kind)
+        if change.type != self._kind:
+            detail = f"{self._key} is a {change.type}, not a {self._kind}; open a copy with that type"
+            raise HubError(409, {"code": "type_mismatch", "detail": detail})
+        return change.value if change.ops is None else _apply(self._kind, value, change.ops)
+
+
+# _older_hubs.py: Lets a program keep working with a hub that rejects the fields which the client adds by itself.
+
+# What a program loses without each field.
+_AUTOMATIC_FIELDS = {
+    "scope": "locks do not exclude the same agent's other handlers",
+    "separate_files": "one worker can run tasks with the same files at once",
+    "trace_context": "traces do not reach the handlers",
+}
+
+
+def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
+    """Returns the body without the field that the hub does not know, or None if the error has another cause."""
+    name = (error.field or "").rpartition("/")[2]
+    if name not in _AUTOMATIC_FIELDS or "no such field" not in error.detail:
+        return None
+    _warn_of_older_hub(name)
+
+    def without_field(fields: dict[str, JSON]) -> dict[str, JSON]:
+        return {key: value for key, value in fields.items() if key != name}
+
+    return body | {"tasks": list(map(without_field, body["tasks"]))} if "tasks" in body else without_field(body)
+
+
+@functools.cache
+def _warn_of_older_hub(name: str) -> None:
+    _log.warning("the hub does not know the field %s, so %s; upgrade the hub", name, _AUTOMATIC_FIELDS[name])
+
+
+# _sync/agent.py: The base of the classes that make up a member's API.
+
+class _Agent:
+    """Sends requests on behalf of one agent."""
+
+    def __init__(self, swarm: Swarm, agent: str) -> None:
+        self.swarm = swarm
+        self.agent = agent
+
+    @property
+    def _agent_path(self) -> str:
+        return f"/agents/{_quote(self.agent)}"
+
+    def _post(
+        self, path: str, fields: dict[str, JSON], id: str | None = None, *, has: str | None, **options: Any
+    ) -> JSON:
+        """Sends a command with this agent's name and an idempotency key."""
+        body = {"agent_id": self.agent} | fields
+        key = _idempotency_key(id)
+        try:
+            return self.swarm._call("POST", path, body, key=key, has=has, **options)
+        except HubError as error:
+            if (reduced := _for_older_hub(body, error)) is None:
+                raise
+        return self.swarm._call("POST", path, reduced, key=key, has=has, **options)
+
+    def _post_and_wait(
+        self, path: str, fields: dict[str, JSON], id: str | None, *, wait_ms: int, waits: _Waits, has: str
+    ) -> JSON:
+        """Sends a command that waits for something that only one agent gets, such as a task.
+
+        If the wait is interrupted without a response, the hub may have granted the request. Repeating it with the same
+        idempotency key returns that grant.
+        """
+        key = _idempotency_key(id)
+        # Only a request without `wait_ms` takes the hub's fast path.
+        waiting = fields | {"wait_ms": wait_ms} if wait_ms else fields
+        try:
+            return self._post(path, waiting, key, has=has, wait_ms=wait_ms, waits=waits)
+        except WaitEnded as ended:
+            if not ended._may_be_applied:
+                raise
+            return self._post(path, fields, key, has=has, patience=_EXIT_TIMEOUT, timeout=_EXIT_TIMEOUT)
+
+
+# _sync/replicas.py: Offline replicas and full syncs.
+
+class _Replicas(_Agent):
+    """A member's calls for offline replicas and full syncs."""
+
+    def reserve(
+        self, replica: str, key: str, amount: int = 0, up: int = 0, *, id: str | None = None
+    ) -> dict[str, JSON]:
+        """Reserves part of a bounded counter's range for offline use, and returns the replica's total reservation."""
+        fields = {"replica": replica, "amount": amount, "up": up}
+        response = self._post(f"/state/{_quote(key)}/rights", fields, id, has="reserved")
+        return dict(response["reserved"])
+
+    def send_deltas(self, replica: str, deltas: list[dict[str, JSON]]) -> dict[str, JSON]:
+        """Uploads the writes of one of this agent's offline replicas. A delta that is sent twice is applied once.
+
+        `replica` is a random id of 16 hexadecimal digits. Each delta is applied atomically:
+
+            {"n": 1, "previous_hash": "0" * 16, "timestamp": "2026-01-01T00:00:00.000Z",
+             "ops": [{"state_key": "seen", "ops": [{"op": "add", "element": "x"}]}]}
+
+        In the next request, `n` is the response's `accepted_to` plus 1, and `previous_hash` is its `hash`.
+        """
+        return self._post(f"/replicas/{_quote(replica)}/deltas", {"deltas": deltas}, has="accepted_to")
+
+    def announce(self, replica: str, n: int) -> None:
+        """Reports that this agent has seen a replica's writes up to delta `n`, which the hub may not have."""
+        self._post(f"/replicas/{_quote(replica)}/announce", {"n": n}, has="announced")
+
+    def resolve_delta(self, replica: str, n: int) -> None:
+        """Removes a delta from the replica's list of rejected deltas."""
+        self._post(f"/replicas/{_quote(replica)}/resolve", {"n": n}, has="resolved")
+
+    def close_replica(self, replica: str) -> None:
+        """Closes one of this agent's offline replicas, and frees its reservations."""
+        self.swarm._call(
+            "DELETE", f"/replicas/{_quote(replica)}", query={"agent_id": self.agent}, key=_idempotency_key(),
+            has="closed")
+
+    def answer(self, handler: Callable[[str], Answer | None]) -> None:
+        """Opens this agent's session, and answers each full sync with the result of `handler(key)`.
+
+        Prefer `State.copy`, which tracks its own base, applies each sync's result and is listening once it is
+        open. With this low-level call, you must read the key again to get the result and your next base.
+
+        It returns when the swarm is deleted, the token is revoked, or the agent opens another session. If the hub
+        rejects an answer, the client logs a warning and continues.
+        """
+        handler = _Executor.adapt(handler)
+        events = self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=False)
+        with contextlib.closing(events):
+            for name, _, request in events:
+                if name != "state_request":
+                    continue
+                try:
+                    # The handler's own requests may fail too.
+                    answer = handler(request["state_key"]) or Answer()
+                    self._post(f"/sync/{request['request_id']}/responses", _answer_fields(answer), has=None)
+                except (HubError, Unreachable) as error:
+                    if not isinstance(error, HubError) or error.code != "unknown_request":
+                        _log.warning("%s's answer for %s was not accepted: %s", self.agent, request["state_key"], error)
+
+
+def _answer_fields(answer: Answer) -> dict[str, JSON]:
+    fields = _without_none(base=answer.base, ops=answer.ops)
+    if answer.ops is not None:
+        # Operations without a base count from the key's creation.
+        fields.setdefault("base", 0)
+    elif answer.has_value:
+        fields["value"] = answer.value
+    return fields
+
+
+# _sync/uploads.py: Uploads the edits of a synchronized copy as the deltas of a replica, so that the hub applies each
+# once.
+
+_REPLICA_ERRORS = ("unknown_replica", "replica_closed", "out_of_order", "replica_forked", "too_many_refused")
+# The statuses for a body that the hub does not read, for example because a value is nested too deeply.
+_UNREADABLE = (400, 413, 422)
+
+
+class _Uploader:
+    """Calls `delivered` once for each edit, in order, with its rejection or None."""
+
+    def __init__(
+        self, swarm: Swarm, agent: str, key: str, delivered: Callable[[EditRejected | None], None]
+    ) -> None:
+        self._member = _Replicas(swarm, agent)
+        self._key = key
+        self._delivered = delivered
+        # The edits whose outcome is unknown.
+        self._batch: list[_Edit] = []
+        # The replica and number of each rejected delta that the hub still keeps.
+        self._unresolved: list[tuple[str, int]] = []
+        self._start_replica()
+
+    def upload(self, batch: list[_Edit]) -> None:
+        """Returns once no edit is in doubt. After a failure, it ignores `batch` and resends the previous one."""
+        self._resolve_rejections()
+        self._batch = self._batch or batch
+        count = len(self._batch)
+        while self._batch:
+            try:
+                response = self._member.send_deltas(self._replica, self._deltas(count))
+            except HubError as error:
+                if error.code in _REPLICA_ERRORS:
+                    self._recover(error)
+                elif _is_transient(error) or error.status not in _UNREADABLE:
+                    raise
+                elif count > 1:
+                    # Single deltas show which edit is at fault.
+                    count = 1
+                else:
+                    self._delivered(EditRejected(error.code, error.detail, self._batch.pop(0).operations))
+            else:
+                refused = {each["n"]: each for each in response["refused"]}
+                self._advance(response["accepted_to"], response["hash"], refused)
+        self._resolve_rejections()
+
+    def close(self) -> None:
+        """Tries only briefly, because the hub also closes an idle replica by itself."""
+        if self._accepted_to:
+            with contextlib.suppress(HubError, Unreachable):
+                self._member.swarm._call(
+                    "DELETE", f"/replicas/{self._replica}", query={"agent_id": self._member.agent}, has="closed",
+                    patience=0, timeout=5 * _EXIT_TIMEOUT)
+
+    def _start_replica(self) -> None:
+        self._replica = secrets.token_hex(8)
+        self._accepted_to = 0
+        self._hash = "0" * 16
+
+    def _deltas(self, count: int) -> list[dict[str, JSON]]:
+        deltas: list[dict[str, JSON]] = []
+        number = self._accepted_to + 1
+        for edit in self._batch[:count]:
+            writes = [{"state_key": self._key, "ops": edit.operations}]
+            deltas.append({"n": number, "timestamp": _timestamp(edit.timestamp), "base": edit.base, "ops": writes})
+            number += 1 + len(edit.operations)
+        deltas[0]["previous_hash"] = self._hash
+        return deltas
+
+    def _advance(self, accepted_to: int, hash: str, refused: dict[int, dict[str, JSON]]) -> None:
+        self._hash = hash
+        while self._batch and self._accepted_to < accepted_to:
+            operations = self._batch.pop(0).operations
+            number = self._accepted_to + 1
+            self._accepted_to = number + len(operations)
+            if refusal := refused.get(number):
+                self._unresolved.append((self._replica, number))
+            self._delivered(EditRejected(refusal["code"], refusal["detail"], operations) if refusal else None)
+
+    def _recover(self, error: HubError) -> None:
+        """Finds out which edits the hub has, and starts a new replica unless this one can continue."""
+        status = self._member.swarm.replica(self._replica)
+        if status is not None and status["accepted_to"] > self._accepted_to:
+            refused = {each["delta"]["n"]: each for each in status["refused"]}
+            # The hub lists the remaining rejections only after these are resolved, so a later round handles them.
+            if status["more_refused"]:
+                last = refused[max(refused)]["delta"]
+                self._advance(last["last"], last["hash"], refused)
+                self._resolve_rejections()
+            else:
+                self._advance(status["accepted_to"], status["hash"], refused)
+        elif status is None and not self._accepted_to:
+            # Another new replica would be rejected too.
+            raise error
+        else:
+            self._start_replica()
+
+    def _resolve_rejections(self) -> None:
+        while self._unresolved:
+            try:
+                self._member.resolve_delta(*self._unresolved[-1])
+            except HubError as error:
+                if error.code not in ("not_found", *_REPLICA_ERRORS):
+                    raise
+            self._unresolved.pop()
+
+
+# _sync/copies.py: A local copy of one key, which stays synchronized in the background. One loop runs exchanges. Each
+# uploads edits, then downloads changes. The event stream only wakes that loop.
+
+_MAX_SYNC_REQUESTS = 1000
+
+
+class _CopyPhase(enum.Enum):
+    CONNECTING = enum.auto()
+    OPEN = enum.auto()
+    CLOSING = enum.auto()
+    CLOSED = enum.auto()
+
+
+class SynchronizedCopy(Generic[_Value]):
+    """A local copy of one key, which follows its changes and takes part in full syncs. Get it from `State.copy`.
+
+    Each edit counts exactly once, even across disconnects and hub restarts. Any thread can read and edit the copy.
+    After a permanent error, such as a deleted swarm, `value`, `edit` and `flush` raise that error.
+    """
+
+    def __init__(self, swarm: Swarm, agent: str, key: str, type: CRDTType) -> None:
+        if type not in get_args(CRDTType):
+            raise ValueError(f"the type must be counter, set, map or register, not {type!r}")
+        self.key = key
+        self.type: CRDTType = type
+        self._swarm = swarm
+        self._agent = agent
+        self._runtime = swarm.hub._runtime
+        self._process = os.getpid()
+        # Guards the edits and the phase. It is never held during a request.
+        self._lock = threading.RLock()
+        self._edits = _EditLog(key, type)
+        self._phase = _CopyPhase.CONNECTING
+        self._error: Exception | None = None
+        self._uploader = _Uploader(swarm, agent, key, self._delivered)
+        self._sync_requests: collections.deque[tuple[str, _Progress]] = collections.deque()
+        self._is_exchange_due = False
+        self._inbox = _Inbox()
+        self._waiters: set[_Inbox] = set()
+        # Independent of `end_waits`, after which a program must still be able to deliver its edits.
+        self._waits = _Waits()
+        self._resources = contextlib.ExitStack()
+
+    def __enter__(self) -> SynchronizedCopy[_Value]:
+        return self
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        if error is None:
+            self.close()
+        else:
+            self._close_and_log()
+
+    if not TYPE_CHECKING:
+        # Type checkers would take this method, or a setter, as permission to assign.
+        def __setattr__(self, name, value):
+            if name == "value":
+                raise AttributeError(_READ_ONLY)
+            super().__setattr__(name, value)
+
+    @property
+    def value(self) -> _Value:
+        """The latest known value with your own edits, without a request. It is read-only, so use `edit`."""
+        self._check_error()
+        value: _Value = self._edits.shown
+        return value
+
+    @contextlib.contextmanager
+    def edit(self) -> Iterator[Draft[_Value]]:
+        """Lets you change `draft.value` in a plain `with` block. The difference is sent in the background.
+
+        An exception discards the draft. So does an invalid value, for which the end of the block raises TypeError or
+        ValueError. With 10,000 unsent edits, it raises RuntimeError.
+        """
+        self._check_open()
+        with self._lock:
+            before = self._edits.shown
+            base = self._edits.cursor
+        draft = Draft(before)
+        try:
+            yield draft
+            if operations := _difference(self.type, before, draft.value):
+                with self._lock:
+                    self._check_open()
+                    self._edits.add(_Edit(operations, base, datetime.datetime.now(datetime.timezone.utc)))
+                self._request_exchange()
+        finally:
+            draft._close(self._edits.shown)
+
+    def flush(self) -> None:
+        """Waits until the hub has all earlier edits, and `value` has all changes from before this call.
+
+        Raises:
+            EditRejected: The hub has rejected an edit since the previous flush.
+            Unreachable: There was no progress for the client's `patience`. The copy keeps its edits and retries.
+        """
+        self._check_open()
+        self._synchronize(self._patience)
+        self._raise_rejection()
+
+    def close(self) -> None:
+        """Flushes and stops the copy. Raises if edits were rejected or could not be delivered."""
+        self._close(self._patience)
+
+    # Opening and closing
+
+    @property
+    def _patience(self) -> float:
+        # A client that does not retry still needs time for one attempt.
+        return self._swarm.hub.patience or self._swarm.hub.timeout
+
+    def _open(self) -> None:
+        # Unlike atexit, this also runs when a multiprocessing child ends. The import is slow.
+        from multiprocessing.util import Finalize
+
+        name = f"moaiflow-{self._agent}-copy"
+        self._runtime.copies.add(self)
+        self._resources.callback(self._runtime.copies.discard, self)
+        self._resources.callback(Finalize(None, self._at_exit, exitpriority=0).cancel)
+        try:
+            exchanges = functools.partial(self._repeat, self._exchange_when_due)
+            self._resources.callback(self._runtime.background(name, exchanges, self._close_and_log))
+            self._resources.callback(self._runtime.background(name, functools.partial(self._repeat, self._listen)))
+            # The stream's first event starts the first exchange.
+            self._wait_for(_Progress(exchanges=1, edits=0), self._swarm.hub.patience + self._swarm.hub.timeout)
+        except BaseException:
+            self._stop()
+            raise
+
+    def _close(self, patience: float) -> None:
+        if os.getpid() != self._process:
+            return
+        with self._lock:
+            if self._phase is _CopyPhase.CLOSED:
+                return
+            self._phase = _CopyPhase.CLOSING
+        try:
+            self._deliver_edits(patience)
+            self._uploader.close()
+        finally:
+            self._stop()
+        self._raise_rejection()
+
+    def _deliver_edits(self, patience: float) -> None:
+        """Flushes. If the hub has all edits, an outage is neither worth a long wait nor an error."""
+        try:
+            self._synchronize(patience if self._edits.unsent else min(patience, _EXIT_TIMEOUT))
+        except Exception:
+            if self._edits.unsent:
+                raise
+
+    def _close_and_log(self) -> None:
+        # Rejected and undelivered edits have been logged already.
+        with contextlib.suppress(Exception):
+            self.close()
+
+    def _at_exit(self) -> None:
+        self._runtime.call_if_sync(functools.partial(_close_copies, list(self._runtime.copies), should_raise=False))
+        self._stop()
+
+    def _stop(self) -> None:
+        with self._lock:
+            if self._phase is _CopyPhase.CLOSED:
+                return
+            self._phase = _CopyPhase.CLOSED
+        if count := len(self._edits.unsent):
+            _log.error("the copy of %s has closed with %d edits that may not have reached the hub", self.key, count)
+        self._end_background()
+        self._resources.close()
+
+    def _end_background(self) -> None:
+        self._waits.end()
+        self._inbox.wake()
+        self._wake_waiters()
+
+    def _check_error(self) -> None:
+        if os.getpid() != self._process:
+            raise RuntimeError(f"the copy of {self.key} belongs to the parent process; open another one")
+        if self._error is not None:
+            raise self._error.with_traceback(None)
+
+    def _check_open(self) -> None:
+        self._check_error()
+        if self._phase is not _CopyPhase.OPEN:
+            raise RuntimeError(f"the copy of {self.key} is closed; open another one")
+
+    # Flushing
+
+    def _synchronize(self, patience: float) -> None:
+        with self._lock:
+            goal = self._edits.goal()
+        self._request_exchange()
+        self._wait_for(goal, patience)
+
+    def _wait_for(self, goal: _Progress, patience: float) -> None:
+        inbox = _Inbox()
+        self._waiters.add(inbox)
+        try:
+            confirmed = self._edits.progress.edits
+            deadline = time.monotonic() + patience
+            while not self._edits.has_reached(goal):
+                if self._waits.is_ended:
+                    self._check_open()
+                if self._edits.progress.edits > confirmed:
+                    confirmed = self._edits.progress.edits
+                    deadline = time.monotonic() + patience
+                if (remaining := deadline - time.monotonic()) <= 0:
+                    raise Unreachable(
+                        f"could not synchronize {self.key} within {patience:g} s, and {len(self._edits.unsent)} edits "
+                        f"are undelivered; check that the hub at {self._swarm.hub._endpoint.url} is running")
+                inbox.wait(min(remaining, 60.0))
+        finally:
+            self._waiters.discard(inbox)
+
+    def _wake_waiters(self) -> None:
+        for inbox in list(self._waiters):
+            inbox.wake()
+
+    def _raise_rejection(self) -> None:
+        with self._lock:
+            if rejection := self._edits.take_rejection():
+                raise rejection
+
+    # Background work
+
+    def _repeat(self, step: Callable[[], None]) -> None:
+        """Runs `step` until the copy is closed or has a permanent error."""
+        backoff = _Backoff(0)
+        with contextlib.suppress(WaitEnded):
+            while not self._waits.is_ended:
+                try:
+                    step()
+                    backoff = _Backoff(0)
+                except Exception as error:  # noqa: BLE001, because the copy's methods raise it
+                    self._waits.check()
+                    is_transient = isinstance(error, (HubError, Unreachable)) and _is_transient(error)
+                    if not is_transient or self._edits.cursor is None:
+                        self._fail(error)
+                        return
+                    if not backoff.has_started:
+                        _log.warning("the copy of %s cannot synchronize (%s); retrying", self.key, error)
+                    self._swarm.hub._back_off(backoff, self._waits, is_endless=True)
+
+    def _fail(self, error: Exception) -> None:
+        if self._edits.cursor is not None:
+            _log.warning("the copy of %s has stopped: %s", self.key, error)
+        self._error = error
+        self._end_background()
+
+    def _listen(self) -> None:
+        route = f"{self._swarm._path}/state/{_quote(self.key)}/events"
+        events = self._swarm.hub._events(route, {"agent_id": self._agent}, resumes=False, waits=self._waits)
+        with contextlib.closing(events):
+            for name, _, data in events:
+                with self._lock:
+                    if self._phase is _CopyPhase.CONNECTING:
+                        self._phase = _CopyPhase.OPEN
+                    if name == "state_request" and len(self._sync_requests) < _MAX_SYNC_REQUESTS:
+                        self._sync_requests.append((data["request_id"], self._edits.goal()))
+                self._request_exchange()
+        raise HubError(404, {"code": "unknown_swarm", "detail": f"the swarm {self._swarm.name} was deleted"})
+
+    def _request_exchange(self) -> None:
+        if not self._is_exchange_due:
+            self._is_exchange_due = True
+            self._inbox.wake()
+
+    def _exchange_when_due(self) -> None:
+        if not (self._is_exchange_due or self._edits.unsent):
+            self._inbox.wait(60.0)
+            return
+        # Drop the wake-ups that this exchange serves.
+        self._inbox.wait(0)
+        self._is_exchange_due = False
+        try:
+            self._exchange()
+            self._answer_syncs()
+        except BaseException:
+            self._is_exchange_due = True
+            raise
+
+    def _exchange(self) -> None:
+        with self._lock:
+            batch = self._edits.start_exchange()
+        self._uploader.upload(batch)
+        changes = self._download()
+        with self._lock:
+            self._edits.confirm(changes)
+        self._wake_waiters()
+
+    def _delivered(self, rejection: EditRejected | None) -> None:
+        if rejection is not None:
+            _log.warning("the hub rejected an edit of %s: %s", self.key, rejection)
+        with self._lock:
+            self._edits.deliver(rejection)
+
+    def _download(self) -> Batch:
+        try:
+            # A set comes whole, because the hub defines its order.
+            return self._swarm.state.changes(self._edits.cursor, self.key, whole=self.type == "set")
+        except HubError as error:
+            if error.code != "future_revision":
+                raise
+        # The hub's data folder was replaced by an older copy.
+        return dataclasses.replace(self._swarm.state.changes(None, self.key, whole=True), snapshot=True)
+
+    def _answer_syncs(self) -> None:
+        while self._sync_requests and self._edits.has_reached(self._sync_requests[0][1]):
+            path = f"/sync/{_quote(self._sync_requests[0][0])}/responses"
+            body = {"agent_id": self._agent, "base": self._edits.cursor}
+            try:
+                self._swarm._call("POST", path, body, key=_idempotency_key())
+            except HubError as error:
+                if _is_transient(error):
+                    raise
+                if error.code != "unknown_request":
+                    _log.warning("%s's answer for %s was not accepted: %s", self._agent, self.key, error)
+            self._sync_requests.popleft()
+
+
+def _close_copies(copies: list[SynchronizedCopy[Any]], *, should_raise: bool = True) -> None:
+    """Closes all copies of a client, and raises the first error. It waits only once for a hub that is down."""
+    errors: list[Exception] = []
+    for copy in copies:
+        is_down = any(isinstance(error, Unreachable) for error in errors)
+        try:
+            copy._close(0 if is_down else copy._patience)
+        except Exception as error:  # noqa: BLE001, because it is raised below
+            errors.append(error)
+    if errors and should_raise:
+        raise errors[0]
+
+
+# _consistency.py: Session consistency: in a cluster, a client reads its own writes on whichever hub it reaches.
+
+_SWARM_PATH = re.compile(r"/v1/swarms/([^/?]+)")
+_CURSOR = re.compile(r"([0-9a-f]{16})-([0-9]{1,19})")
+# One lock per process, because a fork can copy a lock that another thread holds.
+_POSITION_LOCKS: dict[int, threading.RLock] = {}
+
+
+class _Consistency:
+    """Remembers the latest position that a client has seen in each swarm."""
+
+    def __init__(self, level: str) -> None:
+        if level not in ("session", "linearizable", "stale"):
+            raise ValueError(f"consistency must be session, linearizable or stale, not {level!r}")
+        self._level = level
+        # The epoch and revision for each swarm. Only hubs in a cluster report positions.
+        self.positions: dict[str, tuple[str, int]] = {}
+
+    def headers(self, method: str, path: str) -> dict[str, str]:
+        """The headers that make a hub wait until it has everything that this client has seen."""
+        headers = {}
+        if method == "GET" and self._level != "session":
+            headers["Moai-Consistency"] = self._level
+        if self.positions and (swarm := _SWARM_PATH.match(path)) and (seen := self.positions.get(swarm[1])):
+            headers["Moai-Cursor"] = f"{seen[0]}-{seen[1]}"
+        return headers
+
+    def record(self, path: str, cursor: str | None) -> None:
+        if cursor is None or not (swarm := _SWARM_PATH.match(path)) or not (parts := _CURSOR.fullmatch(cursor)):
+            return
+        epoch, revision = parts[1], int(parts[2])
+        with _POSITION_LOCKS.setdefault(os.getpid(), threading.RLock()):
+            known = self.positions.get(swarm[1])
+            # Another epoch means that the swarm has been replaced.
+            if known is None or known[0] != epoch or known[1] < revision:
+                self.positions[swarm[1]] = (epoch, revision)
 
 
 # _sync/client.py: Sends requests with retries and failover.
@@ -2392,6 +3428,7 @@ class _Client:
         self._endpoints = _default_endpoints() if url is None else _parse_endpoints(url)
         # The hub that gets the next request.
         self._endpoint = self._endpoints[0]
+        self._folder: _FolderHub | None = None
         self._token = _clean_token(token)
         # Seconds that a hub may be silent, in addition to a request's `wait_ms`.
         self.timeout = timeout
@@ -2442,7 +3479,7 @@ class _Client:
             except _AttemptFailed as failure:
                 may_be_applied = may_be_applied or not failure.had_no_effect
                 is_ambiguous = is_ambiguous or (is_write and failure.is_ambiguous)
-                is_final = failure.is_permanent or not (is_idempotent or failure.had_no_effect)
+                is_final = self._is_permanent(failure) or not (is_idempotent or failure.had_no_effect)
                 try:
                     if waits:
                         waits.check()
@@ -2481,6 +3518,8 @@ class _Client:
         is_endless: bool = False,
     ) -> bool:
         """Sleeps after a failed attempt and switches to the next hub. Returns False if there is no time left."""
+        if self._folder is not None:
+            return self._reopen(self._folder, failed, failure, backoff, waits, is_endless=is_endless)
         attempt = backoff.next_attempt(self._endpoints, failed, failure.retry_after, is_endless=is_endless)
         if attempt is None or not self._runtime.sleep(attempt[1], waits):
             return False
@@ -2488,6 +3527,25 @@ class _Client:
         if self._endpoint is failed:
             self._endpoint = attempt[0]
         return True
+
+    def _reopen(
+        self, folder: _FolderHub, failed: _Endpoint, failure: _AttemptFailed, backoff: _Backoff, waits: _Waits | None,
+        *, is_endless: bool,
+    ) -> bool:
+        """Finds or starts the folder's hub after a failed attempt. Returns False if there is no time left."""
+        # Even a client without patience gets one attempt at a new hub.
+        delay = backoff.next_delay(failure.retry_after or 0.0, is_endless=is_endless or not backoff.has_started)
+        if delay is None or not self._runtime.sleep(delay, waits):
+            return False
+        error = failure.error
+        if not isinstance(error, HubError) or error.code in ("misdirected", "not_the_hub"):
+            self._runtime.run_blocking(functools.partial(folder.refresh, failed, time.monotonic()))
+        self._endpoint = folder.endpoint
+        return True
+
+    def _is_permanent(self, failure: _AttemptFailed) -> bool:
+        """Another server at the address is a configuration error, unless a folder's hub has moved away from there."""
+        return failure.is_permanent and self._folder is None
 
     def _final_error(self, method: str, endpoint: _Endpoint, path: str, failure: _AttemptFailed) -> Exception:
         return failure.final_error(
@@ -2509,20 +3567,21 @@ class _Client:
         waits: _Waits | None, reuse: bool,
     ) -> _Response:
         head, body = self._runtime.transport.request(
-            endpoint, method, path, data, headers | self._common_headers(method, path), timeout=timeout,
+            endpoint, method, path, data, headers | self._common_headers(endpoint, method, path), timeout=timeout,
             connect_timeout=self._connect_timeout(timeout), waits=waits, reuse=reuse)
         response = _Response.decode(head, body)
         self._record(path, head)
         return response
 
     def _download(
-        self, endpoint: _Endpoint, method: str, path: str, content_type: str, headers: dict[str, str], timeout: float
+        self, endpoint: _Endpoint, method: str, path: str, content_type: str, headers: dict[str, str], timeout: float,
+        waits: _Waits | None = None,
     ) -> _Download:
         """Sends a request once, and returns a response of `content_type` that the caller must read and close."""
         try:
             download = self._runtime.transport.open(
-                endpoint, method, path, headers | self._common_headers(method, path), timeout=timeout,
-                connect_timeout=self._connect_timeout(timeout), waits=self._runtime.waits)
+                endpoint, method, path, headers | self._common_headers(endpoint, method, path), timeout=timeout,
+                connect_timeout=self._connect_timeout(timeout), waits=waits or self._runtime.waits)
             head = download.head
             self._record(path, head)
             if head.status == 200 and head.content_type == content_type and head.is_decodable:
@@ -2540,8 +3599,10 @@ class _Client:
     def _connect_timeout(self, timeout: float) -> float:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
 
-    def _common_headers(self, method: str, path: str) -> dict[str, str]:
+    def _common_headers(self, endpoint: _Endpoint, method: str, path: str) -> dict[str, str]:
         headers = self._consistency.headers(method, path)
+        if endpoint.hub_id:
+            headers["Moai-Hub"] = endpoint.hub_id
         if self._token:
             headers["Authorization"] = f"Bearer {self._token}"
         return headers
@@ -2564,7 +3625,8 @@ class _StreamingClient(_Client):
     """A client that can also read streams."""
 
     def _events(
-        self, route: str, query: dict[str, Any], *, resumes: bool, since: str | None = None
+        self, route: str, query: dict[str, Any], *, resumes: bool, since: str | None = None,
+        waits: _Waits | None = None,
     ) -> Generator[_Event, None, None]:
         """Yields the events of a stream, and reconnects after failures. If `resumes`, it continues after the last id.
 
@@ -2574,7 +3636,7 @@ class _StreamingClient(_Client):
         Missed changes that span several events are fetched as pages instead. Each page has a position to resume from,
         whereas a stream that broke between two such events would repeat the first.
         """
-        waits = self._runtime.waits
+        waits = waits or self._runtime.waits
         last_id = since
         path = route + _query_string(query)
         was_open = is_down = was_permanent = is_paging = False
@@ -2596,7 +3658,8 @@ class _StreamingClient(_Client):
                 headers = {"Accept": "text/event-stream"}
                 if last_id is not None and resumes:
                     headers["Last-Event-ID"] = last_id
-                download = self._download(endpoint, "GET", path, "text/event-stream", headers, self.timeout)
+                download = self._download(
+                    endpoint, "GET", path, "text/event-stream", headers, self.timeout, waits)
                 process, opened_at = os.getpid(), time.monotonic()
                 was_open, is_down = True, False
                 with contextlib.closing(_BodyReader(download, self.timeout)) as reader:
@@ -2618,10 +3681,10 @@ class _StreamingClient(_Client):
                             self._consistency.record(path, event_id)
                         yield name, event_id, data
                 if not is_paging:
-                    self._back_off(backoff)
+                    self._back_off(backoff, waits)
             except _AttemptFailed as failure:
                 waits.check()
-                if failure.is_permanent and not was_open:
+                if self._is_permanent(failure) and not was_open:
                     raise self._final_error("GET", endpoint, path, failure) from failure.error
                 if not is_down:
                     is_down = True
@@ -2640,18 +3703,18 @@ class _StreamingClient(_Client):
                     # This hub has not yet caught up with the previous one.
                     if not was_permanent:
                         backoff, was_permanent = _Backoff(self.patience), True
-                    if self._back_off(backoff):
+                    if self._back_off(backoff, waits):
                         continue
                 # A server error may be temporary, but a rejection is final.
                 if not was_open or error.status < 500:
                     raise
                 _log.warning("%s; retrying", error)
-                self._back_off(backoff, is_endless=True)
+                self._back_off(backoff, waits, is_endless=True)
 
-    def _back_off(self, backoff: _Backoff, *, is_endless: bool = False) -> bool:
+    def _back_off(self, backoff: _Backoff, waits: _Waits, *, is_endless: bool = False) -> bool:
         """Sleeps before reconnecting to the same hub. Returns False if there is no time left."""
         delay = backoff.next_delay(is_endless=is_endless)
-        return delay is not None and self._runtime.sleep(delay, self._runtime.waits)
+        return delay is not None and self._runtime.sleep(delay, waits)
 
     def _download_backup(self, file: IO[bytes]) -> int:
         """Writes a complete backup to `file`, and returns its size."""
@@ -2668,7 +3731,8 @@ class _StreamingClient(_Client):
                 return self._runtime.run_blocking(functools.partial(_finish_backup, file))
             except _AttemptFailed as failure:
                 self._runtime.waits.check()
-                if failure.is_permanent or not self._fail_over(endpoint, failure, backoff, self._runtime.waits):
+                is_final = self._is_permanent(failure)
+                if is_final or not self._fail_over(endpoint, failure, backoff, self._runtime.waits):
                     raise self._final_error("POST", endpoint, path, failure) from failure.error
                 file.seek(0)
                 file.truncate()
@@ -2708,7 +3772,7 @@ def _is_last_event(end: dict[str, Any], url: str) -> bool:
     """Whether an `end` event means that the client must not reconnect."""
     # A revoked session may have been replaced by a newer one, which a reconnect would replace in turn. Other streams
     # reconnect, so that the hub reports what is wrong with the token.
-    if end.get("reason") == "revoked" and url.endswith("/events"):
+    if end.get("reason") == "revoked" and re.search(r"/agents/[^/]+/events$", url):
         cause = "" if end.get("replaced") else "its token was revoked or has expired, or "
         _log.warning("%s has ended: %sanother session replaced it", url, cause)
         return True
@@ -2780,90 +3844,104 @@ class _TaskRetries:
             del self._due_at[oldest]
 
 
-# _sync/agent.py: The base of the classes that make up a member's API.
+# _scopes.py: Tells the handlers and `locked` blocks of one agent apart, so that their reservations exclude each other.
+# Two reservations of one agent conflict unless one scope is a prefix of the other.
 
-class _Agent:
-    """Sends requests on behalf of one agent."""
+_MAX_SCOPE_DEPTH = 32
 
-    def __init__(self, swarm: Swarm, agent: str) -> None:
-        self.swarm = swarm
-        self.agent = agent
+
+@dataclass(frozen=True)
+class _Scope:
+    """The place in a program from which a reservation is requested."""
+
+    # The lease token of the running handler, if there is one.
+    handler: tuple[str, ...] = ()
+    # One element for each enclosing `locked` block.
+    blocks: tuple[str, ...] = ()
+
+    @staticmethod
+    def current() -> _Scope:
+        return _CURRENT_SCOPE.get(_Scope())
 
     @property
-    def _agent_path(self) -> str:
-        return f"/agents/{_quote(self.agent)}"
+    def elements(self) -> tuple[str, ...]:
+        return self.handler + self.blocks
 
-    def _post(
-        self, path: str, fields: dict[str, JSON], id: str | None = None, *, has: str | None, **options: Any
-    ) -> JSON:
-        """Sends a command with this agent's name and an idempotency key."""
-        body = {"agent_id": self.agent} | fields
-        return self.swarm._call("POST", path, body, key=_idempotency_key(id), has=has, **options)
+    def nested(self, id: str | None) -> _Scope:
+        """The scope of a new block. It is random, except that a repeated `id` must send the same request."""
+        if len(self.elements) >= _MAX_SCOPE_DEPTH:
+            return self
+        element = hashlib.sha256(_idempotency_key(id).encode()).hexdigest()[:16]
+        return _Scope(self.handler, (*self.blocks, element))
 
-    def _post_and_wait(
-        self, path: str, fields: dict[str, JSON], id: str | None, *, wait_ms: int, waits: _Waits, has: str
-    ) -> JSON:
-        """Sends a command that waits for something that only one agent gets, such as a task.
-
-        If the wait is interrupted without a response, the hub may have granted the request. Repeating it with the same
-        idempotency key returns that grant.
-        """
-        key = _idempotency_key(id)
-        # Only a request without `wait_ms` takes the hub's fast path.
-        waiting = fields | {"wait_ms": wait_ms} if wait_ms else fields
+    @contextlib.contextmanager
+    def entered(self) -> Iterator[None]:
+        token = _CURRENT_SCOPE.set(self)
         try:
-            return self._post(path, waiting, key, has=has, wait_ms=wait_ms, waits=waits)
-        except WaitEnded as ended:
-            if not ended._may_be_applied:
-                raise
-            return self._post(path, fields, key, has=has, patience=_EXIT_TIMEOUT, timeout=_EXIT_TIMEOUT)
+            yield
+        finally:
+            with contextlib.suppress(ValueError):  # The block ends in another task or thread.
+                _CURRENT_SCOPE.reset(token)
+
+
+_CURRENT_SCOPE: contextvars.ContextVar[_Scope] = contextvars.ContextVar("moaiflow_scope")
 
 
 # _sync/locks.py: Reservations: advisory locks on files and names.
+
+# How long a call without `wait_ms` waits for another handler or block of the same agent.
+_OWN_LOCK_WAIT_MS = 300_000
+
 
 class _Locks(_Agent):
     """A member's calls for reservations."""
 
     def lock(
         self, *files: str, names: list[str] | None = None, shared: bool = False, purpose: str = "",
-        lease_ms: int | None = None, lease: str | None = None, wait_ms: int = 0, id: str | None = None,
+        lease_ms: int | None = None, lease: str | None = None, wait_ms: int | None = None, id: str | None = None,
     ) -> Reservation:
         """Reserves all of `files` (patterns as in `.gitignore`) and `names`, or none of them.
 
         It waits up to `wait_ms` if another agent holds one. It then raises a `HubError` with the code `reserved`, which
         names the holder and its purpose. A cancelled call reserves nothing.
 
+        In a worker's handler, it also excludes this agent's other handlers. Without `wait_ms`, it waits for them for
+        up to five minutes.
+
         `token` in the result proves the reservation, and can be the `lease` of a write. The reservation ends after
         `lease_ms`, or with the task whose token is `lease`, or else when this agent leaves or fails.
         """
         fields = _without_none(
             files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
+        return self._lock(fields, _Scope.current().handler, wait_ms, id)
 
-        def attempt(waits: _Waits) -> Reservation:
-            poll = _LongPoll(wait_ms, waits)
-            while True:
-                try:
-                    return self._post_and_wait(
-                        "/reservations", fields, id, wait_ms=poll.next_wait_ms(), waits=waits, has="token")
-                except HubError as error:
-                    if error.code != "reserved" or poll.is_over:
-                        raise
-
-        return self.swarm.hub._runtime.acquire(attempt, lambda reservation: self.unlock(reservation["token"]))
+    def renew_lock(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> str:
+        """Extends a reservation to `lease_ms` from now, and returns its new end. `locked` does this for you."""
+        response = self._post("/reservations/renew", {"token": token, "lease_ms": lease_ms}, id, has="expires_at")
+        return str(response["expires_at"])
 
     def unlock(self, token: str, *, force: bool = False, id: str | None = None) -> None:
         """Releases a reservation. With `force`, a person can release another agent's reservation."""
         self._post("/reservations/release", _without_none(token=token, force=force or None), id, has="released")
 
     @contextlib.contextmanager
-    def locked(self, *files: str, lease_ms: int = 60_000, **more: Any) -> Iterator[Reservation]:
+    def locked(
+        self, *files: str, names: list[str] | None = None, shared: bool = False, purpose: str = "",
+        lease_ms: int = 60_000, lease: str | None = None, wait_ms: int | None = None, id: str | None = None,
+    ) -> Iterator[Reservation]:
         """Holds and renews a reservation for the duration of a block. Takes the arguments of `lock`.
+
+        Concurrent blocks exclude each other, even those of one agent, and nested blocks do not. Without `wait_ms`, a
+        block waits up to five minutes for this agent's other blocks, and does not wait for other agents.
 
         If the reservation was lost, the end of the block raises a `HubError` with the code `reservation_lost`. A
         process that is forked within the block does not release it.
         """
         runtime = self.swarm.hub._runtime
-        reservation = self.lock(*files, lease_ms=lease_ms, **more)
+        scope = _Scope.current().nested(id)
+        fields = _without_none(
+            files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
+        reservation = self._lock(fields, scope.elements, wait_ms, id)
         token = reservation["token"]
         interval = lease_ms / 3000
         process = os.getpid()
@@ -2884,13 +3962,39 @@ class _Locks(_Agent):
 
         with runtime.repeating(f"moaiflow-{self.agent}-lock", interval, renew):
             try:
-                yield reservation
+                with scope.entered():
+                    yield reservation
             except BaseException as error:
                 if os.getpid() == process:
                     runtime.finish(functools.partial(release_after, error))
                 raise
         if os.getpid() == process:
             runtime.finish(functools.partial(self.unlock, token))
+
+    def _lock(
+        self, fields: dict[str, JSON], scope: tuple[str, ...], wait_ms: int | None, id: str | None
+    ) -> Reservation:
+        fields = fields | _without_none(scope=scope or None)
+
+        def request(waits: _Waits, limit_ms: int) -> Reservation:
+            poll = _LongPoll(limit_ms, waits)
+            while True:
+                try:
+                    return self._post_and_wait(
+                        "/reservations", fields, id, wait_ms=poll.next_wait_ms(), waits=waits, has="token")
+                except HubError as error:
+                    if error.code != "reserved" or poll.is_over:
+                        raise
+
+        def attempt(waits: _Waits) -> Reservation:
+            try:
+                return request(waits, wait_ms or 0)
+            except HubError as error:
+                if wait_ms is not None or error.code != "reserved" or error.problem.get("agent_id") != self.agent:
+                    raise
+            return request(waits, _OWN_LOCK_WAIT_MS)
+
+        return self.swarm.hub._runtime.acquire(attempt, lambda reservation: self.unlock(reservation["token"]))
 
 
 # _sync/mail.py: Messages between agents, and questions to people.
@@ -3168,77 +4272,6 @@ class _Presence(_Agent):
             **limits)
 
 
-# _sync/replicas.py: Offline replicas and full syncs.
-
-class _Replicas(_Agent):
-    """A member's calls for offline replicas and full syncs."""
-
-    def reserve(
-        self, replica: str, key: str, amount: int = 0, up: int = 0, *, id: str | None = None
-    ) -> dict[str, JSON]:
-        """Reserves part of a bounded counter's range for offline use, and returns the replica's total reservation."""
-        fields = {"replica": replica, "amount": amount, "up": up}
-        response = self._post(f"/state/{_quote(key)}/rights", fields, id, has="reserved")
-        return dict(response["reserved"])
-
-    def send_deltas(self, replica: str, deltas: list[dict[str, JSON]]) -> dict[str, JSON]:
-        """Uploads the writes of one of this agent's offline replicas. A delta that is sent twice is applied once.
-
-        `replica` is a random id of 16 hexadecimal digits. Each delta is applied atomically:
-
-            {"n": 1, "previous_hash": "0" * 16, "timestamp": "2026-01-01T00:00:00.000Z",
-             "ops": [{"state_key": "seen", "ops": [{"op": "add", "element": "x"}]}]}
-
-        For the next delta, read `swarm.replica(replica)`. `n` is its `accepted_to` plus 1, and `previous_hash` is its
-        `hash`.
-        """
-        return self._post(f"/replicas/{_quote(replica)}/deltas", {"deltas": deltas}, has="accepted_to")
-
-    def announce(self, replica: str, n: int) -> None:
-        """Reports that this agent has seen a replica's writes up to delta `n`, which the hub may not have."""
-        self._post(f"/replicas/{_quote(replica)}/announce", {"n": n}, has="announced")
-
-    def resolve_delta(self, replica: str, n: int) -> None:
-        """Removes a delta from the replica's list of rejected deltas."""
-        self._post(f"/replicas/{_quote(replica)}/resolve", {"n": n}, has="resolved")
-
-    def close_replica(self, replica: str) -> None:
-        """Closes one of this agent's offline replicas, and frees its reservations."""
-        self.swarm._call(
-            "DELETE", f"/replicas/{_quote(replica)}", query={"agent_id": self.agent}, key=_idempotency_key(),
-            has="closed")
-
-    def answer(self, handler: Callable[[str], Answer | None]) -> None:
-        """Opens this agent's session, and answers each full sync with the result of `handler(key)`.
-
-        It returns when the swarm is deleted, the token is revoked, or the agent opens another session. If the hub
-        rejects an answer, the client logs a warning and continues.
-        """
-        handler = _Executor.adapt(handler)
-        events = self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=False)
-        with contextlib.closing(events):
-            for name, _, request in events:
-                if name != "state_request":
-                    continue
-                try:
-                    # The handler's own requests may fail too.
-                    answer = handler(request["state_key"]) or Answer()
-                    self._post(f"/sync/{request['request_id']}/responses", _answer_fields(answer), has=None)
-                except (HubError, Unreachable) as error:
-                    if not isinstance(error, HubError) or error.code != "unknown_request":
-                        _log.warning("%s's answer for %s was not accepted: %s", self.agent, request["state_key"], error)
-
-
-def _answer_fields(answer: Answer) -> dict[str, JSON]:
-    fields = _without_none(base=answer.base, ops=answer.ops)
-    if answer.ops is not None:
-        # Operations without a base count from the key's creation.
-        fields.setdefault("base", 0)
-    elif answer.has_value:
-        fields["value"] = answer.value
-    return fields
-
-
 # _sync/state.py: Reads and writes the shared state.
 
 class StateReader:
@@ -3339,7 +4372,7 @@ class StateReader:
         return self._swarm._call("GET", f"/state/{_quote(key)}/explain", has="parts")
 
     def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> SyncReport:
-        """Asks every agent with an open session for its copy of a key, and merges the answers."""
+        """Merges the edits of a key's synchronized copies, and the answers of agents with an open session."""
         body = _without_none(timeout_ms=timeout_ms, quorum=quorum)
         return self._swarm._call(
             "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
@@ -3356,6 +4389,28 @@ class State(StateReader):
     def __init__(self, swarm: Swarm, agent: str) -> None:
         super().__init__(swarm)
         self.agent = agent
+
+    @overload
+    def copy(self, key: str, type: Literal["counter"]) -> SynchronizedCopy[int]: ...
+
+    @overload
+    def copy(self, key: str, type: Literal["set"]) -> SynchronizedCopy[list[JSON]]: ...
+
+    @overload
+    def copy(self, key: str, type: Literal["map"]) -> SynchronizedCopy[dict[str, JSON]]: ...
+
+    @overload
+    def copy(self, key: str, type: Literal["register"]) -> SynchronizedCopy[JSON]: ...
+
+    def copy(self, key: str, type: CRDTType) -> SynchronizedCopy[JSON]:
+        """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
+
+        An absent key reads as 0, [], {} or None. A key of another type raises `HubError`. Close the copy when you are
+        done, or use it as a context manager.
+        """
+        copy: SynchronizedCopy[JSON] = SynchronizedCopy(self._swarm, self.agent, key, type)
+        copy._open()
+        return copy
 
     def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
         """Adds to a counter."""
@@ -3456,7 +4511,75 @@ class State(StateReader):
         return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
 
 
+# _tracing.py: Carries a W3C trace context from a task's producer to its handler, if OpenTelemetry's API is installed.
+
+_MAX_TRACE_FIELD_BYTES = 512
+
+
+class _OpenTelemetry:
+    """The parts of the API that the client uses."""
+
+    def __init__(self) -> None:
+        trace = importlib.import_module("opentelemetry.trace")
+        w3c = importlib.import_module("opentelemetry.trace.propagation.tracecontext")
+        self.context = importlib.import_module("opentelemetry.context")
+        # The hub stores the W3C format, whichever propagators the program has configured.
+        self.propagator = w3c.TraceContextTextMapPropagator()
+        self.tracer = trace.get_tracer("moaiflow")
+        self.consumer = trace.SpanKind.CONSUMER
+
+
+@functools.cache
+def _open_telemetry() -> _OpenTelemetry | None:
+    try:
+        return _OpenTelemetry()
+    except ImportError:
+        return None
+
+
+def _trace_fields() -> dict[str, JSON]:
+    """The fields that link a new task to the current span."""
+    carrier: dict[str, str] = {}
+    if api := _open_telemetry():
+        api.propagator.inject(carrier)
+    context = {name: value for name, value in carrier.items() if len(value.encode()) <= _MAX_TRACE_FIELD_BYTES}
+    return {"trace_context": context} if "traceparent" in context else {}
+
+
+def _consumer_span(lease: Lease) -> contextlib.AbstractContextManager[object]:
+    """A span for one attempt. Its parent is the producer's span, or else the worker's."""
+    api = _open_telemetry()
+    if api is None:
+        return contextlib.nullcontext()
+    parent = api.propagator.extract(lease.trace_context or {}, api.context.get_current())
+    attributes = {"messaging.system": "moaiflow", "messaging.message.id": lease.id, "moaiflow.attempt": lease.attempt}
+    span: contextlib.AbstractContextManager[object] = api.tracer.start_as_current_span(
+        "process task", parent, api.consumer, attributes)
+    return span
+
+
 # _sync/tasks.py: Adds, claims and ends tasks.
+
+# The number of open tasks for which an outlook gives reasons.
+_OUTLOOK_TASKS = 1000
+
+
+@dataclass(frozen=True)
+class _Claimed:
+    """The response to a claim. It has an outlook if it has no leases."""
+
+    leases: list[Lease]
+    outlook: Outlook | None
+
+    @property
+    def has_skipped_tasks(self) -> bool:
+        """Whether a ready task waits only for the agent's own files, which the outlook does not count as a reason."""
+        if (outlook := self.outlook) is None:
+            return False
+        examined = min(outlook["ready"], _OUTLOOK_TASKS - outlook["waiting"] - outlook["blocked"])
+        reasons = ("assigned", "capabilities", "capacity", "files")
+        return examined > sum(int(outlook["reasons"].get(reason, 0)) for reason in reasons)
+
 
 class _Tasks(_Agent):
     """A member's calls for tasks. A call with the token of a lease that has ended raises `LeaseLost`."""
@@ -3486,7 +4609,7 @@ class _Tasks(_Agent):
             priority=priority, required_capabilities=required_capabilities, depends_on=depends_on,
             not_before=_timestamp(not_before), deadline=_timestamp(deadline), max_attempts=max_attempts, title=title,
             assigned_to=assigned_to, files=files, approval=approval, lease_ms=lease_ms, name=name, plan=plan)
-        fields["payload"] = payload
+        fields |= _trace_fields() | {"payload": payload}
         if lease_ms is None:
             return self._post("/tasks", fields, id, has="id")
         return self.swarm.hub._runtime.acquire(
@@ -3501,7 +4624,8 @@ class _Tasks(_Agent):
         Each task has a `payload` and any arguments of `add_task`. Its `depends_on` can use the `name` of another task
         in the list. `plan` names the group, so that `Swarm.overview` shows its progress.
         """
-        fields = _without_none(tasks=[_with_timestamps(task) for task in tasks], plan=plan)
+        trace = _trace_fields()
+        fields = _without_none(tasks=[trace | _with_timestamps(task) for task in tasks], plan=plan)
         response = self._post("/tasks/plan", fields, id, has="tasks")
         return [str(task["id"]) for task in response["tasks"]]
 
@@ -3615,22 +4739,25 @@ class _Tasks(_Agent):
         """Adds a note of at most 2,000 bytes to a task that is not completed. A claim includes the last ten notes."""
         return self._post(f"{_task_path(task)}/notes", {"text": text}, id, has="state")
 
-    def prune(self, ended_by: str | datetime.datetime, *, dry_run: bool = False, id: str | None = None) -> int:
+    def prune(
+        self, ended_by: str | datetime.datetime, *, dead: bool = False, dry_run: bool = False, id: str | None = None
+    ) -> int:
         """Removes the completed and cancelled tasks that ended by a time, and returns their number.
 
-        It keeps dead tasks, the tasks of unfinished plans and the dependencies of unfinished tasks. `dry_run` only
-        counts. Needs the admin role.
+        With `dead`, it removes dead tasks too. It keeps the tasks of unfinished plans and the dependencies of
+        unfinished tasks. `dry_run` only counts. Needs the admin role.
         """
-        response = self._post("/prune", {"ended_by": _timestamp(ended_by), "dry_run": dry_run}, id, has="tasks")
+        fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run, dead=dead or None)
+        response = self._post("/prune", fields, id, has="tasks")
         return int(response["tasks"])
 
     def _claim(self, count: int, lease_ms: int, wait_ms: float, id: str | None) -> list[Lease]:
         def attempt(waits: _Waits) -> list[Lease]:
             poll = _LongPoll(wait_ms, waits)
             while True:
-                leases = self._claim_once(count, lease_ms, poll.next_wait_ms(), waits, id)
-                if leases or poll.is_over:
-                    return leases
+                claimed = self._claim_once(count, lease_ms, poll.next_wait_ms(), waits, id)
+                if claimed.leases or poll.is_over:
+                    return claimed.leases
 
         def undo(leases: list[Lease]) -> None:
             for lease in leases:
@@ -3639,12 +4766,14 @@ class _Tasks(_Agent):
 
         return self.swarm.hub._runtime.acquire(attempt, undo)
 
-    def _claim_once(self, count: int, lease_ms: int, wait_ms: int, waits: _Waits, id: str | None) -> list[Lease]:
+    def _claim_once(
+        self, count: int, lease_ms: int, wait_ms: int, waits: _Waits, id: str | None, *, separate_files: bool = False
+    ) -> _Claimed:
         """Sends one claim. Its retries share an idempotency key, so they get the leases of a lost response."""
         requested_at = _clocks()
-        response = self._post_and_wait(
-            "/tasks/claim", {"count": count, "lease_ms": lease_ms}, id, wait_ms=wait_ms, waits=waits, has="tasks")
-        return [Lease._from_json(task, requested_at) for task in response["tasks"]]
+        fields = _without_none(count=count, lease_ms=lease_ms, separate_files=separate_files or None)
+        response = self._post_and_wait("/tasks/claim", fields, id, wait_ms=wait_ms, waits=waits, has="tasks")
+        return _Claimed([Lease._from_json(task, requested_at) for task in response["tasks"]], response.get("outlook"))
 
     def _lease_command(
         self, token: str, command: str, fields: dict[str, JSON], id: str | None, **limits: Any
@@ -3937,7 +5066,8 @@ class _Handlers:
         """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
         run.has_started = True
         try:
-            result = self._handler(lease)
+            with _Scope(handler=(lease.token,)).entered(), _consumer_span(lease):
+                result = self._handler(lease)
         except (SystemExit, KeyboardInterrupt) as error:
             if _is_interrupt(error) or os.getpid() != self._process:
                 raise
@@ -4129,6 +5259,8 @@ class _Reporter:
 _STOP_CHECK_INTERVAL = 0.1
 # Seconds after the grace period for which the worker waits for the hub to acknowledge another outcome.
 _REPORT_TIMEOUT = 5.0
+# Seconds between claims while the last tasks need files that this agent holds outside the worker.
+_SKIPPED_TASKS_DELAY = 0.25
 
 
 class _StopEvent(Protocol):
@@ -4278,22 +5410,26 @@ class _Worker:
             functools.partial(self._send_claim, claim, claim.waits, should_wait),
             functools.partial(self._claim_finished, claim))
 
-    def _send_claim(self, claim: _Claim, waits: _Waits, should_wait: bool) -> list[Lease]:
+    def _send_claim(self, claim: _Claim, waits: _Waits, should_wait: bool) -> _Claimed:
         wait_ms = _LongPoll(math.inf if should_wait else 0, waits).next_wait_ms()
-        return self._member._claim_once(claim.count, self._lease_ms, wait_ms, waits, claim.key)
+        return self._member._claim_once(
+            claim.count, self._lease_ms, wait_ms, waits, claim.key, separate_files=True)
 
-    def _claim_finished(self, claim: _Claim, leases: list[Lease], error: BaseException | None) -> None:
+    def _claim_finished(self, claim: _Claim, claimed: _Claimed, error: BaseException | None) -> None:
         self._claim, claim.waits = None, None
         if error is not None:
             self._claim_failed(claim, error)
             return
         self._has_reached_hub = True
-        self._was_queue_empty = not leases
-        if not leases and self._until_empty and claim.was_idle:
-            self._begin_shutdown()
+        self._was_queue_empty = not claimed.leases
+        if self._was_queue_empty and self._until_empty and claim.was_idle:
+            if claimed.has_skipped_tasks:
+                self._claim_not_before = time.monotonic() + _SKIPPED_TASKS_DELAY
+            else:
+                self._begin_shutdown()
         if not self._held:
             self._next_renewal_scan = time.monotonic() + self._scan_interval
-        for lease in leases:
+        for lease in claimed.leases:
             self._retries.claimed(lease.id)
             # A lease from a repeated claim may be old, so the next scan renews it.
             renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
@@ -4599,15 +5735,30 @@ class Swarm:
     def task(self, id: _TaskRef, *, wait_ms: int = 0) -> Task | None:
         """Returns a task, after waiting up to `wait_ms` for it to be completed, dead or cancelled.
 
-        Returns None if the task does not exist or ended long ago.
+        Returns None if the task does not exist, or, with a warning, if it has expired. See also `result`.
         """
         try:
-            return self._poll(
-                _task_path(id), wait_ms, "state", lambda state: state in ("completed", "dead", "cancelled"))
+            return self._poll_task(id, wait_ms)
+        except TaskExpired:
+            _log.warning("task %s has expired; raise limits.finished_task_ms to keep results longer", id)
+            return None
         except HubError as error:
             if error.code == "unknown_task":
                 return None
             raise
+
+    def result(self, task: _TaskRef, *, wait_ms: int = 0) -> JSON:
+        """Returns a completed task's result, after waiting up to `wait_ms` for the task to end.
+
+        Raises:
+            TaskNotCompleted: The task is dead, cancelled or unfinished.
+            TaskExpired: The task finished and was removed.
+            HubError: With the code `unknown_task`, there is no such task.
+        """
+        found = self._poll_task(task, wait_ms)
+        if found["state"] != "completed":
+            raise TaskNotCompleted(found)
+        return found.get("result")
 
     def blockers(self, task: _TaskRef) -> list[TaskSummary]:
         """Returns the root causes that keep a task from ever becoming ready, such as a dead indirect dependency.
@@ -4691,6 +5842,10 @@ class Swarm:
                 return None
             raise
 
+    def _poll_task(self, task: _TaskRef, wait_ms: int) -> Task:
+        return self._poll(
+            _task_path(task), wait_ms, "state", lambda state: state in ("completed", "dead", "cancelled"))
+
     def _poll(
         self, path: str, wait_ms: int, name: str, is_final: Callable[[JSON], bool], query: dict[str, Any] | None = None
     ) -> JSON:
@@ -4729,6 +5884,25 @@ class Hub(_StreamingClient):
     written or read, and all writes more than about 3 s old. With "linearizable", it is every acknowledged write, at the
     cost of a write. With "stale", a hub responds even while it is cut off, and `staleness` says so.
     """
+
+    @classmethod
+    def open(
+        cls, folder: str | os.PathLike[str], *, token: str | None = None, timeout: float = 30.0, patience: float = 30.0
+    ) -> Hub:
+        """Connects to the hub of a data folder. Creates the folder and starts the hub if necessary.
+
+        Processes that open the same folder share one hub. It exits after ten idle minutes, and the client starts it
+        again when needed. The binary is MOAI_FLOW, or else the installed wheel's, or else `moai-flow` on the PATH.
+
+        Raises:
+            FileNotFoundError: There is no binary.
+            Unreachable: The hub did not start.
+        """
+        found = _Runtime.run_blocking(functools.partial(_FolderHub, folder, _clean_token(token)))
+        hub = cls(found.endpoint.url, token=token, timeout=timeout, patience=patience)
+        hub._folder = found
+        hub._endpoint = found.endpoint
+        return hub
 
     def __enter__(self) -> Hub:  # noqa: PYI034, because Python 3.10 has no Self
         return self
@@ -4840,12 +6014,15 @@ class Hub(_StreamingClient):
         return list(response["conflicts"])
 
     def close(self) -> None:
-        """Closes the client's connections.
+        """Closes the client's synchronized copies, which can raise, and then its connections.
 
         The sync client closes the calling thread's connection, and reconnects for the next request. The async client
         ends all waits, lets cancelled calls release what they acquired, and cannot be used afterwards.
         """
-        self._runtime.close()
+        try:
+            _close_copies(list(self._runtime.copies))
+        finally:
+            self._runtime.close()
 
     def end_waits(self) -> None:
         """Interrupts all waiting calls in this process, so that the program can exit. A signal handler may call this.

@@ -160,6 +160,7 @@ class PackageTests(unittest.TestCase):
         self.assertEqual(installed.returncode, 0, installed.stderr)
         self.assertNotIn("eprecat", installed.stdout + installed.stderr)
         self.assertEqual(source_files(packages), source_files(FOLDER / "src"))
+        self.assertIn("[pytest11]\nmoaiflow = moaiflow.pytest_plugin", next(packages.glob("*/entry_*.txt")).read_text())
         python = self.folder / "user" / "bin" / "python"
         self.assertEqual(run(python, "-c", "import moaiflow", cwd=self.folder).returncode, 0)
         program = self.folder / "program.py"

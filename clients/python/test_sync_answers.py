@@ -33,6 +33,12 @@ class SyncAnswerTests(HubTests):
         base = self.alice.state.add("key", "task-1").cursor
         self.assertEqual(self.sync(Answer(base=base, value=["task-1", "task-2"])), ["task-1", "task-2"])
 
+    def test_an_unchanged_answer_counts_once(self) -> None:
+        base = self.alice.state.set("key", 100, type="counter").cursor
+        self.assertEqual([self.sync(Answer(base, value=105)) for _ in range(3)], [105, 105, 105])
+        self.alice.state.increment("key", 10)
+        self.assertEqual(self.sync(Answer(base, value=107)), 117)
+
     def test_empty_values_are_sent(self) -> None:
         for value in (0, False, "", [], {}, None):
             base = self.alice.state.set("key", "old").cursor

@@ -155,7 +155,8 @@ class BatchTests(WorkerTestCase):
         sizes = [len(body["completions"]) for body in relay.bodies("complete")]
         self.assertEqual((sizes[0], sum(sizes)), (1, 20))
         self.assertGreaterEqual(sizes[1], 9)
-        self.assertEqual(relay.bodies("claim")[0], {"agent_id": "bob", "count": 10, "lease_ms": 60_000})
+        self.assertEqual(
+            relay.bodies("claim")[0], {"agent_id": "bob", "count": 10, "lease_ms": 60_000, "separate_files": True})
         self.assertEqual(relay.bodies("renew"), [])
 
     def test_large_results_are_split_into_several_requests(self) -> None:

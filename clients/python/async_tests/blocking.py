@@ -55,7 +55,7 @@ def blocking(value):
     if type(value).__name__.startswith("Async"):
         return getattr(value, "wrapper", None) or Blocking(value)
     if inspect.iscoroutine(value):
-        return wait_for(value)
+        return blocking(wait_for(value))
     if inspect.isasyncgen(value):
         return iterate(value)
     if hasattr(value, "__aenter__"):

@@ -16,6 +16,9 @@ class SharedTests(unittest.TestCase):
     def test_responses_retries_and_failover(self) -> None:
         self.check("test_answers")
 
+    def test_copies(self) -> None:
+        self.check("test_copies", "ExitTests")
+
     def test_daily_use(self) -> None:
         self.check("test_daily_use")
 

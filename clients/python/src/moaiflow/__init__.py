@@ -23,16 +23,29 @@ You can share a client between threads, and with processes that you fork or pass
 The client ignores HTTP_PROXY and HTTPS_PROXY, because a hub is usually on the local network.
 """
 
+from ._async.copies import AsyncSynchronizedCopy
 from ._async.hub import AsyncHub
 from ._async.member import AsyncMember
 from ._async.memory import AsyncMemory, AsyncMemoryReader
 from ._async.state import AsyncState, AsyncStateReader
 from ._async.swarm import AsyncSwarm
 from ._async.work import AsyncWork
+from ._edits import Draft
 from ._encoding import ballot
-from ._errors import HubError, LeaseLost, NotTheHub, TaskFailure, Unreachable, WaitEnded
+from ._errors import (
+    EditRejected,
+    HubError,
+    LeaseLost,
+    NotTheHub,
+    TaskExpired,
+    TaskFailure,
+    TaskNotCompleted,
+    Unreachable,
+    WaitEnded,
+)
 from ._models import JSON as JSON
 from ._models import Answer, Batch, Change, Lease, Reading, Written
+from ._sync.copies import SynchronizedCopy
 from ._sync.hub import Hub
 from ._sync.member import Member
 from ._sync.memory import Memory, MemoryReader
@@ -42,44 +55,18 @@ from ._sync.work import Work
 from ._versions import Discarded, Resolution, StateVersion
 
 __all__ = [
-    "Answer",
-    "AsyncHub",
-    "AsyncMember",
-    "AsyncMemory",
-    "AsyncMemoryReader",
-    "AsyncState",
-    "AsyncStateReader",
-    "AsyncSwarm",
-    "AsyncWork",
-    "Batch",
-    "Change",
-    "Discarded",
-    "Hub",
-    "HubError",
-    "Lease",
-    "LeaseLost",
-    "Member",
-    "Memory",
-    "MemoryReader",
-    "NotTheHub",
-    "Reading",
-    "Resolution",
-    "State",
-    "StateReader",
-    "StateVersion",
-    "Swarm",
-    "TaskFailure",
-    "Unreachable",
-    "WaitEnded",
-    "Work",
-    "Written",
-    "ballot",
+    "Answer", "AsyncHub", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState", "AsyncStateReader",
+    "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncWork", "Batch", "Change", "Discarded", "Draft", "EditRejected", "Hub",
+    "HubError", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "NotTheHub", "Reading", "Resolution", "State",
+    "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
+    "Unreachable", "WaitEnded", "Work", "Written", "ballot",
 ]
 
 __version__ = "0.3.0"
 
 # Tracebacks and pickles use the public names, as they do with the single file.
 for _class in (
-    Answer, Batch, Change, HubError, Lease, LeaseLost, NotTheHub, Reading, TaskFailure, Unreachable, WaitEnded, Written,
+    Answer, Batch, Change, Discarded, EditRejected, HubError, Lease, LeaseLost, NotTheHub, Reading, Resolution,
+    StateVersion, TaskExpired, TaskFailure, TaskNotCompleted, Unreachable, WaitEnded, Written,
 ):
     _class.__module__ = __name__

@@ -20,7 +20,9 @@ _PROBE_TIMEOUT = 2.0
 class _Endpoint:
     """The address of one hub. A URL with parts that the client would ignore is rejected."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, hub_id: str | None = None) -> None:
+        # For a folder's hub, the id that makes any other hub at this address reject the request.
+        self.hub_id = hub_id
         url = url.strip()
         # Error messages must not reveal a password or token.
         redacted, has_user = re.subn(r"^(\w+://)?[^/]*@", r"\1…@", url)

@@ -8,6 +8,7 @@ import traceback
 from typing import Any
 
 from ._models import JSON
+from .types import Operation, Task
 
 _log = logging.getLogger("moaiflow")
 
@@ -42,6 +43,40 @@ class HubError(Exception):
 
 class LeaseLost(HubError):
     """The lease expired, its agent failed, or its task ended. The hub rejects all further requests with its token."""
+
+
+class TaskExpired(HubError):
+    """The task finished, and the hub has since removed it with its result."""
+
+
+class TaskNotCompleted(Exception):
+    """The task has no result, because it is dead, cancelled or unfinished. `task` has its state and its failures."""
+
+    def __init__(self, task: Task) -> None:
+        super().__init__(task)
+        self.task = task
+
+    def __str__(self) -> str:
+        state = self.task["state"]
+        failures = self.task["failures"]
+        cause = f" (last failure: {failures[-1]['reason']})" if failures else ""
+        advice = "requeue it to run it again" if state in ("dead", "cancelled") else "pass wait_ms to wait longer"
+        return f"task {self.task['id']} has no result because it is {state}{cause}; {advice}"
+
+
+class EditRejected(Exception):
+    """The hub rejected an edit of a synchronized copy, so the copy no longer shows it."""
+
+    def __init__(self, code: str, detail: str, operations: list[Operation]) -> None:
+        super().__init__(code, detail, operations)
+        self.code = code
+        self.detail = detail
+        self.operations = operations
+        # Up to 100 later edits that were also rejected since the previous flush.
+        self.others: list[EditRejected] = []
+
+    def __str__(self) -> str:
+        return f"{self.code}: {self.detail}" + (f" (and {len(self.others)} more)" if self.others else "")
 
 
 class NotTheHub(HubError):

@@ -142,6 +142,8 @@ class Lease(Generic[_Payload_co]):
     # The tasks that it depends on: `id`, `number`, `title`, and `result` or, above 2,000 bytes, `result_preview`.
     # Only claims fill it in.
     dependencies: tuple[Dependency, ...] = field(default=(), hash=False)
+    # The producer's W3C `traceparent` and `tracestate`.
+    trace_context: dict[str, str] | None = field(default=None, hash=False, repr=False)
 
     @staticmethod
     def _from_json(task: Mapping[str, JSON], requested_at: tuple[float, float] = (-math.inf, -math.inf)) -> Lease:
@@ -149,7 +151,8 @@ class Lease(Generic[_Payload_co]):
         return Lease(
             task["id"], task["payload"], task["priority"], task["attempt"], lease["token"], lease["expires_at"],
             lease["lease_ms"], task.get("title"), tuple(task.get("files", ())), task.get("last_failure"), requested_at,
-            task.get("number"), tuple(task.get("notes", ())), tuple(task.get("dependencies", ())))
+            task.get("number"), tuple(task.get("notes", ())), tuple(task.get("dependencies", ())),
+            task.get("trace_context"))
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ import zlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from ._errors import HubError, LeaseLost, NotTheHub
+from ._errors import HubError, LeaseLost, NotTheHub, TaskExpired
 from ._models import JSON, _Event
 from ._retry import _AttemptFailed, _excerpt
 
@@ -103,7 +103,10 @@ class _Response:
         if isinstance(content, dict):
             if status >= 400 and isinstance(content.get("code"), str) and isinstance(content.get("detail"), str):
                 code = content["code"]
-                error = (LeaseLost if code == "lease_lost" else HubError)(status, content, request)
+                error = _error_class(content)(status, content, request)
+                if code == "misdirected":
+                    # Another hub now has the port of a folder's hub.
+                    return _AttemptFailed(error, had_no_effect=True, is_permanent=True)
                 if status in (408, 429, 503) and code != "not_reached":
                     had_no_effect = code in ("busy", "not_ready", "rate_limited", "shutting_down")
                     return _AttemptFailed(error, retry_after=retry_after, had_no_effect=had_no_effect)
@@ -164,6 +167,12 @@ class _EventParser:
                 if isinstance(content, dict):
                     yield self._name, self._id, content
                 self._name, self._id, self._data = "message", None, []
+
+
+def _error_class(problem: dict[str, JSON]) -> type[HubError]:
+    if problem["code"] == "unknown_task" and problem.get("expired"):
+        return TaskExpired
+    return LeaseLost if problem["code"] == "lease_lost" else HubError
 
 
 def _parse_retry_after(retry_after: str | None, date: str | None) -> float | None:

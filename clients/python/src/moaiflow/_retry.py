@@ -94,6 +94,10 @@ class _Backoff:
         # The time until which each hub has asked not to be retried.
         self._not_before: dict[_Endpoint, float] = {}
 
+    @property
+    def has_started(self) -> bool:
+        return self._deadline is not None
+
     def next_delay(self, at_least: float = 0.0, *, is_endless: bool = False) -> float | None:
         """The seconds to sleep, or None if the time is up. The last delay ends at the deadline."""
         now = time.monotonic()

@@ -59,6 +59,7 @@ class NewTask(_NewTaskBase, total=False):
     priority: Priority
     required_capabilities: list[str]
     title: str
+    trace_context: dict[str, Any]
 
 
 class TaskChanges(TypedDict, total=False):
@@ -77,6 +78,7 @@ class TaskChanges(TypedDict, total=False):
     priority: Priority | None
     required_capabilities: list[str] | None
     title: str | None
+    trace_context: dict[str, Any] | None
 
 
 class _NewMessageBase(TypedDict):
@@ -106,6 +108,9 @@ class ProposalSubject(TypedDict):
 
 
 class Limits(TypedDict, total=False):
+    finished_task_bytes: int
+    finished_task_ms: int
+    finished_tasks: int
     replica_idle_ms: int
     retire_after_ms: int
     siblings: int
@@ -375,6 +380,7 @@ class Task(_TaskBase, total=False):
     result: Any
     retry_at: str
     title: str
+    trace_context: dict[str, Any]
 
 
 class _DependencyBase(TypedDict):
@@ -424,7 +430,43 @@ class _CompletionErrorBase(TypedDict):
 
 
 class CompletionError(_CompletionErrorBase, total=False):
+    accepted_to: int
+    after: int
+    agent_id: str
+    asked: str
+    base: int
+    current: int
+    decision: str
+    expired: bool
     field: str
+    head: int
+    held: str
+    holds: str
+    horizon: int
+    left: dict[str, Any]
+    limit: int
+    max: int
+    members: int
+    min: int
+    n: int
+    needed: int
+    owner: str
+    proposal: str
+    purpose: str
+    question_id: str
+    replica: str
+    reserved: dict[str, Any]
+    revision: int
+    since: str
+    state: str
+    state_key: str
+    sum: int
+    task_id: str
+    to: str
+    token: str
+    until: str | None
+    what: str
+    why: str
 
 
 class _CompletionOutcomeBase(TypedDict):
@@ -489,6 +531,7 @@ class Reservation(_ReservationBase, total=False):
     ends_with: str
     lease: str
     lease_ms: int
+    scope: list[str]
 
 
 _MessageBase = TypedDict("_MessageBase", {"body": Any, "delivery": int, "from": str, "id": str, "sent_at": str})

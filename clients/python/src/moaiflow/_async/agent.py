@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from .._encoding import _idempotency_key, _quote
-from .._errors import WaitEnded
+from .._errors import HubError, WaitEnded
 from .._models import JSON
+from .._older_hubs import _for_older_hub
 from .._waits import _EXIT_TIMEOUT, _Waits
 
 if TYPE_CHECKING:
@@ -29,7 +30,13 @@ class _AsyncAgent:
     ) -> JSON:
         """Sends a command with this agent's name and an idempotency key."""
         body = {"agent_id": self.agent} | fields
-        return await self.swarm._call("POST", path, body, key=_idempotency_key(id), has=has, **options)
+        key = _idempotency_key(id)
+        try:
+            return await self.swarm._call("POST", path, body, key=key, has=has, **options)
+        except HubError as error:
+            if (reduced := _for_older_hub(body, error)) is None:
+                raise
+        return await self.swarm._call("POST", path, reduced, key=key, has=has, **options)
 
     async def _post_and_wait(
         self, path: str, fields: dict[str, JSON], id: str | None, *, wait_ms: int, waits: _Waits, has: str

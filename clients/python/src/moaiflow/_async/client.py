@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import math
+import time
 from collections.abc import AsyncGenerator
 from typing import TYPE_CHECKING, Any
 
@@ -11,6 +13,7 @@ from .._consistency import _Consistency
 from .._encoding import _encode_json, _query_string
 from .._endpoint import _PROBE_TIMEOUT, _clean_token, _default_endpoints, _Endpoint, _parse_endpoints
 from .._errors import HubError, WaitEnded
+from .._folder import _FolderHub
 from .._models import JSON, _ConsistencyLevel
 from .._responses import _Head, _Response
 from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
@@ -36,6 +39,7 @@ class _AsyncClient:
         self._endpoints = _default_endpoints() if url is None else _parse_endpoints(url)
         # The hub that gets the next request.
         self._endpoint = self._endpoints[0]
+        self._folder: _FolderHub | None = None
         self._token = _clean_token(token)
         # Seconds that a hub may be silent, in addition to a request's `wait_ms`.
         self.timeout = timeout
@@ -86,7 +90,7 @@ class _AsyncClient:
             except _AttemptFailed as failure:
                 may_be_applied = may_be_applied or not failure.had_no_effect
                 is_ambiguous = is_ambiguous or (is_write and failure.is_ambiguous)
-                is_final = failure.is_permanent or not (is_idempotent or failure.had_no_effect)
+                is_final = self._is_permanent(failure) or not (is_idempotent or failure.had_no_effect)
                 try:
                     if waits:
                         waits.check()
@@ -125,6 +129,8 @@ class _AsyncClient:
         is_endless: bool = False,
     ) -> bool:
         """Sleeps after a failed attempt and switches to the next hub. Returns False if there is no time left."""
+        if self._folder is not None:
+            return await self._reopen(self._folder, failed, failure, backoff, waits, is_endless=is_endless)
         attempt = backoff.next_attempt(self._endpoints, failed, failure.retry_after, is_endless=is_endless)
         if attempt is None or not await self._runtime.sleep(attempt[1], waits):
             return False
@@ -132,6 +138,25 @@ class _AsyncClient:
         if self._endpoint is failed:
             self._endpoint = attempt[0]
         return True
+
+    async def _reopen(
+        self, folder: _FolderHub, failed: _Endpoint, failure: _AttemptFailed, backoff: _Backoff, waits: _Waits | None,
+        *, is_endless: bool,
+    ) -> bool:
+        """Finds or starts the folder's hub after a failed attempt. Returns False if there is no time left."""
+        # Even a client without patience gets one attempt at a new hub.
+        delay = backoff.next_delay(failure.retry_after or 0.0, is_endless=is_endless or not backoff.has_started)
+        if delay is None or not await self._runtime.sleep(delay, waits):
+            return False
+        error = failure.error
+        if not isinstance(error, HubError) or error.code in ("misdirected", "not_the_hub"):
+            await self._runtime.run_blocking(functools.partial(folder.refresh, failed, time.monotonic()))
+        self._endpoint = folder.endpoint
+        return True
+
+    def _is_permanent(self, failure: _AttemptFailed) -> bool:
+        """Another server at the address is a configuration error, unless a folder's hub has moved away from there."""
+        return failure.is_permanent and self._folder is None
 
     def _final_error(self, method: str, endpoint: _Endpoint, path: str, failure: _AttemptFailed) -> Exception:
         return failure.final_error(
@@ -153,20 +178,21 @@ class _AsyncClient:
         waits: _Waits | None, reuse: bool,
     ) -> _Response:
         head, body = await self._runtime.transport.request(
-            endpoint, method, path, data, headers | self._common_headers(method, path), timeout=timeout,
+            endpoint, method, path, data, headers | self._common_headers(endpoint, method, path), timeout=timeout,
             connect_timeout=self._connect_timeout(timeout), waits=waits, reuse=reuse)
         response = _Response.decode(head, body)
         self._record(path, head)
         return response
 
     async def _download(
-        self, endpoint: _Endpoint, method: str, path: str, content_type: str, headers: dict[str, str], timeout: float
+        self, endpoint: _Endpoint, method: str, path: str, content_type: str, headers: dict[str, str], timeout: float,
+        waits: _Waits | None = None,
     ) -> _AsyncDownload:
         """Sends a request once, and returns a response of `content_type` that the caller must read and close."""
         try:
             download = await self._runtime.transport.open(
-                endpoint, method, path, headers | self._common_headers(method, path), timeout=timeout,
-                connect_timeout=self._connect_timeout(timeout), waits=self._runtime.waits)
+                endpoint, method, path, headers | self._common_headers(endpoint, method, path), timeout=timeout,
+                connect_timeout=self._connect_timeout(timeout), waits=waits or self._runtime.waits)
             head = download.head
             self._record(path, head)
             if head.status == 200 and head.content_type == content_type and head.is_decodable:
@@ -184,8 +210,10 @@ class _AsyncClient:
     def _connect_timeout(self, timeout: float) -> float:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
 
-    def _common_headers(self, method: str, path: str) -> dict[str, str]:
+    def _common_headers(self, endpoint: _Endpoint, method: str, path: str) -> dict[str, str]:
         headers = self._consistency.headers(method, path)
+        if endpoint.hub_id:
+            headers["Moai-Hub"] = endpoint.hub_id
         if self._token:
             headers["Authorization"] = f"Bearer {self._token}"
         return headers

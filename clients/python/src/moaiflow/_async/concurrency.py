@@ -16,6 +16,7 @@ from .._waits import _EXIT_TIMEOUT, _Waits
 from .._watchdog import _Watchdog
 
 if TYPE_CHECKING:
+    from .copies import AsyncSynchronizedCopy
     from .member import AsyncMember
     from .transport import _AsyncTransport
 
@@ -34,6 +35,7 @@ class _AsyncRuntime:
         self.transport: _AsyncTransport = _AsyncTransport(can_fail_over=can_fail_over)
         self.waits = _Waits()
         self.undelivered = _Undelivered()
+        self.copies: set[AsyncSynchronizedCopy[Any]] = set()
         self._tasks: set[asyncio.Task[Any]] = set()
 
     async def close(self) -> None:
@@ -59,12 +61,13 @@ class _AsyncRuntime:
         waits.check()
         return True
 
-    async def run_blocking(self, function: Callable[[], _T]) -> _T:
+    @staticmethod
+    async def run_blocking(function: Callable[[], _T]) -> _T:
         return await asyncio.to_thread(function)
 
     @staticmethod
     def call_if_sync(function: Callable[[], object]) -> None:
-        """Does nothing, because a property cannot await a request."""
+        """Does nothing, because a property or an exit handler cannot await a request."""
 
     async def acquire(
         self, attempt: Callable[[_Waits], Coroutine[Any, Any, _T]], undo: Callable[[_T], Awaitable[object]]
@@ -108,6 +111,35 @@ class _AsyncRuntime:
             yield
         finally:
             task.cancel()
+
+    def background(
+        self, name: str, function: Callable[[], Coroutine[Any, Any, None]],
+        at_shutdown: Callable[[], Awaitable[None]] | None = None,
+    ) -> Callable[[], object]:
+        """Starts `function`, and returns a function that stops it.
+
+        `asyncio.run` cancels the remaining tasks at its end, and waits for them. `function` is then started again for
+        the duration of `at_shutdown`.
+        """
+        is_stopped = False
+
+        async def run() -> None:
+            try:
+                await function()
+            except asyncio.CancelledError:
+                if at_shutdown is not None and not is_stopped:
+                    await asyncio.gather(function(), at_shutdown(), return_exceptions=True)
+                raise
+
+        def stop() -> None:
+            nonlocal is_stopped
+            is_stopped = True
+            with contextlib.suppress(RuntimeError):  # The loop is closed.
+                task.cancel()
+
+        task = self._spawn(run())
+        task.set_name(name)
+        return stop
 
     @staticmethod
     def watchdog(

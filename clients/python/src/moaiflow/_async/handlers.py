@@ -12,8 +12,10 @@ from dataclasses import dataclass, field
 from .._encoding import _encode_json
 from .._errors import _log
 from .._models import JSON, Lease
+from .._scopes import _Scope
 from .._signals import _is_interrupt
 from .._task_retries import _check_duration
+from .._tracing import _consumer_span
 from .._waits import _EXIT_TIMEOUT
 from .concurrency import _AsyncExecutor
 
@@ -97,7 +99,8 @@ class _AsyncHandlers:
         """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
         run.has_started = True
         try:
-            result = await self._handler(lease)
+            with _Scope(handler=(lease.token,)).entered(), _consumer_span(lease):
+                result = await self._handler(lease)
         except (SystemExit, KeyboardInterrupt) as error:
             if _is_interrupt(error) or os.getpid() != self._process:
                 raise

@@ -3,15 +3,20 @@
 
 from __future__ import annotations
 
+import functools
 import os
 from collections.abc import Mapping, Sequence
 from typing import IO, overload
 
 from .._encoding import _idempotency_key, _quote, _without_none
+from .._endpoint import _clean_token
 from .._errors import HubError
+from .._folder import _FolderHub
 from .._models import JSON
 from .._versions import Resolution, StateVersion, _version_fields
 from ..types import CreatedToken, ResolvedVersion, Role, Settings, Strategy, SwarmStatus, Token
+from .concurrency import _AsyncRuntime
+from .copies import _close_copies
 from .streams import _AsyncStreamingClient
 from .swarm import AsyncSwarm
 
@@ -30,6 +35,25 @@ class AsyncHub(_AsyncStreamingClient):
     written or read, and all writes more than about 3 s old. With "linearizable", it is every acknowledged write, at the
     cost of a write. With "stale", a hub responds even while it is cut off, and `staleness` says so.
     """
+
+    @classmethod
+    async def open(
+        cls, folder: str | os.PathLike[str], *, token: str | None = None, timeout: float = 30.0, patience: float = 30.0
+    ) -> AsyncHub:
+        """Connects to the hub of a data folder. Creates the folder and starts the hub if necessary.
+
+        Processes that open the same folder share one hub. It exits after ten idle minutes, and the client starts it
+        again when needed. The binary is MOAI_FLOW, or else the installed wheel's, or else `moai-flow` on the PATH.
+
+        Raises:
+            FileNotFoundError: There is no binary.
+            Unreachable: The hub did not start.
+        """
+        found = await _AsyncRuntime.run_blocking(functools.partial(_FolderHub, folder, _clean_token(token)))
+        hub = cls(found.endpoint.url, token=token, timeout=timeout, patience=patience)
+        hub._folder = found
+        hub._endpoint = found.endpoint
+        return hub
 
     async def __aenter__(self) -> AsyncHub:  # noqa: PYI034, because Python 3.10 has no Self
         return self
@@ -141,12 +165,15 @@ class AsyncHub(_AsyncStreamingClient):
         return list(response["conflicts"])
 
     async def close(self) -> None:
-        """Closes the client's connections.
+        """Closes the client's synchronized copies, which can raise, and then its connections.
 
         The sync client closes the calling thread's connection, and reconnects for the next request. The async client
         ends all waits, lets cancelled calls release what they acquired, and cannot be used afterwards.
         """
-        await self._runtime.close()
+        try:
+            await _close_copies(list(self._runtime.copies))
+        finally:
+            await self._runtime.close()
 
     def end_waits(self) -> None:
         """Interrupts all waiting calls in this process, so that the program can exit. A signal handler may call this.

@@ -7,14 +7,18 @@ import contextlib
 import functools
 import os
 from collections.abc import AsyncIterator
-from typing import Any
 
 from .._encoding import _without_none
 from .._errors import HubError, Unreachable, _is_transient
+from .._models import JSON
 from .._retry import _cleanup_limits, _renewal_limits
+from .._scopes import _Scope
 from .._waits import _LongPoll, _Waits
 from ..types import Reservation
 from .agent import _AsyncAgent
+
+# How long a call without `wait_ms` waits for another handler or block of the same agent.
+_OWN_LOCK_WAIT_MS = 300_000
 
 
 class _AsyncLocks(_AsyncAgent):
@@ -22,44 +26,50 @@ class _AsyncLocks(_AsyncAgent):
 
     async def lock(
         self, *files: str, names: list[str] | None = None, shared: bool = False, purpose: str = "",
-        lease_ms: int | None = None, lease: str | None = None, wait_ms: int = 0, id: str | None = None,
+        lease_ms: int | None = None, lease: str | None = None, wait_ms: int | None = None, id: str | None = None,
     ) -> Reservation:
         """Reserves all of `files` (patterns as in `.gitignore`) and `names`, or none of them.
 
         It waits up to `wait_ms` if another agent holds one. It then raises a `HubError` with the code `reserved`, which
         names the holder and its purpose. A cancelled call reserves nothing.
 
+        In a worker's handler, it also excludes this agent's other handlers. Without `wait_ms`, it waits for them for
+        up to five minutes.
+
         `token` in the result proves the reservation, and can be the `lease` of a write. The reservation ends after
         `lease_ms`, or with the task whose token is `lease`, or else when this agent leaves or fails.
         """
         fields = _without_none(
             files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
+        return await self._lock(fields, _Scope.current().handler, wait_ms, id)
 
-        async def attempt(waits: _Waits) -> Reservation:
-            poll = _LongPoll(wait_ms, waits)
-            while True:
-                try:
-                    return await self._post_and_wait(
-                        "/reservations", fields, id, wait_ms=poll.next_wait_ms(), waits=waits, has="token")
-                except HubError as error:
-                    if error.code != "reserved" or poll.is_over:
-                        raise
-
-        return await self.swarm.hub._runtime.acquire(attempt, lambda reservation: self.unlock(reservation["token"]))
+    async def renew_lock(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> str:
+        """Extends a reservation to `lease_ms` from now, and returns its new end. `locked` does this for you."""
+        response = await self._post("/reservations/renew", {"token": token, "lease_ms": lease_ms}, id, has="expires_at")
+        return str(response["expires_at"])
 
     async def unlock(self, token: str, *, force: bool = False, id: str | None = None) -> None:
         """Releases a reservation. With `force`, a person can release another agent's reservation."""
         await self._post("/reservations/release", _without_none(token=token, force=force or None), id, has="released")
 
     @contextlib.asynccontextmanager
-    async def locked(self, *files: str, lease_ms: int = 60_000, **more: Any) -> AsyncIterator[Reservation]:
+    async def locked(
+        self, *files: str, names: list[str] | None = None, shared: bool = False, purpose: str = "",
+        lease_ms: int = 60_000, lease: str | None = None, wait_ms: int | None = None, id: str | None = None,
+    ) -> AsyncIterator[Reservation]:
         """Holds and renews a reservation for the duration of a block. Takes the arguments of `lock`.
+
+        Concurrent blocks exclude each other, even those of one agent, and nested blocks do not. Without `wait_ms`, a
+        block waits up to five minutes for this agent's other blocks, and does not wait for other agents.
 
         If the reservation was lost, the end of the block raises a `HubError` with the code `reservation_lost`. A
         process that is forked within the block does not release it.
         """
         runtime = self.swarm.hub._runtime
-        reservation = await self.lock(*files, lease_ms=lease_ms, **more)
+        scope = _Scope.current().nested(id)
+        fields = _without_none(
+            files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
+        reservation = await self._lock(fields, scope.elements, wait_ms, id)
         token = reservation["token"]
         interval = lease_ms / 3000
         process = os.getpid()
@@ -80,10 +90,36 @@ class _AsyncLocks(_AsyncAgent):
 
         async with runtime.repeating(f"moaiflow-{self.agent}-lock", interval, renew):
             try:
-                yield reservation
+                with scope.entered():
+                    yield reservation
             except BaseException as error:
                 if os.getpid() == process:
                     await runtime.finish(functools.partial(release_after, error))
                 raise
         if os.getpid() == process:
             await runtime.finish(functools.partial(self.unlock, token))
+
+    async def _lock(
+        self, fields: dict[str, JSON], scope: tuple[str, ...], wait_ms: int | None, id: str | None
+    ) -> Reservation:
+        fields = fields | _without_none(scope=scope or None)
+
+        async def request(waits: _Waits, limit_ms: int) -> Reservation:
+            poll = _LongPoll(limit_ms, waits)
+            while True:
+                try:
+                    return await self._post_and_wait(
+                        "/reservations", fields, id, wait_ms=poll.next_wait_ms(), waits=waits, has="token")
+                except HubError as error:
+                    if error.code != "reserved" or poll.is_over:
+                        raise
+
+        async def attempt(waits: _Waits) -> Reservation:
+            try:
+                return await request(waits, wait_ms or 0)
+            except HubError as error:
+                if wait_ms is not None or error.code != "reserved" or error.problem.get("agent_id") != self.agent:
+                    raise
+            return await request(waits, _OWN_LOCK_WAIT_MS)
+
+        return await self.swarm.hub._runtime.acquire(attempt, lambda reservation: self.unlock(reservation["token"]))

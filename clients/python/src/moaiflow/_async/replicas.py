@@ -1,3 +1,4 @@
+# mypy: warn-return-any=False
 """Offline replicas and full syncs."""
 
 from __future__ import annotations
@@ -31,8 +32,7 @@ class _AsyncReplicas(_AsyncAgent):
             {"n": 1, "previous_hash": "0" * 16, "timestamp": "2026-01-01T00:00:00.000Z",
              "ops": [{"state_key": "seen", "ops": [{"op": "add", "element": "x"}]}]}
 
-        For the next delta, read `swarm.replica(replica)`. `n` is its `accepted_to` plus 1, and `previous_hash` is its
-        `hash`.
+        In the next request, `n` is the response's `accepted_to` plus 1, and `previous_hash` is its `hash`.
         """
         return await self._post(f"/replicas/{_quote(replica)}/deltas", {"deltas": deltas}, has="accepted_to")
 
@@ -52,6 +52,9 @@ class _AsyncReplicas(_AsyncAgent):
 
     async def answer(self, handler: Callable[[str], Awaitable[Answer | None]]) -> None:
         """Opens this agent's session, and answers each full sync with the result of `handler(key)`.
+
+        Prefer `AsyncState.copy`, which tracks its own base, applies each sync's result and is listening once it is
+        open. With this low-level call, you must read the key again to get the result and your next base.
 
         It returns when the swarm is deleted, the token is revoked, or the agent opens another session. If the hub
         rejects an answer, the client logs a warning and continues.

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import AsyncGenerator, Sequence
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Literal, cast, overload
 
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
@@ -22,6 +22,7 @@ from ..types import (
     Write,
 )
 from .client import _PAGE_SIZE
+from .copies import AsyncSynchronizedCopy
 
 if TYPE_CHECKING:
     from .swarm import AsyncSwarm
@@ -125,7 +126,7 @@ class AsyncStateReader:
         return await self._swarm._call("GET", f"/state/{_quote(key)}/explain", has="parts")
 
     async def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> SyncReport:
-        """Asks every agent with an open session for its copy of a key, and merges the answers."""
+        """Merges the edits of a key's synchronized copies, and the answers of agents with an open session."""
         body = _without_none(timeout_ms=timeout_ms, quorum=quorum)
         return await self._swarm._call(
             "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
@@ -142,6 +143,28 @@ class AsyncState(AsyncStateReader):
     def __init__(self, swarm: AsyncSwarm, agent: str) -> None:
         super().__init__(swarm)
         self.agent = agent
+
+    @overload
+    async def copy(self, key: str, type: Literal["counter"]) -> AsyncSynchronizedCopy[int]: ...
+
+    @overload
+    async def copy(self, key: str, type: Literal["set"]) -> AsyncSynchronizedCopy[list[JSON]]: ...
+
+    @overload
+    async def copy(self, key: str, type: Literal["map"]) -> AsyncSynchronizedCopy[dict[str, JSON]]: ...
+
+    @overload
+    async def copy(self, key: str, type: Literal["register"]) -> AsyncSynchronizedCopy[JSON]: ...
+
+    async def copy(self, key: str, type: CRDTType) -> AsyncSynchronizedCopy[JSON]:
+        """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
+
+        An absent key reads as 0, [], {} or None. A key of another type raises `HubError`. Close the copy when you are
+        done, or use it as a context manager.
+        """
+        copy: AsyncSynchronizedCopy[JSON] = AsyncSynchronizedCopy(self._swarm, self.agent, key, type)
+        await copy._open()
+        return copy
 
     async def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
         """Adds to a counter."""

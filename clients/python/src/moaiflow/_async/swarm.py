@@ -9,7 +9,7 @@ from collections.abc import AsyncGenerator, Callable
 from typing import TYPE_CHECKING, Any, Literal, cast
 
 from .._encoding import _idempotency_key, _query_flag, _quote, _task_path, _timestamp, _without_none
-from .._errors import HubError
+from .._errors import HubError, TaskExpired, TaskNotCompleted, _log
 from .._models import JSON, _TaskRef
 from ..types import (
     AgentHistory,
@@ -154,15 +154,30 @@ class AsyncSwarm:
     async def task(self, id: _TaskRef, *, wait_ms: int = 0) -> Task | None:
         """Returns a task, after waiting up to `wait_ms` for it to be completed, dead or cancelled.
 
-        Returns None if the task does not exist or ended long ago.
+        Returns None if the task does not exist, or, with a warning, if it has expired. See also `result`.
         """
         try:
-            return await self._poll(
-                _task_path(id), wait_ms, "state", lambda state: state in ("completed", "dead", "cancelled"))
+            return await self._poll_task(id, wait_ms)
+        except TaskExpired:
+            _log.warning("task %s has expired; raise limits.finished_task_ms to keep results longer", id)
+            return None
         except HubError as error:
             if error.code == "unknown_task":
                 return None
             raise
+
+    async def result(self, task: _TaskRef, *, wait_ms: int = 0) -> JSON:
+        """Returns a completed task's result, after waiting up to `wait_ms` for the task to end.
+
+        Raises:
+            TaskNotCompleted: The task is dead, cancelled or unfinished.
+            TaskExpired: The task finished and was removed.
+            HubError: With the code `unknown_task`, there is no such task.
+        """
+        found = await self._poll_task(task, wait_ms)
+        if found["state"] != "completed":
+            raise TaskNotCompleted(found)
+        return found.get("result")
 
     async def blockers(self, task: _TaskRef) -> list[TaskSummary]:
         """Returns the root causes that keep a task from ever becoming ready, such as a dead indirect dependency.
@@ -245,6 +260,10 @@ class AsyncSwarm:
             if error.code == missing_code:
                 return None
             raise
+
+    async def _poll_task(self, task: _TaskRef, wait_ms: int) -> Task:
+        return await self._poll(
+            _task_path(task), wait_ms, "state", lambda state: state in ("completed", "dead", "cancelled"))
 
     async def _poll(
         self, path: str, wait_ms: int, name: str, is_final: Callable[[JSON], bool], query: dict[str, Any] | None = None

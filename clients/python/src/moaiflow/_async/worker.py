@@ -22,6 +22,7 @@ from .._waits import _EXIT_TIMEOUT, _LongPoll, _Waits
 from .concurrency import _AsyncExecutor, _AsyncInbox
 from .handlers import _AsyncHandlers
 from .reporter import _MAX_BATCH_TASKS, _OUTAGE_DELAY, _AsyncReporter, _AsyncRequestQueue
+from .tasks import _Claimed
 from .work import AsyncWork
 
 if TYPE_CHECKING:
@@ -31,6 +32,8 @@ if TYPE_CHECKING:
 _STOP_CHECK_INTERVAL = 0.1
 # Seconds after the grace period for which the worker waits for the hub to acknowledge another outcome.
 _REPORT_TIMEOUT = 5.0
+# Seconds between claims while the last tasks need files that this agent holds outside the worker.
+_SKIPPED_TASKS_DELAY = 0.25
 
 
 class _StopEvent(Protocol):
@@ -180,22 +183,26 @@ class _AsyncWorker:
             functools.partial(self._send_claim, claim, claim.waits, should_wait),
             functools.partial(self._claim_finished, claim))
 
-    async def _send_claim(self, claim: _Claim, waits: _Waits, should_wait: bool) -> list[Lease]:
+    async def _send_claim(self, claim: _Claim, waits: _Waits, should_wait: bool) -> _Claimed:
         wait_ms = _LongPoll(math.inf if should_wait else 0, waits).next_wait_ms()
-        return await self._member._claim_once(claim.count, self._lease_ms, wait_ms, waits, claim.key)
+        return await self._member._claim_once(
+            claim.count, self._lease_ms, wait_ms, waits, claim.key, separate_files=True)
 
-    def _claim_finished(self, claim: _Claim, leases: list[Lease], error: BaseException | None) -> None:
+    def _claim_finished(self, claim: _Claim, claimed: _Claimed, error: BaseException | None) -> None:
         self._claim, claim.waits = None, None
         if error is not None:
             self._claim_failed(claim, error)
             return
         self._has_reached_hub = True
-        self._was_queue_empty = not leases
-        if not leases and self._until_empty and claim.was_idle:
-            self._begin_shutdown()
+        self._was_queue_empty = not claimed.leases
+        if self._was_queue_empty and self._until_empty and claim.was_idle:
+            if claimed.has_skipped_tasks:
+                self._claim_not_before = time.monotonic() + _SKIPPED_TASKS_DELAY
+            else:
+                self._begin_shutdown()
         if not self._held:
             self._next_renewal_scan = time.monotonic() + self._scan_interval
-        for lease in leases:
+        for lease in claimed.leases:
             self._retries.claimed(lease.id)
             # A lease from a repeated claim may be old, so the next scan renews it.
             renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000

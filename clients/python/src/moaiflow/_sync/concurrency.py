@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import functools
 import inspect
 import os
@@ -10,12 +11,15 @@ import queue
 import threading
 import time
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._errors import _log
 from .._undelivered import _Undelivered
 from .._waits import _EXIT_TIMEOUT, _Waits
 from .transport import _Transport
+
+if TYPE_CHECKING:
+    from .copies import SynchronizedCopy
 
 _T = TypeVar("_T")
 
@@ -27,6 +31,7 @@ class _Runtime:
         self.transport = _Transport(can_fail_over=can_fail_over)
         self.waits = _Waits()
         self.undelivered = _Undelivered()
+        self.copies: set[SynchronizedCopy[Any]] = set()
         # In a background thread, `stopped` is the event that ends its retries.
         self._local = threading.local()
 
@@ -46,7 +51,8 @@ class _Runtime:
             time.sleep(seconds)
         return True
 
-    def run_blocking(self, function: Callable[[], _T]) -> _T:
+    @staticmethod
+    def run_blocking(function: Callable[[], _T]) -> _T:
         return function()
 
     @staticmethod
@@ -87,6 +93,17 @@ class _Runtime:
             if os.getpid() == process:
                 stopped.set()
                 thread.join(_EXIT_TIMEOUT)
+
+    def background(
+        self, name: str, function: Callable[[], None], at_shutdown: Callable[[], None] | None = None
+    ) -> Callable[[], object]:
+        """Starts `function`, and returns a function that stops its retries.
+
+        The thread keeps running during the program's exit handlers, so `at_shutdown` is not needed.
+        """
+        stopped = threading.Event()
+        self.start_thread(name, function, stopped)
+        return stopped.set
 
     @staticmethod
     def watchdog(
@@ -174,7 +191,7 @@ class _Executor:
         if self._busy > self._threads:
             self._threads += 1
             self._runtime.start_thread(f"moaiflow-worker-{self._threads}", self._serve, self._closed)
-        self._jobs.put(run)
+        self._jobs.put(functools.partial(contextvars.copy_context().run, run))
         return lambda: False
 
     def close(self) -> None:

@@ -4,15 +4,20 @@
 
 from __future__ import annotations
 
+import functools
 import os
 from collections.abc import Mapping, Sequence
 from typing import IO, overload
 
 from .._encoding import _idempotency_key, _quote, _without_none
+from .._endpoint import _clean_token
 from .._errors import HubError
+from .._folder import _FolderHub
 from .._models import JSON
 from .._versions import Resolution, StateVersion, _version_fields
 from ..types import CreatedToken, ResolvedVersion, Role, Settings, Strategy, SwarmStatus, Token
+from .concurrency import _Runtime
+from .copies import _close_copies
 from .streams import _StreamingClient
 from .swarm import Swarm
 
@@ -31,6 +36,25 @@ class Hub(_StreamingClient):
     written or read, and all writes more than about 3 s old. With "linearizable", it is every acknowledged write, at the
     cost of a write. With "stale", a hub responds even while it is cut off, and `staleness` says so.
     """
+
+    @classmethod
+    def open(
+        cls, folder: str | os.PathLike[str], *, token: str | None = None, timeout: float = 30.0, patience: float = 30.0
+    ) -> Hub:
+        """Connects to the hub of a data folder. Creates the folder and starts the hub if necessary.
+
+        Processes that open the same folder share one hub. It exits after ten idle minutes, and the client starts it
+        again when needed. The binary is MOAI_FLOW, or else the installed wheel's, or else `moai-flow` on the PATH.
+
+        Raises:
+            FileNotFoundError: There is no binary.
+            Unreachable: The hub did not start.
+        """
+        found = _Runtime.run_blocking(functools.partial(_FolderHub, folder, _clean_token(token)))
+        hub = cls(found.endpoint.url, token=token, timeout=timeout, patience=patience)
+        hub._folder = found
+        hub._endpoint = found.endpoint
+        return hub
 
     def __enter__(self) -> Hub:  # noqa: PYI034, because Python 3.10 has no Self
         return self
@@ -142,12 +166,15 @@ class Hub(_StreamingClient):
         return list(response["conflicts"])
 
     def close(self) -> None:
-        """Closes the client's connections.
+        """Closes the client's synchronized copies, which can raise, and then its connections.
 
         The sync client closes the calling thread's connection, and reconnects for the next request. The async client
         ends all waits, lets cancelled calls release what they acquired, and cannot be used afterwards.
         """
-        self._runtime.close()
+        try:
+            _close_copies(list(self._runtime.copies))
+        finally:
+            self._runtime.close()
 
     def end_waits(self) -> None:
         """Interrupts all waiting calls in this process, so that the program can exit. A signal handler may call this.

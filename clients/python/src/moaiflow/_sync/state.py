@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Generator, Sequence
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Literal, cast, overload
 
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
@@ -23,6 +23,7 @@ from ..types import (
     Write,
 )
 from .client import _PAGE_SIZE
+from .copies import SynchronizedCopy
 
 if TYPE_CHECKING:
     from .swarm import Swarm
@@ -126,7 +127,7 @@ class StateReader:
         return self._swarm._call("GET", f"/state/{_quote(key)}/explain", has="parts")
 
     def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> SyncReport:
-        """Asks every agent with an open session for its copy of a key, and merges the answers."""
+        """Merges the edits of a key's synchronized copies, and the answers of agents with an open session."""
         body = _without_none(timeout_ms=timeout_ms, quorum=quorum)
         return self._swarm._call(
             "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
@@ -143,6 +144,28 @@ class State(StateReader):
     def __init__(self, swarm: Swarm, agent: str) -> None:
         super().__init__(swarm)
         self.agent = agent
+
+    @overload
+    def copy(self, key: str, type: Literal["counter"]) -> SynchronizedCopy[int]: ...
+
+    @overload
+    def copy(self, key: str, type: Literal["set"]) -> SynchronizedCopy[list[JSON]]: ...
+
+    @overload
+    def copy(self, key: str, type: Literal["map"]) -> SynchronizedCopy[dict[str, JSON]]: ...
+
+    @overload
+    def copy(self, key: str, type: Literal["register"]) -> SynchronizedCopy[JSON]: ...
+
+    def copy(self, key: str, type: CRDTType) -> SynchronizedCopy[JSON]:
+        """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
+
+        An absent key reads as 0, [], {} or None. A key of another type raises `HubError`. Close the copy when you are
+        done, or use it as a context manager.
+        """
+        copy: SynchronizedCopy[JSON] = SynchronizedCopy(self._swarm, self.agent, key, type)
+        copy._open()
+        return copy
 
     def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
         """Adds to a counter."""

@@ -8,6 +8,7 @@ import functools
 import http.client
 import math
 import os
+import re
 import time
 from collections.abc import Generator
 from typing import IO, TYPE_CHECKING, Any
@@ -17,6 +18,7 @@ from .._errors import HubError, _log
 from .._models import _Event
 from .._responses import _EventParser
 from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
+from .._waits import _Waits
 from .client import _PAGE_SIZE, _Client
 
 if TYPE_CHECKING:
@@ -32,7 +34,8 @@ class _StreamingClient(_Client):
     """A client that can also read streams."""
 
     def _events(
-        self, route: str, query: dict[str, Any], *, resumes: bool, since: str | None = None
+        self, route: str, query: dict[str, Any], *, resumes: bool, since: str | None = None,
+        waits: _Waits | None = None,
     ) -> Generator[_Event, None, None]:
         """Yields the events of a stream, and reconnects after failures. If `resumes`, it continues after the last id.
 
@@ -42,7 +45,7 @@ class _StreamingClient(_Client):
         Missed changes that span several events are fetched as pages instead. Each page has a position to resume from,
         whereas a stream that broke between two such events would repeat the first.
         """
-        waits = self._runtime.waits
+        waits = waits or self._runtime.waits
         last_id = since
         path = route + _query_string(query)
         was_open = is_down = was_permanent = is_paging = False
@@ -64,7 +67,8 @@ class _StreamingClient(_Client):
                 headers = {"Accept": "text/event-stream"}
                 if last_id is not None and resumes:
                     headers["Last-Event-ID"] = last_id
-                download = self._download(endpoint, "GET", path, "text/event-stream", headers, self.timeout)
+                download = self._download(
+                    endpoint, "GET", path, "text/event-stream", headers, self.timeout, waits)
                 process, opened_at = os.getpid(), time.monotonic()
                 was_open, is_down = True, False
                 with contextlib.closing(_BodyReader(download, self.timeout)) as reader:
@@ -86,10 +90,10 @@ class _StreamingClient(_Client):
                             self._consistency.record(path, event_id)
                         yield name, event_id, data
                 if not is_paging:
-                    self._back_off(backoff)
+                    self._back_off(backoff, waits)
             except _AttemptFailed as failure:
                 waits.check()
-                if failure.is_permanent and not was_open:
+                if self._is_permanent(failure) and not was_open:
                     raise self._final_error("GET", endpoint, path, failure) from failure.error
                 if not is_down:
                     is_down = True
@@ -108,18 +112,18 @@ class _StreamingClient(_Client):
                     # This hub has not yet caught up with the previous one.
                     if not was_permanent:
                         backoff, was_permanent = _Backoff(self.patience), True
-                    if self._back_off(backoff):
+                    if self._back_off(backoff, waits):
                         continue
                 # A server error may be temporary, but a rejection is final.
                 if not was_open or error.status < 500:
                     raise
                 _log.warning("%s; retrying", error)
-                self._back_off(backoff, is_endless=True)
+                self._back_off(backoff, waits, is_endless=True)
 
-    def _back_off(self, backoff: _Backoff, *, is_endless: bool = False) -> bool:
+    def _back_off(self, backoff: _Backoff, waits: _Waits, *, is_endless: bool = False) -> bool:
         """Sleeps before reconnecting to the same hub. Returns False if there is no time left."""
         delay = backoff.next_delay(is_endless=is_endless)
-        return delay is not None and self._runtime.sleep(delay, self._runtime.waits)
+        return delay is not None and self._runtime.sleep(delay, waits)
 
     def _download_backup(self, file: IO[bytes]) -> int:
         """Writes a complete backup to `file`, and returns its size."""
@@ -136,7 +140,8 @@ class _StreamingClient(_Client):
                 return self._runtime.run_blocking(functools.partial(_finish_backup, file))
             except _AttemptFailed as failure:
                 self._runtime.waits.check()
-                if failure.is_permanent or not self._fail_over(endpoint, failure, backoff, self._runtime.waits):
+                is_final = self._is_permanent(failure)
+                if is_final or not self._fail_over(endpoint, failure, backoff, self._runtime.waits):
                     raise self._final_error("POST", endpoint, path, failure) from failure.error
                 file.seek(0)
                 file.truncate()
@@ -176,7 +181,7 @@ def _is_last_event(end: dict[str, Any], url: str) -> bool:
     """Whether an `end` event means that the client must not reconnect."""
     # A revoked session may have been replaced by a newer one, which a reconnect would replace in turn. Other streams
     # reconnect, so that the hub reports what is wrong with the token.
-    if end.get("reason") == "revoked" and url.endswith("/events"):
+    if end.get("reason") == "revoked" and re.search(r"/agents/[^/]+/events$", url):
         cause = "" if end.get("replaced") else "its token was revoked or has expired, or "
         _log.warning("%s has ended: %sanother session replaced it", url, cause)
         return True

@@ -8,11 +8,13 @@ import contextlib
 import datetime
 import math
 from collections.abc import Generator, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from .._encoding import _idempotency_key, _task_path, _timestamp, _with_timestamps, _without_none
 from .._errors import LeaseLost
 from .._models import JSON, Lease, _clocks, _TaskRef
+from .._tracing import _trace_fields
 from .._waits import _LongPoll, _Waits
 from ..types import (
     Completion,
@@ -28,6 +30,26 @@ from ..types import (
     Write,
 )
 from .agent import _Agent
+
+# The number of open tasks for which an outlook gives reasons.
+_OUTLOOK_TASKS = 1000
+
+
+@dataclass(frozen=True)
+class _Claimed:
+    """The response to a claim. It has an outlook if it has no leases."""
+
+    leases: list[Lease]
+    outlook: Outlook | None
+
+    @property
+    def has_skipped_tasks(self) -> bool:
+        """Whether a ready task waits only for the agent's own files, which the outlook does not count as a reason."""
+        if (outlook := self.outlook) is None:
+            return False
+        examined = min(outlook["ready"], _OUTLOOK_TASKS - outlook["waiting"] - outlook["blocked"])
+        reasons = ("assigned", "capabilities", "capacity", "files")
+        return examined > sum(int(outlook["reasons"].get(reason, 0)) for reason in reasons)
 
 
 class _Tasks(_Agent):
@@ -58,7 +80,7 @@ class _Tasks(_Agent):
             priority=priority, required_capabilities=required_capabilities, depends_on=depends_on,
             not_before=_timestamp(not_before), deadline=_timestamp(deadline), max_attempts=max_attempts, title=title,
             assigned_to=assigned_to, files=files, approval=approval, lease_ms=lease_ms, name=name, plan=plan)
-        fields["payload"] = payload
+        fields |= _trace_fields() | {"payload": payload}
         if lease_ms is None:
             return self._post("/tasks", fields, id, has="id")
         return self.swarm.hub._runtime.acquire(
@@ -73,7 +95,8 @@ class _Tasks(_Agent):
         Each task has a `payload` and any arguments of `add_task`. Its `depends_on` can use the `name` of another task
         in the list. `plan` names the group, so that `Swarm.overview` shows its progress.
         """
-        fields = _without_none(tasks=[_with_timestamps(task) for task in tasks], plan=plan)
+        trace = _trace_fields()
+        fields = _without_none(tasks=[trace | _with_timestamps(task) for task in tasks], plan=plan)
         response = self._post("/tasks/plan", fields, id, has="tasks")
         return [str(task["id"]) for task in response["tasks"]]
 
@@ -187,22 +210,25 @@ class _Tasks(_Agent):
         """Adds a note of at most 2,000 bytes to a task that is not completed. A claim includes the last ten notes."""
         return self._post(f"{_task_path(task)}/notes", {"text": text}, id, has="state")
 
-    def prune(self, ended_by: str | datetime.datetime, *, dry_run: bool = False, id: str | None = None) -> int:
+    def prune(
+        self, ended_by: str | datetime.datetime, *, dead: bool = False, dry_run: bool = False, id: str | None = None
+    ) -> int:
         """Removes the completed and cancelled tasks that ended by a time, and returns their number.
 
-        It keeps dead tasks, the tasks of unfinished plans and the dependencies of unfinished tasks. `dry_run` only
-        counts. Needs the admin role.
+        With `dead`, it removes dead tasks too. It keeps the tasks of unfinished plans and the dependencies of
+        unfinished tasks. `dry_run` only counts. Needs the admin role.
         """
-        response = self._post("/prune", {"ended_by": _timestamp(ended_by), "dry_run": dry_run}, id, has="tasks")
+        fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run, dead=dead or None)
+        response = self._post("/prune", fields, id, has="tasks")
         return int(response["tasks"])
 
     def _claim(self, count: int, lease_ms: int, wait_ms: float, id: str | None) -> list[Lease]:
         def attempt(waits: _Waits) -> list[Lease]:
             poll = _LongPoll(wait_ms, waits)
             while True:
-                leases = self._claim_once(count, lease_ms, poll.next_wait_ms(), waits, id)
-                if leases or poll.is_over:
-                    return leases
+                claimed = self._claim_once(count, lease_ms, poll.next_wait_ms(), waits, id)
+                if claimed.leases or poll.is_over:
+                    return claimed.leases
 
         def undo(leases: list[Lease]) -> None:
             for lease in leases:
@@ -211,12 +237,14 @@ class _Tasks(_Agent):
 
         return self.swarm.hub._runtime.acquire(attempt, undo)
 
-    def _claim_once(self, count: int, lease_ms: int, wait_ms: int, waits: _Waits, id: str | None) -> list[Lease]:
+    def _claim_once(
+        self, count: int, lease_ms: int, wait_ms: int, waits: _Waits, id: str | None, *, separate_files: bool = False
+    ) -> _Claimed:
         """Sends one claim. Its retries share an idempotency key, so they get the leases of a lost response."""
         requested_at = _clocks()
-        response = self._post_and_wait(
-            "/tasks/claim", {"count": count, "lease_ms": lease_ms}, id, wait_ms=wait_ms, waits=waits, has="tasks")
-        return [Lease._from_json(task, requested_at) for task in response["tasks"]]
+        fields = _without_none(count=count, lease_ms=lease_ms, separate_files=separate_files or None)
+        response = self._post_and_wait("/tasks/claim", fields, id, wait_ms=wait_ms, waits=waits, has="tasks")
+        return _Claimed([Lease._from_json(task, requested_at) for task in response["tasks"]], response.get("outlook"))
 
     def _lease_command(
         self, token: str, command: str, fields: dict[str, JSON], id: str | None, **limits: Any
