@@ -2954,6 +2954,8 @@ class _Uploader:
         self._batch: list[_Edit] = []
         # The replica and number of each rejected delta that the hub still keeps.
         self._unresolved: list[tuple[str, int]] = []
+        # The writes of the previous replica. An edit may remove what they added, although its base is older.
+        self._seen: dict[str, int] = {}
         self._start_replica()
 
     def upload(self, batch: list[_Edit]) -> None:
@@ -2997,7 +2999,8 @@ class _Uploader:
         number = self._accepted_to + 1
         for edit in self._batch[:count]:
             writes = [{"state_key": self._key, "ops": edit.operations}]
-            deltas.append({"n": number, "timestamp": _timestamp(edit.timestamp), "base": edit.base, "ops": writes})
+            timestamp = _timestamp(edit.timestamp)
+            deltas.append({"n": number, "timestamp": timestamp, "base": edit.base, "seen": self._seen, "ops": writes})
             number += 1 + len(edit.operations)
         deltas[0]["previous_hash"] = self._hash
         return deltas
@@ -3028,6 +3031,8 @@ class _Uploader:
             # Another new replica would be rejected too.
             raise error
         else:
+            if status is not None and status["accepted_to"]:
+                self._seen = {self._replica: status["accepted_to"]}
             self._start_replica()
 
     def _resolve_rejections(self) -> None:
@@ -3044,6 +3049,7 @@ class _Uploader:
 # uploads edits, then downloads changes. The event stream only wakes that loop.
 
 _MAX_SYNC_REQUESTS = 1000
+_DRAFT_TIMEOUT = 30
 
 
 class _CopyPhase(enum.Enum):
@@ -3063,6 +3069,8 @@ class SynchronizedCopy(Generic[_Value]):
     def __init__(self, swarm: Swarm, agent: str, key: str, type: CRDTType) -> None:
         if type not in get_args(CRDTType):
             raise ValueError(f"the type must be counter, set, map or register, not {type!r}")
+        if swarm.hub._consistency.level == "stale":
+            raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
         self.key = key
         self.type: CRDTType = type
         self._swarm = swarm
@@ -3071,6 +3079,8 @@ class SynchronizedCopy(Generic[_Value]):
         self._process = os.getpid()
         # Guards the edits and the phase. It is never held during a request.
         self._lock = threading.RLock()
+        # Held for a whole `edit` block, so that each thread starts from the edits of the others.
+        self._draft_lock = threading.RLock()
         self._edits = _EditLog(key, type)
         self._phase = _CopyPhase.CONNECTING
         self._error: Exception | None = None
@@ -3111,9 +3121,18 @@ class SynchronizedCopy(Generic[_Value]):
         """Lets you change `draft.value` in a plain `with` block. The difference is sent in the background.
 
         An exception discards the draft. So does an invalid value, for which the end of the block raises TypeError or
-        ValueError. With 10,000 unsent edits, it raises RuntimeError.
+        ValueError. With 10,000 unsent edits, it raises RuntimeError. Threads edit one at a time, so keep the block
+        short.
         """
         self._check_open()
+        if not self._draft_lock.acquire(timeout=_DRAFT_TIMEOUT):
+            raise TimeoutError(f"another thread has been editing {self.key} for {_DRAFT_TIMEOUT} s; keep edits short")
+        try:
+            yield from self._draft()
+        finally:
+            self._draft_lock.release()
+
+    def _draft(self) -> Iterator[Draft[_Value]]:
         with self._lock:
             before = self._edits.shown
             base = self._edits.cursor
@@ -3386,15 +3405,15 @@ class _Consistency:
     def __init__(self, level: str) -> None:
         if level not in ("session", "linearizable", "stale"):
             raise ValueError(f"consistency must be session, linearizable or stale, not {level!r}")
-        self._level = level
+        self.level = level
         # The epoch and revision for each swarm. Only hubs in a cluster report positions.
         self.positions: dict[str, tuple[str, int]] = {}
 
     def headers(self, method: str, path: str) -> dict[str, str]:
         """The headers that make a hub wait until it has everything that this client has seen."""
         headers = {}
-        if method == "GET" and self._level != "session":
-            headers["Moai-Consistency"] = self._level
+        if method == "GET" and self.level != "session":
+            headers["Moai-Consistency"] = self.level
         if self.positions and (swarm := _SWARM_PATH.match(path)) and (seen := self.positions.get(swarm[1])):
             headers["Moai-Cursor"] = f"{seen[0]}-{seen[1]}"
         return headers

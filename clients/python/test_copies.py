@@ -11,7 +11,7 @@ import pytest
 import use_package  # noqa: F401
 
 # isort: split
-from moaiflow import EditRejected, HubError, Unreachable
+from moaiflow import EditRejected, Hub, HubError, Unreachable
 from real_hub import HubTests, SharedHubTests, eventually, together
 
 
@@ -165,6 +165,36 @@ class CopyTests(SharedHubTests):
         copy.flush()
         self.assertEqual({*seen, copy.value}, {5})
 
+    def test_a_removal_survives_a_change_of_replica(self) -> None:
+        copy = self.bob.state.copy("tags", "set")
+        closer = self.hub.client.swarm(self.swarm.name).join("bob")
+        closed = []
+
+        def hook(path, send):
+            response = send()
+            if path.endswith("/deltas") and not closed:
+                closed.append(closer.close_replica(path.split("/")[-2]))
+                assign(copy, [])
+            return response
+
+        self.intercept(hook)
+        assign(copy, ["x"])
+        copy.flush()
+        copy.flush()
+        self.assertEqual(self.swarm.state.value("tags"), [])
+
+    def test_threads_edit_one_at_a_time(self) -> None:
+        copy = self.bob.state.copy("totals", "map")
+
+        def count() -> None:
+            with copy.edit() as draft:
+                self.swarm.status()
+                draft.value["n"] = draft.value.get("n", 0) + 1
+
+        together(*[count] * 4)
+        copy.flush()
+        self.assertEqual(copy.value, {"n": 4})
+
     def test_edits_continue_after_the_replica_was_closed(self) -> None:
         copy = self.alice.state.copy("n", "counter")
         add(copy, 1)
@@ -245,6 +275,10 @@ class CopyTests(SharedHubTests):
 
 @pytest.mark.slow
 class TokenTests(HubTests):
+    def test_a_client_with_stale_reads_cannot_open_a_copy(self) -> None:
+        with self.assertRaisesRegex(ValueError, "stale"):
+            Hub(f"http://127.0.0.1:{self.hub.port}", consistency="stale").swarm().join("bob").state.copy("n", "counter")
+
     def test_a_revoked_token_stops_an_idle_copy(self) -> None:
         admin = self.hub.admin()
         token = admin.create_token("agent", agent="alice", swarm="default")

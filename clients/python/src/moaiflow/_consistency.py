@@ -18,15 +18,15 @@ class _Consistency:
     def __init__(self, level: str) -> None:
         if level not in ("session", "linearizable", "stale"):
             raise ValueError(f"consistency must be session, linearizable or stale, not {level!r}")
-        self._level = level
+        self.level = level
         # The epoch and revision for each swarm. Only hubs in a cluster report positions.
         self.positions: dict[str, tuple[str, int]] = {}
 
     def headers(self, method: str, path: str) -> dict[str, str]:
         """The headers that make a hub wait until it has everything that this client has seen."""
         headers = {}
-        if method == "GET" and self._level != "session":
-            headers["Moai-Consistency"] = self._level
+        if method == "GET" and self.level != "session":
+            headers["Moai-Consistency"] = self.level
         if self.positions and (swarm := _SWARM_PATH.match(path)) and (seen := self.positions.get(swarm[1])):
             headers["Moai-Cursor"] = f"{seen[0]}-{seen[1]}"
         return headers

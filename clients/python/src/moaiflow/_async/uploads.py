@@ -35,6 +35,8 @@ class _AsyncUploader:
         self._batch: list[_Edit] = []
         # The replica and number of each rejected delta that the hub still keeps.
         self._unresolved: list[tuple[str, int]] = []
+        # The writes of the previous replica. An edit may remove what they added, although its base is older.
+        self._seen: dict[str, int] = {}
         self._start_replica()
 
     async def upload(self, batch: list[_Edit]) -> None:
@@ -78,7 +80,8 @@ class _AsyncUploader:
         number = self._accepted_to + 1
         for edit in self._batch[:count]:
             writes = [{"state_key": self._key, "ops": edit.operations}]
-            deltas.append({"n": number, "timestamp": _timestamp(edit.timestamp), "base": edit.base, "ops": writes})
+            timestamp = _timestamp(edit.timestamp)
+            deltas.append({"n": number, "timestamp": timestamp, "base": edit.base, "seen": self._seen, "ops": writes})
             number += 1 + len(edit.operations)
         deltas[0]["previous_hash"] = self._hash
         return deltas
@@ -109,6 +112,8 @@ class _AsyncUploader:
             # Another new replica would be rejected too.
             raise error
         else:
+            if status is not None and status["accepted_to"]:
+                self._seen = {self._replica: status["accepted_to"]}
             self._start_replica()
 
     async def _resolve_rejections(self) -> None:

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from .swarm import Swarm
 
 _MAX_SYNC_REQUESTS = 1000
+_DRAFT_TIMEOUT = 30
 
 
 class _CopyPhase(enum.Enum):
@@ -53,6 +54,8 @@ class SynchronizedCopy(Generic[_Value]):
     def __init__(self, swarm: Swarm, agent: str, key: str, type: CRDTType) -> None:
         if type not in get_args(CRDTType):
             raise ValueError(f"the type must be counter, set, map or register, not {type!r}")
+        if swarm.hub._consistency.level == "stale":
+            raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
         self.key = key
         self.type: CRDTType = type
         self._swarm = swarm
@@ -61,6 +64,8 @@ class SynchronizedCopy(Generic[_Value]):
         self._process = os.getpid()
         # Guards the edits and the phase. It is never held during a request.
         self._lock = threading.RLock()
+        # Held for a whole `edit` block, so that each thread starts from the edits of the others.
+        self._draft_lock = threading.RLock()
         self._edits = _EditLog(key, type)
         self._phase = _CopyPhase.CONNECTING
         self._error: Exception | None = None
@@ -101,9 +106,18 @@ class SynchronizedCopy(Generic[_Value]):
         """Lets you change `draft.value` in a plain `with` block. The difference is sent in the background.
 
         An exception discards the draft. So does an invalid value, for which the end of the block raises TypeError or
-        ValueError. With 10,000 unsent edits, it raises RuntimeError.
+        ValueError. With 10,000 unsent edits, it raises RuntimeError. Threads edit one at a time, so keep the block
+        short.
         """
         self._check_open()
+        if not self._draft_lock.acquire(timeout=_DRAFT_TIMEOUT):
+            raise TimeoutError(f"another thread has been editing {self.key} for {_DRAFT_TIMEOUT} s; keep edits short")
+        try:
+            yield from self._draft()
+        finally:
+            self._draft_lock.release()
+
+    def _draft(self) -> Iterator[Draft[_Value]]:
         with self._lock:
             before = self._edits.shown
             base = self._edits.cursor
