@@ -4579,10 +4579,6 @@ def _consumer_span(lease: Lease) -> contextlib.AbstractContextManager[object]:
 
 # _sync/tasks.py: Adds, claims and ends tasks.
 
-# The number of open tasks for which an outlook gives reasons.
-_OUTLOOK_TASKS = 1000
-
-
 @dataclass(frozen=True)
 class _Claimed:
     """The response to a claim. It has an outlook if it has no leases."""
@@ -4590,14 +4586,9 @@ class _Claimed:
     leases: list[Lease]
     outlook: Outlook | None
 
-    @property
-    def has_skipped_tasks(self) -> bool:
-        """Whether a ready task waits only for the agent's own files, which the outlook does not count as a reason."""
-        if (outlook := self.outlook) is None:
-            return False
-        examined = min(outlook["ready"], _OUTLOOK_TASKS - outlook["waiting"] - outlook["blocked"])
-        reasons = ("assigned", "capabilities", "capacity", "files")
-        return examined > sum(int(outlook["reasons"].get(reason, 0)) for reason in reasons)
+    def awaits_files_of(self, agent: str) -> bool:
+        """Whether a ready task waits for files that the agent itself holds."""
+        return self.outlook is not None and self.outlook.get("file_holder") == agent
 
 
 class _Tasks(_Agent):
@@ -5442,7 +5433,7 @@ class _Worker:
         self._has_reached_hub = True
         self._was_queue_empty = not claimed.leases
         if self._was_queue_empty and self._until_empty and claim.was_idle:
-            if claimed.has_skipped_tasks:
+            if claimed.awaits_files_of(self._member.agent):
                 self._claim_not_before = time.monotonic() + _SKIPPED_TASKS_DELAY
             else:
                 self._begin_shutdown()

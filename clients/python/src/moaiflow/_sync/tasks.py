@@ -31,9 +31,6 @@ from ..types import (
 )
 from .agent import _Agent
 
-# The number of open tasks for which an outlook gives reasons.
-_OUTLOOK_TASKS = 1000
-
 
 @dataclass(frozen=True)
 class _Claimed:
@@ -42,14 +39,9 @@ class _Claimed:
     leases: list[Lease]
     outlook: Outlook | None
 
-    @property
-    def has_skipped_tasks(self) -> bool:
-        """Whether a ready task waits only for the agent's own files, which the outlook does not count as a reason."""
-        if (outlook := self.outlook) is None:
-            return False
-        examined = min(outlook["ready"], _OUTLOOK_TASKS - outlook["waiting"] - outlook["blocked"])
-        reasons = ("assigned", "capabilities", "capacity", "files")
-        return examined > sum(int(outlook["reasons"].get(reason, 0)) for reason in reasons)
+    def awaits_files_of(self, agent: str) -> bool:
+        """Whether a ready task waits for files that the agent itself holds."""
+        return self.outlook is not None and self.outlook.get("file_holder") == agent
 
 
 class _Tasks(_Agent):

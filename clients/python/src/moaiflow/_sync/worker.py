@@ -197,7 +197,7 @@ class _Worker:
         self._has_reached_hub = True
         self._was_queue_empty = not claimed.leases
         if self._was_queue_empty and self._until_empty and claim.was_idle:
-            if claimed.has_skipped_tasks:
+            if claimed.awaits_files_of(self._member.agent):
                 self._claim_not_before = time.monotonic() + _SKIPPED_TASKS_DELAY
             else:
                 self._begin_shutdown()
