@@ -20,7 +20,7 @@ from real_hub import RealHub  # noqa: E402
 REFERENCE = "reference/Python.md"
 PAGES = [
     REFERENCE, "Python.md", "reference/HTTP.md", "Install.md", "Hub.md", "Security.md", "Cluster.md", "Guarantees.md",
-    "Performance.md", "Dashboard.md",
+    "Performance.md", "Dashboard.md", "ConflictResolution.md", "StateSynchronization.md", "../README.md",
 ]
 DOCUMENTED_ADDRESS = "http://127.0.0.1:8420"
 
@@ -51,6 +51,8 @@ class PythonExampleTests(unittest.TestCase):
             result = subprocess.run(
                 [sys.executable, script], cwd=folder, env={**os.environ, "PYTHONPATH": str(CLIENT / "src")},
                 capture_output=True, text=True, timeout=120, check=False)
+            if "Hub.open(" in source:
+                subprocess.run([os.environ["MOAI_FLOW"], "stop", "--data", "swarm-data"], cwd=folder, check=False)
         self.assertEqual(result.returncode, 0, result.stderr)
         self.assertEqual(result.stdout.splitlines(), re.findall(r"^ *print\(.*\) +# (.*)$", source, re.MULTILINE))
 

@@ -15,6 +15,8 @@ const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const DOCUMENTED_ADDRESS = "http://127.0.0.1:8420";
 const PAGES = {
   guide: "docs/TypeScript.md",
+  resolution: "docs/ConflictResolution.md",
+  synchronization: "docs/StateSynchronization.md",
   readme: "clients/typescript/README.md"
 };
 
@@ -40,6 +42,7 @@ describe("the installed package", {timeout: 600_000}, () => {
       return (await run("env", "-u", "FORCE_COLOR", process.execPath, "program.js")).trimEnd().split("\n");
     } finally {
       await hub.close();
+      if (source.includes("Hub.open(")) await run(process.env.MOAI_FLOW, "stop", "--data", "swarm-data");
     }
   }
 
