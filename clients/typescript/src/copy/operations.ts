@@ -87,7 +87,8 @@ const map: Rules = {
       if (op === "put") fields.set(field, value);
       if (op === "remove_field") fields.delete(field);
     }
-    return Object.fromEntries(fields);
+    // Equal copies then have equal JSON, whatever the order of their edits.
+    return Object.fromEntries([...fields].sort(([first], [second]) => first < second ? -1 : 1));
   },
 };
 
