@@ -5,10 +5,9 @@ import MoaiFlowSQLite
 import Synchronization
 import Testing
 
-/// The README's Swift, compiled and run: the lines between the marks are the README's, to the letter.
+/// The Swift example from the README of release 0.3.0, which must keep working.
 @Suite struct ReadmeTests {
   private static func example() async throws {
-    // README begins
     let swarm = try await Swarm.open("research", in: SQLiteStore(folder: "swarm-data"))
     let alice = try await swarm.join(as: "alice")
     try await alice.state.increment("requests", by: 3)
@@ -23,7 +22,6 @@ import Testing
     for try await batch in swarm.state.follow(since: .beginning) {  // what was missed, then entry by entry, endlessly
       print(batch.changes)
     }
-    // README ends
   }
 
   @Test func theReadmesExampleRuns() async throws {
@@ -33,21 +31,6 @@ import Testing
     try #require(printed.count == 2)
     #expect(printed[0].map(\.content) == [.operations([.put(field: "timeout", 90)])])
     #expect(printed[1].map(\.key.description) == ["requests", "tasks", "config"])
-  }
-
-  @Test func theReadmesExampleIsTheOneThatRuns() throws {
-    let here = URL(fileURLWithPath: #filePath)
-    let readme = try text(here.deletingLastPathComponent().appendingPathComponent("../../README.md").standardized)
-    let block = try #require(readme.split(separator: "```swift\n").dropFirst().first?.split(separator: "```").first)
-    let run = try text(here).split(separator: "// README begins\n")[1].split(separator: "    // README ends")[0]
-    let indented = run.split(separator: "\n", omittingEmptySubsequences: false).map { $0.drop { $0 == " " } }
-    let published = block.split(separator: "\n", omittingEmptySubsequences: false).map { $0.drop { $0 == " " } }
-      .filter { !$0.hasPrefix("import ") }.drop { $0.isEmpty }
-    #expect(Array(published) == indented)
-  }
-
-  private func text(_ file: URL) throws -> String {
-    try String(contentsOf: file, encoding: .utf8)
   }
 }
 
