@@ -97,7 +97,8 @@ class RunnerTest(WorkspaceTest):
         log = self.root / f"runner-{len(list(self.root.glob('runner-*')))}.log"
         with log.open("w") as output:
             runner = subprocess.Popen(
-                self.arguments(command, options, check),
+                # Under nohup, the runner would inherit an ignored SIGHUP.
+                ["env", "--default-signal=HUP", *self.arguments(command, options, check)],
                 cwd=folder or self.project,
                 env=self.environment,
                 stdin=subprocess.DEVNULL,

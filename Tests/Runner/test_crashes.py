@@ -45,6 +45,18 @@ class Processes(RunnerTest):
         self.assert_draft_is_saved("interrupted")
         self.assertEqual(self.task(task)["state"], "ready")
 
+    def test_a_second_hangup_does_not_cut_the_stop_short(self):
+        task = self.add("one")
+        runner = self.start_runner("trap '' INT TERM; echo draft > draft.txt; touch \"$T/busy\"; await go")
+        self.wait_for("busy")
+        runner.send_signal(signal.SIGHUP)
+        self.wait_for_output(runner, "Stopping")
+        runner.send_signal(signal.SIGHUP)
+        (self.shared / "go").touch()
+        self.finish(runner, status=1)
+        self.assert_draft_is_saved("interrupted")
+        self.assertEqual(self.task(task)["state"], "ready")
+
     def test_a_killed_runner_leaves_no_process_and_the_next_one_saves_its_work(self):
         task, runner = self.start_lingering()
         runner.kill()

@@ -13,8 +13,8 @@ struct RunDisplay {
 
   /// Shows the progress while `body` runs.
   ///
-  /// The first SIGINT, SIGTERM or SIGHUP calls `interrupt`. The second one exits at once. The supervisors then kill the
-  /// agents, and the next run saves their work.
+  /// The first SIGINT, SIGTERM or SIGHUP calls `interrupt`. A later SIGINT or SIGTERM exits at once. The supervisors
+  /// then kill the agents, and the next run saves their work.
   static func showing<Result: Sendable>(
     _ progress: RunProgress, output: OutputOptions, interrupt: @escaping @Sendable () -> Void,
     _ body: () async throws -> Result
@@ -30,7 +30,11 @@ struct RunDisplay {
     let sources = numbers.map { number in
       let source = DispatchSource.makeSignalSource(signal: number, queue: .global())
       source.setEventHandler {
-        if isInterrupted.withLock({ exchange(&$0, with: true) }) { _exit(128 + number) }
+        if isInterrupted.withLock({ exchange(&$0, with: true) }) {
+          // Closing a terminal sends SIGHUP twice: from the shell, and from the kernel when the shell exits.
+          if number == SIGHUP { return }
+          _exit(128 + number)
+        }
         progress.note("Stopping and saving the work. Press Ctrl-C again to exit immediately.")
         interrupt()
       }
