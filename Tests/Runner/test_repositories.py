@@ -31,6 +31,20 @@ class Refusals(RunnerTest):
         self.refuse("unknown option 'chek'")
         self.assertEqual(self.git(self.project, "branch", "--list", TARGET), "")
 
+    def test_unpushed_commits_are_not_published(self):
+        remote = self.root / "shared.git"
+        self.git(self.root, "clone", "-q", "--bare", self.project, remote)
+        self.commit_files({"private.txt": "draft\n"})
+        self.refuse("would publish 1 commit", "--remote", remote.as_uri())
+        self.assertEqual(self.git(remote, "log", "--all", "--", "private.txt"), "")
+
+        # The commit is pushed, and the remote then moves on without this clone.
+        self.git(self.project, "push", "-q", remote, "main")
+        later = self.git(remote, "commit-tree", "-p", "main", "-m", "Later", "main^{tree}")
+        self.git(remote, "update-ref", "refs/heads/main", later)
+        self.run_tasks("date > new.txt", "--remote", remote.as_uri())
+        self.assertEqual(self.git(remote, "show", f"{TARGET}:private.txt"), "draft")
+
     def test_a_target_that_is_checked_out(self):
         self.refuse("main is checked out in", "--into", "main")
         self.git(self.project, "worktree", "add", "-qb", TARGET, self.root / "review")

@@ -53,8 +53,30 @@ final class TargetBranch: Sendable {
     }
   }
 
+  /// A push sends all ancestors of a commit, and the runner's pushes skip the user's `pre-push` hook.
+  private func requirePublished(_ commit: ObjectID) throws(WorkspaceError) {
+    guard let remote else { return }
+    let git = repository.git
+    let lines = try retrying(["ls-remote", "--heads", "--", remote], using: git).split(separator: "\n")
+    let tips = Set(lines.map { String($0.prefix(while: \.isHexDigit)) }).sorted()
+    let countUnpublished = ["rev-list", "--count", "--ignore-missing", commit, "--not"] + tips + ["--"]
+    guard try git.run(countUnpublished) != "0" else { return }
+    // The commit may be on a branch that has moved since this clone last fetched it.
+    if !tips.isEmpty { try fetch(tips, using: git) }
+    let count = try git.run(countUnpublished)
+    guard count != "0" else { return }
+    let place = ShellWord.quoted(remote.withoutCredentials)
+    throw WorkspaceError(
+      .usage,
+      """
+      creating \(name) on \(place) would publish \(count) \(count == "1" ? "commit" : "commits") that you have not \
+      pushed; switch to a pushed commit, or run 'git push \(place) \(ShellWord.quoted("HEAD:\(ref)"))' first
+      """)
+  }
+
   /// Another runner may create the branch at the same time.
   func create(at commit: ObjectID) throws(WorkspaceError) {
+    try requirePublished(commit)
     let output = try push(["--force-with-lease=\(ref):"], ["\(commit):\(ref)"], using: repository.git)
     if output.status != 0, try currentTip(using: repository.git) == nil {
       throw WorkspaceError(.usage, "cannot create the target branch \(name): \(message(output))")
@@ -87,11 +109,13 @@ final class TargetBranch: Sendable {
   func currentTip(using git: Git) throws(WorkspaceError) -> ObjectID? {
     let lines = try retrying(["ls-remote", "--heads", "--", location, ref], using: git).split(separator: "\n")
     guard let tip = lines.first(where: { $0.hasSuffix("\t\(ref)") })?.prefix(while: \.isHexDigit) else { return nil }
-    if remote != nil {
-      let options = ["-q", "--no-tags", "--no-write-fetch-head", "--no-recurse-submodules", "--refmap="]
-      try retrying(["fetch"] + options + ["--", location, String(tip)], using: git)
-    }
+    if remote != nil { try fetch([String(tip)], using: git) }
     return String(tip)
+  }
+
+  private func fetch(_ commits: [ObjectID], using git: Git) throws(WorkspaceError) {
+    let options = ["-q", "--no-tags", "--no-write-fetch-head", "--no-recurse-submodules", "--refmap="]
+    try retrying(["fetch"] + options + ["--", location] + commits, using: git)
   }
 
   private func update(_ history: inout History, to tip: ObjectID, using git: Git) throws(WorkspaceError) {
