@@ -15,6 +15,8 @@ struct ClientAgent: AgentDriver {
     var commands = commands
     commands.environment = AgentEnvironment.filter(commands.environment, for: choice.kind, passing: settings.passed)
       .merging(turn.variables) { $1 }
+    // Otherwise a turn can end while a subagent or a command still works, and half of the task would land.
+    if choice.kind == .claude { commands.environment["CLAUDE_CODE_DISABLE_BACKGROUND_TASKS"] = "1" }
     var exchange = Exchange(
       dialogue: dialogue(for: turn, in: commands.environment), pipes: try MessagePipes(in: commands.slot),
       cap: turn.cap, stall: settings.stall, log: commands.log, takesMessages: turn.takesMessages)

@@ -232,6 +232,19 @@ class ClaudeRunnerTests(RunnerScenarios, Scenario):
         return error(429, "rate_limit_error", "You have reached your usage limit", headers)
 
     @pytest.mark.slow
+    def test_a_turn_waits_for_its_subagent(self):
+        one = self.start_task()
+        helper = self.machine.model.conversation("helper")
+        call = one.start("Agent", {"description": "Help", "prompt": "ROLE:helper", "subagent_type": "general-purpose"})
+        self.shell(helper, "echo 'x = 2' > src/a.py")
+        helper.end_turn("The helper is done.")
+        # For a background subagent, the result would only say that it has started.
+        self.assertIn("The helper is done.", one.result(call))
+        one.end_turn()
+        self.finish()
+        self.assertEqual(self.landed("src/a.py"), "x = 2")
+
+    @pytest.mark.slow
     def test_the_sandbox_confines_commands(self):
         if not all(shutil.which(program) for program in ("bwrap", "socat")):
             self.skipTest("Claude Code's sandbox needs bubblewrap and socat")
