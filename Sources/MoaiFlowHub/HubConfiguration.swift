@@ -48,6 +48,8 @@ public struct HubConfiguration: Sendable {
   public var stalenessLimit = Duration.seconds(3)
   /// Where history indexes are kept, for a store that has no place for them.
   package var historyIndexes: (any HistoryIndexStore)?
+  /// How long after the hub's start a full sync waits for agents to reconnect.
+  package var reconnectionTime = Duration.zero
   /// The runner's transcripts, for the dashboard.
   package var runs: (any RunArchive)?
   /// Where tokens stand; they are needed once the file is there. Nil: there are none.

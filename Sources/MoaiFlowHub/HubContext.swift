@@ -32,6 +32,7 @@ final class HubContext: Sendable {
   let catchUpHandles = CatchUpHandles()
   let logger: Logger
   private let ready = Atomic(false)
+  private let readyAt = Mutex(ContinuousClock.now)
   private let requestNumber = Atomic(UInt64.random(in: .min ... .max))
   /// When somebody last asked for something, in milliseconds since 1970.
   private let askedAt = Atomic<Int64>(0)
@@ -90,7 +91,17 @@ final class HubContext: Sendable {
   /// Whether all swarms have replayed their journals.
   var isReady: Bool { ready.load(ordering: .acquiring) }
 
-  func becomeReady() { ready.store(true, ordering: .releasing) }
+  func becomeReady() {
+    readyAt.withLock { $0 = .now }
+    ready.store(true, ordering: .releasing)
+  }
+
+  /// Waits until the clients of the previous hub have had time to open their streams again.
+  func waitForReconnections() async throws(SwarmError) {
+    let deadline = readyAt.withLock { $0 } + configuration.reconnectionTime
+    guard deadline > .now else { return }
+    do { try await Task.sleep(until: deadline) } catch { throw .cancelled }
+  }
 
   /// Ends the streams and waits of those who may no longer ask.
   func endRevoked() {

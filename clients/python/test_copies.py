@@ -274,10 +274,18 @@ class CopyTests(SharedHubTests):
 
 
 @pytest.mark.slow
-class TokenTests(HubTests):
+class OwnHubTests(HubTests):
     def test_a_client_with_stale_reads_cannot_open_a_copy(self) -> None:
         with self.assertRaisesRegex(ValueError, "stale"):
             Hub(f"http://127.0.0.1:{self.hub.port}", consistency="stale").swarm().join("bob").state.copy("n", "counter")
+
+    def test_a_sync_after_a_restart_waits_for_the_copies_to_reconnect(self) -> None:
+        copies = [member.state.copy("n", "counter") for member in (self.alice, self.bob)]
+        self.hub.stop()
+        add(copies[1], 1)
+        self.hub.start()
+        report = self.swarm.state.sync("n", timeout_ms=30_000)
+        self.assertEqual((report["asked"], [copy.value for copy in copies]), (2, [1, 1]))
 
     def test_a_revoked_token_stops_an_idle_copy(self) -> None:
         admin = self.hub.admin()

@@ -27,6 +27,8 @@ extension Route {
       let timeout = try body.integer("timeout_ms", in: 1...300_000, default: 5_000)
       let quorum = try body.optionalInteger("quorum", in: 0...1_000_000)
       let swarm = try await hub.swarm(of: request)
+      // Otherwise the sync would ask no agent, and succeed while their copies still differ.
+      try await hub.waitForReconnections()
       let report = try await swarm.state.synchronize(
         key.name.string, timeout: .milliseconds(timeout), quorum: quorum.map { Int($0) },
         id: try request.commandID(of: .operator) ?? hub.newCommandID())

@@ -137,6 +137,10 @@ struct Serve: AsyncParsableCommand {
     OpenFileLimit.raise()
     let lock = try await settings.nats == nil ? nil : lock(settings.data)
     defer { lock?.release() }
+    if settings.nats != nil || FileManager.default.fileExists(atPath: settings.data + "/swarms.sqlite") {
+      // Clients pause for up to three seconds between attempts.
+      configuration.reconnectionTime = .seconds(4)
+    }
     let store = try await openStore(settings, logger)
     if case .relaxed(let why) = store.durability {
       logger.warning("the last writes may be lost if the power fails", metadata: ["reason": "\(why)"])
