@@ -30,7 +30,7 @@ public struct CompletionRequest: Sendable, Hashable {
 public struct CompletionReceipt: Sendable, Hashable {
   /// The entry that completed the task.
   public let revision: Revision
-  /// What its writes did.
+  /// The results of its writes.
   public let keys: [KeyResult]
 }
 

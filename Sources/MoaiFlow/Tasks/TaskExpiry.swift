@@ -3,7 +3,7 @@ import MoaiCRDT
 
 /// Tracks the finished tasks that may expire (rule §9.19). It is derived from the records, so checkpoints omit it.
 struct TaskExpiry: Sendable {
-  /// What a task counts towards ``TaskRetention/bytes`` in addition to its payload and result.
+  /// The bytes that a task counts towards ``TaskRetention/bytes`` in addition to its payload and result.
   static let overheadBytes = 1_024
   /// The most tasks that one entry removes, so that the first completion after a quiet day stays quick.
   static let batchLimit = 1_000

@@ -22,8 +22,8 @@ extension TaskReader {
   package func expiryMessage(for reference: String) async throws(SwarmError) -> String? {
     guard try await hasExpired(reference) else { return nil }
     return """
-      task \(reference) has expired: it finished, and was then removed by the swarm's retention or by a prune; to keep \
-      results longer, raise the settings limits.finished_task_ms and limits.finished_task_bytes
+      task \(reference) has expired or was pruned, so its outcome is no longer kept; to keep completed tasks longer, \
+      raise the settings limits.finished_task_ms and limits.finished_task_bytes
       """
   }
 
