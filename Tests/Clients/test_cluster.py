@@ -3,6 +3,7 @@ r"""Several hubs as one, on servers of NATS JetStream (docs/Cluster.md).
     Tools/pytest Tests/Clients/test_cluster.py
 """
 
+import fcntl
 import json
 import os
 import pathlib
@@ -395,23 +396,21 @@ class TwoHubs(ClusterTests):
 
     def test_a_move_beside_writers(self) -> None:
         """It says that the copy lacks what they wrote meanwhile, and what to do"""
-        over, folder = threading.Event(), tempfile.TemporaryDirectory()
+        folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         ann = self.swarms[0].join("ann")
         ann.state.increment("n")
-
-        def write() -> None:
-            while not over.is_set():
-                ann.state.increment("n")
-
-        def move() -> None:
-            try:
-                said = self.command("move", "--from", self.servers.url, "--to", f"{folder.name}/a", status=1)
-                self.assertIn("default changed during the move", said)
-            finally:
-                over.set()
-
-        together(move, write)
+        # A full pipe holds the command at its progress line, after the copy and before the check for late writes.
+        reader, writer = os.pipe()
+        os.write(writer, b" " * fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ))
+        move = [os.environ["MOAI_FLOW"], "move", "--from", self.servers.url, "--to", f"{folder.name}/a"]
+        read = [os.environ["MOAI_FLOW"], "state", "get", "n", "--data", f"{folder.name}/a"]
+        with subprocess.Popen(move, stdout=subprocess.DEVNULL, stderr=writer) as process, open(reader) as errors:
+            os.close(writer)
+            eventually(lambda: subprocess.run(read, capture_output=True, check=False).stdout == b"1\n")
+            ann.state.increment("n")
+            self.assertIn("default changed during the move", errors.read().strip())
+        self.assertEqual(process.returncode, 1)
 
     def test_a_hub_saves_what_all_have_written(self) -> None:
         """A backup is a file like any other, made while the other hub writes, and goes back to servers"""
