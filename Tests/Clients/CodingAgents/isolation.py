@@ -64,6 +64,9 @@ def skip_reason() -> str | None:
     )
     if probe.returncode:
         return f"namespaces are unavailable ({probe.stderr.strip()})"
+    # Even root cannot create one inside a chroot.
+    if subprocess.run(["unshare", "--user", "true"], capture_output=True, check=False).returncode:
+        return "user namespaces are unavailable, and Codex's sandbox needs them"
     if not all(path.exists() for path in programs().values()):
         return "the clients are not installed (run Tools/coding-agents.sh)"
     return None
