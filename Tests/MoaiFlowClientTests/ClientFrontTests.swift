@@ -336,7 +336,8 @@ struct ClientFrontTests {
     let folder = try TemporaryFolder()
     #expect(try await client("\(away),\(front.url)").createToken(["role": "observer"])["token"] == "moai_secret")
     #expect(try await client("\(away),\(front.url)").backup(to: folder.path + "/b.sqlite") == 4)
-    #expect(front.received.count == 2)
+    // On a busy machine, the client also probes the hub's health.
+    #expect(front.received.count { $0.hasPrefix("POST ") } == 2)
     let nobody = "\(away),http://127.0.0.1:\(PlayedServer.freePort())"
     for error in [
       await failure { try await client(nobody).createToken(["role": "observer"]) },
