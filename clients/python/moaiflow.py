@@ -2734,7 +2734,7 @@ class _EditLog:
         self.unsent.append(edit)
 
     def goal(self) -> _Progress:
-        """What a flush that begins now waits for."""
+        """The progress that a new flush must wait for."""
         return _Progress(self._started_exchanges + 1, self._delivered_count + len(self.unsent))
 
     def has_reached(self, goal: _Progress) -> bool:
@@ -2789,7 +2789,7 @@ class _EditLog:
 
 # _older_hubs.py: Lets a program keep working with a hub that rejects the fields which the client adds by itself.
 
-# What a program loses without each field.
+# The consequence of omitting each field.
 _AUTOMATIC_FIELDS = {
     "scope": "locks do not exclude the same agent's other handlers",
     "separate_files": "one worker can run tasks with the same files at once",
@@ -3552,7 +3552,7 @@ class _Client:
         *, is_endless: bool,
     ) -> bool:
         """Finds or starts the folder's hub after a failed attempt. Returns False if there is no time left."""
-        # Even a client without patience gets one attempt at a new hub.
+        # Even a client that never retries gets one attempt at a new hub.
         delay = backoff.next_delay(failure.retry_after or 0.0, is_endless=is_endless or not backoff.has_started)
         if delay is None or not self._runtime.sleep(delay, waits):
             return False

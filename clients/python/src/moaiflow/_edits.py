@@ -86,7 +86,7 @@ class _EditLog:
         self.unsent.append(edit)
 
     def goal(self) -> _Progress:
-        """What a flush that begins now waits for."""
+        """The progress that a new flush must wait for."""
         return _Progress(self._started_exchanges + 1, self._delivered_count + len(self.unsent))
 
     def has_reached(self, goal: _Progress) -> bool:

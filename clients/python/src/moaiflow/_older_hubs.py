@@ -7,7 +7,7 @@ import functools
 from ._errors import HubError, _log
 from ._models import JSON
 
-# What a program loses without each field.
+# The consequence of omitting each field.
 _AUTOMATIC_FIELDS = {
     "scope": "locks do not exclude the same agent's other handlers",
     "separate_files": "one worker can run tasks with the same files at once",

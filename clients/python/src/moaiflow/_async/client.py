@@ -144,7 +144,7 @@ class _AsyncClient:
         *, is_endless: bool,
     ) -> bool:
         """Finds or starts the folder's hub after a failed attempt. Returns False if there is no time left."""
-        # Even a client without patience gets one attempt at a new hub.
+        # Even a client that never retries gets one attempt at a new hub.
         delay = backoff.next_delay(failure.retry_after or 0.0, is_endless=is_endless or not backoff.has_started)
         if delay is None or not await self._runtime.sleep(delay, waits):
             return False
