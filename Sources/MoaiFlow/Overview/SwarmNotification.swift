@@ -1,11 +1,12 @@
 import MoaiCRDT
 
-/// An event that needs a person: an open question, a dead task or a finished plan (rule §9.17).
+/// An event that needs a person: an open question, a dead task, a finished plan or the end of a run (rule §9.17).
 package struct SwarmNotification: Sendable, Hashable {
   package enum Kind: String, Sendable {
     case question
     case taskFailed = "task_failed"
     case planFinished = "plan_finished"
+    case runEnded = "run_ended"
   }
 
   package let kind: Kind
@@ -20,6 +21,14 @@ package struct SwarmNotification: Sendable, Hashable {
 
   /// Older events are not reported. It must be shorter than the time for which command IDs are remembered.
   static let maximumAge: Int64 = 3_600_000
+
+  package init(kind: Kind, id: String, time: Int64, text: String, subject: StateValue) {
+    self.kind = kind
+    self.id = id
+    self.time = time
+    self.text = text
+    self.subject = subject
+  }
 }
 
 extension Swarm {
@@ -27,14 +36,19 @@ extension Swarm {
   ///
   /// The claim is a journal entry whose command ID is derived from the event. The journal applies an ID only once, so
   /// exactly one of several hubs gets the event.
-  package nonisolated func claimNotification() async throws(SwarmError) -> SwarmNotification? {
-    try await drive(ClaimNotificationOperation(nonce: options.makeCommandID().low))
+  ///
+  /// - Parameter others: events that the caller has found. They follow the swarm's own events.
+  package nonisolated func claimNotification(including others: [SwarmNotification] = []) async throws(SwarmError)
+    -> SwarmNotification?
+  {
+    try await drive(ClaimNotificationOperation(nonce: options.makeCommandID().low, others: others))
   }
 }
 
 private struct ClaimNotificationOperation: LocalOperation {
   /// Tells this claim from another hub's.
   let nonce: UInt64
+  let others: [SwarmNotification]
   var candidate: SwarmNotification?
 
   mutating func step(
@@ -43,7 +57,8 @@ private struct ClaimNotificationOperation: LocalOperation {
     if case .failed(let error) = event { throw error }
     if case .applied(let aftermath) = event, case .journal = aftermath.outcome.result { return .done(candidate) }
     if let stopped = swarm.stopped { throw stopped }
-    candidate = swarm.core.firstUnclaimedNotification(since: swarm.now - SwarmNotification.maximumAge)
+    candidate = swarm.core.firstUnclaimedNotification(
+      since: swarm.now - SwarmNotification.maximumAge, including: others)
     guard let candidate else { return .done(nil) }
     return .append(
       Entry(author: .operator, id: CommandID(hashing: candidate.id), requestHash: nonce, command: .journal(.tick)))
@@ -52,7 +67,9 @@ private struct ClaimNotificationOperation: LocalOperation {
 
 extension SwarmState {
   /// Questions come first, because an agent is waiting. O(open questions, stalled tasks and the tasks of plans).
-  fileprivate func firstUnclaimedNotification(since start: Int64) -> SwarmNotification? {
+  fileprivate func firstUnclaimedNotification(since start: Int64, including others: [SwarmNotification])
+    -> SwarmNotification?
+  {
     func isNew(_ id: String, at time: Int64) -> Bool {
       time >= start && outcome(of: CommandID(hashing: id), by: .operator, requestHash: 0) == nil
     }
@@ -80,6 +97,6 @@ extension SwarmState {
         text: "The plan \(plan.name) is finished: \(plan.completed) of \(plan.total) tasks completed",
         subject: SwarmOverview.Plan.form.json(of: plan))
     }
-    return nil
+    return others.first { isNew($0.id, at: $0.time) }
   }
 }
