@@ -31,7 +31,7 @@ package struct JSONRecord<Value: Sendable>: Sendable {
   }
 
   /// - Parameter make: makes the value of its members, in their order.
-  init<each Part: Sendable>(
+  package init<each Part: Sendable>(
     _ members: repeat JSONMember<Value, each Part>, make: @escaping @Sendable (repeat each Part) -> Value
   ) {
     var answered: [JSONSchema.Field] = []
@@ -55,6 +55,9 @@ package struct JSONRecord<Value: Sendable>: Sendable {
     return value
   }
 
+  /// Reads a stored document.
+  package func read(json: StateValue) throws(WireError) -> Value { try form.read(json, .root) }
+
   fileprivate func write(_ value: Value, _ fields: inout WireFields) {
     for write in writers { write(value, &fields) }
   }
@@ -71,7 +74,7 @@ package struct JSONRecord<Value: Sendable>: Sendable {
   }
 
   /// The object as a value of a field.
-  var form: JSONForm<Value> {
+  package var form: JSONForm<Value> {
     JSONForm(
       schema: JSONSchema.open(answered), write: json,
       read: { json, place throws(WireError) in try read(try WireObject(answer: json, at: place)) })
@@ -80,7 +83,7 @@ package struct JSONRecord<Value: Sendable>: Sendable {
 
 extension JSONRecord {
   /// The record with one more member, which reading assigns to a property. Prefer this to a long positional initializer.
-  func adding<Part>(
+  package func adding<Part>(
     _ part: any WritableKeyPath<Value, Part> & Sendable,
     _ member: (any KeyPath<Value, Part> & Sendable) -> JSONMember<Value, Part>
   ) -> JSONRecord {
@@ -96,7 +99,7 @@ extension JSONRecord {
 }
 
 /// One or several fields of a record, and the part of the value that they hold.
-struct JSONMember<Record: Sendable, Part: Sendable>: Sendable {
+package struct JSONMember<Record: Sendable, Part: Sendable>: Sendable {
   let answered: [JSONSchema.Field]
   let asked: [JSONSchema.Field]
   let write: @Sendable (Record, inout WireFields) -> Void
@@ -105,7 +108,7 @@ struct JSONMember<Record: Sendable, Part: Sendable>: Sendable {
 
 extension JSONMember {
   /// Always there.
-  static func field(
+  package static func field(
     _ name: String, _ part: any KeyPath<Record, Part> & Sendable, _ form: JSONForm<Part>
   ) -> JSONMember {
     let described = JSONSchema.Field(name: name, schema: form.schema, isRequired: true)
@@ -117,7 +120,7 @@ extension JSONMember {
   }
 
   /// Always in an answer; a request may leave it out.
-  static func field(
+  package static func field(
     _ name: String, _ part: any KeyPath<Record, Part> & Sendable, _ form: JSONForm<Part>, else usual: Part
   ) -> JSONMember {
     let needed = field(name, part, form)
@@ -127,7 +130,7 @@ extension JSONMember {
   }
 
   /// Left out where there is none.
-  static func optional<Given>(
+  package static func optional<Given>(
     _ name: String, _ part: any KeyPath<Record, Given?> & Sendable, _ form: JSONForm<Given>
   ) -> JSONMember where Part == Given? {
     let described = JSONSchema.Field(name: name, schema: form.schema)
@@ -152,7 +155,7 @@ extension JSONMember {
   }
 
   /// Null where there is none.
-  static func nullable<Given>(
+  package static func nullable<Given>(
     _ name: String, _ part: any KeyPath<Record, Given?> & Sendable, _ form: JSONForm<Given>
   ) -> JSONMember where Part == Given? {
     let given = optional(name, part, form)
@@ -165,13 +168,13 @@ extension JSONMember {
   }
 
   /// Left out where it is empty.
-  static func some<Element>(
+  package static func some<Element>(
     _ name: String, _ part: any KeyPath<Record, [Element]> & Sendable, _ form: JSONForm<Element>
   ) -> JSONMember where Part == [Element] {
     some(name, part, list: .list(form))
   }
 
-  static func some<Element>(
+  package static func some<Element>(
     _ name: String, _ part: any KeyPath<Record, [Element]> & Sendable, list: JSONForm<[Element]>
   ) -> JSONMember where Part == [Element] {
     let whole = field(name, part, list, else: [])
@@ -199,7 +202,7 @@ extension JSONMember {
   }
 
   /// The fields of another record, among those of this one.
-  static func all(of part: any KeyPath<Record, Part> & Sendable, _ record: JSONRecord<Part>) -> JSONMember {
+  package static func all(of part: any KeyPath<Record, Part> & Sendable, _ record: JSONRecord<Part>) -> JSONMember {
     JSONMember(
       answered: record.answered, asked: record.asked,
       write: { value, fields in record.write(value[keyPath: part], &fields) }, read: record.read)
@@ -226,7 +229,7 @@ extension JSONForm where Value == StateValue {
 }
 
 extension JSONForm where Value == StateObject {
-  static var object: JSONForm {
+  package static var object: JSONForm {
     JSONForm(schema: ["type": "object"], write: { .object($0) }) { json, place throws(WireError) in
       guard case .object(let object) = json else { throw WireError(place, "must be an object, not \(json.kindName)") }
       return object
@@ -235,7 +238,7 @@ extension JSONForm where Value == StateObject {
 }
 
 extension JSONForm where Value == Bool {
-  static var flag: JSONForm {
+  package static var flag: JSONForm {
     JSONForm(schema: ["type": "boolean"], write: { .bool($0) }) { json, place throws(WireError) in
       guard case .bool(let flag) = json else { throw WireError(place, "must be true or false, not \(json.kindName)") }
       return flag
@@ -244,7 +247,7 @@ extension JSONForm where Value == Bool {
 }
 
 extension JSONForm where Value == Double {
-  static var number: JSONForm {
+  package static var number: JSONForm {
     JSONForm(schema: ["type": "number"], write: { .double($0) }) { json, place throws(WireError) in
       switch json {
       case .double(let number): return number
@@ -267,7 +270,7 @@ extension JSONForm where Value == [UInt8] {
 }
 
 extension JSONForm where Value == Int {
-  static var count: JSONForm {
+  package static var count: JSONForm {
     let integer = JSONForm<Int64>.integer
     return JSONForm(schema: integer.schema, write: { .int(Int64($0)) }) { json, place throws(WireError) in
       Int(clamping: try integer.read(json, place))
@@ -276,9 +279,9 @@ extension JSONForm where Value == Int {
 }
 
 extension JSONForm where Value == Int64 {
-  static var integer: JSONForm { integer(in: .min ... .max) }
+  package static var integer: JSONForm { integer(in: .min ... .max) }
 
-  static func integer(in range: ClosedRange<Int64>) -> JSONForm {
+  package static func integer(in range: ClosedRange<Int64>) -> JSONForm {
     JSONForm(schema: ["type": "integer"], write: { .int($0) }) { json, place throws(WireError) in
       guard case .int(let number) = json else { throw WireError(place, "must be an integer, not \(json.kindName)") }
       guard range.contains(number) else {
@@ -289,7 +292,7 @@ extension JSONForm where Value == Int64 {
   }
 
   /// Milliseconds since 1970, as a time.
-  static var instant: JSONForm {
+  package static var instant: JSONForm {
     JSONForm(
       schema: ["type": "string"], write: { StateValue(Timestamp(milliseconds: $0).rfc3339) },
       read: { json, place throws(WireError) in
@@ -310,7 +313,7 @@ extension JSONForm where Value == UTF8String {
 }
 
 extension JSONForm where Value == String {
-  static var string: JSONForm {
+  package static var string: JSONForm {
     JSONForm(
       schema: ["type": "string"], write: { StateValue($0) },
       read: { json, place throws(WireError) in try WireObject.text(json, place).string })
@@ -319,7 +322,7 @@ extension JSONForm where Value == String {
 
 extension JSONForm where Value == AgentID {
   /// An agent, or one of the names that the system writes as.
-  static var author: JSONForm {
+  package static var author: JSONForm {
     JSONForm(schema: ["type": "string"], write: { .string($0.name) }) { json, place throws(WireError) in
       let name = try WireObject.text(json, place).string
       do throws(NameError) { return try AgentID(author: name) } catch { throw WireError(place, error.problem) }
@@ -384,7 +387,7 @@ extension JSONForm where Value: CustomStringConvertible {
   /// A value by its description, which `read` takes back.
   ///
   /// - Parameter problem: the error for every other text.
-  static func name(_ problem: String, _ read: @escaping @Sendable (String) -> Value?) -> JSONForm {
+  package static func name(_ problem: String, _ read: @escaping @Sendable (String) -> Value?) -> JSONForm {
     JSONForm(schema: ["type": "string"], write: { StateValue($0.description) }) { json, place throws(WireError) in
       guard let value = read(try WireObject.text(json, place).string) else { throw WireError(place, problem) }
       return value
@@ -394,7 +397,7 @@ extension JSONForm where Value: CustomStringConvertible {
 
 extension JSONForm where Value: RawRepresentable<String> & CaseIterable {
   /// One of a closed list.
-  static var word: JSONForm {
+  package static var word: JSONForm {
     let words = Value.allCases.map(\.rawValue)
     return JSONForm(
       schema: ["type": "string", "enum": .array(words.map { StateValue($0) })], write: { StateValue($0.rawValue) },
@@ -416,7 +419,7 @@ extension JSONForm {
       read: { json, place throws(WireError) in json.isNull ? nil : try form.read(json, place) }, hasNull: true)
   }
 
-  static func list<Element>(_ element: JSONForm<Element>, atMost limit: Int = .max) -> JSONForm
+  package static func list<Element>(_ element: JSONForm<Element>, atMost limit: Int = .max) -> JSONForm
   where Value == [Element] {
     JSONForm(
       schema: ["type": "array", "items": element.schema], write: { .array($0.map { element.write($0) }) },

@@ -203,7 +203,7 @@ extension TaskPage {
 }
 
 extension JSONForm where Value == TaskID {
-  static var task: JSONForm { .name("must be the ID, number or name of an existing task") { TaskID($0) } }
+  package static var task: JSONForm { .name("must be the ID, number or name of an existing task") { TaskID($0) } }
 }
 
 extension JSONForm where Value == LeaseToken {
