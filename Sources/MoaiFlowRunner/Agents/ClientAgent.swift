@@ -79,7 +79,7 @@ private struct Exchange: ~Copyable {
   var pipes: MessagePipes
   let cap: Amount?
   let stall: Duration
-  let log: RunLog?
+  let log: AttemptLog?
   let takesMessages: Bool
   var hasStalled = false
   var isOverCap = false

@@ -17,7 +17,7 @@ struct CommandRunner: Sendable {
   let secrets: [String]
   var environment: [String: String]
   /// Receives the output of the commands as they run.
-  var log: RunLog?
+  var log: AttemptLog?
   /// If this becomes true, the running command is stopped and ``Superseded`` is thrown.
   var isSuperseded: @Sendable () -> Bool = { false }
 

@@ -13,7 +13,7 @@ struct Attempt {
   let session: AgentSession?
   let stop: StopSignal
   let progress: RunProgress
-  var log: RunLog?
+  var log: AttemptLog?
   /// Needed by a machine that speculates.
   var queue: CheckQueue?
 

@@ -19,7 +19,7 @@ package final class Planner: Sendable {
   package func plan(for goal: String) async throws -> String {
     let (project, account) = (context.project, context.accounts[0])
     let worker = try await Worker(in: project, connection: context.connection, stop: stop)
-    var log: RunLog?
+    var log: AttemptLog?
     do {
       let opened = try context.newLog(title: "Plan: \(goal.oneLine(bytes: 100))", by: account, on: worker)
       log = opened
@@ -37,7 +37,7 @@ package final class Planner: Sendable {
     }
   }
 
-  private func approvedPlan(for goal: String, on worker: Worker, log: RunLog) async throws -> String {
+  private func approvedPlan(for goal: String, on worker: Worker, log: AttemptLog) async throws -> String {
     let project = context.project
     var commands = project.commands(in: worker.slot, logName: "plan", stop: stop)
     commands.log = log

@@ -7,9 +7,9 @@ package struct SwarmAccess: Sendable {
   package let environment: [String: String]
   /// The same as options, for clients that give an MCP server no variables.
   package let options: [String]
-  package let runs: RunFolder
+  package let runs: AttemptFolder
 
-  package init(environment: [String: String], options: [String], runs: RunFolder) {
+  package init(environment: [String: String], options: [String], runs: AttemptFolder) {
     (self.environment, self.options, self.runs) = (environment, options, runs)
   }
 }
@@ -39,10 +39,10 @@ package struct RunContext: Sendable {
       environment: project.repository.environment.merging(access.environment) { $1 }, secrets: project.copied.values)
   }
 
-  func newLog(title: String, task: Lease? = nil, by account: AgentAccount, on worker: Worker) throws -> RunLog {
-    var record = RunRecord(title: title, driver: account.choice.name, runner: worker.agent.description)
+  func newLog(title: String, task: Lease? = nil, by account: AgentAccount, on worker: Worker) throws -> AttemptLog {
+    var record = AttemptRecord(title: title, driver: account.choice.name, runner: worker.agent.description)
     (record.task, record.taskNumber) = (task?.task.description, task?.number.map(Int64.init))
-    return try RunLog(record, in: access.runs, redactor: redactor)
+    return try AttemptLog(record, in: access.runs, redactor: redactor)
   }
 
   /// The command that serves the swarm's tools to an agent, under a name that holds no lease.

@@ -201,7 +201,7 @@ package final class Runner: Sendable {
     var specification = TaskSpecification(payload: lease.payload)
     specification.title = lease.title
     let (title, settings) = (specification.commitTitle, project.settings)
-    var log: RunLog?
+    var log: AttemptLog?
     do { log = try context.newLog(title: title, task: lease, by: account, on: worker) } catch {
       stop.raise(.halted("\(error)"))
     }

@@ -103,7 +103,7 @@ struct RunCommand: AsyncParsableCommand {
       variables["MOAI_FLOW_TOKEN"] = environment["MOAI_FLOW_TOKEN"]
     }
     let access = SwarmAccess(
-      environment: variables, options: hub.options, runs: try RunFolder(of: target, in: repository))
+      environment: variables, options: hub.options, runs: try AttemptFolder(of: target, in: repository))
     let context = RunContext(project: project, swarm: hub.swarm.state, access: access, progress: progress)
     TypedAnswers.start(for: progress, in: hub.swarm, by: try? target.requiredAgentName())
     if let goal { try await addPlan(for: goal, context, progress: progress) }

@@ -26,8 +26,8 @@ struct RunsCommand: ParsableCommand {
     @Argument(help: "A run's ID, or a task's number, name or ID.")
     var run: String
 
-    func find(in target: TargetOptions) async throws -> (record: RunRecord, folder: RunFolder) {
-      let folder = try RunFolder(of: target)
+    func find(in target: TargetOptions) async throws -> (record: AttemptRecord, folder: AttemptFolder) {
+      let folder = try AttemptFolder(of: target)
       if let record = folder.record(of: run) { return (record, folder) }
       let task = try? await target.readingSwarm { try await $0.tasks.id(of: run)?.description }
       guard let task, let record = folder.list().first(where: { $0.task == task }) else {
@@ -36,7 +36,7 @@ struct RunsCommand: ParsableCommand {
       return (record, folder)
     }
 
-    func send(_ control: RunControl, in target: TargetOptions) async throws -> RunRecord {
+    func send(_ control: RunControl, in target: TargetOptions) async throws -> AttemptRecord {
       let (record, agent) = (try await find(in: target).record, try target.requiredAgentName())
       guard record.isActive else {
         throw Failure(.no, "run \(record.id) has ended; to try its task again, use 'moai-flow runs retry \(record.id)'")
@@ -62,7 +62,7 @@ struct RunsCommand: ParsableCommand {
     }
 
     func run() throws {
-      let records = try RunFolder(of: target).list(limit: limit)
+      let records = try AttemptFolder(of: target).list(limit: limit)
       if output.json { return try output.write(["runs": .array(records.map(\.json))]) }
       guard !records.isEmpty else { return Terminal.note("there are no runs; 'moai-flow run' starts them") }
       var table = TextTable("RUN", "TASK", "AGENT", "PHASE", "TIME", "COST", "TITLE")
@@ -215,12 +215,12 @@ struct RunsCommand: ParsableCommand {
   }
 }
 
-extension RunRecord {
+extension AttemptRecord {
   fileprivate var taskText: String { taskNumber.map(String.init) ?? task?.harmless ?? "-" }
   fileprivate var timeText: String { TimeText.duration((endedAt ?? TimeText.now) - startedAt) }
 }
 
-extension RunFolder {
+extension AttemptFolder {
   /// The runs are kept in the data folder, where its hub finds them for the dashboard.
   init(of target: TargetOptions, in repository: ProjectRepository? = nil) throws {
     let parent =

@@ -1,6 +1,6 @@
 import Foundation
 
-/// Copies the growing log of a command into a run's transcript.
+/// Copies the growing log of a command into an attempt's transcript.
 struct LogTail {
   let path: String
   let kind: TranscriptEntry.Kind
@@ -9,7 +9,7 @@ struct LogTail {
   init(path: String, kind: TranscriptEntry.Kind) { (self.path, self.kind) = (path, kind) }
 
   /// - Parameter isFinal: whether the command has ended, so that an incomplete line is copied too.
-  mutating func copy(to log: RunLog?, isFinal: Bool) {
+  mutating func copy(to log: AttemptLog?, isFinal: Bool) {
     guard let log, case let file = open(path, O_RDONLY | O_CLOEXEC), file >= 0 else { return }
     defer { close(file) }
     while lseek(file, 0, SEEK_END) > offset {

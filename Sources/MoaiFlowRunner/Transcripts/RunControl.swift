@@ -24,7 +24,7 @@ package enum RunControl: Equatable, Sendable {
   }
 
   /// Carries out the requests to a run, until the task is cancelled.
-  static func serve(_ log: RunLog, on worker: Worker, stop: StopSignal) async {
+  static func serve(_ log: AttemptLog, on worker: Worker, stop: StopSignal) async {
     let inbox = MessageQueue(connection: worker.connection, agent: worker.agent)
     while !Task.isCancelled {
       // A cancelled request may still take a message. The short visibility returns it in time for the next run.

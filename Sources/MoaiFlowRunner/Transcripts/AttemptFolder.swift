@@ -3,10 +3,10 @@ import MoaiCRDT
 package import MoaiFlow
 import MoaiFlowWorkspace
 
-/// The private folder with the records and transcripts of a swarm's latest runs on this machine.
+/// The private folder with the records and transcripts of a swarm's latest attempts on this machine.
 ///
-/// Each run has a folder with the files `run.json` and `transcript.jsonl`. Its runner locks the transcript until it ends.
-package struct RunFolder: Sendable {
+/// Each attempt has a folder with the files `run.json` and `transcript.jsonl`. Its runner locks the transcript until it ends.
+package struct AttemptFolder: Sendable {
   static let recordName = "run.json"
   static let transcriptName = "transcript.jsonl"
   /// The most bytes that one call reads from a transcript. It exceeds the longest line, even if all of it is escaped.
@@ -19,7 +19,7 @@ package struct RunFolder: Sendable {
 
   /// Newest first.
   private var numbers: [Int] {
-    PrivateFiles.names(in: path).compactMap(RunFolder.number).sorted(by: >)
+    PrivateFiles.names(in: path).compactMap(AttemptFolder.number).sorted(by: >)
   }
 
   private static func number(of id: String) -> Int? {
@@ -27,13 +27,13 @@ package struct RunFolder: Sendable {
   }
 
   /// Newest first.
-  package func list(limit: Int = .max) -> [RunRecord] { numbers.prefix(limit).compactMap { record(of: "r\($0)") } }
+  package func list(limit: Int = .max) -> [AttemptRecord] { numbers.prefix(limit).compactMap { record(of: "r\($0)") } }
 
-  package func record(of id: String) -> RunRecord? {
-    guard RunFolder.number(of: id) != nil else { return nil }
-    // The lock is tested first. A run that ends in between has written its outcome by then.
+  package func record(of id: String) -> AttemptRecord? {
+    guard AttemptFolder.number(of: id) != nil else { return nil }
+    // The lock is tested first. An attempt that ends in between has written its outcome by then.
     let isLocked = isLocked(id)
-    guard var record = SmallFile.json("\(path)/\(id)/\(RunFolder.recordName)").flatMap(RunRecord.init) else {
+    guard var record = SmallFile.json("\(path)/\(id)/\(AttemptFolder.recordName)").flatMap(AttemptRecord.init) else {
       return nil
     }
     if record.isActive, !isLocked {
@@ -44,7 +44,7 @@ package struct RunFolder: Sendable {
   }
 
   private func isLocked(_ id: String) -> Bool {
-    let file = open("\(path)/\(id)/\(RunFolder.transcriptName)", O_RDONLY | O_CLOEXEC)
+    let file = open("\(path)/\(id)/\(AttemptFolder.transcriptName)", O_RDONLY | O_CLOEXEC)
     guard file >= 0 else { return false }
     defer { close(file) }
     return flock(file, LOCK_SH | LOCK_NB) != 0
@@ -52,17 +52,17 @@ package struct RunFolder: Sendable {
 
   /// The whole lines from a byte offset on, and the offset after them.
   package func transcript(of id: String, from offset: Int) -> (entries: [StateValue], next: Int) {
-    guard RunFolder.number(of: id) != nil,
-      case let file = open("\(path)/\(id)/\(RunFolder.transcriptName)", O_RDONLY | O_CLOEXEC), file >= 0
+    guard AttemptFolder.number(of: id) != nil,
+      case let file = open("\(path)/\(id)/\(AttemptFolder.transcriptName)", O_RDONLY | O_CLOEXEC), file >= 0
     else { return ([], offset) }
     defer { close(file) }
-    var bytes = [UInt8](repeating: 0, count: min(RunFolder.pageBytes, max(0, Int(lseek(file, 0, SEEK_END)) - offset)))
+    var bytes = [UInt8](repeating: 0, count: min(AttemptFolder.pageBytes, max(0, Int(lseek(file, 0, SEEK_END)) - offset)))
     let count = pread(file, &bytes, bytes.count, off_t(offset))
     guard count > 0, let end = bytes[..<count].lastIndex(of: 10) else { return ([], offset) }
     return (bytes[..<end].split(separator: 10).compactMap { try? JSONParser().parse(Array($0)) }, offset + end + 1)
   }
 
-  /// Creates the folder of a new run, and returns its ID.
+  /// Creates the folder of a new attempt, and returns its ID.
   func create() throws(WorkspaceError) -> String {
     try PrivateFiles.makeFolder(path)
     let numbers = numbers

@@ -1,8 +1,8 @@
 import MoaiCRDT
 package import MoaiFlow
 
-/// The summary of a run: one attempt at a task, or one draft of a plan.
-package struct RunRecord: Equatable, Sendable {
+/// The summary of an attempt: one attempt at a task, or one draft of a plan.
+package struct AttemptRecord: Equatable, Sendable {
   /// Such as `r12`.
   package var id = ""
   package var title: String
@@ -10,16 +10,16 @@ package struct RunRecord: Equatable, Sendable {
   package var taskNumber: Int64?
   /// The name of the ``AgentChoice``.
   package var driver: String
-  /// The agent that holds the task, and receives messages for the run.
+  /// The agent that holds the task, and receives messages for the attempt.
   package var runner: String
   package var phase = "starting"
   /// Milliseconds since 1970.
   package var startedAt: Int64 = 0
   package var phaseStartedAt: Int64 = 0
   package var endedAt: Int64?
-  /// When the run joined the landing queue. Nil while it is not in the queue.
+  /// When the attempt joined the landing queue. Nil while it is not in the queue.
   package var queuedAt: Int64?
-  /// Nil while the run is active.
+  /// Nil while the attempt is active.
   package var outcome: String?
   package var commit: String?
   package var usage = Usage()
@@ -66,7 +66,7 @@ package struct RunRecord: Equatable, Sendable {
   }
 }
 
-/// One line of a run's transcript file.
+/// One line of an attempt's transcript file.
 package struct TranscriptEntry: Equatable, Sendable {
   package enum Kind: String, CaseIterable, Sendable {
     /// What the runner sent to the agent.

@@ -4,12 +4,12 @@ import MoaiFlow
 import MoaiFlowWorkspace
 import Synchronization
 
-/// Writes the record and the transcript of an active run, and holds the messages that wait for its agent.
+/// Writes the record and the transcript of an active attempt, and holds the messages that wait for its agent.
 ///
 /// A failed write is ignored. The supervisor reports a full disk, and the work does not depend on these files.
-final class RunLog: Sendable {
+final class AttemptLog: Sendable {
   private struct State {
-    var record: RunRecord
+    var record: AttemptRecord
     /// The usage of the turns that have ended.
     var settled = Usage()
     var bytes = 0
@@ -23,31 +23,31 @@ final class RunLog: Sendable {
   private let redactor: Redactor
   private let state: Mutex<State>
 
-  init(_ record: RunRecord, in runs: RunFolder, redactor: Redactor) throws(WorkspaceError) {
+  init(_ record: AttemptRecord, in runs: AttemptFolder, redactor: Redactor) throws(WorkspaceError) {
     id = try runs.create()
     (folder, self.redactor) = (PathName.of(id, in: runs.path), redactor)
     state = Mutex(State(record: record))
     transcript = open(
-      PathName.of(RunFolder.transcriptName, in: folder), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
+      PathName.of(AttemptFolder.transcriptName, in: folder), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
     guard transcript >= 0, flock(transcript, LOCK_EX) == 0 else {
       throw WorkspaceError("cannot write a transcript in \(folder)", code: errno)
     }
-    update { ($0.id, $0.startedAt, $0.phaseStartedAt) = (id, RunLog.now, RunLog.now) }
+    update { ($0.id, $0.startedAt, $0.phaseStartedAt) = (id, AttemptLog.now, AttemptLog.now) }
   }
 
   deinit { close(transcript) }
 
   private static var now: Int64 { Int64(Date().timeIntervalSince1970 * 1_000) }
 
-  var record: RunRecord { state.withLock { $0.record } }
+  var record: AttemptRecord { state.withLock { $0.record } }
 
-  private func update(_ change: (inout RunRecord) -> Void) {
+  private func update(_ change: (inout AttemptRecord) -> Void) {
     state.withLock { state in
       let old = state.record
       change(&state.record)
       guard state.record != old else { return }
       try? PrivateFiles.write(
-        JSONWriter.text(state.record.json).utf8, to: PathName.of(RunFolder.recordName, in: folder))
+        JSONWriter.text(state.record.json).utf8, to: PathName.of(AttemptFolder.recordName, in: folder))
     }
   }
 
@@ -68,7 +68,7 @@ final class RunLog: Sendable {
   }
 
   private func write(_ kind: TranscriptEntry.Kind, _ text: String) {
-    let time = StateValue(Timestamp(milliseconds: RunLog.now).rfc3339)
+    let time = StateValue(Timestamp(milliseconds: AttemptLog.now).rfc3339)
     let line = Array(
       (JSONWriter.text(["time": time, "kind": StateValue(kind.rawValue), "text": StateValue(text)]) + "\n").utf8)
     state.withLock { $0.bytes += max(0, Foundation.write(transcript, line, line.count)) }
@@ -76,8 +76,8 @@ final class RunLog: Sendable {
 
   func enter(_ phase: String, isInQueue: Bool) {
     update { record in
-      if record.phase != phase { (record.phase, record.phaseStartedAt) = (phase, RunLog.now) }
-      record.queuedAt = isInQueue ? record.queuedAt ?? RunLog.now : nil
+      if record.phase != phase { (record.phase, record.phaseStartedAt) = (phase, AttemptLog.now) }
+      record.queuedAt = isInQueue ? record.queuedAt ?? AttemptLog.now : nil
     }
   }
 
@@ -99,7 +99,7 @@ final class RunLog: Sendable {
     add(.note, outcome)
     update { record in
       (record.phase, record.outcome, record.commit) = (phase, redactor.redact(outcome), commit)
-      (record.endedAt, record.queuedAt) = (RunLog.now, nil)
+      (record.endedAt, record.queuedAt) = (AttemptLog.now, nil)
     }
   }
 
