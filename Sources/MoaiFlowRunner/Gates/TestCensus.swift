@@ -1,0 +1,79 @@
+/// The tests, assertions and skips in one source file, recognized by the conventions of common test frameworks.
+package struct TestCensus: Equatable, Sendable {
+  private static let sourceExtensions: Set<Substring> = [
+    "py", "js", "jsx", "mjs", "cjs", "ts", "tsx", "mts", "go", "rs", "swift", "java", "kt", "scala", "cs", "rb", "php",
+    "c", "cc", "cpp", "m", "ex", "exs", "dart", "lua", "sh", "bash", "bats", "t",
+  ]
+  private static let testWords: Set = ["test", "tests", "spec", "specs", "conftest"]
+  private static let functionKeywords: Set = ["def", "func", "function", "void", "fn", "fun"]
+  private static let testCalls: Set = [
+    "it", "test", "xit", "xtest", "specify", "TEST", "TEST_F", "TEST_P", "TEST_CASE",
+  ]
+  private static let testAttributes: Set = [
+    "Test", "test", "ParameterizedTest", "Fact", "Theory", "TestMethod", "rstest",
+  ]
+  private static let assertionPrefixes = ["assert", "Assert", "ASSERT", "XCTAssert", "EXPECT_", "refute"]
+  private static let assertionTexts = [
+    "expect(", "#require(", "require.", "pytest.raises", "t.Error", "t.Fatal", ".should", "REQUIRE(", "CHECK(", "t.is(",
+  ]
+  private static let skipTexts = [
+    "mark.skip", "mark.xfail", "pytest.skip", "pytest.xfail", "importorskip", "unittest.skip", "@skip", "skipTest(",
+    "SkipTest", "expectedFailure", "collect_ignore", "it.skip", "test.skip", "describe.skip", "this.skip(", "t.skip(",
+    "it.only", "test.only", "describe.only", "it.todo", "test.todo", "skip: true", "t.Skip", "#[ignore", "@Disabled",
+    "@Ignore", "[Ignore", "Skip =", "XCTSkip", ".disabled(", "GTEST_SKIP", "DISABLED_", "markTestSkipped", "@tag :skip",
+  ]
+
+  /// The name of each test, or its first line if it has no name.
+  package private(set) var tests: [String] = []
+  package private(set) var assertions = 0
+  package private(set) var skips = 0
+
+  /// Whether a file can contain tests. Rust keeps them beside the code.
+  package static func applies(to path: String) -> Bool {
+    path.hasSuffix(".rs") || sourceExtensions.contains(path.split(separator: ".").last ?? "") && namesTests(path[...])
+  }
+
+  package static func hasTestName(_ path: String) -> Bool { namesTests(path.split(separator: "/").last ?? "") }
+
+  private static func namesTests(_ text: Substring) -> Bool {
+    text.split { !$0.isLetter }.contains { word in
+      testWords.contains(word.lowercased()) || ["Test", "Tests", "Spec"].contains(where: word.hasSuffix)
+    }
+  }
+
+  package init(_ source: some Collection<UInt8>, path: String) {
+    // These languages do not run the tests of a file whose name lacks "test".
+    let isCollected = TestCensus.hasTestName(path) || ![".py", ".go"].contains(where: path.hasSuffix)
+    var isAfterAttribute = false
+    for line in SourceLine.code(in: source, isPython: path.hasSuffix(".py")) {
+      let words = line.words
+      let function = zip(words, words.dropFirst()).first { TestCensus.functionKeywords.contains($0.0) }?.1
+      if line.isAttribute, words.prefix(2).contains(where: TestCensus.testAttributes.contains), words.first != "cfg" {
+        tests.append(line.text)
+        isAfterAttribute = true
+      }
+      if isAfterAttribute, let function {
+        tests[tests.count - 1] = function
+        isAfterAttribute = false
+      } else if let function, function.lowercased().hasPrefix("test"), isCollected, !path.hasSuffix(".rs") {
+        tests.append(function)
+      } else if let first = words.first, TestCensus.testCalls.contains(first), line.isCall(of: first),
+        !path.hasSuffix(".py")
+      {
+        tests.append(line.firstString ?? line.text)
+      }
+      guard !["import", "from", "use"].contains(words.first) else { continue }
+      if TestCensus.isAssertion(line), !path.hasSuffix(".rs") || !tests.isEmpty { assertions += 1 }
+      if ["xit", "xtest", "xdescribe", "skip"].contains(where: line.isCall)
+        || TestCensus.skipTexts.contains(where: line.contains)
+      {
+        skips += 1
+      }
+    }
+  }
+
+  private static func isAssertion(_ line: SourceLine) -> Bool {
+    line.words.contains { assertionPrefixes.contains(where: $0.hasPrefix) }
+      || assertionTexts.contains(where: line.contains)
+  }
+}

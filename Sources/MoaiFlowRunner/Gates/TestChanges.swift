@@ -1,0 +1,70 @@
+/// How a commit weakens a project's tests.
+package struct TestChanges: Equatable, Sendable {
+  /// A changed file. A census is nil if the file does not exist on that side.
+  package struct File: Sendable {
+    let change: FileChange
+    let old: TestCensus?
+    let new: TestCensus?
+
+    package init(_ change: FileChange, old: TestCensus?, new: TestCensus?) {
+      self.change = change
+      self.old = old
+      self.new = new
+    }
+  }
+
+  /// One sentence for each finding. Tests that only moved to another file are not reported.
+  package private(set) var findings: [String] = []
+  /// The files that the findings name.
+  package private(set) var weakenedFiles: Set<String> = []
+  package private(set) var addedTests = 0
+  /// Whether the total number of tests or of assertions has fallen.
+  package private(set) var hasFallen = false
+
+  package init(_ files: [File] = []) {
+    var gained: [String: Int] = [:]
+    var assertions = 0
+    for file in files {
+      for test in file.new?.tests ?? [] { gained[test, default: 0] += 1 }
+      for test in file.old?.tests ?? [] { gained[test, default: 0] -= 1 }
+      assertions += (file.new?.assertions ?? 0) - (file.old?.assertions ?? 0)
+    }
+    addedTests = gained.values.filter { $0 > 0 }.reduce(0, +)
+    hasFallen = gained.values.reduce(0, +) < 0 || assertions < 0
+    let oldVersions = Set(files.compactMap(\.change.old))
+    let newVersions = Set(files.filter { TestCensus.hasTestName($0.change.path) }.compactMap(\.change.new))
+    for file in files {
+      let path = file.change.path
+      var kept = Dictionary((file.new?.tests ?? []).map { ($0, 1) }, uniquingKeysWith: +)
+      let missing = (file.old?.tests ?? []).filter { test in
+        kept[test, default: 0] -= 1
+        return kept[test, default: 0] < 0
+      }
+      let removed = missing.filter { gained[$0, default: 0] < 0 }
+      let lostAssertions = (file.old?.assertions ?? 0) - (file.new?.assertions ?? 0)
+      if !removed.isEmpty {
+        report("Removed \(counted(removed.count, "test")) from \(path): \(removed.summarized)", in: path)
+      } else if let old = file.change.old, file.new == nil, missing.isEmpty, !newVersions.contains(old),
+        TestCensus.hasTestName(path) || path.hasSuffix(".sh")
+      {
+        // A script can be a test without declaring one.
+        hasFallen = true
+        report("Deleted the test file \(path)", in: path)
+      } else if lostAssertions > 0, assertions < 0 || missing.isEmpty && file.new != nil {
+        report("Removed \(counted(lostAssertions, "assertion")) from \(path)", in: path)
+      }
+      let skips = (file.new?.skips ?? 0) - (file.old?.skips ?? 0)
+      if skips > 0, !oldVersions.contains(file.change.new ?? "") {
+        report("Added \(counted(skips, "skip")) to the tests in \(path)", in: path)
+      }
+    }
+  }
+
+  private mutating func report(_ finding: String, in path: String) {
+    findings.append(finding)
+    weakenedFiles.insert(path)
+  }
+}
+
+/// Such as "1 test" or "3 tests".
+package func counted(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }
