@@ -157,6 +157,7 @@ struct MarkdownPlan {
       var item = PlanDocument.Item(
         place: task.line.place, name: name, title: task.title, description: task.description, isDone: task.isDone)
       for field in task.fields.fields { item.fields = item.fields.setting(field.name, to: field.value) }
+      item.check = task.check
       return item
     }
     try MarkdownDependencies(tasks, names: items.map(\.name)).link(&items)

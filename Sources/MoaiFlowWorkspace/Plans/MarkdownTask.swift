@@ -3,7 +3,7 @@ import MoaiFlow
 
 /// A task as a Markdown plan writes it: a title, attributes such as `after: parser`, and a description.
 struct MarkdownTask: Sendable {
-  private enum Key: Sendable { case name, after, files, priority, assignee, capabilities }
+  private enum Key: Sendable { case name, after, files, priority, assignee, capabilities, check }
 
   private static let keys: [String: Key] = [
     "name": .name, "id": .name, "after": .after, "depends on": .after, "depends": .after, "dependencies": .after,
@@ -12,6 +12,8 @@ struct MarkdownTask: Sendable {
   ]
   /// Keys that also occur in ordinary descriptions. They only count before the description starts.
   private static let commonWords: Set = ["name", "id", "after", "file"]
+  /// Replaces a check while the other attributes are read, because a command can contain their separators.
+  private static let checkPlaceholder = "check: \u{FFFC}"
   private static let nothing: Set = ["none", "n/a", "-", "–", "—", "nothing"]
 
   let line: MarkdownLine
@@ -24,6 +26,8 @@ struct MarkdownTask: Sendable {
   /// Its number in the file, such as `2` or `2.1`.
   private(set) var label: String?
   private(set) var name: String?
+  /// The command in ``(check: `COMMAND`)``.
+  private(set) var check: String?
   private(set) var after: [(text: Substring, place: String)] = []
   private(set) var fields = StateObject.empty
   private var body: [MarkdownLine] = []
@@ -33,12 +37,16 @@ struct MarkdownTask: Sendable {
     (self.line, self.section, self.parent, isDone) = (line, section, parent, checkbox?.isChecked ?? false)
     if case .item(let number?) = line.kind { label = String(number) }
     var text = (checkbox?.rest ?? line.content).trimmed
+    text = try extractCheck(from: text)
     while let rest = try readAttributes(atEndOf: text) { text = rest }
     // Such attributes would silently become a part of the title.
     let prose = text.split(separator: "`", omittingEmptySubsequences: false).enumerated().filter { $0.offset % 2 == 0 }
     for group in prose.flatMap({ $0.element.split(separator: " (").dropFirst() })
     where MarkdownTask.attribute(group.prefix { $0 != ")" }) != nil {
       throw PlanError(line.place, "attributes in parentheses must be at the end of the line")
+    }
+    guard check == nil || !text.contains(MarkdownTask.checkPlaceholder) else {
+      throw PlanError(line.place, "a check must be in the parentheses at the end of the line")
     }
     text = text.unbolded
     if let (number, rest) = MarkdownTask.label(of: text), !rest.isEmpty { (label, text) = (number, rest) }
@@ -80,6 +88,34 @@ struct MarkdownTask: Sendable {
     return lines.map { $0.raw.dropFirst(shared) }.joined(separator: "\n")
   }
 
+  /// Stores the command of a check attribute, and returns the text with a placeholder for that attribute.
+  private mutating func extractCheck(from text: Substring) throws(PlanError) -> Substring {
+    var rest = text
+    var result: Substring = ""
+    while let start = rest.firstIndex(of: "`") {
+      let fence = rest[start...].prefix { $0 == "`" }
+      let end = rest[fence.endIndex...].firstRange(of: fence)
+      let before = rest[..<start].trimmed
+      let opening = before.dropLast("check:".count)
+      if before[opening.endIndex...].lowercased() == "check:", opening.trimmed.last.map("(;,".contains) == true,
+        opening.contains("(") || result.contains("(")
+      {
+        guard check == nil else {
+          throw PlanError(line.place, "a task can have only one check; join the commands with &&")
+        }
+        guard let end, case let command = rest[fence.endIndex..<end.lowerBound].trimmed, !command.isEmpty,
+          !command.utf8.contains(0), command.utf8.count <= 2_000
+        else { throw PlanError(line.place, "a check must be a command of at most 2,000 bytes between backticks") }
+        check = String(command)
+        result += rest[..<opening.endIndex] + MarkdownTask.checkPlaceholder
+      } else {
+        result += rest[..<(end?.upperBound ?? rest.endIndex)]
+      }
+      rest = rest[(end?.upperBound ?? rest.endIndex)...]
+    }
+    return result + rest
+  }
+
   /// Reads a final `(key: value; key: value)`, and returns the text before it. Nil if the text ends otherwise.
   private mutating func readAttributes(atEndOf text: Substring) throws(PlanError) -> Substring? {
     guard text.last == ")" else { return nil }
@@ -102,7 +138,7 @@ struct MarkdownTask: Sendable {
         } else if found.isEmpty {
           return nil
         } else {
-          let known = "after, files, priority, name, assign or capabilities"
+          let known = "after, files, priority, name, assign, capabilities or check (with a command in backticks)"
           throw PlanError(
             line.place, "\(quoted(part.trimmed)) is not an attribute; write KEY: VALUE, where KEY is \(known)")
         }
@@ -124,6 +160,7 @@ struct MarkdownTask: Sendable {
       if let key = keys[word] { return (word, key, text[colon...].dropFirst(isBold ? 3 : 1).trimmed) }
     }
     guard isInParentheses else { return nil }
+    if text.hasPrefix(checkPlaceholder) { return ("check", .check, text.dropFirst(checkPlaceholder.count)) }
     for word in ["depends on", "blocked by", "after"] where text.prefix(word.count + 1).lowercased() == word + " " {
       let value = text.dropFirst(word.count).trimmed
       // "(after lunch)" is part of a title.
@@ -140,6 +177,8 @@ struct MarkdownTask: Sendable {
         field, to: .array((fields[field]?.arrayValue ?? []) + texts.map { StateValue(String($0)) }))
     }
     switch key {
+    case .check:
+      guard value.isEmpty else { throw PlanError(place, "a check must be one command between backticks") }
     case .name: name = String(plain)
     case .after: after.append((plain[...], place))
     case .files: append(MarkdownTask.elements(of: value), to: "files")

@@ -17,6 +17,8 @@ package struct PlanDocument: Sendable {
     package var needs: [Int] = []
     /// Dependencies that are not in the file. They must be existing tasks.
     package var references: [(text: String, place: String)] = []
+    /// A command that the task's commit must pass. Only Markdown has it, and it is not stored in the task.
+    package var check: String?
   }
 
   package let items: [Item]
