@@ -9,6 +9,38 @@ extension Dialogue {
   }
 
   fileprivate var sentMethods: [String] { state.outgoing.compactMap { $0["method"]?.stringValue } }
+
+  fileprivate var lastSent: String { JSONWriter.text(state.outgoing.last ?? .null) }
+}
+
+/// The main thread is "t".
+extension CodexDialogue {
+  fileprivate mutating func notify(_ method: String, in thread: String = "t", _ fields: String) throws {
+    try receive(lines: #"{"method": "\#(method)", "params": {"threadId": "\#(thread)", \#(fields)}}"#)
+  }
+
+  fileprivate mutating func startSubagent(_ thread: String) throws {
+    try notify("turn/started", in: thread, #""turn": {"id": "v"}"#)
+  }
+
+  fileprivate mutating func startCommand(_ id: String) throws {
+    try notify(
+      "item/started", #""item": {"type": "commandExecution", "id": "\#(id)", "processId": "7", "command": "serve"}"#)
+  }
+
+  fileprivate mutating func endTurn(in thread: String = "t", saying text: String = "done") throws {
+    try notify("item/completed", in: thread, #""item": {"type": "agentMessage", "text": "\#(text)"}"#)
+    try notify("turn/completed", in: thread, #""turn": {"status": "completed"}"#)
+  }
+}
+
+extension ClaudeDialogue {
+  fileprivate mutating func listTask(ofType type: String?) throws {
+    let task = type.map { #"{"task_id": "a", "task_type": "\#($0)", "description": "serve"}"# } ?? ""
+    try receive(lines: #"{"type": "system", "subtype": "background_tasks_changed", "tasks": [\#(task)]}"#)
+  }
+
+  fileprivate mutating func endTurn() throws { try receive(lines: #"{"type": "result", "is_error": false}"#) }
 }
 
 /// The rare orders and endings that the tests with the real clients cannot provoke.
@@ -97,6 +129,113 @@ extension Dialogue {
     try codex.receive(lines: (isRefusedFirst ? lines.reversed() : lines).joined(separator: "\n"))
     #expect(codex.state.ending == nil)
     #expect(codex.sentMethods.suffix(2) == ["turn/steer", "turn/start"])
+  }
+
+  @Test("Codex gets the results of all its subagents in one follow-up turn")
+  func codexWaitsForSubagents() throws {
+    var codex = try startedCodex()
+    try codex.notify("item/started", #""item": {"type": "subAgentActivity", "kind": "started", "agentThreadId": "a"}"#)
+    try codex.endTurn(saying: "waiting")
+    #expect(codex.state.ending == nil)
+    try codex.startSubagent("a")
+    try codex.startSubagent("b")
+    try codex.endTurn(in: "a", saying: "first half")
+    #expect(codex.state.reply == "waiting")
+    try codex.notify("turn/completed", in: "b", #""turn": {"status": "failed", "error": {"message": "too long"}}"#)
+    #expect(codex.lastSent.contains("first half"))
+    #expect(codex.lastSent.contains("It failed: too long"))
+    try codex.endTurn()
+    #expect(codex.state.ending == .finished)
+  }
+
+  @Test("a finished subagent needs a follow-up turn only if Codex has not read its result", arguments: [false, true])
+  func codexUnreadResult(hasWaited: Bool) throws {
+    var codex = try startedCodex()
+    try codex.startSubagent("a")
+    try codex.endTurn(in: "a")
+    if hasWaited { try codex.notify("item/completed", #""item": {"type": "collabAgentToolCall", "tool": "wait"}"#) }
+    try codex.endTurn()
+    let expected: TurnEnding? = hasWaited ? .finished : nil
+    #expect(codex.state.ending == expected)
+  }
+
+  @Test("a message reaches Codex while the runner waits for a subagent")
+  func codexMessageWhileWaiting() throws {
+    var codex = try startedCodex()
+    try codex.startSubagent("a")
+    try codex.endTurn()
+    codex.steer("use tabs")
+    try codex.endTurn(in: "a")
+    #expect(codex.lastSent.contains("use tabs"))
+  }
+
+  @Test("cancelling Codex interrupts its subagents, and the work is not finished", arguments: [false, true])
+  func codexCancelsSubagents(isWaiting: Bool) throws {
+    var codex = try startedCodex()
+    try codex.startSubagent("helper")
+    if isWaiting { try codex.endTurn() }
+    codex.cancel()
+    if !isWaiting { try codex.endTurn() }
+    try codex.endTurn(in: "helper")
+    #expect(codex.sentMethods.last == "turn/interrupt")
+    #expect(codex.lastSent.contains("helper"))
+    #expect(codex.state.ending == .failed("was interrupted"))
+  }
+
+  @Test("cancelling Codex interrupts a follow-up turn that is just starting")
+  func codexCancelsFollowUp() throws {
+    var codex = try startedCodex()
+    try codex.startCommand("c")
+    try codex.endTurn()
+    codex.cancel()
+    try codex.receive(lines: #"{"id": "turn/start 2", "result": {"turn": {"id": "w"}}}"#)
+    #expect(codex.sentMethods.last == "turn/interrupt")
+  }
+
+  @Test("Codex is reminded of a running command once")
+  func codexRunningCommand() throws {
+    var codex = try startedCodex()
+    try codex.startCommand("c")
+    try codex.endTurn()
+    #expect(codex.lastSent.contains("session 7: serve"))
+    #expect(codex.state.runningTools == ["c"], "waiting for a silent command is not a stall")
+    try codex.endTurn()
+    #expect(codex.state.ending == .finished)
+  }
+
+  @Test("an agent that leaves a new command running in every turn fails")
+  func followUpLimit() throws {
+    var codex = try startedCodex()
+    for number in 0...20 {
+      #expect(codex.state.ending == nil)
+      try codex.startCommand("c\(number)")
+      try codex.endTurn()
+    }
+    #expect(codex.state.ending == .failed("left subagents or commands running in more than 20 turns"))
+  }
+
+  @Test("Claude Code's result does not end the turn while a subagent works", arguments: [false, true])
+  func claudeWaitsForSubagent(isCancelled: Bool) throws {
+    var claude = try claude(turn)
+    try claude.listTask(ofType: "local_agent")
+    try claude.endTurn()
+    if isCancelled { claude.cancel() }
+    try claude.listTask(ofType: nil)
+    #expect(claude.state.ending == nil)
+    try claude.endTurn()
+    let expected: TurnEnding = isCancelled ? .failed("was interrupted") : .finished
+    #expect(claude.state.ending == expected)
+  }
+
+  @Test("Claude Code is reminded of a background command once")
+  func claudeRunningCommand() throws {
+    var claude = try claude(turn)
+    try claude.listTask(ofType: "local_bash")
+    try claude.endTurn()
+    #expect(claude.state.ending == nil)
+    #expect(claude.lastSent.contains("task a: serve"))
+    try claude.endTurn()
+    #expect(claude.state.ending == .finished)
   }
 
   @Test(

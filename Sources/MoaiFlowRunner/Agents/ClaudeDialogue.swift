@@ -14,6 +14,10 @@ package struct ClaudeDialogue: Dialogue {
   private var error = ""
   private var isAtUsageLimit = false
   private var resetTime: Int64?
+  private var isCancelled = false
+  /// The task IDs of the background subagents. Claude Code starts another turn when one of them finishes.
+  private var subagents: Set<String> = []
+  private var background = BackgroundWork()
 
   /// - Parameter hasSandbox: whether the programs that Claude Code's sandbox needs are installed.
   package init(_ turn: AgentTurn, choice: AgentChoice, model: String?, hasSandbox: Bool) {
@@ -48,6 +52,7 @@ package struct ClaudeDialogue: Dialogue {
   }
 
   package mutating func cancel() {
+    isCancelled = true
     state.outgoing.append(["type": "control_request", "request_id": "cancel", "request": ["subtype": "interrupt"]])
   }
 
@@ -79,6 +84,7 @@ package struct ClaudeDialogue: Dialogue {
       if message.at("mcp_servers").elements.contains(where: { $0.at("status") == "failed" }) {
         state.add(.note, "The swarm's tools did not start. The agent works without them.")
       }
+    case "background_tasks_changed": receiveBackgroundTasks(message.at("tasks").elements)
     case "api_retry":
       error = message.at("error").string
       state.add(.note, "Claude Code retries a request that failed (\(error)).")
@@ -86,6 +92,25 @@ package struct ClaudeDialogue: Dialogue {
       if error == "authentication_failed", message.at("attempt").quantity >= 2 { state.ending = apiFailure("") }
     default: break
     }
+  }
+
+  /// The runner turns background tasks off, but the user's settings can turn them on again.
+  private mutating func receiveBackgroundTasks(_ tasks: [StateValue]) {
+    // The interrupt stops the tasks, which must not look as if they had finished.
+    guard !isCancelled else { return }
+    state.runningTools.subtract(subagents)
+    subagents = []
+    background.commands = [:]
+    for task in tasks {
+      let id = task.at("task_id").string
+      switch task.at("task_type").string {
+      case "local_agent", "local_workflow": subagents.insert(id)
+      default: background.commands[id] = "task \(id): \(task.at("description").string)"
+      }
+    }
+    state.runningTools.formUnion(subagents)
+    // A task that finishes during the last model call starts another turn right after the result.
+    state.expectsMore = true
   }
 
   private mutating func receiveStreamEvent(_ event: StateValue) {
@@ -132,20 +157,34 @@ package struct ClaudeDialogue: Dialogue {
     state.usage = Usage(microdollars: usage.microdollars, tokens: max(usage.tokens ?? 0, state.usage.tokens ?? 0))
     state.conversation?.totals = totals
     state.reply = message.at("result").string
-    state.runningTools = []
+    state.runningTools = subagents
     for denial in message.at("permission_denials").elements {
       state.add(.denied, "\(denial.at("tool_name").string) \(denial.at("tool_input").argumentText)")
     }
     if case .needsUser = state.ending { return }
     // API errors have the subtype "success", so only these two fields can be trusted.
     switch message.at("terminal_reason").string {
-    case _ where message.at("is_error") == false: state.ending = .finished
+    case _ where message.at("is_error") == false: continueAfterTurn()
     case "budget_exhausted": state.ending = .capReached
     case "max_turns": state.ending = .failed("reached its turn limit")
     case "api_error": state.ending = apiFailure(state.reply, status: message.at("api_error_status").intValue)
     case let reason:
       let details = message.at("errors").contentText
       state.ending = .failed("ended with an error: \(details.isEmpty ? reason : details)")
+    }
+  }
+
+  /// Waits for the subagents, starts a follow-up turn or ends the dialogue.
+  private mutating func continueAfterTurn() {
+    guard subagents.isEmpty else {
+      if isCancelled { return state.ending = .interrupted }
+      return state.add(.note, "The agent has ended its turn. Waiting for its subagents.")
+    }
+    switch background.decide(isCancelled: isCancelled) {
+    case .end(let ending): state.ending = ending
+    case .followUp(let prompt):
+      state.add(.note, prompt)
+      steer(prompt)
     }
   }
 

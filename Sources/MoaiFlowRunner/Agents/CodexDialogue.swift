@@ -21,6 +21,10 @@ package struct CodexDialogue: Dialogue {
   private var resetTime: Int64?
   /// The IDs of the file changes that stay inside the clone.
   private var editsInClone: Set<StateValue> = []
+  private var subagents = CodexSubagents()
+  private var background = BackgroundWork()
+  /// Whether the main agent has ended its turn, and subagents still work.
+  private var isWaiting = false
 
   package init(_ turn: AgentTurn, choice: AgentChoice, model: String?, price: TokenPrice?) {
     (self.turn, self.choice, self.price, unsent) = (turn, choice, price, [turn.prompt])
@@ -43,7 +47,7 @@ package struct CodexDialogue: Dialogue {
   private var threadID: StateValue { StateValue(state.conversation?.id ?? "") }
 
   package mutating func steer(_ text: String) {
-    guard let turnID else { return unsent.append(text) }
+    guard let turnID else { return steer(afterTurn: text) }
     requestCount += 1
     steered[StateValue("turn/steer \(requestCount)")] = text
     state.request(
@@ -53,6 +57,11 @@ package struct CodexDialogue: Dialogue {
   package mutating func cancel() {
     isCancelled = true
     if let turnID { state.request("turn/interrupt", ["threadId": threadID, "turnId": turnID]) }
+    for parameters in subagents.runningTurns {
+      requestCount += 1
+      state.request("turn/interrupt", parameters, number: requestCount)
+    }
+    if isWaiting { continueAfterTurn() }
   }
 
   package mutating func receive(_ message: StateValue) {
@@ -60,6 +69,7 @@ package struct CodexDialogue: Dialogue {
     if method != "error" { state.progress += 1 }
     if let answered = state.answeredMethod(of: message) { return receiveResponse(message, to: answered) }
     if !message.at("id").isNull, !method.isEmpty { return answer(method, parameters, id: message.at("id")) }
+    let thread = parameters.at("threadId").string
     switch method {
     case "thread/tokenUsage/updated": count(parameters)
     case "account/rateLimits/updated":
@@ -68,10 +78,14 @@ package struct CodexDialogue: Dialogue {
         $0.at("resetsAt").milliseconds
       }
       .max()
-    case "item/started": receiveItem(parameters.at("item"), isComplete: false)
-    case "item/completed": receiveItem(parameters.at("item"), isComplete: true)
+    case "item/started": receiveItem(parameters.at("item"), in: thread, isComplete: false)
+    case "item/completed": receiveItem(parameters.at("item"), in: thread, isComplete: true)
     case "error": state.add(.note, "Codex: \(parameters.at("error", "message").string)")
-    case "turn/completed" where parameters.at("threadId") == threadID: turnDidEnd(parameters.at("turn"))
+    case "turn/started" where thread != threadID.string: subagents.turnDidStart(parameters.at("turn", "id"), in: thread)
+    case "turn/completed" where thread == threadID.string: turnDidEnd(parameters.at("turn"))
+    case "turn/completed":
+      subagents.turnDidEnd(parameters.at("turn"), in: thread)
+      if isWaiting { continueAfterTurn() }
     default: break
     }
   }
@@ -101,6 +115,7 @@ package struct CodexDialogue: Dialogue {
       startTurn()
     case "turn/start":
       turnID = message.at("result", "turn", "id")
+      if isCancelled { return cancel() }
       for text in exchange(&unsent, with: []) { steer(text) }
     default: break
     }
@@ -108,12 +123,13 @@ package struct CodexDialogue: Dialogue {
 
   private mutating func steer(afterTurn text: String) {
     unsent.append(text)
-    if state.ending == .finished { startTurn() }
+    if isWaiting || state.ending == .finished { startTurn() }
   }
 
   private mutating func startTurn() {
     requestCount += 1
     state.ending = nil
+    isWaiting = false
     let text = exchange(&unsent, with: []).joined(separator: "\n\n")
     state.request("turn/start", ["threadId": threadID, "input": Self.input(text)], number: requestCount)
   }
@@ -147,13 +163,24 @@ package struct CodexDialogue: Dialogue {
     state.usage = state.usage.adding(Usage(microdollars: cost, tokens: input + output))
   }
 
-  private mutating func receiveItem(_ item: StateValue, isComplete: Bool) {
+  private mutating func receiveItem(_ item: StateValue, in thread: String, isComplete: Bool) {
+    let isMain = thread == threadID.string
+    let endsMainCall = isMain && isComplete && !isWaiting
     let (call, result): (String, String)
     switch item.at("type").string {
     case "agentMessage" where isComplete:
-      (state.hasResponse, state.reply) = (true, item.at("text").string)
-      return state.add(.text, state.reply)
-    case "commandExecution": (call, result) = (item.at("command").string, item.at("aggregatedOutput").string)
+      let text = item.at("text").string
+      state.hasResponse = true
+      if isMain { state.reply = text } else { subagents.record(text, from: thread) }
+      return state.add(.text, text)
+    case "subAgentActivity" where item.at("kind") == "started":
+      return subagents.didSpawn(item.at("agentThreadId").string, name: item.at("agentPath").stringValue)
+    case "collabAgentToolCall" where endsMainCall: return subagents.mainToolCallDidEnd()
+    case "commandExecution":
+      call = item.at("command").string
+      result = item.at("aggregatedOutput").string
+      let owner = isMain ? "session \(item.at("processId").string)" : "started by a subagent"
+      background.commands[item.at("id").string] = isComplete ? nil : "\(owner): \(call)"
     case "fileChange":
       let paths = item.at("changes").elements.flatMap { [$0.at("path"), $0.at("kind", "move_path")] }
         .compactMap(\.stringValue)
@@ -167,6 +194,7 @@ package struct CodexDialogue: Dialogue {
     default: return
     }
     state.hasResponse = true
+    if endsMainCall { subagents.mainToolCallDidEnd() }
     if isComplete {
       state.runningTools.remove(item.at("id").string)
       state.add(.output, result)
@@ -177,9 +205,28 @@ package struct CodexDialogue: Dialogue {
   }
 
   private mutating func turnDidEnd(_ ended: StateValue) {
-    (turnID, state.runningTools, state.expectsMore) = (nil, [], !steered.isEmpty)
+    turnID = nil
+    state.expectsMore = !steered.isEmpty
     guard ended.at("status") == "completed" else { return state.ending = failure(ended.at("error")) }
-    if unsent.isEmpty || isCancelled { state.ending = .finished } else { startTurn() }
+    guard unsent.isEmpty || isCancelled else { return startTurn() }
+    subagents.mainTurnDidEnd()
+    background.noteRunningCommands()
+    continueAfterTurn()
+    if isWaiting { state.add(.note, "The agent has ended its turn. Waiting for its subagents.") }
+  }
+
+  /// Waits for the subagents, and then starts a follow-up turn or ends the dialogue.
+  private mutating func continueAfterTurn() {
+    isWaiting = subagents.areWorking && !isCancelled
+    if isWaiting { return }
+    let reports = subagents.takeReports()
+    switch background.decide(reports: reports, isCancelled: isCancelled) {
+    case .end(let ending): state.ending = ending
+    case .followUp(let prompt):
+      state.add(.note, prompt)
+      unsent.append(prompt)
+      startTurn()
+    }
   }
 
   private func failure(_ error: StateValue) -> TurnEnding {
@@ -188,7 +235,7 @@ package struct CodexDialogue: Dialogue {
     let detail = info.objectValue?.fields.first
     let status = detail?.value.at("httpStatusCode").intValue
     switch info.stringValue ?? detail?.name.string ?? "" {
-    case _ where error.isNull: return .failed("was interrupted")
+    case _ where error.isNull: return .interrupted
     case _ where text.contains("Quota exceeded") || status == 402:
       return .needsUser("Codex's account has no credit; add credit, and run the command again")
     case "usageLimitExceeded": return .limitReached(until: resetTime)
