@@ -1,10 +1,13 @@
 import MoaiFlow
 import MoaiFlowRunner
 
-/// The runner's `moai-run.json`, and the check command that it scans for file names.
+/// The runner's `moai-run.json`, the check command that it scans for file names, agents' replies, and test files.
 package enum RunnerTarget: FuzzTarget {
   package static let name = "runner"
-  package static let words = OptionsFile.Key.allCases.map { "\"\($0.rawValue)\"" } + ["cd ", " -C ", "../", "\\u0000"]
+  package static let words =
+    OptionsFile.Key.allCases.map { "\"\($0.rawValue)\"" } + ["cd ", " -C ", "../", "\\u0000"] + [
+      "\n", "```", "**BLOCKED:**", "NO CHANGE:", "Moai-Task:", "@Test ", "func ", "it(", "/*", "'''",
+    ]
 
   package static func seeds() -> [[UInt8]] {
     [
@@ -17,6 +20,10 @@ package enum RunnerTarget: FuzzTarget {
     let files = ProtectedFiles(check: String(decoding: input, as: UTF8.self), patterns: [])
     try Finding.unless(
       files.covers(FileChange(path: OptionsFile.name, old: nil, new: "a")), "the options are unprotected")
+    let body = CommitMessage.body(of: AgentReport(reply: String(decoding: input, as: UTF8.self)).summary)
+    try Finding.unless(
+      !body.utf8.split(separator: 10).contains { $0.starts(with: "Moai-Task:".utf8) }, "a summary forges a trailer")
+    for path in ["test.py", "test.js"] { _ = TestCensus(input, path: path) }
     guard let options = try? OptionsFile(parsing: input) else { return false }
     _ = ProtectedFiles(check: options[.check]?.stringValue ?? "", patterns: [])
     for rule in options.list(.regenerate) { _ = try? RunnerSettings.Regeneration(rule) }

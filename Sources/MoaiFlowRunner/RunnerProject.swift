@@ -1,3 +1,4 @@
+import Foundation
 import MoaiFlow
 import MoaiFlowWorkspace
 
@@ -10,6 +11,10 @@ package struct RunnerProject: Sendable {
   let copied: CopiedFiles
   let template: CloneTemplate
   let protected: ProtectedFiles
+  let redactor: Redactor
+  let base: BaseBranch
+  /// Whether the target branch was missing.
+  let hasCreatedTarget: Bool
 
   /// Rejects everything that would make a run fail later, and then creates the target branch if it is missing.
   ///
@@ -27,18 +32,19 @@ package struct RunnerProject: Sendable {
     slots = try SlotFolder(for: repository)
     try slots.create(for: repository)
     target = TargetBranch(settings, in: repository)
-    try target.requireNotCheckedOut()
+    do { try target.requireNotCheckedOut() } catch let error as TargetUnavailable { throw error.cause }
     copied = try CopiedFiles(from: repository, patterns: settings.copied)
     template = try CloneTemplate(repository, settings: settings, copied: copied)
     protected = ProtectedFiles(check: settings.check, patterns: settings.protected)
+    redactor = Redactor(environment: repository.environment, secrets: copied.values)
 
-    let tip = try target.currentTip(using: repository.git)
-    for commit in [tip ?? head, work].compactMap(\.self) { try repository.requireSupportedContents(of: commit) }
-    let commands: [(String, String?)] = settings.agents.allChoices.filter { $0.kind == .command || $0.kind == .acp }
-      .map { ($0.kind == .command ? "--command" : "--with", $0.text) }
-    for case (let option, let script?) in commands + [("--check", settings.check), ("--setup", settings.setup)] {
-      try repository.requireCommittedScript(in: script, option: option, at: tip ?? head, except: copied)
-    }
+    let target = target
+    let tip = try RunnerProject.withoutWaiting { try target.currentTip(using: repository.git) }
+    base = try RunnerProject.withoutWaiting { try BaseBranch(head: head, at: target.location) }
+    hasCreatedTarget = tip == nil
+    if let work { try repository.requireSupportedContents(of: work) }
+    // A run may still move the target to the base, and then tests it again.
+    do { try requireUsable(tip ?? base.commit) } catch  where work == nil { try requireUsable(base.commit) }
     guard tip == nil else { return }
     guard work != head else {
       throw WorkspaceError(
@@ -48,18 +54,34 @@ package struct RunnerProject: Sendable {
         'git branch \(ShellWord.quoted(settings.branch)) main'
         """)
     }
-    try target.create(at: head)
+    guard base.isPublished else {
+      let place = ShellWord.quoted((settings.remote ?? "").withoutCredentials)
+      throw WorkspaceError(
+        .usage,
+        """
+        creating \(settings.branch) on \(place) would publish \(counted(base.unpushedCount, "commit")) that you have not \
+        pushed; push your branch, or switch to a pushed one
+        """)
+    }
+    try RunnerProject.withoutWaiting { try target.create(at: base.commit, using: repository.git) }
   }
 
-  /// A warning if the user has commits that the agents will not see. Nil otherwise.
-  package func warningAboutHead() throws -> String? {
-    let tip = try target.read([], using: repository.git).tip
-    let landed = [tip] + (try target.landedSources(of: "HEAD", notIn: tip, using: repository.git))
-    let count =
-      Int(try repository.git.run(["rev-list", "--count", "--no-merges", "HEAD", "--not"] + landed + ["--"])) ?? 0
-    guard count > 0 else { return nil }
-    let commits = count == 1 ? "1 commit" : "\(count) commits"
-    return "Note: \(target.name) lacks \(commits) of your current branch. To add that work first, run 'moai-flow land'."
+  /// Before any work has started, an unreachable target is probably a typing error, and gets only a few quick retries.
+  static func withoutWaiting<Value>(_ body: () throws -> Value) throws -> Value {
+    for pause in [0.1, 0.5, 2] {
+      do { return try body() } catch is TargetUnavailable { Thread.sleep(forTimeInterval: pause) }
+    }
+    do { return try body() } catch let error as TargetUnavailable { throw error.cause }
+  }
+
+  /// Rejects a commit on which the runner's commands cannot run.
+  func requireUsable(_ commit: ObjectID) throws {
+    try repository.requireSupportedContents(of: commit)
+    let commands: [(String, String?)] = settings.agents.allChoices.filter { $0.kind == .command || $0.kind == .acp }
+      .map { ($0.kind == .command ? "--command" : "--with", $0.text) }
+    for case (let option, let script?) in commands + [("--check", settings.check), ("--setup", settings.setup)] {
+      try repository.requireCommittedScript(in: script, option: option, at: commit, except: copied)
+    }
   }
 
   /// Runs git for an attempt. The slot stays locked until the command ends, even if the runner is killed.

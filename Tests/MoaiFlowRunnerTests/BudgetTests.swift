@@ -1,3 +1,4 @@
+import MoaiFlow
 import MoaiFlowRunner
 import Testing
 
@@ -22,6 +23,6 @@ import Testing
     ledger.abandon("crashed")
     #expect(ledger.used == 33 && ledger.holds.isEmpty)
     #expect(ledger.available(of: 30) == 0)
-    #expect(BudgetLedger(ledger.json) == ledger)
+    #expect((try? BudgetLedger.form.read(json: BudgetLedger.form.json(of: ledger))) == ledger)
   }
 }

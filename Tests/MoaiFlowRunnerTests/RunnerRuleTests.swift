@@ -49,13 +49,13 @@ import Testing
   }
 
   @Test func roundsShareTheTimeout() {
-    var machine = AttemptMachine(rounds: 1, timeout: .seconds(60))
-    let events: [AttemptEvent] = [
-      .done, .target(tip: "tip", landed: nil), .done,
-      .agentEnded(.finished(noChangeReason: nil), elapsed: .seconds(45)),
-      .saved(Work(commit: "work", unresolved: ["a"])),
+    var machine = WorkMachine(rounds: 1, timeout: .seconds(60))
+    let events: [WorkMachine.Event] = [
+      .done, .inspected(TargetReading(tip: "tip"), nil), .done,
+      .agentEnded(.finished(AgentReport()), elapsed: .seconds(45)),
+      .saved(Work(commit: "work", unresolved: ["a"])), .question(unanswered: nil),
     ]
     for event in events { machine.handle(event) }
-    #expect(machine.effect == .runAgent(.conflict(["a"]), timeout: .seconds(15)))
+    #expect(machine.state == .working(.conflict(["a"]), timeout: .seconds(15)))
   }
 }

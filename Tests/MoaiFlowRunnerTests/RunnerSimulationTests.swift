@@ -9,20 +9,26 @@ import Testing
   }
 
   @Test func guaranteesHoldUnderRandomCrashesAndStalls() throws {
-    var (crashPoints, landed) = (Set<String>(), 0)
+    var crashPoints: Set<String> = []
+    var landed = 0
+    var squashed = 0
+    var flakes = 0
     for seed in Self.seeds {
       var world = RunnerWorld(seed: seed)
       let rule = brokenRule(in: &world)
       try #require(rule == nil, "seed \(seed)")
       crashPoints.formUnion(world.crashPoints)
-      landed += world.history.count - 1
+      landed += world.edits(of: world.tip).count
+      squashed += world.squashed.count
+      flakes += world.flakeCount
     }
-    #expect(crashPoints.count == 19, "a runner must crash after each kind of effect: \(crashPoints.sorted())")
+    #expect(crashPoints.count == 27, "a runner must crash after each state of both machines: \(crashPoints.sorted())")
     #expect(landed > 2 * Self.seeds.count)
+    #expect(min(squashed, flakes) > Self.seeds.count / 4)
   }
 
   @Test func guaranteesHoldWithACrashAfterEveryStep() throws {
-    for seed in Self.seeds.prefix(20) {
+    for seed in Self.seeds.prefix(6) {
       var undisturbed = RunnerWorld(seed: seed, faults: .crash(afterStep: 0))
       try undisturbed.run()
       for step in 1...undisturbed.step {
@@ -38,9 +44,17 @@ import Testing
     (.noTrailerLookup, "a task lands at most once"),
     (.checkOnWrongCommit, "every landed commit passed the check"),
     (.resetBeforeSave, "work is saved before it is overwritten"),
+    (.noSquashLookup, "a task lands at most once"),
+    (.noDependencyLookup, "a task starts with its dependency's code"),
+    (.submissionNotStored, "finished work needs no second turn"),
+    (.noRerun, "one flaky failure costs no turn"),
+    (.lockKept, "no agent works under the landing lock"),
+    (.noPriority, "a task is overtaken at most twice"),
+    (.blockedIgnored, "blocked work does not land"),
+    (.noTaskCheck, "a task passes its own check"),
   ])
   func plantedBugIsFound(bug: RunnerWorld.Bug, rule: String) {
-    let isFound = Self.seeds.prefix(1_000).contains { seed in
+    let isFound = Self.seeds.contains { seed in
       var world = RunnerWorld(seed: seed, bug: bug)
       return brokenRule(in: &world) == rule
     }

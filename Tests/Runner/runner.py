@@ -1,6 +1,6 @@
 """Support for tests of `moai-flow run` and `moai-flow land`, with real git, real processes and a real hub.
 
-    Tools/pytest Tests/Runner
+Tools/pytest Tests/Runner
 """
 
 import json
@@ -16,6 +16,8 @@ from workspace import TIMEOUT, WorkspaceTest, poll, write
 
 TARGET = "moai/landed"
 WRITE_FILE = 'echo "$MOAI_FLOW_TASK_TITLE" > "$MOAI_FLOW_TASK_TITLE.txt"'
+# Records the turn in the file `turns`, and its prompt in `prompt-TITLE`.
+NOTE_TURN = 'echo "$MOAI_FLOW_TASK_TITLE" >> "$T/turns"; cat > "$T/prompt-$MOAI_FLOW_TASK_TITLE"\n'
 # Shell functions for agents and checks. $T is a folder that they share with the test.
 HELPERS = """
 await() { for _ in $(seq 600); do [ -e "$T/$1" ] && return; sleep 0.05; done; exit 9; }
@@ -72,6 +74,10 @@ class RunnerTest(WorkspaceTest):
     def prompts(self, name="alpha"):
         return [request["prompt"][0]["text"] for request in self.received("session/prompt", name)]
 
+    def prompt(self, title):
+        """The latest prompt that NOTE_TURN has recorded for a task."""
+        return (self.shared / f"prompt-{title}").read_text()
+
     def lines(self, name):
         """The lines of a file in the shared folder. Empty if it is missing."""
         return (self.shared / name).read_text().splitlines() if (self.shared / name).exists() else []
@@ -79,6 +85,14 @@ class RunnerTest(WorkspaceTest):
     def runs(self):
         """The runs' records, oldest first."""
         return json.loads(self.moai(self.project, "runs", "list", "--json"))["runs"][::-1]
+
+    def report(self):
+        return json.loads(self.moai(self.project, "runs", "report", "--json"))
+
+    def plan(self, *items, name="PLAN.md"):
+        """Writes a checklist outside the project, and returns its path."""
+        write(self.root / name, "".join(f"- [ ] {item}\n" for item in items))
+        return str(self.root / name)
 
     def open_questions(self):
         questions = json.loads(self.moai(self.project, "questions", "--json"))["questions"]

@@ -40,7 +40,7 @@ class Processes(RunnerTest):
     def test_ctrl_c_saves_the_work_and_releases_the_task(self):
         task, runner = self.start_lingering()
         os.killpg(runner.pid, signal.SIGINT)
-        self.assertIn("moai-flow attempts show", self.finish(runner, status=1))
+        self.assertIn("moai-flow runs show", self.finish(runner, status=1))
         self.assert_daemon_ends()
         self.assert_draft_is_saved("interrupted")
         self.assertEqual(self.task(task)["state"], "ready")
@@ -145,6 +145,7 @@ class ExactlyOnce(RunnerTest):
         task = self.add("one")
         stalled = self.start_runner(WRITE_FILE, "--lease", "2s")
         self.wait_for("stalled")
+        self.moai(self.project, "runs", "prune", "--all", "--yes")
         # The target does not move, so only the fence can reject the old push.
         self.run_tasks('echo "not needed" > "$MOAI_FLOW_NO_CHANGE_FILE"')
         (self.shared / "resume").touch()

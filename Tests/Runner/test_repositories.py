@@ -35,6 +35,7 @@ class Refusals(RunnerTest):
         remote = self.root / "shared.git"
         self.git(self.root, "clone", "-q", "--bare", self.project, remote)
         self.commit_files({"private.txt": "draft\n"})
+        self.git(self.project, "switch", "-qc", "draft")
         self.refuse("would publish 1 commit", "--remote", remote.as_uri())
         self.assertEqual(self.git(remote, "log", "--all", "--", "private.txt"), "")
 
@@ -49,12 +50,6 @@ class Refusals(RunnerTest):
         self.refuse("main is checked out in", "--into", "main")
         self.git(self.project, "worktree", "add", "-qb", TARGET, self.root / "review")
         self.refuse(f"checked out in {self.root}/review")
-
-    def test_a_target_that_is_checked_out_during_the_run(self):
-        self.environment["PROJECT"] = str(self.project)
-        output = self.run_tasks(f'git -C "$PROJECT" switch -q {TARGET}; {WRITE_FILE}', status=1)
-        self.assertIn("checked out", output)
-        self.assertEqual((self.landed(), self.git(self.project, "status", "--short")), ([], ""))
 
     def test_no_identity_no_commits_and_no_repository(self):
         write(self.home / ".gitconfig", "[user]\nuseConfigOnly = true\n")

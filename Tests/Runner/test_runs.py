@@ -24,7 +24,7 @@ class Watching(RunnerTest):
         shown = json.loads(self.moai(self.project, "runs", "show", "1", "--json"))
         self.assertEqual((shown["phase"], shown["commit"]), ("landed", self.task(task)["result"]["commit"]))
         self.assertIn("+++ b/one.txt", shown["diff"])
-        for message, *arguments in [("there is no run", "show", "r9"), ("has ended", "send", "r1", "Hello")]:
+        for message, *arguments in [("there is no attempt", "show", "r9"), ("has ended", "send", "r1", "Hello")]:
             result = self.attempt(self.project, "moai-flow", "runs", *arguments)
             self.assertEqual(result.status, 1)
             self.assertIn(message, result.errors)
@@ -124,7 +124,7 @@ class Steering(RunnerTest):
         runner = self.start_runner(agent)
         self.wait_for("started")
         self.moai(self.project, "runs", "stop", "r1", "--agent", "ana")
-        self.assertIn("ana stopped the run", self.finish(runner, status=1))
+        self.assertIn("ana stopped the attempt", self.finish(runner, status=1))
         self.assertEqual(self.task(task)["state"], "dead")
         self.assertIn("prompt", self.files(self.saved()[0]["commit"]))
         self.moai(self.project, "runs", "retry", "r1", "--hint", "Use the existing parser")

@@ -100,7 +100,7 @@ METHODS = {
 REASONS = {
     "The dashboard's files and login.": [
         "get /", "get /page/*", "get /v1/session", "post /v1/session", "delete /v1/session"],
-    "The dashboard's view of the runner's files.": ["get runs", "get runs/*"],
+    "The dashboard's view of the runner's files.": ["get runs", "get runs/*", "get run-report"],
     "MCP clients speak this protocol.": ["get /mcp", "post /mcp", "delete /mcp"],
     "For monitoring systems and code generators.": ["get /healthz", "get /readyz", "get /metrics", "get /openapi.json"],
     "Every call that takes a task also accepts its number or name.": ["get lookup"],

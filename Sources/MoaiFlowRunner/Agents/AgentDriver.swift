@@ -55,7 +55,7 @@ struct TurnResult: Sendable {
   var conversation: Conversation?
   /// The agent's last message.
   var reply = ""
-  var noChangeReason: String?
+  var report = AgentReport()
 }
 
 package enum TurnEnding: Equatable, Sendable {

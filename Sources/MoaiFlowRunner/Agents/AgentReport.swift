@@ -38,6 +38,18 @@ package struct AgentReport: Equatable, Sendable {
     }
   }
 
+  /// The report as it may be stored: without known secrets, and within the size limits.
+  func redacted(by redactor: Redactor) -> AgentReport {
+    func clean(_ text: String, bytes: Int = 1_000) -> String { redactor.redact(text).shortened(bytes: bytes) }
+    let claim: Claim =
+      switch claim {
+      case .done: .done
+      case .needsNoChange(let reason): .needsNoChange(reason: clean(reason))
+      case .blocked(let reason): .blocked(reason: clean(reason).oneLine(bytes: .max))
+      }
+    return AgentReport(claim, summary: clean(summary, bytes: RunnerLimits.summaryBytes))
+  }
+
   static func blockedReason(in text: String) -> String? {
     let reason = reason(after: blockedMarker, in: text)
     return ["no", "none", "nothing", "na"].contains(reason?.lowercased().filter(\.isLetter)) ? nil : reason
@@ -48,7 +60,7 @@ package struct AgentReport: Equatable, Sendable {
     let lines = prose(of: text)
     for (index, line) in lines.enumerated().reversed() where line.hasPrefix(marker) {
       let rest = line.dropFirst(marker.count).drop { " *_`".contains($0) }
-      guard rest.first.map(":-–—".contains) ?? true else { continue }
+      guard rest.hasPrefix("- ") || rest.first.map(":–—".contains) ?? true else { continue }
       let reason = rest.dropFirst().drop { " *_".contains($0) }.trimmingCharacters(in: CharacterSet(charactersIn: " *"))
       return reason.isEmpty ? lines.dropFirst(index + 1).first ?? "" : reason
     }

@@ -5,9 +5,6 @@ import MoaiFlowWorkspace
 
 /// Runs a coding-agent client, and connects its standard streams to a ``Dialogue``.
 struct ClientAgent: AgentDriver {
-  /// A final line that starts like this explains why a task needs no change.
-  static let noChangePrefix = "NO CHANGE:"
-
   let choice: AgentChoice
   let settings: AgentSettings
 
@@ -44,10 +41,9 @@ struct ClientAgent: AgentDriver {
     case .limitReached, .unavailable, .needsUser, .cannotResume: if !state.hasResponse { usage = usage.adding(.zero) }
     default: break
     }
-    let reason = state.reply.split(whereSeparator: \.isNewline).last { $0.hasPrefix(ClientAgent.noChangePrefix) }
     return TurnResult(
       ending: ending, usage: usage, conversation: state.conversation, reply: state.reply,
-      noChangeReason: reason?.dropFirst(ClientAgent.noChangePrefix.count).trimmingCharacters(in: .whitespaces))
+      report: AgentReport(reply: state.reply))
   }
 
   /// A client that cannot even start a conversation would use up the attempts of every task.

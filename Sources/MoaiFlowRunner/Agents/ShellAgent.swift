@@ -4,6 +4,20 @@ import MoaiFlowWorkspace
 
 /// An agent that is a shell command. It reads its prompt from standard input and reports through its exit code.
 struct ShellAgent: AgentDriver {
+  /// A file in the slot through which the command reports.
+  private enum ReportFile: String, CaseIterable {
+    case summary, blocked, noChange = "no-change", cost
+
+    var variable: String { "MOAI_FLOW_\(rawValue.uppercased().replacing("-", with: "_"))_FILE" }
+
+    /// Nil if the file does not exist. One that cannot be read counts as empty.
+    func text(in slot: Slot) -> String? {
+      guard PrivateFiles.status(of: slot.path(rawValue)) != nil else { return nil }
+      return SmallFile.text(slot.path(rawValue))?.prefix(bytes: 1 << 20).trimmingCharacters(in: .whitespacesAndNewlines)
+        ?? ""
+    }
+  }
+
   /// `EX_TEMPFAIL` from sysexits.h.
   private static let limitReachedStatus: Int32 = 75
 
@@ -11,14 +25,15 @@ struct ShellAgent: AgentDriver {
   let settings: AgentSettings
 
   func run(_ turn: AgentTurn, with commands: CommandRunner) throws -> TurnResult {
-    let (promptFile, reasonFile, costFile) =
-      (commands.slot.path("prompt"), commands.slot.path("no-change"), commands.slot.path("cost"))
+    let slot = commands.slot
+    let promptFile = slot.path("prompt")
     try PrivateFiles.write(turn.prompt.utf8, to: promptFile)
-    for file in [reasonFile, costFile] { try PrivateFiles.remove(file) }
     var commands = commands
     commands.environment.merge(turn.variables) { $1 }
-    commands.environment["MOAI_FLOW_NO_CHANGE_FILE"] = reasonFile
-    commands.environment["MOAI_FLOW_COST_FILE"] = costFile
+    for file in ReportFile.allCases {
+      try PrivateFiles.remove(slot.path(file.rawValue))
+      commands.environment[file.variable] = slot.path(file.rawValue)
+    }
     commands.environment["MOAI_FLOW_BUDGET"] = turn.cap?.number
     commands.environment["MOAI_FLOW_MODEL"] = settings.model
 
@@ -28,8 +43,14 @@ struct ShellAgent: AgentDriver {
         settings.wrapping(["/bin/sh", "-c", command]), in: turn.folder, as: "agent", inputFile: promptFile,
         timeout: turn.timeout)
       result.reply = BoundedLog.excerpt(of: ended.log, bytes: RunnerLimits.promptExcerpt)
-      switch (ended.ending, ended.failure) {
-      case (_, nil): result.noChangeReason = ShellAgent.text(of: reasonFile)
+      // A command that wraps a coding agent prints that agent's reply.
+      let lastLine = result.reply.split(whereSeparator: \.isNewline).last.map(String.init) ?? ""
+      let blocked = ReportFile.blocked.text(in: slot) ?? AgentReport.blockedReason(in: lastLine)
+      result.report = AgentReport(
+        summary: ReportFile.summary.text(in: slot) ?? "", blocked: blocked, noChange: ReportFile.noChange.text(in: slot)
+      )
+      switch (ended.ending, blocked == nil ? ended.failure : nil) {
+      case (_, nil): break
       case (.exited(ShellAgent.limitReachedStatus), _): result.ending = .limitReached(until: nil)
       // A command that cannot start would use up the attempts of every task.
       case (.exited(126...127), let failure?):
@@ -39,13 +60,9 @@ struct ShellAgent: AgentDriver {
     } catch let aborted as AttemptAborted {
       result.ending = .aborted(aborted.outcome)
     }
-    for line in ShellAgent.text(of: costFile)?.split(whereSeparator: \.isNewline) ?? [] {
+    for line in ReportFile.cost.text(in: slot)?.split(whereSeparator: \.isNewline) ?? [] {
       if let cost = Amount(line) { result.usage = result.usage.adding(Usage(cost)) }
     }
     return result
-  }
-
-  private static func text(of file: String) -> String? {
-    SmallFile.text(file)?.trimmingCharacters(in: .whitespacesAndNewlines)
   }
 }

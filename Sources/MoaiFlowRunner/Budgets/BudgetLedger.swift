@@ -31,13 +31,17 @@ package struct BudgetLedger: Equatable, Sendable {
   /// Stops waiting for a holder that has crashed. Its reservation stays charged.
   package mutating func abandon(_ holder: String) { holds[holder] = nil }
 
-  package init(_ json: StateValue) {
-    (used, raisedTo) = (json.at("used").quantity, json.at("raised_to").quantity)
-    for field in json.at("reserved").objectValue?.fields ?? [] { holds[field.name.string] = field.value.quantity }
+  private var reserved: StateObject {
+    get { holds.reduce(.empty) { $0.setting(UTF8String($1.key), to: .int($1.value)) } }
+    set { holds = Dictionary(newValue.fields.map { ($0.name.string, $0.value.quantity) }) { $1 } }
   }
 
-  package var json: StateValue {
-    let reserved = holds.reduce(StateObject.empty) { $0.setting(UTF8String($1.key), to: .int($1.value)) }
-    return ["used": .int(used), "raised_to": .int(raisedTo), "reserved": .object(reserved)]
+  private init(used: Int64) { self.used = used }
+
+  /// Rejects a ledger without a valid amount, which must not count as nothing spent.
+  package static let form = JSONRecord<BudgetLedger>(.field("used", \.used, .integer(in: Int64(0)...Amount.largest))) {
+    BudgetLedger(used: $0)
   }
+  .adding(\.raisedTo) { .field("raised_to", $0, .integer(in: Int64(0)...2 * Amount.largest), else: 0) }
+  .adding(\.reserved) { .field("reserved", $0, .object, else: .empty) }
 }

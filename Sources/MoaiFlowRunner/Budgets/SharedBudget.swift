@@ -14,25 +14,25 @@ struct SharedBudget: Sendable {
   /// The run's ledger, and the task's if it has a budget.
   private typealias Ledgers = (run: BudgetLedger, task: BudgetLedger)
 
-  /// How often a write may lose a race before the run stops.
-  private static let raceLimit = 1_000
-
   let key: String
   let unit: Amount.Unit
   private let limit: Int64
   private let taskLimit: Int64?
   /// The first reservation of a turn. It is small, because a crash loses it.
   private let share: Int64
-  private let reader: StateReader
+  private let state: RunnerState
 
   /// Nil if there is no budget.
-  init?(_ settings: RunnerSettings, reader: StateReader) {
+  init?(_ settings: RunnerSettings, ledger: String, in state: RunnerState) {
     guard let unit = (settings.agents.budget ?? settings.agents.taskBudget)?.unit else { return nil }
-    (self.unit, self.reader) = (unit, reader)
+    self.unit = unit
+    self.state = state
     (limit, taskLimit) = (settings.agents.budget?.value ?? Amount.largest, settings.agents.taskBudget?.value)
     share = taskLimit ?? max(1, limit / Int64(4 * settings.jobs))
-    key = "runner/budget/\(unit.rawValue)/\(settings.branch)"
+    key = SharedBudget.key(of: ledger, in: unit)
   }
+
+  static func key(of ledger: String, in unit: Amount.Unit) -> String { "runner/budget/\(unit.rawValue)/\(ledger)" }
 
   private func key(of task: TaskID) -> String { "runner/task-budget/\(unit.rawValue)/\(task)" }
 
@@ -99,7 +99,7 @@ struct SharedBudget: Sendable {
     var gone: [String] = []
     for holder in try await ledger(stop: stop).holds.keys {
       let status = try await retryingHub(stop) { _ in
-        try await HeartbeatMonitor(connection: reader.connection).status(of: holder)
+        try await HeartbeatMonitor(connection: state.reader.connection).status(of: holder)
       }
       if status == nil || status?.failure != nil || holder == agent.description { gone.append(holder) }
     }
@@ -129,18 +129,12 @@ struct SharedBudget: Sendable {
   /// - Parameter task: nil for the run's ledger.
   func close(_ task: TaskID?, by agent: AgentID) async {
     guard task == nil || taskLimit != nil else { return }
-    let key = task.map(key(of:)) ?? key
-    guard let reading = try? await reader.read(key) else { return }
-    _ = try? await state(of: agent).delete(key, ifRevision: reading.revision)
-  }
-
-  private func state(of agent: AgentID) -> StateSynchronizer {
-    StateSynchronizer(connection: reader.connection, coordinator: reader.coordinator, agent: agent)
+    await state.discard(task.map(key(of:)) ?? key, by: agent)
   }
 
   private func read(_ key: String, stop: StopSignal) async throws -> (ledger: BudgetLedger, revision: Revision) {
-    let reading = try await retryingHub(stop) { _ in try await reader.read(key) }
-    return (BudgetLedger(reading?.value ?? .null), reading?.revision ?? 0)
+    let reading = try await state.waiting(until: stop).read(key, as: BudgetLedger.form)
+    return (reading.record ?? BudgetLedger(), reading.revision)
   }
 
   /// Changes both ledgers in one entry.
@@ -149,21 +143,17 @@ struct SharedBudget: Sendable {
     _ task: TaskID?, by agent: AgentID, stop: StopSignal, _ change: (inout Ledgers) -> Result
   ) async throws -> Result {
     let keys = [key] + (task.map { [key(of: $0)] } ?? [])
-    for _ in 0..<SharedBudget.raceLimit {
+    for _ in 0..<RunnerState.raceLimit {
       var old: [(ledger: BudgetLedger, revision: Revision)] = []
       for key in keys { old.append(try await read(key, stop: stop)) }
       var ledgers: Ledgers = (old[0].ledger, task == nil ? BudgetLedger() : old[1].ledger)
       let result = change(&ledgers)
       let new = [ledgers.run, ledgers.task]
-      let writes = try keys.indices.filter { new[$0] != old[$0].ledger }.map {
-        WriteRequest(
-          try StateKey(keys[$0]), .value(new[$0].json), ifRevision: .revision(old[$0].revision), type: .register)
+      let writes = keys.indices.filter { new[$0] != old[$0].ledger }.map {
+        (keys[$0], BudgetLedger.form.json(of: new[$0]), old[$0].revision)
       }
       guard !writes.isEmpty else { return result }
-      do {
-        _ = try await retryingHub(stop) { try await state(of: agent).perform(writes, id: $0) }
-        return result
-      } catch SwarmError.refused(.state(.conditionFailed)) {}
+      if try await state.waiting(until: stop).write(writes, by: agent) { return result }
     }
     throw AttemptAborted(outcome: .halted("cannot update \(key), because another agent keeps changing it"))
   }

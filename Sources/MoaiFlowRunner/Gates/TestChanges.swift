@@ -6,6 +6,9 @@ package struct TestChanges: Equatable, Sendable {
     let old: TestCensus?
     let new: TestCensus?
 
+    /// A script can be a test without declaring one.
+    var isTest: Bool { TestCensus.hasTestName(change.path) || change.path.hasSuffix(".sh") }
+
     package init(_ change: FileChange, old: TestCensus?, new: TestCensus?) {
       self.change = change
       self.old = old
@@ -32,7 +35,7 @@ package struct TestChanges: Equatable, Sendable {
     addedTests = gained.values.filter { $0 > 0 }.reduce(0, +)
     hasFallen = gained.values.reduce(0, +) < 0 || assertions < 0
     let oldVersions = Set(files.compactMap(\.change.old))
-    let newVersions = Set(files.filter { TestCensus.hasTestName($0.change.path) }.compactMap(\.change.new))
+    let newVersions = Set(files.filter(\.isTest).compactMap(\.change.new))
     for file in files {
       let path = file.change.path
       var kept = Dictionary((file.new?.tests ?? []).map { ($0, 1) }, uniquingKeysWith: +)
@@ -45,9 +48,8 @@ package struct TestChanges: Equatable, Sendable {
       if !removed.isEmpty {
         report("Removed \(counted(removed.count, "test")) from \(path): \(removed.summarized)", in: path)
       } else if let old = file.change.old, file.new == nil, missing.isEmpty, !newVersions.contains(old),
-        TestCensus.hasTestName(path) || path.hasSuffix(".sh")
+        file.isTest
       {
-        // A script can be a test without declaring one.
         hasFallen = true
         report("Deleted the test file \(path)", in: path)
       } else if lostAssertions > 0, assertions < 0 || missing.isEmpty && file.new != nil {
@@ -65,6 +67,3 @@ package struct TestChanges: Equatable, Sendable {
     weakenedFiles.insert(path)
   }
 }
-
-/// Such as "1 test" or "3 tests".
-package func counted(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }

@@ -2,23 +2,8 @@ import Foundation
 import MoaiFlow
 import MoaiFlowWorkspace
 
-/// The description of the commit that an attempt lands.
-struct CommitMessage: Sendable {
-  var text: String
-  var trailer: Trailer
-  /// `NAME <ADDRESS>`. Nil for the user's git identity.
-  var author: String?
-  /// The commit that `land` lands. A later landing of the same branch merges only what follows it.
-  var source: ObjectID?
-
-  var trailers: [String] { Set([trailer] + (source.map { [Trailer(source: $0)] } ?? [])).map(\.description).sorted() }
-}
-
 /// Builds and checks candidates in a slot's second checkout, the stage, in which no agent ever runs.
 struct CandidateBuilder: Sendable {
-  /// Git labels conflict markers with the names of the merged commits. This suffix makes them recognizable.
-  private static let labelSuffix = "^{commit}"
-
   private let stage: Checkout
   private let slot: Slot
   private let project: RunnerProject
@@ -29,24 +14,18 @@ struct CandidateBuilder: Sendable {
     (self.slot, self.project, self.commands) = (slot, project, commands)
   }
 
-  static func isConflictMarker(_ line: ArraySlice<UInt8>) -> Bool {
-    (line.starts(with: "<<<<<<<".utf8) || line.starts(with: ">>>>>>>".utf8))
-      && String(decoding: line, as: UTF8.self).contains(labelSuffix)
-  }
-
-  /// Runs the setup command and the check on a clean checkout of the commit.
-  func check(_ commit: ObjectID) throws -> CommandFailure? {
+  /// Runs the setup command and a check on a clean checkout of the commit.
+  func check(_ commit: ObjectID, with command: String) throws -> CommandFailure? {
     try stage.reset(to: commit, head: commit, deleting: .everything(except: project.settings.cached))
     return try stage.setUp(commit, with: commands)
-      ?? commands.shell(project.settings.check, in: stage.folder, as: "check").failure
+      ?? commands.shell(command, in: stage.folder, as: "check").failure
   }
 
-  func build(_ work: ObjectID, onto tip: ObjectID, message: CommitMessage) throws -> BuildResult {
-    var merge = try merge(work, onto: tip, isFromAgent: message.source == nil)
-    if !merge.conflicts.isEmpty {
-      guard let tree = try regenerateConflicts(of: merge) else { return .conflict(merge) }
-      merge = Merge(tip: tip, tree: tree)
-    }
+  /// - Parameter bases: the commits whose changes are not part of the work.
+  func build(_ work: ObjectID, onto tip: ObjectID, since bases: [String], message: CommitMessage) throws -> BuildResult
+  {
+    let merge = try merge(work, onto: tip, since: bases)
+    guard merge.conflicts.isEmpty else { return .conflict(merge) }
     if try stage.git.run(["rev-parse", "\(tip)^{tree}"]) == merge.tree { return .empty }
     if let failure = try commit(merge, message: message) { return .rejectedByHook(merge, failure) }
 
@@ -54,37 +33,46 @@ struct CandidateBuilder: Sendable {
     let fields = try stage.innerGit.run(["log", "-1", "--format=%H%x09%P%x09\(Trailer.format)"])
       .split(separator: "\t").map(String.init)
     guard fields.dropFirst() == [tip] + message.trailers else {
-      let problem = "a commit hook changed the parent of the commit or its '\(message.trailer)' trailer"
+      let problem = "a commit hook changed the parent of the commit or its '\(message.trailers.last ?? "")' trailer"
       throw WorkspaceError(.refused, "\(problem); add --no-verify to skip the hooks")
     }
     try stage.importCommits([fields[0]])
-    let changes = try changes(from: tip, to: fields[0])
-    if changes.isEmpty { return .empty }
-    return .candidate(
-      Candidate(
-        commit: fields[0], merge: merge, changes: changes, protectedChanges: changes.filter(project.protected.covers)))
+    var candidate = Candidate(commit: fields[0], merge: merge)
+    candidate.changes = try stage.git.changes(from: tip, to: candidate.commit)
+    candidate.tests = try stage.git.testChanges(in: candidate.changes)
+    return candidate.changes.isEmpty ? .empty : .candidate(candidate)
   }
 
-  private func merge(_ work: ObjectID, onto tip: ObjectID, isFromAgent: Bool) throws -> Merge {
+  func merge(_ work: ObjectID, onto tip: ObjectID, since bases: [String]) throws -> Merge {
     // Merge drivers are chosen by the `.gitattributes` files in the folder, which must be those of the tip.
     try stage.reset(to: tip, head: tip, deleting: .nothing)
     var git = stage.git
     try PrivateFiles.write(project.template.attributes.utf8, to: slot.path("attributes"))
     git.settings.append("core.attributesFile=\(slot.path("attributes"))")
-    // A copy of the tip with other parents selects the merge base. An agent's work is a single commit, which must not bring
-    // back commits that were removed from the target. Of a branch, the commits that landed earlier must not count again.
-    let bases =
-      isFromAgent ? ["\(work)^"] : [tip] + (try project.target.landedSources(of: work, notIn: tip, using: git))
+    // A copy of the tip with other parents selects the merge base.
     let options = ["--no-gpg-sign", "-m", "Target"] + bases.flatMap { ["-p", $0] }
     let target = try git.run(["commit-tree"] + options + ["\(tip)^{tree}"])
-    let sides = [target, work].map { $0 + CandidateBuilder.labelSuffix }
+    let sides = [target, work].map { $0 + ConflictMarkers.labelSuffix }
     let output = try git.output(["merge-tree", "--write-tree", "-z", "--no-messages"] + sides, allowing: 0...1)
     let entries = Array(output.fields.dropFirst())
-    guard let tree = output.fields.first, (output.status == 0) == entries.isEmpty else {
+    // A merge driver's own output comes before the tree.
+    guard let tree = output.fields.first.map({ String($0.suffix(tip.count)) }), (output.status == 0) == entries.isEmpty
+    else {
       throw AttemptAborted(
         outcome: .failed("git cannot merge the work with the target: \(output.errors)", mayRetry: true))
     }
-    return Merge(tip: tip, tree: tree, conflicts: Set(entries.map(\.afterTab)).sorted(), conflictEntries: entries)
+    var merge = Merge(tip: tip, tree: tree, conflicts: Set(entries.map(\.afterTab)).sorted(), conflictEntries: entries)
+    guard !entries.isEmpty else { return merge }
+    merge.driverFiles = try filesWithDrivers(among: merge.conflicts, using: git)
+    if !merge.driverFiles.isEmpty { merge.driverErrors = project.redactor.redact(output.errors).oneLine(bytes: 500) }
+    return try regenerateConflicts(of: merge).map { Merge(tip: tip, tree: $0) } ?? merge
+  }
+
+  private func filesWithDrivers(among paths: [String], using git: Git) throws -> Set<String> {
+    let fields = try git.output(["check-attr", "-z", "--stdin", "merge"], input: paths.nulSeparated).fields
+    let builtIn = ["unspecified", "unset", "set", "text", "binary", "union"]
+    return Set(
+      stride(from: 0, to: fields.count - 2, by: 3).filter { !builtIn.contains(fields[$0 + 2]) }.map { fields[$0] })
   }
 
   /// Starts from the tip's version of each conflicting file and runs its command.
@@ -133,15 +121,5 @@ struct CandidateBuilder: Sendable {
     }
     guard hooks != nil else { throw AttemptAborted(outcome: .halted(failure.text(about: "'git commit'"))) }
     return failure
-  }
-
-  private func changes(from old: ObjectID, to new: ObjectID) throws(WorkspaceError) -> [FileChange] {
-    let fields = try stage.git.output(["diff-tree", "-r", "-z", "--no-renames", old, new]).fields
-    return stride(from: 0, to: fields.count - 1, by: 2).map { index in
-      // The format is ":OLD-MODE NEW-MODE OLD-BLOB NEW-BLOB STATUS".
-      let parts = fields[index].dropFirst().split(separator: " ")
-      func version(_ side: Int) -> String? { parts[side] == "000000" ? nil : "\(parts[side]) \(parts[side + 2])" }
-      return FileChange(path: fields[index + 1], old: version(0), new: version(1))
-    }
   }
 }

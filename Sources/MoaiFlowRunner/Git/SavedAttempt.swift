@@ -35,8 +35,10 @@ package struct SavedAttempt: Sendable {
     return attempts.sorted { $0.time < $1.time }
   }
 
-  /// Deletes the refs, unless one has changed since it was listed.
+  /// Deletes the attempts and their submissions, unless one has changed since it was listed.
   package static func delete(_ attempts: [SavedAttempt], using git: Git) throws(WorkspaceError) {
-    try git.run(["update-ref", "--stdin"], input: attempts.flatMap { "delete \($0.ref) \($0.commit)\n".utf8 })
+    try git.run(
+      ["update-ref", "--stdin"],
+      input: attempts.flatMap { "delete \($0.ref) \($0.commit)\ndelete \(StoredSubmission.refPrefix)\($0.id)\n".utf8 })
   }
 }

@@ -39,8 +39,11 @@ struct WorkFolder: Sendable {
     try checkout.reset(to: merge.tree, head: merge.tip, deleting: .nothing)
     record.base = merge.tip
     try PrivateFiles.write(record.bytes, to: recordFile)
-    guard !merge.conflicts.isEmpty else { return }
-    let removals = merge.conflicts.map { "0 \(String(repeating: "0", count: merge.tip.count))\t\($0)" }
+    guard !merge.conflictEntries.isEmpty else { return }
+    try ConflictMarkers.write(merge, in: checkout, slot: slot)
+    let removals = Set(merge.conflictEntries.map(\.afterTab)).map {
+      "0 \(String(repeating: "0", count: merge.tip.count))\t\($0)"
+    }
     try checkout.innerGit.run(
       ["update-index", "-z", "--index-info"], input: (removals + merge.conflictEntries).nulSeparated)
   }
@@ -76,9 +79,17 @@ struct WorkFolder: Sendable {
     let entries = (try? checkout.innerGit.output(["ls-files", "-z", "--unmerged"]).fields) ?? merge.conflictEntries
     let unmerged = Set(entries.map(\.afterTab))
     return merge.conflicts.filter { path in
-      let lines = SmallFile.read(PathName.of(path, in: checkout.folder))?.split(separator: UInt8(ascii: "\n")) ?? []
-      return lines.contains(where: CandidateBuilder.isConflictMarker)
-        || !changed.contains(path) && unmerged.contains(path)
+      // After a merge driver has failed on a binary file, staging that file would silently drop the agent's edit.
+      ConflictMarkers.areIn(PathName.of(path, in: checkout.folder))
+        || !changed.contains(path)
+          && (unmerged.contains(path) || merge.driverFiles.contains(path) && merge.hasBothSides(of: path))
     }
+  }
+}
+
+extension Merge {
+  /// False if one side has deleted the file. No merge driver runs then.
+  fileprivate func hasBothSides(of path: String) -> Bool {
+    ["2", "3"].allSatisfy { stage in conflictEntries.contains { $0.hasSuffix(" \(stage)\t\(path)") } }
   }
 }

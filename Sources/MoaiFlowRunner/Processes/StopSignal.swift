@@ -7,6 +7,9 @@ import Synchronization
 /// Task cancellation is not used, because a stopped attempt must still save its work and report to the hub.
 final class StopSignal: Sendable {
   private let state = Mutex<(outcome: AttemptOutcome?, supervisor: ChildProcess?)>((nil, nil))
+  private let wakeup: Wakeup
+
+  init(waking wakeup: Wakeup) { self.wakeup = wakeup }
 
   /// Stops the current command. Only the first outcome counts.
   func raise(_ outcome: AttemptOutcome) {
@@ -14,6 +17,7 @@ final class StopSignal: Sendable {
       state.outcome = state.outcome ?? outcome
       state.supervisor?.send(SIGTERM)
     }
+    wakeup.signal()
   }
 
   var outcome: AttemptOutcome? { state.withLock { $0.outcome } }

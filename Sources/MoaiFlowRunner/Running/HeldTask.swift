@@ -1,8 +1,9 @@
 import MoaiCRDT
 import MoaiFlow
+import Synchronization
 
 /// A task under a lease, from the claim to the report of the attempt's outcome.
-struct HeldTask: Sendable {
+final class HeldTask: Sendable {
   /// The hub's limit for the reason of a failure, less room for an ellipsis.
   private static let reasonBytes = 1_000
 
@@ -10,7 +11,36 @@ struct HeldTask: Sendable {
   let token: LeaseToken
   let length: Duration
   /// Whether a failure ends the lease and counts as one of the task's attempts.
-  var reportsFailure = true
+  private let reportsFailure: Bool
+  private let unwritten = Mutex(Unwritten())
+
+  private struct Unwritten {
+    var changes: [@Sendable (inout TaskWork) -> Void] = []
+    /// The part of the attempt's usage that the task's record already has.
+    var recorded = Usage()
+  }
+
+  init(allocator: TaskAllocator, token: LeaseToken, length: Duration, reportsFailure: Bool = true) {
+    self.allocator = allocator
+    self.token = token
+    self.length = length
+    self.reportsFailure = reportsFailure
+  }
+
+  /// Changes the task's ``TaskWork`` with the next flush.
+  func record(_ change: @escaping @Sendable (inout TaskWork) -> Void) {
+    unwritten.withLock { $0.changes.append(change) }
+  }
+
+  /// - Parameter cost: the attempt's total so far.
+  func flush(_ cost: Cost, to state: RunnerState) async throws {
+    let pending = unwritten.withLock { exchange(&$0, with: Unwritten(recorded: cost.usage)) }
+    guard !pending.changes.isEmpty || pending.recorded != cost.usage else { return }
+    try await state.updateWork(on: token.task, by: allocator.agent) { work in
+      for change in pending.changes { change(&work) }
+      work.cost = work.cost.adding(Cost(usage: cost.usage.since(pending.recorded), isIncomplete: cost.isIncomplete))
+    }
+  }
 
   /// Renews the lease until the task is cancelled, and raises `stop` as soon as the lease is lost.
   func keep(stop: StopSignal) async {
@@ -49,6 +79,9 @@ struct HeldTask: Sendable {
         case .failed(let reason, let mayRetry) where reportsFailure:
           let text = String(decoding: reason.harmless.utf8.prefix(HeldTask.reasonBytes), as: UTF8.self)
           _ = try await allocator.fail(token, reason: text, retry: mayRetry, id: id)
+        case .blocked:
+          let text = outcome.description.oneLine(bytes: .max).harmless.shortened(bytes: HeldTask.reasonBytes)
+          _ = try await allocator.fail(token, reason: text, retry: false, id: id)
         case .paused, .outOfBudget, .interrupted, .halted, .failed:
           if reportsFailure { _ = try await allocator.release(token, id: id) }
         case .leaseLost: break

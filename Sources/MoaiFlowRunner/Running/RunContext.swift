@@ -17,32 +17,40 @@ package struct SwarmAccess: Sendable {
 /// What all attempts of one `moai-flow run` share.
 package struct RunContext: Sendable {
   let project: RunnerProject
-  let connection: any SwarmConnection
   let access: SwarmAccess
-  let progress: RunProgress
+  let site: LandingSite
+  package let run: ActiveRun
   let accounts: [AgentAccount]
   let reviewer: AgentAccount?
   let budget: SharedBudget?
-  /// Nil if the checks run one at a time.
-  let queue: CheckQueue?
   let redactor: Redactor
 
-  package init(project: RunnerProject, swarm: StateReader, access: SwarmAccess, progress: RunProgress) {
+  /// Records the start of a run in the swarm. ``Runner/run(watching:after:)`` records its end.
+  package init(
+    project: RunnerProject, plan: ActiveRun.Plan?, swarm: StateReader, access: SwarmAccess, progress: RunProgress
+  ) async throws {
     let settings = project.settings
-    (self.project, connection, self.access, self.progress) = (project, swarm.connection, access, progress)
+    self.project = project
+    self.access = access
+    site = LandingSite(settings, state: RunnerState(swarm), progress: progress)
+    run = try await ActiveRun(plan, of: project, in: site.state, progress: progress)
     let all = settings.agents.allChoices.map { AgentAccount($0, settings: settings, reader: swarm) }
     accounts = Array(all.prefix(settings.agents.choices.count))
     reviewer = all.dropFirst(accounts.count).first
-    budget = SharedBudget(settings, reader: swarm)
-    queue = settings.checkJobs > 1 ? CheckQueue(window: settings.checkJobs) : nil
-    redactor = Redactor(
-      environment: project.repository.environment.merging(access.environment) { $1 }, secrets: project.copied.values)
+    budget = SharedBudget(settings, ledger: run.record.ledger, in: site.state)
+    redactor = Redactor(environment: access.environment, secrets: project.redactor.secrets)
   }
 
+  var connection: any SwarmConnection { site.state.reader.connection }
+  var progress: RunProgress { site.progress }
+
   func newLog(title: String, task: Lease? = nil, by account: AgentAccount, on worker: Worker) throws -> AttemptLog {
-    var record = AttemptRecord(title: title, driver: account.choice.name, runner: worker.agent.description)
-    (record.task, record.taskNumber) = (task?.task.description, task?.number.map(Int64.init))
-    return try AttemptLog(record, in: access.runs, redactor: redactor)
+    var record = AttemptRecord(title: title)
+    record.driver = account.choice.name
+    record.task = task?.task.description
+    record.taskNumber = task?.number.map(Int64.init)
+    record.savedAs = task.map { "\($0.task)/\($0.token.revision)" }
+    return try AttemptLog(record, on: worker, in: access.runs, progress: progress, secrets: redactor.secrets)
   }
 
   /// The command that serves the swarm's tools to an agent, under a name that holds no lease.

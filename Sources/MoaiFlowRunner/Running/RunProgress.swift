@@ -1,24 +1,16 @@
 package import MoaiFlow
 import Synchronization
 
-/// The current phases and recent events of a run. The runner writes it, and the command line polls it.
+/// The active attempts and recent events of a run. The runner writes it, and the command line polls it.
 package final class RunProgress: Sendable {
-  package struct Row: Sendable {
-    package let slot: Int
-    package let title: String
-    package let start = ContinuousClock.now
-    package var phase = ""
-  }
-
   private struct State {
-    var rows: [Int: Row] = [:]
+    var attempts: [Int: AttemptLog] = [:]
     var events: [Event] = []
     /// The reasons for waiting that were noted since an attempt last started.
     var waitingFor: Set<String> = []
     var questions: [QuestionID] = []
     var acceptsTypedAnswers = false
-    var usage = Usage()
-    var hasUnknownCost = false
+    var cost = Cost()
   }
 
   package struct Event: Sendable {
@@ -31,10 +23,14 @@ package final class RunProgress: Sendable {
   private static let eventLimit = 10_000
 
   private let state = Mutex(State())
+  /// Signalled whenever an attempt enters a phase or ends.
+  let wakeup = Wakeup()
 
   package init() {}
 
-  package var rows: [Row] { state.withLock { $0.rows.values.sorted { $0.slot < $1.slot } } }
+  package var rows: [(slot: Int, record: AttemptRecord)] {
+    state.withLock { $0.attempts }.sorted { $0.key < $1.key }.map { ($0, $1.record) }
+  }
 
   /// The runner's questions that wait for an answer, oldest first.
   package var openQuestions: [QuestionID] { state.withLock { $0.questions } }
@@ -45,28 +41,31 @@ package final class RunProgress: Sendable {
     set { state.withLock { $0.acceptsTypedAnswers = newValue } }
   }
 
-  /// What this process's agents have spent, and whether some of them did not report it.
-  package var cost: (usage: Usage, isIncomplete: Bool) { state.withLock { ($0.usage, $0.hasUnknownCost) } }
+  /// What the attempts of this process that have ended have spent.
+  package var cost: Cost { state.withLock { $0.cost } }
 
   func setOpen(_ isOpen: Bool, question: QuestionID) {
     state.withLock { $0.questions = $0.questions.filter { $0 != question } + (isOpen ? [question] : []) }
   }
 
-  func charge(_ usage: Usage, isUnknown: Bool) {
-    state.withLock { ($0.usage, $0.hasUnknownCost) = ($0.usage.adding(usage), $0.hasUnknownCost || isUnknown) }
-  }
-
   /// Returns the events since the last call.
   package func takeEvents() -> [Event] { state.withLock { exchange(&$0.events, with: []) } }
 
-  func set(_ phase: String, of title: String, in slot: Int) {
-    let isNew = state.withLock { state in
-      exchange(&state.rows[slot, default: Row(slot: slot, title: title)].phase, with: phase) != phase
-    }
-    if isNew { add(Event(text: "[\(slot)] \(title): \(phase)", isPhase: true)) }
+  /// Called when an attempt has entered a new phase.
+  func show(_ log: AttemptLog, in slot: Int) {
+    let record = log.record
+    state.withLock { $0.attempts[slot] = log }
+    add(Event(text: "[\(slot)] \(record.title): \(record.phase.rawValue)", isPhase: true))
+    wakeup.signal()
   }
 
-  func clear(slot: Int) { state.withLock { $0.rows[slot] = nil } }
+  func remove(slot: Int, cost: Cost) {
+    state.withLock { state in
+      state.attempts[slot] = nil
+      state.cost = state.cost.adding(cost)
+    }
+    wakeup.signal()
+  }
 
   package func note(_ text: String) { add(Event(text: text, isPhase: false)) }
 

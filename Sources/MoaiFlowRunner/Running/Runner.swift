@@ -1,7 +1,19 @@
 import Foundation
-import MoaiFlow
+package import MoaiFlow
 import MoaiFlowWorkspace
 import Synchronization
+
+/// What one `moai-flow run` has done.
+package struct RunResult: Sendable {
+  /// The tasks that this process completed, in order.
+  package fileprivate(set) var completed: [(task: TaskID, title: String, outcome: AttemptOutcome)] = []
+  /// Nil if the hub did not list the tasks.
+  package fileprivate(set) var report: RunReport?
+  /// Why the run stopped early.
+  package fileprivate(set) var ending: AttemptOutcome?
+  /// The state of the budget, such as "$7.31 of $20.00".
+  package fileprivate(set) var budget: String?
+}
 
 /// Claims a swarm's tasks and runs an attempt for each, until nothing more can be done.
 package final class Runner: Sendable {
@@ -9,13 +21,10 @@ package final class Runner: Sendable {
     var idle: [(worker: Worker, account: AgentAccount)] = []
     /// The stop signals of the running attempts, by slot.
     var running: [Int: StopSignal] = [:]
-    var report = RunReport()
-    /// The dead tasks that were requeued because their commit had landed.
-    var revived: Set<TaskID> = []
+    var result = RunResult()
   }
 
   private let context: RunContext
-  private let stop = StopSignal()
   private let state = Mutex(State())
 
   package init(_ context: RunContext) { self.context = context }
@@ -23,82 +32,93 @@ package final class Runner: Sendable {
   private var project: RunnerProject { context.project }
   private var connection: any SwarmConnection { context.connection }
   private var progress: RunProgress { context.progress }
+  private var stop: StopSignal { context.run.stop }
 
-  /// Stops all agents. ``run(watching:)`` returns when their work is saved and their tasks are released.
-  package func interrupt() { stopAll(.interrupted) }
-
-  /// - Parameter watching: whether to keep waiting for new tasks.
-  package func run(watching: Bool) async -> RunReport {
-    let start = Int64(Date().timeIntervalSince1970 * 1_000)
-    let notice = StopNotice(context)
-    await notice.withdraw()
+  /// Returns when all work has landed or is saved, and all tasks are released.
+  ///
+  /// - Parameters:
+  ///   - watching: whether to keep waiting for new tasks.
+  ///   - planning: adds the run's tasks. If it throws, the run ends.
+  package func run(watching: Bool, after planning: () async throws -> Void) async -> RunResult {
+    // The dispatcher may be waiting for the hub, and the agents must stop at once.
+    let forwarding = Task {
+      await progress.wakeup.wait { stop.isRaised }
+      for signal in state.withLock({ Array($0.running.values) }) { signal.raise(.interrupted) }
+    }
     await withDiscardingTaskGroup { attempts in
       do {
         if let budget = context.budget { progress.note(budget.introduction(try await budget.ledger(stop: stop))) }
+        try await planning()
         try await dispatch(watching: watching, to: &attempts)
       } catch {
-        stopAll((error as? AttemptAborted)?.outcome ?? .halted("\(error)"))
+        stop.raise((error as? AttemptAborted)?.outcome ?? .halted("\(error)"))
       }
     }
+    forwarding.cancel()
     for (worker, _) in state.withLock({ exchange(&$0.idle, with: []) }) { await worker.leave() }
     await recoverAbandonedSlots()
-    var report = state.withLock { $0.report }
-    report.ending = stop.outcome
-    await report.addUnfinishedTasks(since: start, connection: connection, repository: project.repository)
-    if let budget = context.budget, let agent = notice.author {
-      report.budget = (try? await budget.ledger(stop: stop)).map(budget.text)
-      // The next plan starts with a new budget.
-      if report.unfinished?.isEmpty == true { await budget.close(nil, by: agent) }
+    var result = state.withLock { $0.result }
+    result.ending = stop.outcome
+    if let budget = context.budget { result.budget = (try? await budget.ledger(stop: stop)).map(budget.text) }
+    result.report = await context.run.end(reportingTo: context.access.runs)
+    if result.report?.isComplete == true, let agent = try? AgentID(project.settings.namePrefix) {
+      await context.budget?.close(nil, by: agent)
     }
-    if case .halted(let reason) = report.ending { await notice.post(context.redactor.redact(reason)) }
-    return report
+    return result
   }
 
-  private func stopAll(_ outcome: AttemptOutcome) {
-    stop.raise(outcome)
-    for signal in state.withLock({ Array($0.running.values) }) { signal.raise(.interrupted) }
-  }
-
-  /// A check that fails on the target would fail for every task, so no agent starts before it has passed.
-  private func checkTarget(on worker: Worker) async throws {
-    defer { progress.clear(slot: worker.slot.number) }
-    progress.set("checking", of: project.target.name, in: worker.slot.number)
-    let commands = project.commands(in: worker.slot, logName: "target", stop: stop)
-    let failure = try await onThread { [project] in
-      let tip = try project.target.read([], using: project.git(in: worker.slot)).tip
-      return try CandidateBuilder(in: worker.slot, of: project, commands: commands).check(tip)
-    }
-    guard let failure else { return }
-    progress.note(failure, of: "\(project.target.name): the check")
-    throw AttemptAborted(outcome: .halted(AttemptMachine.brokenTarget(failure)))
+  private var hasFreeJob: Bool {
+    let running = state.withLock { $0.running.count }
+    // On a failing target, every agent would repair the same thing.
+    if context.site.results.redBaseline?.commit == project.target.knownTip { return running == 0 }
+    let parked = min(progress.rows.count(where: \.record.phase.isParked), RunnerLimits.waitingAttempts)
+    return running - parked - context.site.queue.parallelCount < project.settings.jobs
   }
 
   private func dispatch(watching: Bool, to attempts: inout DiscardingTaskGroup) async throws {
+    var submitted = try await onThread { [project] in
+      try StoredSubmission.finishedTasks(using: project.repository.git).sorted()
+    }
+    var revival = Revival()
+    var nextRevival = ContinuousClock.now
+    var hasBaseline = false
+    var turn = 0
     // A task can become ready between a claim and the outlook, so the run ends only after two idle rounds for each agent.
-    var (idleRounds, isTargetChecked, turn) = (0, false, 0)
-    while !stop.isRaised, watching || idleRounds < 2 * context.accounts.count {
-      let running = state.withLock { $0.running.count }
-      let waiting = min(progress.openQuestions.count, RunnerLimits.waitingAttempts) + (context.queue?.activeCount ?? 0)
-      guard running - waiting < project.settings.jobs else {
-        try await Task.sleep(for: .milliseconds(10))
-        continue
-      }
+    var idleRounds = 0
+    while watching || idleRounds < 2 * context.accounts.count {
+      await progress.wakeup.wait { stop.isRaised || hasFreeJob }
+      guard !stop.isRaised else { return }
+      let isIdle = state.withLock { $0.running.isEmpty }
       await recoverAbandonedSlots()
       let account = context.accounts[turn % context.accounts.count]
       turn += 1
       let worker = try await idleWorker(for: account)
-      if !isTargetChecked, try await outlook(of: worker).ready > 0 || watching {
-        try await checkTarget(on: worker)
-        isTargetChecked = true
+      if idleRounds == 1 || .now >= nextRevival {
+        let tasks = try await outlook(of: worker)
+        if tasks.dead > 0, try await revival.requeueTasks(on: worker, context: context, completedCount: tasks.completed)
+        {
+          idleRounds = 0
+        }
+        nextRevival = .now + .seconds(2)
       }
-      if isTargetChecked, try await mayStart(account, on: worker, isIdle: running == 0),
-        let lease = try await claim(
-          for: worker, of: account, waiting: watching || running > 0 ? .milliseconds(250) : .zero)
-      {
+      if !hasBaseline, try await outlook(of: worker).ready > 0 || watching {
+        try await Baseline(on: worker, context: context).establish()
+        hasBaseline = true
+        revival.forgetResults()
+      }
+      var lease: Lease?
+      // Finished work needs no agent, so it does not wait for the provider or the budget.
+      while hasBaseline, lease == nil, !submitted.isEmpty {
+        lease = try? await worker.tasks.claim(submitted.removeFirst(), lease: project.settings.lease)
+      }
+      if hasBaseline, lease == nil, try await mayStart(account, on: worker, isIdle: isIdle) {
+        lease = try await claim(for: worker, of: account, waiting: watching || !isIdle ? .milliseconds(250) : .zero)
+      }
+      if let lease {
         let signal = begin(worker)
         attempts.addTask { await self.attempt(lease, by: account, on: worker, stop: signal) }
         idleRounds = 0
-      } else if running == 0 {
+      } else if isIdle {
         idleRounds = try await isFinished(worker, of: account) ? idleRounds + 1 : 0
         if watching || idleRounds == 0 { try await Task.sleep(for: .milliseconds(250)) }
       }
@@ -158,7 +178,6 @@ package final class Runner: Sendable {
   /// Whether no task can become available to this runner without a person's help.
   private func isFinished(_ worker: Worker, of account: AgentAccount) async throws -> Bool {
     let outlook = try await outlook(of: worker)
-    if outlook.dead > 0, try await requeueLandedTasks(worker) { return false }
     if outlook.ready > 0 {
       if try await retryingHub(stop, { _ in try await account.pause.reason() }) != nil { return false }
       if let budget = context.budget, !budget.isAvailable(in: try await budget.ledger(stop: stop)) { return false }
@@ -173,22 +192,8 @@ package final class Runner: Sendable {
     return reasons.isEmpty
   }
 
-  /// A runner that crashed right after its push can have used up the task's last attempt. The next attempt completes it.
-  private func requeueLandedTasks(_ worker: Worker) async throws -> Bool {
-    let dead = try await retryingHub(stop) { _ in try await TaskReader(connection: connection).all(in: .dead) }.map(
-      \.id)
-    let landed = try await onThread { [project] in
-      try project.target.read(dead.map { Trailer(task: $0) }, using: project.git(in: worker.slot)).landed
-    }
-    let tasks = dead.filter { task in
-      landed[Trailer(task: task)] != nil && state.withLock { $0.revived.insert(task).inserted }
-    }
-    for task in tasks { _ = try? await worker.tasks.requeue(task) }
-    return !tasks.isEmpty
-  }
-
   private func begin(_ worker: Worker) -> StopSignal {
-    let signal = StopSignal()
+    let signal = StopSignal(waking: progress.wakeup)
     state.withLock { state in
       state.idle.removeAll { $0.worker === worker }
       state.running[worker.slot.number] = signal
@@ -198,36 +203,36 @@ package final class Runner: Sendable {
   }
 
   private func attempt(_ lease: Lease, by account: AgentAccount, on worker: Worker, stop: StopSignal) async {
+    defer {
+      state.withLock { state in
+        state.running[worker.slot.number] = nil
+        state.idle.append((worker, account))
+      }
+      progress.wakeup.signal()
+    }
     var specification = TaskSpecification(payload: lease.payload)
     specification.title = lease.title
-    let (title, settings) = (specification.commitTitle, project.settings)
-    var log: AttemptLog?
+    let title = specification.commitTitle
+    let log: AttemptLog
     do { log = try context.newLog(title: title, task: lease, by: account, on: worker) } catch {
-      stop.raise(.halted("\(error)"))
+      return self.stop.raise(.halted("\(error)"))
     }
-    let attempt = Attempt(
-      worker: worker, title: title, message: CommitMessage(text: title, trailer: Trailer(task: lease.task)),
-      task: HeldTask(allocator: worker.tasks, token: lease.token, length: settings.lease),
-      session: AgentSession(worker: worker, lease: lease, title: title, account: account, context: context), stop: stop,
-      progress: progress, log: log, queue: context.queue)
-    let machine = AttemptMachine(
-      rounds: settings.rounds, timeout: settings.timeout, needsReview: settings.agents.reviewer != nil,
-      speculates: context.queue != nil)
-    let (outcome, problem) = await attempt.run(machine)
-    log?.finish(outcome.phase, outcome: outcome.description, commit: outcome.commit)
-    let cost = log.flatMap { $0.record.usage == Usage() ? nil : " (\($0.record.costText))" } ?? ""
-    progress.note("\(title): \(outcome)\(cost)")
-    if outcome.phase != "failed", let denied = log?.record.denied, !denied.isEmpty {
-      progress.note("\(title): --permissions denied: \(denied.summarized)")
+    let task = HeldTask(allocator: worker.tasks, token: lease.token, length: project.settings.lease)
+    let attempt = Attempt(on: worker, at: context.site, log: log, stop: stop, task: task)
+    var production = Production(attempt, holding: task, lease: lease, account: account, context: context)
+    let (outcome, problem) = await production.run()
+    log.finish(outcome.phase, outcome: outcome.description, commit: outcome.commit)
+    let record = log.record
+    progress.note("\(title): \(outcome)" + (record.cost.isKnown ? " (\(record.cost))" : ""))
+    if outcome.phase != .failed, !record.denied.isEmpty {
+      progress.note("\(title): --permissions denied: \(record.denied.summarized)")
     }
-    if outcome.isCompletion { await context.budget?.close(lease.task, by: worker.agent) }
-    if case .halted = outcome { stopAll(outcome) } else if let problem { stopAll(.halted(problem)) }
+    if outcome.isCompletion {
+      await context.budget?.close(lease.task, by: worker.agent)
+      state.withLock { $0.result.completed.append((lease.task, title, outcome)) }
+    }
+    if case .halted = outcome { self.stop.raise(outcome) } else if let problem { self.stop.raise(.halted(problem)) }
     LogFolder(path: project.slots.logFolder).deleteOldLogs()
-    state.withLock { state in
-      state.report.add(outcome, of: lease.task, title: title)
-      state.running[worker.slot.number] = nil
-      state.idle.append((worker, account))
-    }
   }
 }
 

@@ -15,10 +15,13 @@ final class Worker: Sendable {
   private let heartbeats: Task<Void, Never>
 
   /// - Parameter capability: the name of the agent that works in this slot.
-  init(in project: RunnerProject, capability: String? = nil, connection: any SwarmConnection, stop: StopSignal)
+  init(
+    in project: RunnerProject, slots: ClosedRange<Int> = SlotFolder.clones, capability: String? = nil,
+    connection: any SwarmConnection, stop: StopSignal
+  )
     async throws
   {
-    let slot = try project.slots.acquire()
+    let slot = try project.slots.acquire(among: slots)
     await Worker.recover(slot, in: project, connection: connection)
     let agent = try AgentID("\(project.settings.namePrefix)-\(slot.mark.prefix(6))-\(slot.number)")
     try slot.recordOwner(agent)
@@ -60,7 +63,7 @@ final class Worker: Sendable {
       await recover(slot, in: project, connection: connection)
       if let record {
         progress.note(
-          "Cleaned up after a runner that crashed during '\(record.title)'. Any work is in 'moai-flow attempts'.")
+          "Cleaned up after a runner that crashed during '\(record.title)'. Any work is in 'moai-flow runs saved'.")
       }
     }
   }

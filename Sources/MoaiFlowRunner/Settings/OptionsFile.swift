@@ -8,8 +8,8 @@ package struct OptionsFile: Equatable, Sendable {
     case command, check, setup, into, remote, lease, pause, timeout
     case model, permissions, wrap, stall, review, price
     case budget, taskBudget = "task-budget"
-    case jobs, rounds, checkJobs = "check-jobs"
-    case verify
+    case jobs, rounds, checkJobs = "check-jobs", checkRetries = "check-retries"
+    case verify, protectTests = "protect-tests"
     case protect, copy, cache, union, regenerate, capability, with, env
   }
 
@@ -49,8 +49,8 @@ package struct OptionsFile: Equatable, Sendable {
       .price:
       isText(value) ? nil : "a string"
     case .budget, .taskBudget: isText(value) || value.number != nil ? nil : "a number or a string"
-    case .jobs, .rounds, .checkJobs: value.intValue != nil ? nil : "a whole number"
-    case .verify: value.boolValue != nil ? nil : "true or false"
+    case .jobs, .rounds, .checkJobs, .checkRetries: value.intValue != nil ? nil : "a whole number"
+    case .verify, .protectTests: value.boolValue != nil ? nil : "true or false"
     case .protect, .copy, .cache, .union, .regenerate, .capability, .with, .env:
       value.arrayValue?.allSatisfy(isText) == true ? nil : "a list of strings"
     }

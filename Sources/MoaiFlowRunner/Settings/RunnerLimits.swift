@@ -13,14 +13,24 @@ package enum RunnerLimits {
   package static let logTail = 256 << 10
   /// Older logs are deleted.
   package static let logCount = 500
-  /// The most bytes of a check's output, or of one dependency's result, in a prompt.
+  /// The most bytes of an agent's summary.
+  package static let summaryBytes = 4_000
+  /// The most files, findings or tasks in one list of a prompt or a report.
+  package static let listLength = 30
+  /// The most bytes of a check's output, or of the summaries of all dependencies, in a prompt.
   package static let promptExcerpt = 16 << 10
   /// A transcript keeps this many bytes of an agent's and a check's output.
   package static let transcriptBytes = 8 << 20
   package static let transcriptEntry = 32 << 10
   package static let transcriptDiff = 256 << 10
-  /// The transcripts of older runs are deleted.
-  package static let runCount = 500
+  /// The transcripts of older attempts are deleted.
+  package static let attemptCount = 500
+  /// The records of older runs are deleted, except for the latest run of each plan and target.
+  package static let runCount = 10
+  /// The most records of runs, including those exceptions.
+  package static let keptRunCount = 100
+  /// The most task IDs in the record of a run.
+  package static let runTaskCount = 10_000
   /// A longer line from a client is skipped.
   package static let messageBytes = 32 << 20
   /// The most messages from people that wait for one agent.
@@ -38,12 +48,16 @@ package enum RunnerLimits {
   package static let jobCount = 32
   /// The number of slots of one project on one machine, for all runners together.
   package static let slotCount = 64
-  /// How many attempts may wait for approval without occupying one of the jobs.
+  /// How many attempts may wait for approval or for files without occupying one of the jobs.
   package static let waitingAttempts = 8
   package static let approvalTimeout = Duration.seconds(86_400)
   /// The time between SIGINT and SIGKILL when a command is stopped.
   package static let stopGrace = Duration.seconds(5)
   /// The run stops if the hub is unreachable for this long.
   package static let hubOutage = Duration.seconds(300)
+  /// The run stops if the remote is unreachable for this long, and no agent is working.
+  package static let remoteOutage = Duration.seconds(300)
+  /// The same for a local target that is checked out.
+  package static let localTargetWait = Duration.seconds(10)
   package static let gitTimeout = Duration.seconds(600)
 }

@@ -18,7 +18,9 @@ package struct RunnerSettings: Sendable {
     }
   }
 
-  static let changelogs = ["CHANGELOG", "CHANGES"].flatMap { name in ["", ".md", ".rst", ".txt"].map { name + $0 } }
+  static let changelogs = ["CHANGELOG", "CHANGES", "HISTORY"].flatMap { name in
+    ["", ".md", ".rst", ".txt"].map { name + $0 }
+  }
 
   package var check: String
   package var setup: String?
@@ -26,7 +28,11 @@ package struct RunnerSettings: Sendable {
   package var remote: String?
   package var jobs = 3
   package var checkJobs = 1
+  package var checkRetries = 1
   package var rounds = 3
+  package var protectsTests = false
+  /// Whether a run starts although the check fails on the target.
+  package var fixesBaseline = false
   package var lease = Duration.seconds(60)
   package var pause = Duration.seconds(900)
   package var timeout = Duration.seconds(1_800)
@@ -53,6 +59,7 @@ package struct RunnerSettings: Sendable {
       (
         1...RunnerLimits.checkJobCount ~= checkJobs, "--check-jobs must be between 1 and \(RunnerLimits.checkJobCount)"
       ),
+      (0...10 ~= checkRetries, "--check-retries must be between 0 and 10"),
       (0...100 ~= rounds, "--rounds must be between 0 and 100"),
       (.seconds(1)...(.seconds(86_400)) ~= lease, "--lease must be between 1s and 1d"),
       (.seconds(1)...(.seconds(604_800)) ~= pause, "--pause must be between 1s and 7d"),

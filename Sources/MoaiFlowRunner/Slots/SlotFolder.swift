@@ -7,6 +7,10 @@ package import MoaiFlowWorkspace
 /// It lies outside the project, or the project's tools would find the checkouts and an agent's tools would find the
 /// project's configuration.
 package struct SlotFolder: Sendable {
+  static let clones = 1...RunnerLimits.slotCount
+  /// These slots have no checkout. Each run locks one, which shows other processes that it is alive.
+  static let coordinators = 101...100 + RunnerLimits.slotCount
+
   package let path: String
 
   /// Only computes the path.
@@ -53,8 +57,8 @@ package struct SlotFolder: Sendable {
   }
 
   /// Locks the first free slot.
-  func acquire() throws(WorkspaceError) -> Slot {
-    for number in 1...RunnerLimits.slotCount {
+  func acquire(among numbers: ClosedRange<Int>) throws(WorkspaceError) -> Slot {
+    for number in numbers {
       if let slot = try Slot(number: number, in: path) { return slot }
     }
     throw WorkspaceError(
@@ -69,6 +73,21 @@ package struct SlotFolder: Sendable {
       guard let number = Int(name), PrivateFiles.status(of: "\(path)/\(number)/owner") != nil else { return nil }
       return try? Slot(number: number, in: path)
     }
+  }
+
+  /// Whether the run was started from this project, and its process is gone. The hub notices that only after `--lease`.
+  package func hasLost(_ run: RunRecord) -> Bool {
+    SlotFolder.coordinators.contains { number in
+      SmallFile.text("\(path)/\(number)/owner")?.hasPrefix("\(run.runner)\n") == true
+        && (try? Slot(number: number, in: path)) != nil
+    }
+  }
+
+  /// Creates an empty file for the output of a detached run. Only the latest of these files are kept.
+  package func newRunLog() throws(WorkspaceError) -> String {
+    let logs = LogFolder(path: PathName.of("detached", in: path))
+    logs.deleteOldLogs()
+    return try logs.newLog(named: "\(getpid())")
   }
 
   /// Moves a folder out of its slot, and returns its new path. The runner never deletes it.

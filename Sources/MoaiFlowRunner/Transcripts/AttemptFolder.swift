@@ -17,6 +17,9 @@ package struct AttemptFolder: Sendable {
   /// - Parameter parent: the data folder, or the project's ``SlotFolder`` if the hub is elsewhere.
   package init(of swarm: SwarmName, in parent: String) { path = "\(parent)/runs/\(swarm)" }
 
+  /// The latest run's report, as the body of a pull request.
+  var reportFile: String { PathName.of("report.md", in: path) }
+
   /// Newest first.
   private var numbers: [Int] {
     PrivateFiles.names(in: path).compactMap(AttemptFolder.number).sorted(by: >)
@@ -33,12 +36,19 @@ package struct AttemptFolder: Sendable {
     guard AttemptFolder.number(of: id) != nil else { return nil }
     // The lock is tested first. An attempt that ends in between has written its outcome by then.
     let isLocked = isLocked(id)
-    guard var record = SmallFile.json("\(path)/\(id)/\(AttemptFolder.recordName)").flatMap(AttemptRecord.init) else {
+    guard
+      var record = SmallFile.json("\(path)/\(id)/\(AttemptFolder.recordName)").flatMap({
+        try? AttemptRecord.form.read(json: $0)
+      })
+    else {
       return nil
     }
     if record.isActive, !isLocked {
-      (record.phase, record.outcome, record.endedAt) = ("crashed", "the runner crashed", record.phaseStartedAt)
-      (record.queuedAt, record.hasUnknownCost) = (nil, true)
+      record.phase = .crashed
+      record.outcome = "the runner crashed"
+      record.endedAt = record.phaseStartedAt
+      record.queuedAt = nil
+      record.cost.isIncomplete = true
     }
     return record
   }
@@ -56,7 +66,8 @@ package struct AttemptFolder: Sendable {
       case let file = open("\(path)/\(id)/\(AttemptFolder.transcriptName)", O_RDONLY | O_CLOEXEC), file >= 0
     else { return ([], offset) }
     defer { close(file) }
-    var bytes = [UInt8](repeating: 0, count: min(AttemptFolder.pageBytes, max(0, Int(lseek(file, 0, SEEK_END)) - offset)))
+    var bytes = [UInt8](
+      repeating: 0, count: min(AttemptFolder.pageBytes, max(0, Int(lseek(file, 0, SEEK_END)) - offset)))
     let count = pread(file, &bytes, bytes.count, off_t(offset))
     guard count > 0, let end = bytes[..<count].lastIndex(of: 10) else { return ([], offset) }
     return (bytes[..<end].split(separator: 10).compactMap { try? JSONParser().parse(Array($0)) }, offset + end + 1)
@@ -66,7 +77,7 @@ package struct AttemptFolder: Sendable {
   func create() throws(WorkspaceError) -> String {
     try PrivateFiles.makeFolder(path)
     let numbers = numbers
-    for old in numbers.dropFirst(RunnerLimits.runCount - 1) where !isLocked("r\(old)") {
+    for old in numbers.dropFirst(RunnerLimits.attemptCount - 1) where !isLocked("r\(old)") {
       try? PrivateFiles.remove("\(path)/r\(old)")
     }
     var number = (numbers.first ?? 0) + 1

@@ -18,26 +18,41 @@ final class AttemptLog: Sendable {
   }
 
   let id: String
-  private let folder: String
+  private let folder: String?
   private let transcript: CInt
+  private let slot: Int
   private let redactor: Redactor
+  private let progress: RunProgress
   private let state: Mutex<State>
 
-  init(_ record: AttemptRecord, in runs: AttemptFolder, redactor: Redactor) throws(WorkspaceError) {
-    id = try runs.create()
-    (folder, self.redactor) = (PathName.of(id, in: runs.path), redactor)
+  /// - Parameter attempts: nil for work without an agent, which appears only in the terminal.
+  init(
+    _ record: AttemptRecord, on worker: Worker, in attempts: AttemptFolder?, progress: RunProgress,
+    secrets: [String] = []
+  )
+    throws(WorkspaceError)
+  {
+    let id = try attempts?.create() ?? ""
+    self.id = id
+    self.progress = progress
+    folder = attempts.map { PathName.of(id, in: $0.path) }
+    slot = worker.slot.number
+    redactor = Redactor(secrets: worker.project.redactor.secrets + secrets)
     state = Mutex(State(record: record))
-    transcript = open(
-      PathName.of(AttemptFolder.transcriptName, in: folder), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
-    guard transcript >= 0, flock(transcript, LOCK_EX) == 0 else {
-      throw WorkspaceError("cannot write a transcript in \(folder)", code: errno)
+    let path = folder.map { PathName.of(AttemptFolder.transcriptName, in: $0) } ?? "/dev/null"
+    transcript = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
+    guard transcript >= 0, folder == nil || flock(transcript, LOCK_EX) == 0 else {
+      throw WorkspaceError("cannot write \(path)", code: errno)
     }
-    update { ($0.id, $0.startedAt, $0.phaseStartedAt) = (id, AttemptLog.now, AttemptLog.now) }
+    update { record in
+      record.id = id
+      record.runner = worker.agent.description
+      record.startedAt = RunnerState.now
+      record.phaseStartedAt = record.startedAt
+    }
   }
 
   deinit { close(transcript) }
-
-  private static var now: Int64 { Int64(Date().timeIntervalSince1970 * 1_000) }
 
   var record: AttemptRecord { state.withLock { $0.record } }
 
@@ -45,7 +60,7 @@ final class AttemptLog: Sendable {
     state.withLock { state in
       let old = state.record
       change(&state.record)
-      guard state.record != old else { return }
+      guard state.record != old, let folder else { return }
       try? PrivateFiles.write(
         JSONWriter.text(state.record.json).utf8, to: PathName.of(AttemptFolder.recordName, in: folder))
     }
@@ -68,39 +83,48 @@ final class AttemptLog: Sendable {
   }
 
   private func write(_ kind: TranscriptEntry.Kind, _ text: String) {
-    let time = StateValue(Timestamp(milliseconds: AttemptLog.now).rfc3339)
+    let time = StateValue(Timestamp(milliseconds: RunnerState.now).rfc3339)
     let line = Array(
       (JSONWriter.text(["time": time, "kind": StateValue(kind.rawValue), "text": StateValue(text)]) + "\n").utf8)
     state.withLock { $0.bytes += max(0, Foundation.write(transcript, line, line.count)) }
   }
 
-  func enter(_ phase: String, isInQueue: Bool) {
+  func enter(_ phase: AttemptPhase) {
+    guard record.phase != phase else { return }
     update { record in
-      if record.phase != phase { (record.phase, record.phaseStartedAt) = (phase, AttemptLog.now) }
-      record.queuedAt = isInQueue ? record.queuedAt ?? AttemptLog.now : nil
+      record.phase = phase
+      record.phaseStartedAt = RunnerState.now
+      record.queuedAt = phase.isInQueue ? record.queuedAt ?? RunnerState.now : nil
     }
+    progress.show(self, in: slot)
   }
+
+  /// Removes the attempt from the terminal.
+  func hide() { progress.remove(slot: slot, cost: record.cost) }
 
   /// Shows the usage of a turn that has not ended.
   func showRunning(_ usage: Usage) {
     let total = state.withLock { $0.settled.adding(usage) }
-    update { $0.usage = total }
+    update { $0.cost.usage = total }
   }
 
   func charge(_ usage: Usage, isUnknown: Bool) {
     state.withLock { $0.settled = $0.settled.adding(usage) }
     showRunning(Usage())
-    if isUnknown { update { $0.hasUnknownCost = true } }
+    if isUnknown { update { $0.cost.isIncomplete = true } }
   }
 
-  /// - Parameter phase: one word for the outcome.
-  func finish(_ phase: String, outcome: String, commit: ObjectID? = nil) {
+  func finish(_ phase: AttemptPhase, outcome: String, commit: ObjectID? = nil) {
     if !takeMessages().isEmpty { add(.note, "The agent had already finished, and did not receive the last message.") }
     add(.note, outcome)
     update { record in
-      (record.phase, record.outcome, record.commit) = (phase, redactor.redact(outcome), commit)
-      (record.endedAt, record.queuedAt) = (AttemptLog.now, nil)
+      record.phase = phase
+      record.outcome = redactor.redact(outcome)
+      record.commit = commit
+      record.endedAt = RunnerState.now
+      record.queuedAt = nil
     }
+    hide()
   }
 
   // MARK: Messages
@@ -119,11 +143,7 @@ final class AttemptLog: Sendable {
   /// The last five messages, also if the agent has received them.
   var latestMessages: [String] { state.withLock { $0.latestMessages } }
 
+  var hasWaitingMessages: Bool { state.withLock { !$0.messages.isEmpty } }
+
   func takeMessages() -> [String] { state.withLock { exchange(&$0.messages, with: []) } }
-}
-
-extension String {
-  func prefix(bytes: Int) -> String { String(decoding: utf8.prefix(bytes), as: UTF8.self) }
-
-  func oneLine(bytes: Int) -> String { prefix(bytes: bytes).split(whereSeparator: \.isNewline).joined(separator: " ") }
 }

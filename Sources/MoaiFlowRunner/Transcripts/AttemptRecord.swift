@@ -1,7 +1,7 @@
 import MoaiCRDT
 package import MoaiFlow
 
-/// The summary of an attempt: one attempt at a task, or one draft of a plan.
+/// The progress of one attempt at a task, or of one draft of a plan.
 package struct AttemptRecord: Equatable, Sendable {
   /// Such as `r12`.
   package var id = ""
@@ -9,10 +9,10 @@ package struct AttemptRecord: Equatable, Sendable {
   package var task: String?
   package var taskNumber: Int64?
   /// The name of the ``AgentChoice``.
-  package var driver: String
+  package var driver = ""
   /// The agent that holds the task, and receives messages for the attempt.
-  package var runner: String
-  package var phase = "starting"
+  package var runner = ""
+  package var phase = AttemptPhase.starting
   /// Milliseconds since 1970.
   package var startedAt: Int64 = 0
   package var phaseStartedAt: Int64 = 0
@@ -22,48 +22,37 @@ package struct AttemptRecord: Equatable, Sendable {
   /// Nil while the attempt is active.
   package var outcome: String?
   package var commit: String?
-  package var usage = Usage()
-  /// Whether a turn did not report its cost, so that ``usage`` is a lower bound.
-  package var hasUnknownCost = false
+  /// The ID under which the attempt's work is saved, if it does not land.
+  package var savedAs: String?
+  package var cost = Cost()
   /// The first requests that the permissions denied.
   package var denied: [String] = []
 
-  init(title: String, driver: String, runner: String) {
-    (self.title, self.driver, self.runner) = (title, driver, runner)
-  }
-
   package var isActive: Bool { outcome == nil }
+  package var json: StateValue { AttemptRecord.form.json(of: self) }
 
-  package var costText: String { (hasUnknownCost && usage != Usage() ? "at least " : "") + usage.description }
-
-  package init?(_ json: StateValue) {
-    guard let id = json.at("id").stringValue else { return nil }
-    func time(_ name: String) -> Int64? { (try? Timestamp(rfc3339: json.at(name).string))?.milliseconds }
-    self.init(title: json.at("title").string, driver: json.at("driver").string, runner: json.at("runner").string)
-    (self.id, task, taskNumber) = (id, json.at("task_id").stringValue, json.at("task_number").intValue)
-    (phase, outcome, commit) = (json.at("phase").string, json.at("outcome").stringValue, json.at("commit").stringValue)
-    (startedAt, phaseStartedAt) = (time("started_at") ?? 0, time("phase_started_at") ?? 0)
-    (endedAt, queuedAt) = (time("ended_at"), time("queued_at"))
-    usage = Usage(
-      microdollars: json.at("dollars").number.flatMap(Amount.microdollars),
-      tokens: json.at("tokens").isNull ? nil : json.at("tokens").quantity)
-    (hasUnknownCost, denied) = (json.at("has_unknown_cost") == true, json.at("denied").elements.map(\.string))
+  static let form = JSONRecord<AttemptRecord>(.field("title", \.title, .string), .optional("state", \.state, .word)) {
+    title, _ in
+    AttemptRecord(title: title)
   }
+  .adding(\.id) { .field("id", $0, .string) }
+  .adding(\.task) { .nullable("task_id", $0, .string) }
+  .adding(\.taskNumber) { .nullable("task_number", $0, .integer) }
+  .adding(\.driver) { .field("driver", $0, .string) }
+  .adding(\.runner) { .field("runner", $0, .string) }
+  .adding(\.phase) { .field("phase", $0, .word) }
+  .adding(\.outcome) { .nullable("outcome", $0, .string) }
+  .adding(\.commit) { .nullable("commit", $0, .string) }
+  .adding(\.savedAs) { .optional("saved_as", $0, .string) }
+  .adding(\.startedAt) { .field("started_at", $0, .instant) }
+  .adding(\.phaseStartedAt) { .field("phase_started_at", $0, .instant) }
+  .adding(\.endedAt) { .nullable("ended_at", $0, .instant) }
+  .adding(\.queuedAt) { .nullable("queued_at", $0, .instant) }
+  .adding(\.denied) { .field("denied", $0, .list(.string)) }
+  .adding(\.cost) { .all(of: $0, Cost.form) }
 
-  package var json: StateValue {
-    func text(_ text: String?) -> StateValue { text.map { StateValue($0) } ?? .null }
-    func time(_ milliseconds: Int64?) -> StateValue { text(milliseconds.map { Timestamp(milliseconds: $0).rfc3339 }) }
-    return [
-      "id": text(id), "title": text(title), "task_id": text(task),
-      "task_number": taskNumber.map(StateValue.int) ?? .null,
-      "driver": text(driver), "runner": text(runner), "phase": text(phase), "outcome": text(outcome),
-      "commit": text(commit), "started_at": time(startedAt), "phase_started_at": time(phaseStartedAt),
-      "ended_at": time(endedAt), "queued_at": time(queuedAt),
-      "dollars": usage.microdollars.map { StateValue.double(Double($0) / 1e6) } ?? .null,
-      "tokens": usage.tokens.map(StateValue.int) ?? .null, "has_unknown_cost": .bool(hasUnknownCost),
-      "denied": StateValue(strings: denied),
-    ]
-  }
+  /// Optional only because the files of release 0.3.0 lack it.
+  private var state: AttemptPhase.State? { phase.state }
 }
 
 /// One line of an attempt's transcript file.

@@ -3,6 +3,7 @@ import Logging
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowHub
+import MoaiFlowRunner
 import MoaiFlowWorkspace
 
 /// Runs the user's notification command for the events of a hub's swarms, one at a time.
@@ -34,8 +35,10 @@ struct Notifier {
   private enum Progress { case caughtUp, more }
 
   private func notify(of swarm: Swarm, with command: String) async throws(SwarmError) -> Progress {
+    // A malformed record of a run must not silence the other events.
+    let runs = (try? await RunnerState(swarm.state).endNotifications()) ?? []
     for _ in 0..<Notifier.batch where !Task.isCancelled {
-      guard let notification = try await swarm.claimNotification() else { return .caughtUp }
+      guard let notification = try await swarm.claimNotification(including: runs) else { return .caughtUp }
       let event: StateValue = [
         "event": StateValue(notification.kind.rawValue), "id": StateValue(notification.id),
         "time": StateValue(Timestamp(milliseconds: notification.time).rfc3339), "text": StateValue(notification.text),

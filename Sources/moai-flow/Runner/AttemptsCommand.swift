@@ -5,7 +5,7 @@ import MoaiFlow
 import MoaiFlowRunner
 import MoaiFlowWorkspace
 
-/// `moai-flow attempts`: the saved work of attempts that did not land.
+/// `moai-flow attempts`: the saved work of attempts that did not land. It is a hidden alias for parts of `runs`.
 struct AttemptsCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "attempts",
@@ -18,7 +18,7 @@ struct AttemptsCommand: ParsableCommand {
         moai-flow attempts list
         moai-flow attempts restore 87ed4784f2c9795d-12/31
       """,
-    subcommands: [List.self, Show.self, Restore.self, Prune.self], defaultSubcommand: List.self)
+    shouldDisplay: false, subcommands: [List.self, Show.self, Restore.self, Prune.self], defaultSubcommand: List.self)
 
   struct Location: ParsableArguments {
     @Option(help: "A folder in the project (default: the current folder).", completion: .directory)
@@ -27,9 +27,11 @@ struct AttemptsCommand: ParsableCommand {
 
   private static let idHelp: ArgumentHelp = "An attempt's ID, or a task's number, name or ID for its latest attempt."
 
-  /// The full ID of a task that is given by its number or name. Any other text is returned as it is.
+  /// The full ID of a task that is given by its number or name, or the saved work of an attempt such as `r7`.
+  /// Any other text is returned as it is.
   private static func expanding(_ id: String, _ location: Location) async -> String {
     let target = try? TargetOptions.parse(location.project.map { ["--project", $0] } ?? [])
+    if let target, let saved = try? AttemptFolder(of: target).record(of: id)?.savedAs { return saved }
     return (try? await target?.readingSwarm { try await $0.tasks.id(of: id)?.description }) ?? id
   }
 
@@ -37,7 +39,7 @@ struct AttemptsCommand: ParsableCommand {
   private static func attempts(_ id: String, in repository: ProjectRepository) throws -> [SavedAttempt] {
     let attempts = try SavedAttempt.list(using: repository.git).filter { $0.id == id || $0.task == id }
     guard !attempts.isEmpty else {
-      throw Failure(.no, "there is no saved attempt '\(id)'; see 'moai-flow attempts list'")
+      throw Failure(.no, "there is no saved attempt '\(id)'; see 'moai-flow runs saved'")
     }
     return attempts
   }
@@ -64,6 +66,16 @@ struct AttemptsCommand: ParsableCommand {
       if attempts.isEmpty { Terminal.note("there are no saved attempts") } else { try table.write() }
       for folder in folders { Terminal.note("files that git could not store are in \(folder)") }
     }
+  }
+
+  struct Saved: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "List the saved work of attempts that did not land, oldest first.",
+      discussion: "The work stays under refs/moai/attempts/ in the project's repository until you prune it.")
+
+    @OptionGroup var list: List
+
+    func run() throws { try list.run() }
   }
 
   struct Show: AsyncParsableCommand {

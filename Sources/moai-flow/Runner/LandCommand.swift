@@ -1,6 +1,7 @@
 import ArgumentParser
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowClient
 import MoaiFlowRunner
 import MoaiFlowWorkspace
 
@@ -50,17 +51,19 @@ struct LandCommand: AsyncParsableCommand {
     if branch == nil, try !repository.git.run(["status", "--porcelain", "--untracked-files=no"]).isEmpty {
       progress.note("Uncommitted changes are not included.")
     }
-    let lander = Lander(project: project, connection: hub.swarm, progress: progress)
-    let outcome = try await RunDisplay.showing(progress, output: output, interrupt: lander.interrupt) {
+    let lander = Lander(project: project, swarm: hub.swarm.state, progress: progress)
+    let result = try await RunDisplay.showing(progress, output: output, interrupt: lander.interrupt) {
       try await lander.land(commit, named: name, task: task, callers: callers)
+    }
+    let outcome = result.outcome
+    if case .returned(let feedback, _) = result, case .conflict = feedback {
+      throw Failure(
+        .no, "\(name) did not land: \(feedback); run '\(settings.mergeCommand)', resolve the conflict, and land again")
     }
     switch outcome {
     case .landed(let commit) where output.json, .alreadyLanded(let commit) where output.json:
       try output.write(["commit": StateValue(commit), "branch": StateValue(settings.branch)])
     case .landed, .alreadyLanded: try Terminal.write("\(name) \(outcome) on \(settings.branch)".harmless)
-    case .failed(let reason, _) where reason.hasPrefix("merge conflict"):
-      throw Failure(
-        .no, "\(name) did not land: \(reason); run '\(settings.mergeCommand)', resolve the conflict, and land again")
     case .failed(let reason, _), .halted(let reason): throw Failure(.no, "\(name) did not land: \(reason)")
     default: throw Failure(.no, "\(name) did not land: \(outcome)")
     }

@@ -11,8 +11,12 @@ struct LandingOptions: ParsableArguments {
   var check: String?
 
   @Option(
+    help: ArgumentHelp("How often to rerun a failed check, in case it is flaky (default: 1).", valueName: "count"))
+  var checkRetries: Int?
+
+  @Option(
     help: ArgumentHelp(
-      "The branch to land on (default: moai/landed). It is created from HEAD if missing.", valueName: "branch"))
+      "The branch to land on (default: moai/landed). It is created from your branch if missing.", valueName: "branch"))
   var into: String?
 
   @Option(help: ArgumentHelp("Land in this git repository instead of the local one.", valueName: "url"))
@@ -24,6 +28,11 @@ struct LandingOptions: ParsableArguments {
   @Option(
     help: ArgumentHelp("Changes to these files need a person's approval. Can be repeated.", valueName: "pattern"))
   var protect: [String] = []
+
+  @Flag(
+    inversion: .prefixedNo,
+    help: "A fall in the number of tests or assertions needs a person's approval (default: off).")
+  var protectTests: Bool?
 
   @Option(
     help: ArgumentHelp(
@@ -81,6 +90,8 @@ struct LandingOptions: ParsableArguments {
     for (key, text) in texts { options.override(key, with: text.map { StateValue($0) }) }
     for (key, list) in lists { options.override(key, with: .array(list.map { StateValue($0) })) }
     options.override(.verify, with: verify.map(StateValue.bool))
+    options.override(.protectTests, with: protectTests.map(StateValue.bool))
+    options.override(.checkRetries, with: checkRetries.map { StateValue($0) })
     return options
   }
 }
@@ -107,6 +118,8 @@ extension RunnerSettings {
     regenerations = try options.list(.regenerate).map(Regeneration.init)
     capabilities = options.list(.capability)
     runsHooks = options[.verify]?.boolValue ?? runsHooks
+    protectsTests = options[.protectTests]?.boolValue ?? protectsTests
+    checkRetries = options[.checkRetries]?.intValue.map { Int($0) } ?? checkRetries
   }
 }
 

@@ -1,6 +1,7 @@
 import ArgumentParser
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowClient
 import MoaiFlowRunner
 import MoaiFlowWorkspace
 
@@ -33,7 +34,7 @@ struct RevertCommand: AsyncParsableCommand {
     defer { withExtendedLifetime(hub) {} }
     let id = try await hub.swarm.taskID(task)
     let project = try RunnerProject(repository, settings: settings)
-    guard let commit = try project.revertCommit(of: id) else {
+    guard let (commit, original) = try project.revertCommit(of: id) else {
       throw Failure(
         .no,
         "task \(task.harmless) has no commit on \(settings.branch) to revert; if the task landed on another branch, pass that branch with --into"
@@ -41,9 +42,9 @@ struct RevertCommand: AsyncParsableCommand {
     }
 
     let (progress, name) = (RunProgress(), "The revert of task \(task.harmless)")
-    let lander = Lander(project: project, connection: hub.swarm, progress: progress)
+    let lander = Lander(project: project, swarm: hub.swarm.state, progress: progress)
     let outcome = try await RunDisplay.showing(progress, output: output, interrupt: lander.interrupt) {
-      try await lander.land(commit, named: name, task: nil, callers: [])
+      try await lander.land(commit, named: name, task: nil, callers: []).outcome
     }
     guard let landed = outcome.commit else {
       let advice =
@@ -54,7 +55,11 @@ struct RevertCommand: AsyncParsableCommand {
       // The revert has landed, so a note that cannot be added is no failure.
       _ = try? await hub.swarm.tasks(of: author).addNote("Reverted by commit \(landed).", to: id)
     }
+    try await RunnerState(hub.swarm.state).setReverted(true, id, by: try AgentID(settings.namePrefix))
     if output.json { return try output.write(["commit": StateValue(landed), "branch": StateValue(settings.branch)]) }
+    try Terminal.write(
+      "To restore the work, run 'moai-flow land \(original.abbreviated)'. To have it redone, run 'moai-flow tasks retry \(task.harmless)'."
+    )
     try Terminal.write("\(name) \(outcome) on \(settings.branch)".harmless)
   }
 }

@@ -16,9 +16,9 @@ struct RunCommand: AsyncParsableCommand {
       commit on the target branch, after the check has passed on exactly that commit. A conflict or a failed check goes \
       back to the agent. Your branch and working tree are not changed.
 
-      'moai-flow runs' shows what the agents do. Work that does not land is saved; see 'moai-flow attempts'.
+      'moai-flow runs' shows what the agents do. 'moai-flow runs report' shows the result.
 
-      Exits with 0 if all tasks are completed, and with 1 if some are not. Options are also read from moai-run.json.
+      Exits with 0 if all tasks of the run are completed, and with 1 if some are not. Options are also read from moai-run.json.
 
       Example:
         moai-flow run PLAN.md --with claude --check 'make test' --budget 20
@@ -55,6 +55,16 @@ struct RunCommand: AsyncParsableCommand {
   @Flag(help: "Keep waiting for new tasks.")
   var watch = false
 
+  @Flag(help: "Start although the check fails on the target. Only a commit that makes it pass can land.")
+  var fixBaseline = false
+
+  @Flag(help: "Keep running in the background, also after the terminal is closed.")
+  var detach = false
+
+  /// Marks the background process of `--detach`, which writes the run's number to this file.
+  @Option(help: .private)
+  var startedFile: String?
+
   @Flag(help: "Save the options to moai-run.json, and exit.")
   var save = false
 
@@ -68,6 +78,9 @@ struct RunCommand: AsyncParsableCommand {
       throw ValidationError("give only one of a plan file, --goal and --save")
     }
     guard goal?.allSatisfy(\.isWhitespace) != true else { throw ValidationError("--goal cannot be empty") }
+    guard !detach || plan == nil || PlanFile(plan).isFile else {
+      throw ValidationError("--detach needs the plan in a file")
+    }
   }
 
   func run() async throws {
@@ -84,6 +97,8 @@ struct RunCommand: AsyncParsableCommand {
     let environment = ProcessInfo.processInfo.environment
     try settings.validate()
     try settings.agents.requirePrograms(in: environment)
+    if detach, startedFile == nil { return try await DetachedRun.start(in: repository, output: output) }
+    settings.fixesBaseline = fixBaseline
     settings.namePrefix = try target.agentName()?.description ?? settings.namePrefix
     let document = try plan.map { try PlanFile($0).parse(try InputFile(path: $0).text()) }
     if plan == nil, goal == nil { try RunnerHub.requireProjectSwarm(target) }
@@ -96,55 +111,67 @@ struct RunCommand: AsyncParsableCommand {
     let names = settings.agents.choices.map(\.description).joined(separator: " and ")
     progress.note("Running \(names). Work that passes \(ShellWord.quoted(settings.check)) lands on \(settings.branch).")
     for choice in settings.agents.choices { progress.note(settings.agents.permissionText(of: choice, in: environment)) }
-    if let warning = try project.warningAboutHead() { progress.note(warning) }
-    if let plan, let document { try await add(document, from: plan, progress: progress) }
+    var planned = goal.map { _ in ActiveRun.Plan(name: "goal", tasks: []) }
+    if let plan, let document { planned = try await add(document, from: plan, progress: progress) }
     var variables = hub.environment
     if settings.agents.passed.contains("MOAI_FLOW_TOKEN") {
       variables["MOAI_FLOW_TOKEN"] = environment["MOAI_FLOW_TOKEN"]
     }
     let access = SwarmAccess(
       environment: variables, options: hub.options, runs: try AttemptFolder(of: target, in: repository))
-    let context = RunContext(project: project, swarm: hub.swarm.state, access: access, progress: progress)
+    let context = try await RunContext(
+      project: project, plan: planned, swarm: hub.swarm.state, access: access, progress: progress)
     TypedAnswers.start(for: progress, in: hub.swarm, by: try? target.requiredAgentName())
-    if let goal { try await addPlan(for: goal, context, progress: progress) }
+    try await work(on: project, context, progress: progress)
+  }
 
-    let runner = Runner(context)
-    let report = await RunDisplay.showing(progress, output: output, interrupt: runner.interrupt) {
-      await runner.run(watching: watch)
+  private func work(on project: RunnerProject, _ context: RunContext, progress: RunProgress) async throws {
+    var planningError: Failure?
+    let result = await RunDisplay.showing(progress, output: output, interrupt: context.run.interrupt) {
+      if let startedFile { SmallFile.replace(startedFile, with: Array("\(context.run.record.number)".utf8)) }
+      return await Runner(context).run(watching: watch) {
+        guard let goal else { return }
+        do { try await addPlan(for: goal, context, progress: progress) } catch {
+          planningError = Failure(error)
+          throw WorkspaceError(.refused, Failure(error).message)
+        }
+      }
     }
-    let summary = RunSummary(report: report, settings: settings, cost: progress.cost)
+    if let planningError { throw planningError }
+    let summary = RunSummary(result, of: project, cost: progress.cost)
     if output.json {
       try output.write(summary.json)
     } else {
       try Terminal.write(summary.lines.map(\.harmless).joined(separator: "\n"))
     }
-    if case .halted(let reason) = report.ending { throw Failure(.no, "the run stopped: \(reason)") }
-    if report.ending == .outOfBudget {
+    if case .halted(let reason) = result.ending { throw Failure(.no, "the run stopped: \(reason)") }
+    if result.ending == .outOfBudget {
       throw Failure(.no, "the run stopped: the budget is used up; to continue, run it again with a larger --budget")
     }
-    if report.unfinished?.isEmpty != true { throw ExitCode(Failure.Status.no.rawValue) }
+    if result.report?.isComplete != true { throw ExitCode(Failure.Status.no.rawValue) }
   }
 
   private func add(_ document: PlanDocument, from path: String, named name: String? = nil, progress: RunProgress)
-    async throws
+    async throws -> ActiveRun.Plan
   {
-    let result = try await PlanFile(path).importing(
+    let file = PlanFile(path, isForRun: true)
+    let result = try await file.importing(
       document, named: name, by: try target.requiredAgentName(), into: target)
-    for remark in PlanReport(result, document: document, isDryRun: false).remarks { progress.note(remark) }
+    for remark in file.remarks(aboutChecksIn: document)
+      + PlanReport(result, document: document, isDryRun: false).remarks
+    { progress.note(remark) }
+    return ActiveRun.Plan(name: result.name, tasks: result.rows.compactMap(\.task?.id))
   }
 
   private func addPlan(for goal: String, _ context: RunContext, progress: RunProgress) async throws {
-    let planner = Planner(context)
-    let path = try await RunDisplay.showing(progress, output: output, interrupt: planner.interrupt) {
-      try await planner.plan(for: goal)
-    }
+    let path = try await Planner(context).plan(for: goal)
     let document = try PlanFile(path).parse(try InputFile(path: path).text())
     guard document.items.contains(where: { !$0.isDone }) else {
       throw Failure(.no, "the plan in \(path) has no open task, so there is nothing to run; try a more specific goal")
     }
     // The run's ID keeps two plans for the same goal apart.
     let run = PathName.components(of: PathName.folder(of: path)).last ?? ""
-    try await add(document, from: path, named: "goal-\(run)", progress: progress)
+    try await context.run.adopt(try await add(document, from: path, named: "goal-\(run)", progress: progress))
   }
 
   private func mergedOptions(in repository: ProjectRepository) throws -> OptionsFile {

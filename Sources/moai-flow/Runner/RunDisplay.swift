@@ -78,12 +78,12 @@ struct RunDisplay {
     guard Terminal.isInteractive, !rows.isEmpty else { return }
     var lines = TextTable("SLOT", "TASK", "PHASE", "ELAPSED")
     // The slot, the elapsed time and the gaps take 18 columns.
-    let room = max(10, Terminal.width - 18 - rows.reduce(5) { max($0, $1.phase.count) })
-    for row in rows {
-      let (minutes, seconds) = (ContinuousClock.now - row.start).components.seconds.quotientAndRemainder(dividingBy: 60)
+    let room = max(10, Terminal.width - 18 - rows.reduce(5) { max($0, $1.record.phase.rawValue.count) })
+    for (slot, row) in rows {
+      let (minutes, seconds) = (max(0, TimeText.now - row.startedAt) / 1_000).quotientAndRemainder(dividingBy: 60)
       let elapsed = "\(minutes):\(seconds < 10 ? "0" : "")\(seconds)"
       let title = row.title.count > room ? row.title.prefix(room - 1) + "…" : row.title
-      lines.add(["\(row.slot)", title, row.phase, elapsed])
+      lines.add(["\(slot)", title, row.phase.rawValue, elapsed])
     }
     try table.show(lines)
   }

@@ -4,80 +4,95 @@ import MoaiFlowRunner
 
 /// The closing text of a run: what landed, what did not and why, and what to do next.
 struct RunSummary {
-  /// The most tasks that one section lists.
+  /// The most entries that one section lists.
   private static let listLimit = 50
 
-  let report: RunReport
-  let settings: RunnerSettings
-  let cost: (usage: Usage, isIncomplete: Bool)
+  private let result: RunResult
+  private let settings: RunnerSettings
+  private let cost: Cost
+  /// The ID of each task's latest saved attempt.
+  private let saved: [String: String]
 
-  var lines: [String] { finished + unfinished + spending + nextSteps }
-
-  private var spending: [String] {
-    let parts = [
-      cost.usage == Usage() ? nil : "This run spent \(cost.isIncomplete ? "at least " : "")\(cost.usage).",
-      report.budget.map { "Budget used: \($0)." },
-    ].compactMap(\.self)
-    return parts.isEmpty ? [] : ["", parts.joined(separator: " ")]
+  init(_ result: RunResult, of project: RunnerProject, cost: Cost) {
+    self.result = result
+    self.cost = cost
+    settings = project.settings
+    saved = Dictionary(((try? SavedAttempt.list(using: project.repository.git)) ?? []).map { ($0.task, $0.id) }) { $1 }
   }
 
+  var lines: [String] { completed + warnings + unfinished + spending + nextSteps }
+
   var json: StateValue {
-    let completed = report.finished.map { entry -> StateValue in
+    let completed = result.completed.map { entry -> StateValue in
       [
         "task_id": StateValue("\(entry.task)"), "title": StateValue(entry.title),
         "commit": entry.outcome.commit.map { StateValue($0) } ?? .null,
       ]
     }
-    let open = report.unfinished?.map { entry -> StateValue in
-      ["task": entry.task.json, "saved_attempt": entry.work.map { StateValue($0.id) } ?? .null]
+    let open = result.report?.unfinished.map { task -> StateValue in
+      ["task": task.status.json, "saved_attempt": saved["\(task.status.id)"].map { StateValue($0) } ?? .null]
     }
     return [
       "branch": StateValue(settings.branch), "completed": .array(completed),
-      "not_completed": open.map(StateValue.array) ?? .null,
-      "dollars": cost.usage.microdollars.map { StateValue.double(Double($0) / 1e6) } ?? .null,
+      "not_completed": open.map(StateValue.array) ?? .null, "dollars": cost.dollars.map(StateValue.double) ?? .null,
       "tokens": cost.usage.tokens.map(StateValue.int) ?? .null, "has_unknown_cost": .bool(cost.isIncomplete),
     ]
   }
 
-  private var finished: [String] {
-    guard !report.finished.isEmpty else { return ["", "This run completed no tasks."] }
-    return section("Completed", report.finished) { _, title, outcome in
-      [outcome.commit.map { "\($0.abbreviated)  \(title)" } ?? "\(title): \(outcome)"]
+  private var tasks: [TaskReport] { result.report?.tasks ?? [] }
+
+  private var completed: [String] {
+    guard !result.completed.isEmpty else { return ["", "This run completed no tasks."] }
+    return section("Completed", result.completed) { id, title, outcome in
+      let size = tasks.first { $0.status.id == id }?.sizeText.map { " (\($0))" } ?? ""
+      return [outcome.commit.map { "\($0.abbreviated)  \(title)\(size)" } ?? "\(title): \(outcome)"]
     }
+  }
+
+  private var warnings: [String] {
+    let ofTasks = tasks.flatMap { task in task.warnings.map { "\(task.title) (task \(task.reference)): \($0)" } }
+    return section("Warnings", (result.report?.warnings ?? []) + ofTasks) { [$0] }
   }
 
   private var unfinished: [String] {
-    guard let tasks = report.unfinished else { return ["", "The hub did not list the remaining tasks."] }
-    return section("Not completed", tasks) { entry in
-      let record = entry.task.record
-      return ["\(record.specification.label) (task \(entry.task.summary.reference)): \(RunSummary.state(of: record))"]
-        + (record.failures.last.map { ["  last failure: \($0.reason.string)"] } ?? [])
-        + (entry.work.map { ["  saved work: moai-flow attempts show \($0.id)"] } ?? [])
+    guard let report = result.report else { return ["", "The hub did not list the remaining tasks."] }
+    return section("Not completed", report.unfinished) { task in
+      let record = task.status.record
+      let state =
+        switch task.outcome {
+        case .failed: "failed after \(counted(Int(record.attempt), "attempt"))"
+        case .blocked: "blocked: \(task.reason ?? "")"
+        default: task.reason ?? record.state.rawValue
+        }
+      let failure = task.outcome == .blocked ? nil : record.failures.last
+      return ["\(task.title) (task \(task.reference)): \(state)"]
+        + (failure.map { ["  last failure: \($0.reason.string)"] } ?? [])
+        + (saved["\(task.status.id)"].map { ["  saved work: moai-flow runs show \($0)"] } ?? [])
     }
   }
 
-  private static func state(of record: TaskRecord) -> String {
-    let specification = record.specification
-    switch record.state {
-    case .dead: return "failed after \(record.attempt) \(record.attempt == 1 ? "attempt" : "attempts")"
-    case .blocked: return "blocked; 'moai-flow tasks show \(record.number.map(String.init) ?? "ID")' shows the cause"
-    case .leased: return "held by \(record.lease?.agent.description ?? "another agent")"
-    case .ready where specification.agent != nil: return "assigned to \(specification.agent?.description ?? "")"
-    case .ready where !specification.requiredCapabilities.isEmpty:
-      return "ready, requires --capability \(specification.requiredCapabilities.joined(separator: " --capability "))"
-    default: return record.state.rawValue
-    }
+  private var spending: [String] {
+    let parts = [cost.isKnown ? "This run spent \(cost)." : nil, result.budget.map { "Budget used: \($0)." }]
+      .compactMap(\.self)
+    return parts.isEmpty ? [] : ["", parts.joined(separator: " ")]
   }
 
   private var nextSteps: [String] {
     var steps: [String] = []
-    if report.unfinished?.contains(where: { $0.task.record.state == .dead }) == true {
-      steps.append("To try a failed task again: moai-flow tasks retry NUMBER")
+    if let count = result.report?.otherFailures, count > 0 {
+      steps.append("'moai-flow status' also lists \(counted(count, "failed task")) from before this run.")
     }
-    if !report.finished.isEmpty { steps.append("To merge the work: \(settings.mergeCommand)") }
-    if report.finished.isEmpty, report.unfinished?.isEmpty == true, report.ending == nil {
+    if result.completed.isEmpty, result.report?.isComplete == true, result.ending == nil {
       steps.append("There are no open tasks. Add some with 'moai-flow tasks add' or 'moai-flow tasks plan'.")
     }
+    if case let commands = result.report?.requests.compactMap(\.command) ?? [], !commands.isEmpty {
+      steps += ["To continue, do this and run again:"] + commands.prefix(10).map { "  \($0)" }
+    }
+    if !result.completed.isEmpty { steps.append("To review the work: moai-flow runs report") }
+    if let commands = result.report?.commands, !commands.isEmpty, !result.completed.isEmpty {
+      steps += ["To open a pull request:"] + commands.map { "  \($0)" }
+    }
+    if !result.completed.isEmpty { steps.append("To merge the work: \(settings.mergeCommand)") }
     return steps.isEmpty ? [] : [""] + steps
   }
 

@@ -9,21 +9,24 @@ import MoaiFlowWorkspace
 struct RunsCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "runs",
-    abstract: "Watch, steer and stop the agents of 'moai-flow run'.",
+    abstract: "Review a run, steer its agents, and recover their work.",
     discussion: """
-      A run is one attempt at a task. Name it by its ID, such as r7, or by its task for that task's latest run. The \
-      transcripts of the latest 500 runs are private files on the machine that ran them.
+      A run is one 'moai-flow run', and consists of attempts at tasks. Name an attempt by its ID, such as r7, or by its \
+      task for that task's latest attempt. To retry a task, use 'moai-flow tasks retry'.
 
       Example:
-        moai-flow runs
+        moai-flow runs report
         moai-flow runs log 12 --follow
         moai-flow runs send 12 'Use the existing parser'
       """,
-    subcommands: [List.self, Show.self, Transcript.self, SendMessage.self, Stop.self, Retry.self],
+    subcommands: [
+      RunsReport.self, List.self, Show.self, Transcript.self, SendMessage.self, Stop.self, AttemptsCommand.Saved.self,
+      AttemptsCommand.Restore.self, AttemptsCommand.Prune.self, Retry.self,
+    ],
     defaultSubcommand: List.self)
 
   struct RunArgument: ParsableArguments {
-    @Argument(help: "A run's ID, or a task's number, name or ID.")
+    @Argument(help: "An attempt's ID, or a task's number, name or ID.")
     var run: String
 
     func find(in target: TargetOptions) async throws -> (record: AttemptRecord, folder: AttemptFolder) {
@@ -31,7 +34,8 @@ struct RunsCommand: ParsableCommand {
       if let record = folder.record(of: run) { return (record, folder) }
       let task = try? await target.readingSwarm { try await $0.tasks.id(of: run)?.description }
       guard let task, let record = folder.list().first(where: { $0.task == task }) else {
-        throw Failure(.no, "there is no run \(StateValue(run).line) on this machine; 'moai-flow runs' lists the runs")
+        throw Failure(
+          .no, "there is no attempt \(StateValue(run).line) on this machine; 'moai-flow runs' lists the attempts")
       }
       return (record, folder)
     }
@@ -39,7 +43,8 @@ struct RunsCommand: ParsableCommand {
     func send(_ control: RunControl, in target: TargetOptions) async throws -> AttemptRecord {
       let (record, agent) = (try await find(in: target).record, try target.requiredAgentName())
       guard record.isActive else {
-        throw Failure(.no, "run \(record.id) has ended; to try its task again, use 'moai-flow runs retry \(record.id)'")
+        throw Failure(
+          .no, "attempt \(record.id) has ended; to try its task again, use 'moai-flow tasks retry \(record.taskText)'")
       }
       _ = try await target.writingSwarm {
         try await $0.messages(of: agent).send(to: record.runner, control.body(for: record.id))
@@ -50,10 +55,10 @@ struct RunsCommand: ParsableCommand {
 
   struct List: ParsableCommand {
     static let configuration = CommandConfiguration(
-      abstract: "List the runs, newest first.",
+      abstract: "List the attempts on this machine, newest first.",
       discussion: "Piped output has these tab-separated columns: ID, task, agent, phase, time, cost and title.")
 
-    @Option(help: "The most runs to list.") var limit = 30
+    @Option(help: "The most attempts to list.") var limit = 30
     @OptionGroup var output: OutputOptions
     @OptionGroup(title: "Target") var target: TargetOptions
 
@@ -64,11 +69,12 @@ struct RunsCommand: ParsableCommand {
     func run() throws {
       let records = try AttemptFolder(of: target).list(limit: limit)
       if output.json { return try output.write(["runs": .array(records.map(\.json))]) }
-      guard !records.isEmpty else { return Terminal.note("there are no runs; 'moai-flow run' starts them") }
-      var table = TextTable("RUN", "TASK", "AGENT", "PHASE", "TIME", "COST", "TITLE")
+      guard !records.isEmpty else { return Terminal.note("there are no attempts; 'moai-flow run' starts them") }
+      var table = TextTable("ID", "TASK", "AGENT", "PHASE", "TIME", "COST", "TITLE")
       for record in records {
         table.add([
-          record.id, record.taskText, record.driver, record.phase, record.timeText, record.costText, record.title,
+          record.id, record.taskText, record.driver, record.phase.rawValue, record.timeText, record.cost.description,
+          record.title,
         ])
       }
       try table.write()
@@ -76,18 +82,30 @@ struct RunsCommand: ParsableCommand {
   }
 
   struct Show: AsyncParsableCommand {
-    static let configuration = CommandConfiguration(abstract: "Show a run's outcome, cost and latest changes.")
+    static let configuration = CommandConfiguration(abstract: "Show an attempt's outcome, cost and latest changes.")
 
     @OptionGroup var argument: RunArgument
     @OptionGroup var output: OutputOptions
     @OptionGroup(title: "Target") var target: TargetOptions
 
     func run() async throws {
+      if argument.run.contains("/"), (try? await argument.find(in: target)) == nil {
+        var saved = try AttemptsCommand.Show.parse(
+          (target.project.map { ["--project", $0] } ?? []) + ["--", argument.run])
+        saved.output = output
+        return try await saved.run()
+      }
       let (record, folder) = try await argument.find(in: target)
       var (diff, offset) = (String?.none, 0)
       while case let page = folder.transcript(of: record.id, from: offset), page.next > offset {
         diff = page.entries.compactMap(TranscriptEntry.init).last { $0.kind == .diff }?.text ?? diff
         offset = page.next
+      }
+      // The saved work is newer than the last candidate, and blocked work never becomes a candidate.
+      let git = try? ProjectRepository(project: target.project).git
+      let saved = git.flatMap { try? SavedAttempt.list(of: record.task, using: $0) }?.first { $0.id == record.savedAs }
+      if let saved, record.commit == nil {
+        diff = try git?.run(["diff-tree", "-p", "--stat", "\(saved.commit)^", saved.commit])
       }
       if output.json {
         return try output.write(
@@ -95,16 +113,17 @@ struct RunsCommand: ParsableCommand {
       }
       let others = folder.list().filter { $0.task == record.task && $0.task != nil }
       var lines = FieldLines()
-      lines.add("run", record.id)
+      lines.add("attempt", record.id)
       lines.add("task", "\(record.taskText) \(record.title.harmless)")
       lines.add("agent", record.driver.harmless)
-      lines.add("phase", record.phase.harmless)
+      lines.add("phase", record.phase.rawValue)
       lines.add("outcome", record.outcome?.harmless)
+      lines.add("saved as", saved?.id)
       lines.add("started", TimeText.text(record.startedAt))
       lines.add("time", record.timeText)
-      lines.add("cost", record.costText)
+      lines.add("cost", record.cost.description)
       if others.count > 1 {
-        lines.add("task cost", "\(others.reduce(Usage()) { $0.adding($1.usage) }) in \(others.count) runs")
+        lines.add("task cost", "\(others.reduce(Usage()) { $0.adding($1.cost.usage) }) in \(others.count) attempts")
       }
       for request in record.denied { lines.add("denied", request.harmless) }
       try lines.write()
@@ -114,11 +133,11 @@ struct RunsCommand: ParsableCommand {
 
   struct Transcript: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-      commandName: "log", abstract: "Print a run's transcript: prompts, replies, tool calls and check output.",
+      commandName: "log", abstract: "Print an attempt's transcript: prompts, replies, tool calls and check output.",
       discussion: "With --json, prints one document per line.")
 
     @OptionGroup var argument: RunArgument
-    @Flag(help: "Keep printing until the run ends.") var follow = false
+    @Flag(help: "Keep printing until the attempt ends.") var follow = false
     @OptionGroup var output: OutputOptions
     @OptionGroup(title: "Target") var target: TargetOptions
 
@@ -151,7 +170,7 @@ struct RunsCommand: ParsableCommand {
 
   struct SendMessage: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-      commandName: "send", abstract: "Send a message to a run's agent.",
+      commandName: "send", abstract: "Send a message to an attempt's agent.",
       discussion: "Claude Code and Codex read it after their current step. A shell command runs again with it.")
 
     @OptionGroup var argument: RunArgument
@@ -165,29 +184,50 @@ struct RunsCommand: ParsableCommand {
 
     func run() async throws {
       let record = try await argument.send(.message(text), in: target)
-      try output.json ? output.write(record.json) : Terminal.write("Sent the message to run \(record.id).")
+      try output.json ? output.write(record.json) : Terminal.write("Sent the message to attempt \(record.id).")
     }
   }
 
   struct Stop: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-      abstract: "Stop a run, and save its work.",
-      discussion: "Its task fails, and is not tried again until you retry it.")
+      abstract: "Stop the run or one attempt, and save the work.",
+      discussion: """
+        Without an argument, all active runs of the swarm stop as after Ctrl-C. If you stop one attempt, its task fails \
+        until you retry it.
+        """)
 
-    @OptionGroup var argument: RunArgument
+    @Argument(help: ArgumentHelp("An attempt's ID, or a task's number, name or ID.", valueName: "run")) var attempt:
+      String?
     @OptionGroup var output: OutputOptions
     @OptionGroup(title: "Target") var target: TargetOptions
 
     func run() async throws {
-      let record = try await argument.send(.stop, in: target)
-      try output.json ? output.write(record.json) : Terminal.write("Stopping run \(record.id).")
+      guard let attempt else { return try await stopRuns() }
+      let record = try await RunArgument.parse(["--", attempt]).send(.stop, in: target)
+      try output.json ? output.write(record.json) : Terminal.write("Stopping attempt \(record.id).")
+    }
+
+    private func stopRuns() async throws {
+      let agent = try target.requiredAgentName()
+      let active = try await target.readingSwarm { try await target.runs(in: $0) }.filter { $0.phase == .running }
+      guard !active.isEmpty else {
+        throw Failure(.no, "no run is active; 'moai-flow runs report' shows the latest one")
+      }
+      for run in active {
+        _ = try await target.writingSwarm {
+          try await $0.messages(of: agent).send(to: "\(run.runner)", RunControl.stop.body(for: "\(run.number)"))
+        }
+        if !output.json { try Terminal.write("Stopping run \(run.number).") }
+      }
+      if output.json { try output.write(["runs": .array(active.map(\.json))]) }
     }
   }
 
   struct Retry: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-      abstract: "Try a run's failed task again, with a hint.",
-      discussion: "A runner that is still running takes the task. Otherwise, start 'moai-flow run' again.")
+      abstract: "Try an attempt's failed task again, with a hint.",
+      discussion: "A runner that is still running takes the task. Otherwise, start 'moai-flow run' again.",
+      shouldDisplay: false)
 
     @OptionGroup var argument: RunArgument
     @Option(help: "A hint for the next agent.") var hint: String?

@@ -76,6 +76,7 @@ struct StatusCommand: SwarmCommand {
     try await target.readingSwarm(at: place) { swarm in
       report.overview = try await swarm.tasks.overview(limit: limit)
       report.agents = try await swarm.allAgents()
+      report.run = try? await target.runs(in: swarm).first
     }
     return report
   }

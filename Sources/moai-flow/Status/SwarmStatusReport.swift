@@ -1,5 +1,6 @@
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowRunner
 
 /// The output of `moai-flow status`.
 struct SwarmStatusReport {
@@ -12,6 +13,8 @@ struct SwarmStatusReport {
   /// Nil if the swarm has not been created yet.
   var overview: SwarmOverview?
   var agents: [AgentStatus] = []
+  /// The latest `moai-flow run`.
+  var run: RunRecord?
 
   var json: StateValue {
     let agents = agents.map { agent -> StateValue in
@@ -23,7 +26,8 @@ struct SwarmStatusReport {
     return .object(
       (overview?.json.objectValue ?? .empty).setting("swarm", to: .string(swarm.name))
         .setting("project", to: project.map { StateValue($0) } ?? .null)
-        .setting("hub", to: hub.map { StateValue($0) } ?? .null).setting("agents", to: .array(agents)))
+        .setting("hub", to: hub.map { StateValue($0) } ?? .null).setting("agents", to: .array(agents)).setting(
+          "run", to: run?.json ?? .null))
   }
 
   /// Changes whenever the text does, apart from its times.
@@ -34,7 +38,8 @@ struct SwarmStatusReport {
       separator: ", ")
     var lines = [(name.isEmpty ? "" : Terminal.bold(name) + "  ") + (hub.map { "hub at \($0)" } ?? "no hub is running")]
     if let overview {
-      lines += progress(overview) + needsYou(overview) + working(overview) + blocked(overview)
+      lines += progress(overview) + (run.map { [SwarmStatusReport.line($0.summary)] } ?? [])
+      lines += needsYou(overview) + working(overview) + blocked(overview)
       lines += section("Next", overview.next.map { row($0) }, of: overview.counts[.ready] ?? 0)
     } else {
       lines.append(SwarmStatusReport.noTasks)
@@ -105,7 +110,7 @@ struct SwarmStatusReport {
   }
 
   private var agentLines: [String] {
-    let idle = agents.filter { $0.failure == nil && $0.leases.isEmpty }
+    let idle = agents.filter { $0.failure == nil && $0.leases.isEmpty && $0.agent != run?.runner }
     let groups = [(hub == nil ? "Registered" : "Idle", idle), ("Offline", agents.filter { $0.failure != nil })]
     let lines = groups.filter { !$1.isEmpty }.map { title, agents in
       let more = agents.count > limit ? " and \(agents.count - limit) more" : ""

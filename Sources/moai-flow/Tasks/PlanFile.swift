@@ -1,5 +1,6 @@
 import Foundation
 import MoaiFlow
+import MoaiFlowRunner
 import MoaiFlowWorkspace
 
 /// A plan file on the command line.
@@ -9,8 +10,29 @@ struct PlanFile {
 
   /// Nil for standard input or an inline plan.
   private let path: String?
+  private let isForRun: Bool
 
-  init(_ path: String?) { self.path = path == "-" ? nil : path }
+  init(_ path: String?, isForRun: Bool = false) {
+    self.path = path == "-" ? nil : path
+    self.isForRun = isForRun
+  }
+
+  var isFile: Bool { path.map { !$0.hasPrefix("/dev/fd/") && !$0.hasPrefix("/proc/") && $0 != "/dev/stdin" } ?? false }
+
+  /// A piped plan may be the text of an issue, and the runner's agents must not choose their own checks.
+  private var mayHaveChecks: Bool { isFile && (isForRun || TargetOptions.value(nil, or: "MOAI_FLOW_RUN_ID") == nil) }
+
+  func remarks(aboutChecksIn document: PlanDocument) -> [String] {
+    document.items.filter { !$0.isDone }.compactMap { item in
+      if item.check != nil {
+        return mayHaveChecks
+          ? nil : "The check at \(item.place) is ignored, because checks come only from a plan file that you pass."
+      }
+      return item.title.lowercased().contains("(check:")
+        ? "The check at \(item.place) is ignored, because a check must be a command in backticks, in a Markdown plan."
+        : nil
+    }
+  }
 
   func parse(_ text: String, structure: MarkdownStructure? = nil) throws(Failure) -> PlanDocument {
     do { return try PlanDocument.parse(text, structure: structure) } catch { throw failure(error) }
@@ -38,12 +60,18 @@ struct PlanFile {
       if agent == nil { return result }
     }
     guard let agent else { return try await target.readingSwarm { try await changes($0.tasks) } }
+    // After a coding agent's import, the runner asks the user to pass the file.
+    let isTrusted = mayHaveChecks && (isForRun || !TargetOptions.isInAgentShell)
+    let checks = isTrusted ? try? TaskChecks(in: SlotFolder(for: ProjectRepository(project: target.project))) : nil
     return try await target.writingSwarm { swarm in
       for _ in 1..<PlanFile.attempts {
         var result = try await changes(swarm.tasks)
+        try checks?.store(from: result)
+        if mayHaveChecks { try await TaskChecks.announce(result, in: RunnerState(swarm.state), by: agent) }
         do { try await result.apply(with: swarm.tasks(of: agent)) } catch SwarmError.refused(.task(.duplicateName)) {
           continue
         }
+        try checks?.store(from: result)
         return result
       }
       throw Failure(.no, "another process keeps adding tasks to the plan \(name); try again when it has finished")

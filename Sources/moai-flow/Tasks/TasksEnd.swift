@@ -167,7 +167,7 @@ struct TasksRequeue: SwarmCommand {
       Example:
         moai-flow tasks list --state dead
         moai-flow tasks requeue 12
-      """)
+      """, shouldDisplay: false)
 
   var folderUse: FolderUse { .finds }
 

@@ -61,6 +61,7 @@ struct TasksPlan: SwarmCommand {
     }
     let document = try file.parse(text, structure: structure)
     let result = try await file.importing(document, named: name, by: dryRun ? nil : agent, into: target)
+    for remark in file.remarks(aboutChecksIn: document) { Terminal.note(remark) }
     try PlanReport(result, document: document, isDryRun: dryRun).write(output)
   }
 

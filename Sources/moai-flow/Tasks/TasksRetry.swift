@@ -1,6 +1,7 @@
 import ArgumentParser
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowRunner
 
 struct TasksRetry: SwarmCommand {
   static let configuration = CommandConfiguration(
@@ -8,7 +9,7 @@ struct TasksRetry: SwarmCommand {
     abstract: "Retry failed or cancelled tasks.",
     discussion: """
       Each task becomes ready again with all its attempts, and the tasks that it blocked continue. For a blocked task, \
-      this retries the failed tasks that block it.
+      this retries the failed tasks that block it. For a task that 'moai-flow revert' has undone, it adds a copy.
 
       Example:
         moai-flow tasks retry 9 --note 'The API key is in .env now'
@@ -38,6 +39,11 @@ struct TasksRetry: SwarmCommand {
     let retried = try await target.writingSwarm { swarm in
       var retried: [TaskStatus] = []
       for id in try await failedTasks(in: swarm) {
+        if case let task = try await swarm.task(id.description), task.record.state == .completed {
+          retried.append(
+            try await swarm.task(try await RunnerState(swarm.state).redo(task, note: note, by: agent).description))
+          continue
+        }
         if let note { try await swarm.tasks(of: agent).addNote(note, to: id) }
         try await swarm.tasks(of: agent).requeue(id)
         retried.append(try await swarm.task(id.description))
@@ -55,7 +61,7 @@ struct TasksRetry: SwarmCommand {
     var found: Set<TaskID> = []
     for reference in tasks {
       let task = try await swarm.task(reference).summary
-      if task.state == .dead || task.state == .cancelled {
+      if try await RunnerState(swarm.state).isReverted(task.id) || task.state == .dead || task.state == .cancelled {
         found.insert(task.id)
         continue
       }

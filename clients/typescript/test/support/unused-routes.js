@@ -2,7 +2,7 @@
 export const REASONS = {
   "The dashboard shows these to people.": [
     "GET /", "GET /page/{file}", "GET /v1/session", "POST /v1/session", "DELETE /v1/session", "GET ~/overview",
-    "GET ~/search", "GET ~/runs", "GET ~/runs/{run}"
+    "GET ~/search", "GET ~/runs", "GET ~/runs/{run}", "GET ~/run-report"
   ],
   "Monitoring and code generators read these.": ["GET /healthz", "GET /readyz", "GET /metrics", "GET /openapi.json"],
   "MCP clients have their own SDK.": ["GET /mcp", "POST /mcp", "DELETE /mcp"],

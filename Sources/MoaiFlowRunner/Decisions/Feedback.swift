@@ -1,0 +1,31 @@
+/// Why work goes back to its author.
+package enum Feedback: Equatable, Sendable, CustomStringConvertible {
+  case conflict([String])
+  case checkFailed(Gate, CommandFailure)
+  case hookFailed(CommandFailure)
+  case rejected(objection: String)
+  case noChanges
+
+  package var description: String {
+    switch self {
+    case .conflict(let files): "merge conflict in \(files.summarized)"
+    case .checkFailed(let gate, let failure): failure.text(about: gate.description)
+    case .hookFailed(let failure): failure.text(about: "a commit hook")
+    case .rejected(let objection): "the reviewer asked for changes: \(objection.oneLine(bytes: 500))"
+    case .noChanges: "no files were changed"
+    }
+  }
+}
+
+/// A command that did not succeed.
+package struct CommandFailure: Equatable, Sendable {
+  /// A predicate such as "exited with 1".
+  package var summary: String
+  /// The path of the file with the command's output.
+  package var log: String
+
+  package init(summary: String, log: String) { (self.summary, self.log) = (summary, log) }
+
+  /// A sentence without the command's output, which must stay out of the journal.
+  func text(about subject: String) -> String { "\(subject) \(summary) (output in \(log))" }
+}

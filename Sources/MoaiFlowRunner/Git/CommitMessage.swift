@@ -1,0 +1,62 @@
+import MoaiFlow
+
+/// The line of a commit message that identifies landed work.
+struct Trailer: Hashable, Sendable, CustomStringConvertible {
+  /// The format that makes `git log` print the trailers of a commit, separated by tabs.
+  static let format = "%(trailers:key=Moai-Task,key=Moai-Source,unfold,separator=%x09)"
+
+  let description: String
+
+  init(task: TaskID) { description = "Moai-Task: \(task)" }
+
+  /// Identifies work that belongs to no task.
+  init(source: ObjectID) { description = "Moai-Source: \(source)" }
+}
+
+extension LoggedCommit {
+  var task: TaskID? { trailers.lazy.compactMap { TaskID(String($0.trimmingPrefix("Moai-Task: "))) }.first }
+}
+
+/// The description of the commit that an attempt lands.
+package struct CommitMessage: Sendable {
+  private static let width = 72
+
+  var text: String
+  var task: TaskID?
+  /// `NAME <ADDRESS>`. Nil for the user's git identity.
+  var author: String?
+  /// The commit that `land` lands. A later landing of the same branch merges only what follows it.
+  var source: ObjectID?
+
+  var trailers: [String] {
+    [source.map(Trailer.init(source:)), task.map(Trailer.init(task:))].compactMap { $0?.description }
+  }
+
+  /// An agent's summary as the body of a message. No line of it counts as a trailer, a revert or the message's end.
+  package static func body(of summary: String) -> String {
+    let lines = summary.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
+      .flatMap { wrapped(String($0).replacing("\t", with: "  ").harmless) }
+    return lines.map { line in
+      let text = line.drop(while: \.isWhitespace)
+      let key = text.prefix { $0.isLetter || $0.isNumber || $0 == "-" }
+      let isTrailer = key.dropFirst().contains("-") && text[key.endIndex...].drop(while: \.isWhitespace).first == ":"
+      let hasMeaning =
+        ["Moai-", "---", LoggedCommit.revertPrefix].contains(where: text.hasPrefix) || text.contains(">8")
+      return isTrailer || hasMeaning ? "> " + text.replacing(":", with: " -", maxReplacements: 1) : line
+    }.joined(separator: "\n")
+  }
+
+  /// Commit hooks often limit the length of a line.
+  private static func wrapped(_ line: String) -> [String] {
+    var lines: [String] = []
+    var rest = line[...]
+    while rest.dropFirst(width).first != nil,
+      let space = rest.prefix(width + 1).drop(while: \.isWhitespace).lastIndex(of: " ")
+        ?? rest.dropFirst(width).firstIndex(of: " ")
+    {
+      lines.append(String(rest[..<space]))
+      rest = rest[space...].drop(while: \.isWhitespace)
+    }
+    return lines + [String(rest)]
+  }
+}

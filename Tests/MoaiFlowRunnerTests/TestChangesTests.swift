@@ -1,0 +1,47 @@
+import MoaiFlowRunner
+import Testing
+
+@Suite struct TestChangesTests {
+  private static let python = "def test_a():\n    assert 1\n"
+
+  private func changes(_ files: (path: String, old: String?, new: String?)...) -> TestChanges {
+    TestChanges(
+      files.filter { TestCensus.applies(to: $0.path) }.map { path, old, new in
+        TestChanges.File(
+          FileChange(path: path, old: old, new: new), old: old.map { TestCensus($0.utf8, path: path) },
+          new: new.map { TestCensus($0.utf8, path: path) })
+      })
+  }
+
+  @Test(arguments: [
+    ("test_x.py", python, "test_a", "@pytest.mark.skip"),
+    ("x_test.go", "func TestA(t *T) {\n t.Fatal()", "TestA", "t.Skip()"),
+    ("x.spec.ts", "it('adds', () => {\n expect(1)", "adds", "describe.skip("),
+    ("src/x.rs", "#[test]\nfn a() {\n assert!(b)", "a", "#[ignore]"),
+    ("XTest.java", "@Test\nvoid a() {\n assertTrue(b)", "a", "@Disabled"),
+    ("XTests.swift", "@Test func a() {\n #expect(b)", "a", "throw XCTSkip()"),
+    ("spec/x.rb", "it \"adds\" do\n expect(1)", "adds", "skip 'later'"),
+  ])
+  func frameworksAreRecognized(path: String, source: String, name: String, skip: String) {
+    #expect(TestCensus(source.utf8, path: path).assertions == 1)
+    #expect(changes((path, source, "")).findings == ["Removed 1 test from \(path): \(name)"])
+    #expect(changes((path, source, skip + "\n" + source)).findings == ["Added 1 skip to the tests in \(path)"])
+  }
+
+  @Test(arguments: [
+    "def test_a():\n    pass  # assert 1", "# def test_a():\n#  assert 1", "'''\n\(python)'''",
+    "def _test_a():\n    assert 1",
+  ])
+  func disablingATestIsAFall(source: String) { #expect(changes(("test_x.py", Self.python, source)).hasFallen) }
+
+  @Test func aMoveCountsOnlyIfTheTestNoLongerRuns() {
+    #expect(changes(("test_x.py", Self.python, nil), ("test_y.py", nil, Self.python)) == TestChanges())
+    #expect(changes(("tests/a.sh", "true", nil), ("tests/b.sh", nil, "true")) == TestChanges())
+    #expect(changes(("tests/test_x.py", Self.python, nil), ("tests/x.py", nil, Self.python)).hasFallen)
+  }
+
+  @Test func aReplacedTestIsReportedButIsNoFall() {
+    let replaced = changes(("test_x.py", Self.python, "def test_b():\n    assert 2\n"), ("latest.py", "assert 1", ""))
+    #expect(replaced.findings == ["Removed 1 test from test_x.py: test_a"] && !replaced.hasFallen)
+  }
+}
