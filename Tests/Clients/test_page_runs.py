@@ -65,7 +65,7 @@ class RunTests(PageTestCase):
         self.addCleanup(runner.terminate)
 
     def record(self, number: int, **fields: Any) -> TextIO:
-        """Writes a run's files as the runner would, and returns its locked transcript."""
+        """Writes an attempt's files as the runner would, and returns its locked transcript."""
         folder = self.data / "runs/default" / f"r{number}"
         folder.mkdir(parents=True)
         transcript = (folder / "transcript.jsonl").open("w", buffering=1)
@@ -85,7 +85,7 @@ class RunTests(PageTestCase):
         (self.root / "agent.py").write_text(ECHO_AGENT)
         agent = shlex.join([sys.executable, str(self.root / "agent.py"), json.dumps(HOSTILE)])
         self.open("runs")
-        self.sees("Runs started with --hub do not appear here")
+        self.sees("Attempts of runs started with --hub do not appear here")
         self.start_runner("--with", f"acp:{agent}", "--check", "cat ./* || true")
         self.sees("Landed", 30)
         self.sees("cost unknown")
@@ -107,7 +107,7 @@ class RunTests(PageTestCase):
         self.assertNoInjection()
         self.press("#1")
         self.sees("Timeline")
-        self.press("Run r1")
+        self.press("Attempt r1")
         self.sees("Landed as")
 
         self.record(2, phase=HOSTILE, outcome=HOSTILE, driver=HOSTILE, commit=HOSTILE)
@@ -154,24 +154,24 @@ class RunTests(PageTestCase):
         self.press("Keep running")
         self.dialogCloses()
         self.press("Stop…")
-        self.press("Stop run")
-        self.sees("kim stopped the run")
-        self.press("Retry with a hint…")
+        self.press("Stop attempt")
+        self.sees("kim stopped the attempt")
+        self.press("Retry with a note…")
         self.assertEqual(self.texts("main form"), [])
-        self.enter("[name=hint]", "Use a table")
+        self.enter("dialog [name=note]", "Use a table")
         self.browser.execute_script(LOSE_ANSWER)
         self.press("Retry task")
         self.sees("No response from the hub")
         self.press("Retry task")
-        self.press("latest run, r2")
+        self.press("latest attempt, r2")
         self.sees("Landed as")
-        self.sees("in 2 runs")
+        self.sees("in 2 attempts")
         self.assertNotIn("Retry", self.text)
         notes = ["Message from kim: Keep it short", "Use a table"]
         self.assertEqual([note["text"] for note in self.swarm.task(task)["notes"]], notes)
         self.go("history")
-        self.sees("kim asked to stop run r1")
-        self.assertEqual(self.text.count("kim messaged the agent of run r1: Keep it short"), 1)
+        self.sees("kim asked to stop attempt r1")
+        self.assertEqual(self.text.count("kim messaged the agent of attempt r1: Keep it short"), 1)
         self.nothingWentWrong("/agents/kim")
 
     def test_the_landing_queue_is_in_the_order_of_arrival(self) -> None:
@@ -181,14 +181,14 @@ class RunTests(PageTestCase):
         check = '[ -z "$(ls)" ] || await land'
         self.start_runner("--jobs", "2", "--command", AWAIT + agent, "--check", AWAIT + check)
         self.open("runs")
-        self.sees("Active\n2", 30)
+        self.sees("Active attempts\n2", 30)
         (self.root / "fast").touch()
         self.sees("Landing queue\n1")
         (self.root / "slow").touch()
         self.sees("Landing queue\n2")
         self.assertEqual(self.texts(".split > div .grow > a"), ["#2 fast", "#1 slow"])
         (self.root / "land").touch()
-        self.sees("Finished\n2")
+        self.sees("Finished attempts\n2")
 
     def test_an_unknown_cost_is_never_zero(self) -> None:
         costs: list[dict[str, Any]] = [
@@ -199,22 +199,22 @@ class RunTests(PageTestCase):
             self.record(number, phase="landed", outcome="landed", **cost)
         self.open("runs")
         self.shows(".cost", "$2.00", "at least $1.50", "$0.004", "12K tokens", "unknown", "$0.00", "unknown")
-        self.sees("Total for 7 runs: at least $3.50")
+        self.sees("Total for 7 attempts: at least $3.50")
 
-    def test_an_old_run_that_crashes_among_many(self) -> None:
+    def test_an_old_attempt_that_crashes_among_many(self) -> None:
         oldest = self.record(1)
         for number in range(2, 41):
             self.record(number, phase="landed", outcome="landed").close()
         self.open("runs")
-        self.sees("Finished\n39")
+        self.sees("Finished attempts\n39")
         oldest.close()
-        self.sees("Finished\n40")
+        self.sees("Finished attempts\n40")
         for number in range(41, 81):
             self.record(number, phase="landed", outcome="landed").close()
-        self.sees("Finished\n80")
+        self.sees("Finished attempts\n80")
         self.assertNotIn("the runner crashed", self.text)
         for _ in range(3):
-            self.press("Show more runs")
+            self.press("Show more attempts")
         self.sees("the runner crashed")
 
     def test_a_long_transcript(self) -> None:
@@ -256,7 +256,7 @@ class RunTests(PageTestCase):
         task = self.ann.add_task("Write the parser")["id"]
         self.record(1, task_id=task)
         self.open("runs/r2")
-        self.sees("there is no run r2")
+        self.sees("there is no attempt r2")
         admin = self.hub.admin()
         self.addCleanup(admin.close)
         made = admin._call("POST", "/v1/tokens", {"role": "observer"}, key=None, has="token")
@@ -265,6 +265,7 @@ class RunTests(PageTestCase):
         self.addCleanup(self.browser.delete_all_cookies)
         self.sees("Timeline")
         self.assertNotIn("Runs", self.text)
+        self.assertNotIn("Attempt r1", self.text)
         for view in ["runs", "runs/r1"]:
             self.open(view, name=None)
             self.sees("Runs require the admin role")

@@ -123,7 +123,7 @@ function describeAction(entry, context) {
   if (entry.message) {
     const [{to, body}] = entry.message.send;
     const run = to.startsWith("runner-") && typeof body?.run === "string" &&
-        link(url("runs", body.run), "run ", inline(body.run, 20));
+        link(url("runs", body.run), "attempt ", inline(body.run, 20));
     if (run && body.stop === true) return ["asked to stop ", run];
     if (run && typeof body.text === "string") return ["messaged the agent of ", run, ": ", inline(body.text, 100)];
     return ["messaged ", to === "*" ? "everyone" : agentLink(to), ": ", inline(body, 100)];

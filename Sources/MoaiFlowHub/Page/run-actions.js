@@ -1,11 +1,11 @@
-// Steering a run: sending its agent a message, stopping it, and retrying its task with a hint.
+// Steering an attempt: sending its agent a message, stopping it, and retrying its task with a note.
 import {button, field, muted} from "./components.js";
 import {confirmAction, openDialog} from "./dialog.js";
 import {h} from "./dom.js";
 import {isActive, runTitle} from "./runs.js";
 
 /**
- * Unsent messages by run. The message form stays live during redraws, so `saveDrafts` does not cover it.
+ * Unsent messages by attempt. The message form stays live during redraws, so `saveDrafts` does not cover it.
  * @type {Map<string, string>}
  */
 const drafts = new Map();
@@ -47,7 +47,7 @@ function confirmStop(run, context) {
   const effect = run.task_id ? "The agent stops and its work is saved. The task fails until you retry it." :
                                "The agent stops, and no tasks are added.";
   const body = [h("p", {}, h("strong", {}, runTitle(run))), muted(effect)];
-  const text = {title: "Stop this run?", body, confirm: "Stop run", dismiss: "Keep running"};
+  const text = {title: "Stop this attempt?", body, confirm: "Stop attempt", dismiss: "Keep running"};
   confirmAction(context, text, (author) => send(run, {stop: true}, author, context));
 }
 
@@ -56,23 +56,23 @@ function confirmStop(run, context) {
  * @param {Context} context
  */
 function openRetry(run, context) {
-  const hint = h("textarea", {name: "hint", rows: 4}, drafts.get(run.id));
-  let savedHint = "";
+  const note = h("textarea", {name: "note", rows: 4}, drafts.get(run.id));
+  let savedNote = "";
   const submit = context.action(async (author) => {
-    const text = hint.value.trim();
+    const text = note.value.trim();
     // The note goes first, because a runner claims the task as soon as it is ready.
-    if (text && text !== savedHint) await context.swarm.post(`/tasks/${run.task_id}/notes`, {agent_id: author, text});
-    savedHint = text;
+    if (text && text !== savedNote) await context.swarm.post(`/tasks/${run.task_id}/notes`, {agent_id: author, text});
+    savedNote = text;
     await context.swarm.post(`/tasks/${run.task_id}/requeue`, {agent_id: author});
     dialog.close();
   });
   const body = [
     h("p", {}, h("strong", {}, runTitle(run))),
-    field("Hint for the next agent", hint, "optional"),
+    field("Note for the next agent", note, "optional"),
     muted("If no runner is active, start ", h("code", {}, "moai-flow run"), " again."),
   ];
   const dialog = openDialog("Retry this task", body, {confirm: h("button", {class: "primary"}, "Retry task"), submit});
-  hint.focus();
+  note.focus();
 }
 
 /**
@@ -83,5 +83,5 @@ function openRetry(run, context) {
 export function runActions(run, task, context) {
   if (isActive(run)) return button("Stop…", () => confirmStop(run, context));
   const canRetry = task?.state === "dead" || task?.state === "cancelled";
-  return canRetry && button("Retry with a hint…", () => openRetry(run, context), {class: "primary"});
+  return canRetry && button("Retry with a note…", () => openRetry(run, context), {class: "primary"});
 }

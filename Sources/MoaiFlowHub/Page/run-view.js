@@ -1,4 +1,4 @@
-// One run: its transcript, diff, check output and properties.
+// One attempt: its transcript, diff, check output and properties.
 import {breadcrumb, emptyState, grow, muted, properties, rows, section, viewHeader} from "./components.js";
 import {h, toNodes} from "./dom.js";
 import {block, capitalize, duration, inline, plural, time} from "./format.js";
@@ -12,7 +12,7 @@ import * as runs from "./runs.js";
 import {stateBadge} from "./task-labels.js";
 import {Transcript, TranscriptPane} from "./transcript.js";
 
-/** The last transcript that was open. Switching between a run's tabs does not load it again. */
+/** The last transcript that was open. Switching between an attempt's tabs does not load it again. */
 let transcript = new Transcript("");
 
 const tabs = [["", "Transcript"], ["diff", "Diff"], ["check", "Check output"]];
@@ -26,13 +26,13 @@ function tabBar(run, current) {
     const href = name ? url("runs", run.id, name) : url("runs", run.id);
     return h("a", {href, "aria-current": name === current && "page"}, label);
   });
-  return h("div", {class: "toolbar"}, h("nav", {class: "tabs", "aria-label": "Parts of the run"}, links));
+  return h("div", {class: "toolbar"}, h("nav", {class: "tabs", "aria-label": "Parts of the attempt"}, links));
 }
 
 /**
- * Shows how the run ended, or that it needs the user.
+ * Shows how the attempt ended, or that it needs the user.
  * @param {Run} run
- * @param {Run} latest the latest run of the same task
+ * @param {Run} latest the latest attempt of the same task
  */
 function callout(run, latest) {
   const state = runs.phaseState(run);
@@ -40,11 +40,11 @@ function callout(run, latest) {
     return h("div", {class: `callout tone-${state}`}, icon(state), grow(content));
   };
   if (run.outcome !== null) {
-    const next = latest.id !== run.id && link(url("runs", latest.id), `View this task's latest run, ${latest.id}`);
+    const next = latest.id !== run.id && link(url("runs", latest.id), `View this task's latest attempt, ${latest.id}`);
     return show(block(capitalize(run.outcome)), next);
   }
   return run.phase === "waiting for approval" &&
-      show("This run is waiting for your approval. ", link(url("overview"), "Answer in the Overview"));
+      show("This attempt is waiting for your approval. ", link(url("overview"), "Answer in the Overview"));
 }
 
 /** @param {Entry} entry */
@@ -92,7 +92,7 @@ function runProperties(run, task, ofTask, queue) {
     ["Duration", runs.runDuration(run)],
     ["Cost", runs.amountText([run], "dollars") ?? "unknown"],
     ["Usage", runs.total([run], "tokens") > 0 && runs.amountText([run], "tokens")],
-    ["Task cost", ofTask.length > 1 && `${runs.costText(ofTask)} in ${plural(ofTask.length, "run")}`],
+    ["Task cost", ofTask.length > 1 && `${runs.costText(ofTask)} in ${plural(ofTask.length, "attempt")}`],
     ["Commit", run.commit && h("code", {title: run.commit}, run.commit.slice(0, 12))],
   ]);
 }
@@ -109,7 +109,7 @@ function otherRuns(title, list, name) {
 
 /** @type {View} */
 export const runView = {
-  title: "Run",
+  title: "Attempt",
   pollInterval: runs.runPollInterval,
   async load(context) {
     const {swarm, parts: [id], isAdmin} = context;
@@ -136,8 +136,8 @@ export const runView = {
     const details = [
       runProperties(run, task, ofTask, runs.landingQueue(all)),
       denied.length > 0 && section("Denied requests", rows(denied)),
-      otherRuns("Other runs of this task", ofTask.filter(isOther), ({id}) => `Run ${id}`),
-      otherRuns("Other active runs", all.filter(runs.isActive).filter(isOther), runs.runTitle),
+      otherRuns("Other attempts at this task", ofTask.filter(isOther), ({id}) => `Attempt ${id}`),
+      otherRuns("Other active attempts", all.filter(runs.isActive).filter(isOther), runs.runTitle),
     ];
     // The frame stays in the document, so the transcript keeps updating while the user types a message.
     const frame =

@@ -1,11 +1,11 @@
-// The Runs view: active runs, the landing queue, finished runs and the cost per task.
+// The Runs view: active attempts, the landing queue, finished attempts and the cost per task.
 import {button, count, emptyState, grow, muted, rows, section, viewHeader} from "./components.js";
 import {h} from "./dom.js";
 import {plural} from "./format.js";
 import {url} from "./links.js";
 import {costText, isActive, landingQueue, loadRuns, runPollInterval, runRow, runTitle, total} from "./runs.js";
 
-/** The number of finished runs and of tasks to show at first, and to add with each click. */
+/** The number of finished attempts and of tasks to show at first, and to add with each click. */
 const pageSize = 25;
 
 export function adminsOnly() {
@@ -17,7 +17,7 @@ function noRuns() {
   const code = (/** @type {string} */ text) => h("code", {}, text);
   return emptyState(
       "runs", "No runs yet", "Start agents with ", code("moai-flow run"), " in this project, or with ", code("--data"),
-      " and this hub's data folder.", h("br"), "Runs started with ", code("--hub"), " do not appear here.");
+      " and this hub's data folder.", h("br"), "Attempts of runs started with ", code("--hub"), " do not appear here.");
 }
 
 /**
@@ -54,10 +54,10 @@ function costPerTask(runs, context) {
   const row = (/** @type {Run[]} */ group) => {
     const [latest] = group;
     const href = latest.task_id ? url("tasks", latest.task_id) : url("runs", latest.id);
-    const title = grow(h("a", {href}, runTitle(latest)), group.length > 1 && muted(plural(group.length, "run")));
+    const title = grow(h("a", {href}, runTitle(latest)), group.length > 1 && muted(plural(group.length, "attempt")));
     return [title, h("span", {class: "cost"}, costText(group))];
   };
-  const sum = muted(`Total for ${plural(runs.length, "run")}: ${costText(runs)}`);
+  const sum = muted(`Total for ${plural(runs.length, "attempt")}: ${costText(runs)}`);
   return section("Cost per task", pagedRows("tasks", groups, row, context), sum);
 }
 
@@ -74,10 +74,13 @@ export const runsView = {
     const queue = landingQueue(runs).map((run, index) => [count(index + 1), runRow(run)]);
     const finished = runs.filter((run) => !isActive(run));
     const lists = [
-      working.length > 0 && section(["Active", count(working.length)], rows(working.map((run) => runRow(run)))),
+      working.length > 0 &&
+          section(["Active attempts", count(working.length)], rows(working.map((run) => runRow(run)))),
       queue.length > 0 && section(["Landing queue", count(queue.length)], rows(queue)),
       finished.length > 0 &&
-          section(["Finished", count(finished.length)], pagedRows("runs", finished, (run) => runRow(run), context)),
+          section(
+              ["Finished attempts", count(finished.length)],
+              pagedRows("attempts", finished, (run) => runRow(run), context)),
     ];
     const aside = h("aside", {"aria-label": "Cost"}, costPerTask(runs, context));
     return [viewHeader("Runs"), h("div", {class: "split"}, h("div", {}, lists), aside)];

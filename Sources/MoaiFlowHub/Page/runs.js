@@ -1,20 +1,20 @@
-// Loads runs, and shows their phases and costs. A run is one attempt by an agent of `moai-flow run`.
+// Loads attempts, and shows their phases and costs. The API calls an attempt a run, as in `/runs/r7`.
 import {badge, grow, muted, rows} from "./components.js";
 import {h} from "./dom.js";
 import {capitalize, duration, inline, joined, relativeTime, truncate} from "./format.js";
 import {icon} from "./icons.js";
 import {url} from "./links.js";
 
-/** The number of runs that the runner keeps. */
+/** The number of attempts that the runner keeps. */
 const runLimit = 500;
-/** Runs are not in the log, so their views poll at this interval, in milliseconds. */
+/** Attempts are not in the log, so their views poll at this interval, in milliseconds. */
 export const runPollInterval = 1000;
 
 /** @param {Run} run */
 export function isActive(run) { return run.outcome === null; }
 
 /**
- * Returns all runs, newest first. A finished run does not change, so later calls read only the start of the list.
+ * Returns all attempts, newest first. A finished attempt does not change, so later calls read only the start of the list.
  * @param {Context} context
  * @returns {Promise<Run[]>}
  */
@@ -38,7 +38,7 @@ export async function loadRuns({swarm, memo}) {
 }
 
 /**
- * The runs in the landing queue. The first one lands next.
+ * The attempts in the landing queue. The first one lands next.
  * @param {Run[]} runs
  */
 export function landingQueue(runs) {
@@ -108,7 +108,7 @@ export function runTitle(run) {
 }
 
 /**
- * The content of a run's row in a list.
+ * The content of an attempt's row in a list.
  * @param {Run} run
  * @param {Child} [title] replaces the title of the task
  */
@@ -124,7 +124,7 @@ export function runRow(run, title) {
 }
 
 /**
- * Lists the runs of one task.
+ * Lists the attempts of one task.
  * @param {Run[]} runs newest first
  */
-export function taskRuns(runs) { return rows(runs.map((run) => runRow(run, `Run ${run.id}`))); }
+export function taskRuns(runs) { return rows(runs.map((run) => runRow(run, `Attempt ${run.id}`))); }

@@ -164,7 +164,7 @@ export const taskView = {
       callout(task, blockers, context),
       description(task),
       task.result !== undefined && task.result !== null && section("Result", content(task.result)),
-      runs.length > 0 && section("Runs", taskRuns(runs), runs.length > 1 && muted(`Total cost: ${costText(runs)}`)),
+      runs.length > 0 && section("Attempts", taskRuns(runs), runs.length > 1 && muted(`Total cost: ${costText(runs)}`)),
       related("Depends on", dependencies, task.depends_on.length),
       related("Required by", dependents.tasks, dependents.tasks.length),
       !dependents.isComplete &&

@@ -1,4 +1,4 @@
-// Loads a run's transcript, and shows a window of it that follows new entries.
+// Loads an attempt's transcript, and shows a window of it that follows new entries.
 import {button, muted} from "./components.js";
 import {fill, h} from "./dom.js";
 import {plural, time} from "./format.js";
@@ -9,7 +9,7 @@ import {patchSummary} from "./patch.js";
 const previewLength = 1500;
 
 export class Transcript {
-  /** @param {string} id the run's ID */
+  /** @param {string} id the attempt's ID */
   constructor(id) {
     this.id = id;
     /** @type {Entry[]} */
@@ -19,7 +19,7 @@ export class Transcript {
   }
 
   /**
-   * Reads the new entries, and returns the run.
+   * Reads the new entries, and returns the attempt.
    * @param {import("./api.js").Swarm} swarm
    * @returns {Promise<Run>}
    */
@@ -32,7 +32,7 @@ export class Transcript {
       const isReplaced = offset > 0 && run.started_at !== this.startedAt;
       this.startedAt = run.started_at;
       if (isReplaced) {
-        // The runs were deleted, and a new run has the same ID.
+        // The attempts were deleted, and a new attempt has the same ID.
         this.entries = [];
         this.offset = 0;
         continue;
@@ -83,7 +83,7 @@ function collapsible({kind, text}, lineLimit) {
 /** A scrolling list of entries. It stays in the document across redraws, and adds only the new entries. */
 export class TranscriptPane {
   /**
-   * @param {string} id the run's ID
+   * @param {string} id the attempt's ID
    * @param {{label: string, empty: string, collapses: boolean}} settings
    */
   constructor(id, settings) {
