@@ -35,15 +35,15 @@ function tabBar(run, current) {
  * @param {Run} latest the latest attempt of the same task
  */
 function callout(run, latest) {
-  const state = runs.phaseState(run);
+  const tone = runs.tones[run.state];
   const show = (/** @type {Child[]} */...content) => {
-    return h("div", {class: `callout tone-${state}`}, icon(state), grow(content));
+    return h("div", {class: `callout tone-${tone}`}, icon(tone), grow(content));
   };
   if (run.outcome !== null) {
     const next = latest.id !== run.id && link(url("runs", latest.id), `View this task's latest attempt, ${latest.id}`);
     return show(block(capitalize(run.outcome)), next);
   }
-  return run.phase === "waiting for approval" &&
+  return run.state === "needs_approval" &&
       show("This attempt is waiting for your approval. ", link(url("overview"), "Answer in the Overview"));
 }
 

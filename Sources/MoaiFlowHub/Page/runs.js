@@ -46,23 +46,24 @@ export function landingQueue(runs) {
   return queued.sort((first, second) => Date.parse(first.queued_at) - Date.parse(second.queued_at));
 }
 
-/** The task state whose color and icon a phase has. Other active phases look like a task in progress. */
-const phaseStates = new Map([
-  ["landed", "completed"],
-  ["completed", "completed"],
-  ["failed", "dead"],
-  ["crashed", "dead"],
-  ["paused", "blocked"],
-  ["waiting for approval", "blocked"],
-  ["queued", "ready"],
-]);
+/**
+ * For each state of an attempt, the task state whose color and icon it has.
+ * @type {Record<AttemptState, string>}
+ */
+export const tones = {
+  working: "leased",
+  queued: "ready",
+  needs_approval: "blocked",
+  paused: "blocked",
+  completed: "completed",
+  blocked: "blocked",
+  failed: "dead",
+  stopped: "cancelled"
+};
 
 /** @param {Run} run */
-export function phaseState(run) { return phaseStates.get(run.phase) ?? (isActive(run) ? "leased" : "cancelled"); }
-
-/** @param {Run} run */
-export function phaseBadge(run) {
-  return badge(phaseState(run), icon(phaseState(run)), inline(capitalize(run.phase), 30));
+export function phaseBadge({state, phase}) {
+  return badge(tones[state], icon(tones[state]), inline(capitalize(phase), 30));
 }
 
 /** @param {Run} run */

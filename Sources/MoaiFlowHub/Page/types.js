@@ -38,7 +38,13 @@
 /** @typedef {Json & {id: string, state: string, depends_on: string[], failures: Json[], notes?: Json[]}} Task */
 /** @typedef {Json & {agent_id: string, capabilities: string[], leases: Json[]}} Agent */
 /** @typedef {Json & {id: string, electorate: Json[], votes: Json[], options?: string[]}} Proposal */
-/** @typedef {Json & {id: string, phase: string, outcome: string | null, denied: string[]}} Run */
+
+/**
+ * An attempt, which the API calls a run. Its phase is only a label, so compare its state instead.
+ * @typedef {Json & {id: string, state: AttemptState, phase: string, outcome: string | null, denied: string[]}} Run
+ * @typedef {"working"|"queued"|"needs_approval"|"paused"|"completed"|"blocked"|"failed"|"stopped"} AttemptState
+ */
+
 /** @typedef {{time: string, kind: string, text: string}} Entry an entry of a run's transcript */
 
 /**
