@@ -4,6 +4,7 @@ import fcntl
 import json
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -50,12 +51,15 @@ class RunTests(PageTestCase):
         self.root = Path(folder.name)
         self.data = Path(self.hub.folder.name) / "data"
 
-    def start_runner(self, *options: str) -> None:
+    def start_runner(self, *options: str, files: dict[str, str] | None = None) -> None:
         project = self.root / "project"
         project.mkdir()
         environment = {"PATH": os.environ["PATH"], "HOME": str(self.root), "T": str(self.root)}
         (self.root / ".gitconfig").write_text("[user]\nname = Kim\nemail = kim@example.com\n")
-        for arguments in [["init", "-q"], ["commit", "-q", "--allow-empty", "-m", "Start"]]:
+        for name, text in (files or {}).items():
+            (project / name).parent.mkdir(parents=True, exist_ok=True)
+            (project / name).write_text(text)
+        for arguments in [["init", "-q"], ["add", "-A"], ["commit", "-q", "--allow-empty", "-m", "Start"]]:
             subprocess.run(["git", *arguments], cwd=project, env=environment, check=True, capture_output=True)
         command = [os.path.abspath(os.environ["MOAI_FLOW"]), "run", "--data", str(self.data), *options]
         with (self.root / "log").open("w") as log:
@@ -116,6 +120,53 @@ class RunTests(PageTestCase):
             self.sees("Task 2")
             self.sees("<script>hacked=1</script>")
             self.assertNoInjection()
+        self.nothingWentWrong()
+
+    def test_the_report_lists_the_riskiest_tasks_first(self) -> None:
+        for title in ["Add a cart", "Tidy the tests", "Charge the card"]:
+            self.ann.add_task(title, title=title)
+        markup = "<img src=x onerror=hacked=1> **Tidied** [the tests](https://example.com)"
+        (self.root / "summary").write_text(markup + "\n" + "One more step.\n" * 5 + "The last line.\n")
+        agent = """
+            case "$MOAI_FLOW_TASK_TITLE" in
+              Add*) echo cart > cart.py ;;
+              Tidy*) rm tests/test_a.py; cat "$T/summary" > "$MOAI_FLOW_SUMMARY_FILE" ;;
+              Charge*) echo "The <b>API key</b> is missing" > "$MOAI_FLOW_BLOCKED_FILE" ;;
+            esac"""
+        files = {"tests/test_a.py": "def test_total():\n    assert 1 + 1 == 2\n"}
+        self.start_runner("--command", agent, "--check", "true", files=files)
+        self.open("runs")
+        self.sees("Incomplete", 60)
+        self.sees("2 of 3 tasks completed, 1 blocked")
+        headers = ["#3 Charge the card Blocked", "#2 Tidy the tests Landed", "#1 Add a cart Landed"]
+        self.assertEqual(self.texts(".report-task .card-header"), headers)
+        blocked, tidied, _ = self.texts(".report-task")
+        self.assertIn("The <b>API key</b> is missing", blocked)
+        self.assertIn(markup, tidied)
+        self.assertIn("tests/test_a.py", " ".join(self.texts(".report-task .warning")))
+        self.assertRegex(self.text, "(?s)Needs your attention.*riskiest first.*git push.*Finished attempts")
+        self.assertEqual(len(self.texts(".report-task a[href^='#/runs/']")), 3)
+        self.assertNoInjection()
+        if folder := os.environ.get("PAGE_PICTURES"):
+            screen = {"width": 1280, "height": 1200, "deviceScaleFactor": 1, "mobile": False}
+            self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", screen)
+            self.addCleanup(self.browser.execute_cdp_cmd, "Emulation.clearDeviceMetricsOverride", {})
+            self.browser.save_screenshot(f"{folder}/run-report.png")
+
+        self.assertNotIn("The last line.", self.text)
+        self.press("Full summary")
+        self.sees("The last line.")
+        self.press("Changed files")
+
+        # The report outlives the attempts, and does not link to another task's attempt with the same ID.
+        for attempt in (self.data / "runs/default").glob("r[0-9]*"):
+            shutil.rmtree(attempt)
+        eventually(lambda: "Finished attempts" not in self.text)
+        self.assertEqual(self.texts(".report-task .card-header"), headers)
+        self.assertEqual(self.texts("details[open] > summary"), ["Full summary", "Changed files"])
+        self.record(1)
+        self.sees("Active attempts")
+        self.assertEqual(self.texts(".report-task a[href^='#/runs/']"), [])
         self.nothingWentWrong()
 
     def test_message_stop_and_retry(self) -> None:
@@ -186,7 +237,7 @@ class RunTests(PageTestCase):
         self.sees("Landing queue\n1")
         (self.root / "slow").touch()
         self.sees("Landing queue\n2")
-        self.assertEqual(self.texts(".split > div .grow > a"), ["#2 fast", "#1 slow"])
+        self.assertEqual(self.texts(".rows .count + .grow > a"), ["#2 fast", "#1 slow"])
         (self.root / "land").touch()
         self.sees("Finished attempts\n2")
 

@@ -88,6 +88,27 @@ export function field(label, control, hint) {
  */
 export function rows(items) { return h("ul", {class: "panel rows"}, items.map((item) => h("li", {}, item))); }
 
+/** The number of rows to show at first, and to add with each click. */
+const pageSize = 25;
+
+/**
+ * A list that shows its first items, and more on request.
+ * @template T
+ * @param {string} name
+ * @param {T[]} items
+ * @param {(item: T) => Child} row
+ * @param {Context} context
+ */
+export function pagedRows(name, items, row, {memo, redraw}) {
+  const shown = memo(`shown ${name}`, () => ({count: pageSize}));
+  const showMore = () => {
+    shown.count += pageSize;
+    redraw();
+  };
+  const more = items.length > shown.count && h("p", {class: "feed-footer"}, button(`Show more ${name}`, showMore));
+  return [rows(items.slice(0, shown.count).map(row)), more];
+}
+
 /**
  * The part of a row that takes the remaining width.
  * @param {...Child} children

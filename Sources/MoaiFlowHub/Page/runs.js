@@ -14,7 +14,7 @@ export const runPollInterval = 1000;
 export function isActive(run) { return run.outcome === null; }
 
 /**
- * Returns all attempts, newest first. A finished attempt does not change, so later calls read only the start of the list.
+ * Returns all attempts, newest first. A finished attempt does not change, so later calls read only the newest.
  * @param {Context} context
  * @returns {Promise<Run[]>}
  */
@@ -72,7 +72,7 @@ export function runDuration(run) {
 }
 
 /**
- * @param {Run[]} runs
+ * @param {Json[]} runs attempts or reports
  * @param {"dollars" | "tokens"} unit
  */
 export function total(runs, unit) { return runs.reduce((sum, run) => sum + numberOf(run[unit]), 0); }
@@ -86,7 +86,7 @@ const compact = new Intl.NumberFormat("en", {notation: "compact"});
 
 /**
  * Adds up one unit of cost. Returns null if the sum is unknown, so that it cannot be mistaken for zero.
- * @param {Run[]} runs
+ * @param {Json[]} runs attempts or reports
  * @param {"dollars" | "tokens"} unit
  */
 export function amountText(runs, unit) {

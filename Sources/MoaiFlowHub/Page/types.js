@@ -48,6 +48,22 @@
 /** @typedef {{time: string, kind: string, text: string}} Entry an entry of a run's transcript */
 
 /**
+ * The report on one invocation of `moai-flow run`.
+ * @typedef {object} RunReport
+ * @property {Json & {number: number, branch: string, stop_reason: string | null}} run
+ * @property {string} headline
+ * @property {number | null} dollars
+ * @property {number | null} tokens
+ * @property {boolean} has_unknown_cost
+ * @property {{text: string, command: string | null}[]} needs_you
+ * @property {string[]} warnings
+ * @property {ReportedTask[]} tasks riskiest first
+ * @property {string[]} commands
+ */
+
+/** @typedef {Json & {task_id: string, facts: string[], warnings: string[], files: string[]}} ReportedTask */
+
+/**
  * @typedef {object} Overview
  * @property {Record<string, number>} counts
  * @property {number} open_questions
