@@ -29,6 +29,7 @@ const tones = {
   reverted: "cancelled",
   landed: "completed",
   no_change: "completed",
+  completed: "completed",
   in_progress: "leased",
   pending: "waiting"
 };
