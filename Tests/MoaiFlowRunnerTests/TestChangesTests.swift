@@ -34,6 +34,14 @@ import Testing
   ])
   func disablingATestIsAFall(source: String) { #expect(changes(("test_x.py", Self.python, source)).hasFallen) }
 
+  @Test(arguments: [
+    ("test_x.py", "@mark.skipif(WIN)", "@mark.skip"), ("test_x.py", "class TestA:", "class OldA:"),
+    ("pytest.ini", "addopts = -q", "addopts = -q --ignore=test_x.py"),
+  ])
+  func otherWaysToTurnTestsOffAreReported(path: String, old: String, new: String) {
+    #expect(changes((path, old, new)).findings.count == 1)
+  }
+
   @Test func aMoveCountsOnlyIfTheTestNoLongerRuns() {
     #expect(changes(("test_x.py", Self.python, nil), ("test_y.py", nil, Self.python)) == TestChanges())
     #expect(changes(("tests/a.sh", "true", nil), ("tests/b.sh", nil, "true")) == TestChanges())

@@ -26,11 +26,21 @@ package struct TestCensus: Equatable, Sendable {
   /// The name of each test, or its first line if it has no name.
   package private(set) var tests: [String] = []
   package private(set) var assertions = 0
-  package private(set) var skips = 0
+  /// The lines that skip or exclude tests, each up to its arguments.
+  package private(set) var skips: [String] = []
+  /// The Python classes whose names make them tests.
+  package private(set) var suites = 0
 
   /// Whether a file can contain tests. Rust keeps them beside the code.
   package static func applies(to path: String) -> Bool {
-    path.hasSuffix(".rs") || sourceExtensions.contains(path.split(separator: ".").last ?? "") && namesTests(path[...])
+    path.hasSuffix(".rs") || isConfiguration(path)
+      || sourceExtensions.contains(path.split(separator: ".").last ?? "") && namesTests(path[...])
+  }
+
+  private static func isConfiguration(_ path: String) -> Bool {
+    let name = path.split(separator: "/").last ?? ""
+    return ["pytest.ini", "pyproject.toml", "setup.cfg", "tox.ini", "package.json", "jest.config."].contains(
+      where: name.hasPrefix)
   }
 
   package static func hasTestName(_ path: String) -> Bool { namesTests(path.split(separator: "/").last ?? "") }
@@ -42,11 +52,22 @@ package struct TestCensus: Equatable, Sendable {
   }
 
   package init(_ source: some Collection<UInt8>, path: String) {
-    // These languages do not run the tests of a file whose name lacks "test".
-    let isCollected = TestCensus.hasTestName(path) || ![".py", ".go"].contains(where: path.hasSuffix)
+    guard !TestCensus.isConfiguration(path) else {
+      let words = source.split { $0 <= 0x20 }.map { String(decoding: $0, as: UTF8.self) }
+      skips = words.compactMap { word in
+        ["--ignore", "--deselect", "testPathIgnorePatterns"].first { word.contains($0) }
+      }
+      return
+    }
+    // These languages run only the tests in files with certain names.
+    let name = path.split(separator: "/").last ?? ""
+    let isCollected =
+      ![".py", ".go"].contains(where: path.hasSuffix) || name.hasPrefix("test")
+      || ["_test", "_tests", "_spec"].contains(where: name.dropLast(3).hasSuffix)
     var isAfterAttribute = false
     for line in SourceLine.code(in: source, isPython: path.hasSuffix(".py")) {
       let words = line.words
+      if path.hasSuffix(".py"), words.first == "class", words.contains(where: { $0.hasPrefix("Test") }) { suites += 1 }
       let function = zip(words, words.dropFirst()).first { TestCensus.functionKeywords.contains($0.0) }?.1
       if line.isAttribute, words.prefix(2).contains(where: TestCensus.testAttributes.contains), words.first != "cfg" {
         tests.append(line.text)
@@ -67,7 +88,7 @@ package struct TestCensus: Equatable, Sendable {
       if ["xit", "xtest", "xdescribe", "skip"].contains(where: line.isCall)
         || TestCensus.skipTexts.contains(where: line.contains)
       {
-        skips += 1
+        skips.append(String(line.text.prefix { $0 != "(" }))
       }
     }
   }

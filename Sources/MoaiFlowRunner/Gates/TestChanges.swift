@@ -55,7 +55,10 @@ package struct TestChanges: Equatable, Sendable {
       } else if lostAssertions > 0, assertions < 0 || missing.isEmpty && file.new != nil {
         report("Removed \(counted(lostAssertions, "assertion")) from \(path)", in: path)
       }
-      let skips = (file.new?.skips ?? 0) - (file.old?.skips ?? 0)
+      if missing.isEmpty, let old = file.old, let new = file.new, new.suites < old.suites {
+        report("Renamed or removed a test class in \(path), so its tests may no longer run", in: path)
+      }
+      let skips = (file.new?.skips ?? []).sorted().difference(from: (file.old?.skips ?? []).sorted()).insertions.count
       if skips > 0, !oldVersions.contains(file.change.new ?? "") {
         report("Added \(counted(skips, "skip")) to the tests in \(path)", in: path)
       }
