@@ -9,7 +9,10 @@ import Testing
   func markerIsRead(reply: String) { #expect(AgentReport(reply: reply).claim == .blocked(reason: "no key")) }
 
   @Test(arguments: [
-    ("BLOCKED:", true), ("NO CHANGE: blocked on the API key", true), ("NO CHANGE: I can’t do this: no API key", true),
+    ("BLOCKED:", true), ("Blocked: I need the key.", true), ("**Status:** BLOCKED: no key", true),
+    ("It is a stub and should not be merged.", true), ("If the value is a list, do not merge it.", false),
+    ("NO CHANGE: Blocked users are already rejected", false), ("NO CHANGE: blocked, no key", true),
+    ("NO CHANGE: blocked on the API key", true), ("NO CHANGE: I can’t do this: no API key", true),
     ("NO CHANGE: Unable to reach the registry", true), ("This is a stub. Do not merge this.", true),
     ("I could NOT finish this task.", true), ("BLOCKED: none", false), ("BLOCKED_IPS: now a set", false),
     ("BLOCKED-IP list added", false), ("Requests are BLOCKED: when the limit is hit", false),

@@ -28,7 +28,7 @@ class Blocked(RunnerTest):
         plan = self.plan("marker", "stub", "excuse", "script (capabilities: command)", "next (after: excuse)")
         client = self.acp("""
             title == "excuse" or write(title)
-            say({"marker": "Half.\\nBLOCKED: no key", "stub": "Do not merge this.", "excuse": "NO CHANGE: blocked"}[title])
+            say({"marker": "Half.\\nBLOCKED: no key", "stub": "Do not merge this."}.get(title, "NO CHANGE: blocked"))
             """)
         self.run_tasks(client, plan, status=1)
         self.run_tasks('echo "I cannot do this: no API key" > "$MOAI_FLOW_NO_CHANGE_FILE"', plan, status=1)
@@ -36,6 +36,15 @@ class Blocked(RunnerTest):
         self.assertEqual(
             (self.report()["headline"], self.landed()), ("0 of 5 tasks completed, 4 blocked, 1 pending", [])
         )
+
+    @pytest.mark.slow
+    def test_a_stub_does_not_land_when_its_retry_needs_no_change(self):
+        self.add("one")
+        self.run_tasks("touch stub; echo BLOCKED: no key; echo 12 tokens used", status=1)
+        for cleanup, status in (("true", 1), ("rm stub", 0)):
+            self.moai(self.project, "tasks", "retry", "1")
+            self.run_tasks(f'{cleanup}; echo obsolete > "$MOAI_FLOW_NO_CHANGE_FILE"', status=status)
+        self.assertEqual(self.landed(), [])
 
     def answer_late(self, agent, *options):
         task = self.add("one")

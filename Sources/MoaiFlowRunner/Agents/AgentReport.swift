@@ -58,7 +58,12 @@ package struct AgentReport: Equatable, Sendable {
   /// The rest of the last line that starts with the marker, or else the following line.
   private static func reason(after marker: String, in text: String) -> String? {
     let lines = prose(of: text)
-    for (index, line) in lines.enumerated().reversed() where line.hasPrefix(marker) {
+    for (index, whole) in lines.enumerated().reversed() {
+      let hasLabel = whole.prefix(6).lowercased() == "status"
+      let line = hasLabel ? whole.dropFirst(6).drop { ":* ".contains($0) } : whole[...]
+      // Elsewhere, "Blocked:" is more likely a part of a list.
+      let isProminent = hasLabel || index == 0 || index == lines.count - 1
+      guard line.hasPrefix(marker) || isProminent && line.prefix(marker.count).uppercased() == marker else { continue }
       let rest = line.dropFirst(marker.count).drop { " *_`".contains($0) }
       guard rest.hasPrefix("- ") || rest.first.map(":–—".contains) ?? true else { continue }
       let reason = rest.dropFirst().drop { " *_".contains($0) }.trimmingCharacters(in: CharacterSet(charactersIn: " *"))
@@ -93,15 +98,15 @@ package struct AgentReport: Equatable, Sendable {
   }
 
   private static func disownsWork(_ line: String) -> Bool {
-    guard ["merge", "task"].contains(where: line.lowercased().contains) else { return false }
+    guard ["merge", "task", "implementation"].contains(where: line.lowercased().contains) else { return false }
     return normalized(line).contains(
-      /(?:^|[.!,;:] |please |so )(?:do not|don't) merge(?: this\b| it\b|[.!:]|$)|\bi cannot (?:finish|complete|do) th(?:is|e) task/
+      /(?:^|[.!;:] |please |so |stub, )(?:do not|don't) merge(?: this\b| it\b|[.!:]|$)|(?:this|stub and) (?:should|must) not be merged|\bi cannot (?:finish|complete|do) th(?:is|e) (?:task|implementation)/
     )
   }
 
   private static func admitsFailure(_ reason: String) -> Bool {
     normalized(reason).contains(
-      /^(?:blocked|impossible|not possible)(?![a-z])|(?:i am|task is) (?:blocked|impossible)|(?:^|\bi )cannot (?!find any|reproduce)|cannot (?:be done|be completed|proceed)/
+      /^(?:impossible|not possible|blocked(?: (?:on|by|because|until|as|since|due|waiting|pending|without)\b|(?! ?[a-z_])))|(?:i am|task is) (?:blocked|impossible)|(?:^|\bi )cannot (?!find any|reproduce)|cannot (?:be done|be completed|proceed)/
     )
   }
 }

@@ -44,8 +44,10 @@ struct ShellAgent: AgentDriver {
         timeout: turn.timeout)
       result.reply = BoundedLog.excerpt(of: ended.log, bytes: RunnerLimits.promptExcerpt)
       // A command that wraps a coding agent prints that agent's reply.
-      let lastLine = result.reply.split(whereSeparator: \.isNewline).last.map(String.init) ?? ""
-      let blocked = ReportFile.blocked.text(in: slot) ?? AgentReport.blockedReason(in: lastLine)
+      let marked = result.reply.split(whereSeparator: \.isNewline).suffix(5).filter {
+        $0.drop { $0 == "*" }.hasPrefix(AgentReport.blockedMarker)
+      }
+      let blocked = ReportFile.blocked.text(in: slot) ?? AgentReport.blockedReason(in: marked.joined(separator: "\n"))
       result.report = AgentReport(
         summary: ReportFile.summary.text(in: slot) ?? "", blocked: blocked, noChange: ReportFile.noChange.text(in: slot)
       )

@@ -31,6 +31,7 @@ package struct Work: Equatable, Sendable {
   package var commit: ObjectID
   /// The files of the last conflict that the agent has not resolved.
   package var unresolved: [String]
+  package var hasChanges = true
 
   package init(commit: ObjectID, unresolved: [String] = []) {
     self.commit = commit

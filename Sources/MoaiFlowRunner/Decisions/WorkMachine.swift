@@ -113,6 +113,7 @@ package struct WorkMachine: Sendable {
 
   /// Finished work is stored before the next request to the hub, which may be unreachable.
   private mutating func didSave(_ work: Work) {
+    let wasUnfinished = submission?.state == .unfinished
     var new = Submission(work: work.commit)
     new.state = .unfinished
     new.summary = submission?.summary ?? ""
@@ -125,6 +126,10 @@ package struct WorkMachine: Sendable {
     submission = new
     if case .finished(let report) = ending, case .blocked(let reason) = report.claim {
       return block(.agent, reason: reason)
+    }
+    // The agent may mean that the task is not needed, or that the earlier work is enough.
+    if wasUnfinished, work.hasChanges, let reason = new.noChangeReason {
+      return block(.agent, reason: "the agent kept unfinished work, but says that no change is needed: \(reason)")
     }
     enter((new.state == .finished ? [.submitting(new)] : []) + [.readingQuestions])
   }

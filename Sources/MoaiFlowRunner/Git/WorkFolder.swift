@@ -60,7 +60,9 @@ struct WorkFolder: Sendable {
       let snapshot = WorkSnapshot(folder: self, record: record)
       let tree = try snapshot.writeTree()
       let commit = try snapshot.store(tree, note: note)
-      return Work(commit: commit, unresolved: try merge.map { try unresolvedFiles(of: $0, in: tree) } ?? [])
+      var work = Work(commit: commit, unresolved: try merge.map { try unresolvedFiles(of: $0, in: tree) } ?? [])
+      work.hasChanges = try checkout.git.tree(of: record.base) != tree
+      return work
     } catch {
       let kept = try project.slots.keep(checkout.folder, as: record?.attempt ?? "slot-\(slot.number)")
       close()

@@ -116,7 +116,7 @@ struct AgentPrompt: Sendable {
   private var history: String? {
     let work =
       isContinuing
-      ? "The work of an earlier attempt is already in the folder. Continue from it. To see it, run: git diff HEAD"
+      ? "The work of an earlier attempt is already in the folder. It lands with yours, so finish it or remove it. To see it, run: git diff HEAD"
       : earlierWork.map {
         "The work of an earlier attempt is saved. To see it, run: git diff \($0)^ \($0)\n"
           + "To continue from it, pipe that into 'git apply'."
