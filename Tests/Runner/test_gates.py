@@ -12,7 +12,7 @@ NO_CHANGE = 'echo "already done" > "$MOAI_FLOW_NO_CHANGE_FILE"'
 
 class TaskChecks(RunnerTest):
     def test_a_task_must_pass_its_own_check_even_without_a_change(self):
-        plan = self.plan("one (check: `(grep -q new a.txt); exit $? # a, b`; name: one)", "two (check: `true`)")
+        plan = self.plan("one (check: `(grep -q new a.txt); exit $? # a, b`; name: one)", "two\n  (check: `true`)")
         agent = f"""{NOTE_TURN} if [ $MOAI_FLOW_TASK_TITLE = two ]; then {WRITE_FILE}
             elif first try; then {NO_CHANGE}; else echo new > a.txt; fi"""
         self.assertIn("two (task 2): The task's check already passed before", self.run_tasks(agent, plan))

@@ -14,6 +14,7 @@ struct MarkdownTask: Sendable {
   private static let commonWords: Set = ["name", "id", "after", "file"]
   /// Replaces a check while the other attributes are read, because a command can contain their separators.
   private static let checkPlaceholder = "check: \u{FFFC}"
+  private static let misplacedCheck = "a check must be in the parentheses at the end of the line"
   private static let nothing: Set = ["none", "n/a", "-", "–", "—", "nothing"]
 
   let line: MarkdownLine
@@ -46,7 +47,7 @@ struct MarkdownTask: Sendable {
       throw PlanError(line.place, "attributes in parentheses must be at the end of the line")
     }
     guard check == nil || !text.contains(MarkdownTask.checkPlaceholder) else {
-      throw PlanError(line.place, "a check must be in the parentheses at the end of the line")
+      throw PlanError(line.place, MarkdownTask.misplacedCheck)
     }
     text = text.unbolded
     if let (number, rest) = MarkdownTask.label(of: text), !rest.isEmpty { (label, text) = (number, rest) }
@@ -77,6 +78,16 @@ struct MarkdownTask: Sendable {
       !value.isEmpty, body.isEmpty || !MarkdownTask.commonWords.contains(word)
     {
       return try set(key, to: value, at: line.place)
+    }
+    // An editor may have wrapped the task's line.
+    if line.kind == .text || line.isItem, line.content.utf8.contains(UInt8(ascii: "`")),
+      case var text = try extractCheck(from: " " + line.content),
+      text.contains(MarkdownTask.checkPlaceholder)
+    {
+      while let rest = try readAttributes(atEndOf: text) { text = " " + rest }
+      guard !text.contains(MarkdownTask.checkPlaceholder) else {
+        throw PlanError(line.place, MarkdownTask.misplacedCheck)
+      }
     }
     body.append(line)
   }

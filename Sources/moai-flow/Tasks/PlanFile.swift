@@ -1,4 +1,5 @@
 import Foundation
+import MoaiCRDT
 import MoaiFlow
 import MoaiFlowRunner
 import MoaiFlowWorkspace
@@ -28,8 +29,10 @@ struct PlanFile {
         return mayHaveChecks
           ? nil : "The check at \(item.place) is ignored, because checks come only from a plan file that you pass."
       }
+      let lines = item.fields["payload"]?.stringValue?.utf8.split(separator: 10) ?? []
       return item.title.lowercased().contains("(check:")
-        ? "The check at \(item.place) is ignored, because a check must be a command in backticks, in a Markdown plan."
+        || lines.contains { $0.drop { "- ".utf8.contains($0) }.starts(with: "check: `".utf8) }
+        ? "The check at \(item.place) is ignored, because a check must have the form (check: `COMMAND`) with backticks, in a Markdown plan."
         : nil
     }
   }
