@@ -96,8 +96,10 @@ def routes(document: Schema) -> Iterator[str]:
 def tools(url: str) -> Iterator[str]:
     message = {"jsonrpc": "2.0", "id": 1, "method": "tools/list", "params": {}}
     request = urllib.request.Request(
-        f"{url}/mcp?agent_id=ann", json.dumps(message).encode(),
-        {"Content-Type": "application/json", "Accept": "application/json, text/event-stream"})
+        f"{url}/mcp?agent_id=ann",
+        json.dumps(message).encode(),
+        {"Content-Type": "application/json", "Accept": "application/json, text/event-stream"},
+    )
     with urllib.request.urlopen(request, timeout=30) as answer:
         found = json.load(answer)["result"]["tools"]
     for tool in found:

@@ -1,6 +1,6 @@
 """Writes the sample of a project whose `moai-flow run` was interrupted. test_stopped_run.py continues that run.
 
-One task has landed, one has failed, one was interrupted, and one has not started.
+One task has landed, one is blocked, one was interrupted, and one has not started.
 """
 
 from __future__ import annotations
@@ -14,19 +14,19 @@ import time
 from pathlib import Path
 
 PLAN = """\
-- [ ] cart (name: cart)
+- [ ] cart (name: cart; check: `test -f cart.txt`)
 - [ ] coupons (name: coupons; after: cart)
 - [ ] payment (name: payment; after: cart)
 - [ ] receipt (after: coupons, payment)
 """
-# The file ~/first-day makes one task fail and one hang.
+# The file ~/first-day makes one agent give up and one hang.
 AGENT = """\
 echo "Writing $MOAI_FLOW_TASK_TITLE.txt"
 echo "$MOAI_FLOW_TASK_TITLE" > "$MOAI_FLOW_TASK_TITLE.txt"
 echo 0.25 > "$MOAI_FLOW_COST_FILE"
 [ -e "$HOME/first-day" ] || exit 0
 case $MOAI_FLOW_TASK_TITLE in
-  coupons) exit 1 ;;
+  coupons) echo "no list of codes" > "$MOAI_FLOW_BLOCKED_FILE" ;;
   payment) touch "$HOME/working"; sleep 600 ;;
 esac
 """
@@ -81,5 +81,5 @@ def write_run_sample(program: Path, sample: Path) -> None:
         shutil.copy(project / "moai-run.json", sample)
         data = project / ".git/moai-flow"
         assert not any(log.stat().st_size for log in data.glob("*-wal"))
-        transient = shutil.ignore_patterns("*.lock", "*-shm", "*-wal", "hub*", ".gitignore", "setup.json")
+        transient = shutil.ignore_patterns("*.lock", "*-shm", "*-wal", "hub*", ".gitignore", "setup.json", "*.md")
         shutil.copytree(data, sample / "data", ignore=transient)

@@ -37,6 +37,7 @@ class StoppedRun(WorkspaceTest):
     def test_the_run_continues_with_its_saved_options_and_spending(self):
         for _, project in self.projects():
             landed = self.git(project, "rev-parse", "moai/landed")
+            has_submission = bool(self.git(project, "for-each-ref", "refs/moai/submissions"))
             self.moai(project, "tasks", "retry", "coupons")
             result = self.attempt(project, "moai-flow", "run", "PLAN.md")
             self.assertEqual(result.status, 0, result.text)
@@ -44,3 +45,5 @@ class StoppedRun(WorkspaceTest):
             subjects = self.git(project, "log", "--format=%s", f"{landed}..moai/landed").split()
             self.assertCountEqual(subjects, ["coupons", "payment", "receipt"])
             self.assertEqual(len(self.moai(project, "tasks", "list").splitlines()), 4)
+            self.assertEqual("already in the folder" in self.moai(project, "runs", "log", "coupons"), has_submission)
+            self.assertIn("# 4 of 4 tasks completed", self.moai(project, "runs", "report"))

@@ -94,8 +94,10 @@ class Stored(unittest.TestCase):
             with serving(PROGRAM, data) as url:
                 body = b'{"agent_id": "ann", "ops": [{"op": "increment", "by": 1}]}'
                 request = urllib.request.Request(
-                    f"{url}/v1/swarms/default/state/counter/ops", body,
-                    {"Authorization": f"Bearer {token}", "Content-Type": "application/json"})
+                    f"{url}/v1/swarms/default/state/counter/ops",
+                    body,
+                    {"Authorization": f"Bearer {token}", "Content-Type": "application/json"},
+                )
                 with urllib.request.urlopen(request, timeout=60) as answer:
                     self.assertEqual(json.load(answer)["value"], 43)
             self.assertEqual(self.run_program(data, "state", "incr", "counter", "--agent", "ann").strip(), "44")
