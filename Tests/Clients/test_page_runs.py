@@ -78,6 +78,7 @@ class RunTests(PageTestCase):
         time = "2026-01-01T12:00:00.000Z"
         record = {"id": f"r{number}", "title": f"Task {number}", "driver": "command", "runner": "ann"}
         record |= {"phase": "working", "started_at": time, "phase_started_at": time}
+        record |= {"has_unknown_cost": False, "denied": []}
         (folder / "run.json").write_text(json.dumps(record | fields))
         return transcript
 
