@@ -147,7 +147,7 @@ class Dependencies(SecondDayTest):
         self.shell(MERGES["squash"] + f"; git branch -D {TARGET}", f"{TARGET}^")
         self.add("three", "--after", last)
         commit = self.task(last)["result"]["commit"][:10]
-        self.assertIn(f"1 unmerged commit ({commit})", self.run_tasks(status=1))
+        self.assertIn(f"no longer has the work of task 2 ({commit})", self.run_tasks(status=1))
         self.moai(self.project, "land", commit, "--check", "true")
         self.run_tasks()
         self.assertEqual(self.unmerged(), ["two", "three"])

@@ -57,7 +57,11 @@ struct Assignment: Sendable {
     for dependency in dependencies where reading.missingDependency == nil {
       guard let commit = dependency.commit else { continue }
       let landed = try history.find(Trailer(task: dependency.status.id), using: git)
-      if landed?.isReverted == false { continue }
+      if let landed, !landed.isReverted,
+        try !history.isUndone(landed, unlessBy: dependencies.compactMap(\.commit), using: git)
+      {
+        continue
+      }
       let isKnown = try git.output(["cat-file", "-e", "\(commit)^"], allowing: 0...128).status == 0
       if landed == nil, isKnown,
         try git.isAncestor(commit, of: history.tip) || history.holder(of: commit, on: commit, using: git) != nil

@@ -27,7 +27,9 @@ package struct RunReport: Sendable {
     tasks = own.map { TaskReport(status: $0, work: work[$0.id] ?? TaskWork(task: $0.id)) }
       .map { (rank: $0.rank, task: $0) }.sorted { $0.rank.lexicographicallyPrecedes($1.rank) }.map(\.task)
     otherFailures = all.count { $0.record.state == .dead } - own.count { $0.record.state == .dead }
-    questions = try await state.allQuestions(open: true)
+    questions = try await state.allQuestions(open: true).filter { question in
+      question.askedAt >= run.startedAt && run.endedAt == nil || own.contains { $0.hasAsked(question) }
+    }
   }
 
   package var unfinished: [TaskReport] { tasks.filter { $0.status.record.state != .completed } }

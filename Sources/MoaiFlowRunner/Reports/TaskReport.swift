@@ -37,7 +37,7 @@ package struct TaskReport: Sendable {
     return switch status.record.state {
     case .completed: status.record.result?["no_change"]?.stringValue
     case .dead: status.record.failures.last.map { String($0.reason.string.trimmingPrefix("blocked: ")) }
-    case .blocked: "waits for a task or a vote that did not succeed"
+    case .blocked: "waits for a dependency that needs you"
     case .leased: "held by \(status.record.lease?.agent.description ?? "another agent")"
     case .ready where specification.agent != nil: "assigned to \(specification.agent?.description ?? "")"
     case .ready where !specification.requiredCapabilities.isEmpty:

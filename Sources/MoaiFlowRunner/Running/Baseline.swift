@@ -1,3 +1,4 @@
+import MoaiCRDT
 import MoaiFlow
 import MoaiFlowWorkspace
 
@@ -38,17 +39,48 @@ struct Baseline: Sendable {
     }
     if let note = proposal.note { attempt.progress.note(note) }
     let tip = proposal.new
-    let followsBase = try await onThread { try git.isAncestor(base.commit, of: tip) }
+    if let warning = proposal.warning { try await warn(warning) }
     let hint = try await onThread { try PullRequestHint(for: project, bodyFile: context.access.runs.reportFile) }
     try await context.run.update { run in
       run.pullRequest = hint
-      guard followsBase, base.name != nil else { return }
+      guard proposal.followsBase, base.name != nil else { return }
       run.baseBranch = base.name
       run.baseCommit = base.commit
     }
     let unmerged = try await onThread { try git.commits(["--reverse", "--grep=^Moai-Task", "\(base.commit)..\(tip)"]) }
     try await context.run.carryOver(
       Dictionary(unmerged.compactMap { commit in commit.task.map { ($0, commit.id) } }) { $1 })
+  }
+
+  /// Deleting or resetting the target discards its work. Those tasks then count as reverted, so that they can be retried.
+  func findDiscardedWork() async throws {
+    defer { attempt.log.hide() }
+    let git = attempt.git
+    let listed = Set(context.run.record.tasks)
+    let landed = try await attempt.state.allTasks(in: .completed).filter { task in
+      listed.contains(task.id) && task.record.result?["branch"]?.stringValue == attempt.title
+    }
+    guard !landed.isEmpty else { return }
+    let gone = try await attempt.withTarget { target in
+      try target.read(using: git) { history in
+        try landed.filter {
+          try history.knows(Trailer(task: $0.id)) && history.find(Trailer(task: $0.id), using: git)?.isReverted != false
+        }
+      }
+    }
+    let work = try await attempt.state.allWork()
+    let new = gone.filter { work[$0.id]?.isReverted != true }
+    for task in new { try await attempt.state.setReverted(true, task.id, by: attempt.worker.agent) }
+    guard !new.isEmpty else { return }
+    let names = new.map { "task \($0.reference) (\($0.record.result?["commit"]?.stringValue?.abbreviated ?? ""))" }
+    try await warn(
+      "\(attempt.title) no longer has the work of \(names.summarized). To restore it, run 'moai-flow land COMMIT'. To have it redone, run 'moai-flow tasks retry TASK'"
+    )
+  }
+
+  private func warn(_ text: String) async throws {
+    attempt.progress.note("Note: \(text).")
+    try await context.run.update { $0.warnings.append(text) }
   }
 
   /// Follows the same steps as a landing, so that other runners can keep working.

@@ -79,6 +79,7 @@ package final class Runner: Sendable {
     var submitted = try await onThread { [project] in
       try StoredSubmission.finishedTasks(using: project.repository.git).sorted()
     }
+    try await Baseline(on: try await idleWorker(for: context.accounts[0]), context: context).findDiscardedWork()
     var revival = Revival()
     var nextRevival = ContinuousClock.now
     var hasBaseline = false

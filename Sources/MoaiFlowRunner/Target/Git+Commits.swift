@@ -30,7 +30,7 @@ extension Git {
 
   /// The commits that `git log` selects, in its order.
   func commits(_ selection: [String]) throws(WorkspaceError) -> [LoggedCommit] {
-    try output(["log", "-z", "--basic-regexp", "--format=%H%x09%S%x09\(Trailer.format)%n%b"] + selection + ["--"])
+    try output(["log", "-z", "--basic-regexp", "--format=%H%x09%S%x09\(Trailer.format)%n=%s%n%b"] + selection + ["--"])
       .fields
       .compactMap(LoggedCommit.init)
   }
@@ -44,9 +44,15 @@ struct LoggedCommit: Sendable {
   /// The argument of `git log` through which the commit was found.
   let source: String
   let trailers: [String]
-  /// Trailers anywhere in the body. Many squash merges quote the messages of the original commits.
-  let quotedTrailers: Set<String>
+  let subject: String
+  /// The lines of the message without bullets. Many squash merges quote the titles or trailers of the original commits.
+  var quotes: Set<String> {
+    let title = subject.split(separator: " (#").first ?? ""
+    return Set(([title, subject[...]] + body).map { String($0.drop { "*- ".contains($0) }) })
+  }
+  private let body: [Substring]
   let reverted: [ObjectID]
+  var revertsMerge: Bool { body.contains { $0.hasPrefix(LoggedCommit.revertPrefix) && $0.contains(", reversing") } }
 
   fileprivate init?(_ entry: String) {
     let lines = entry.split(whereSeparator: \.isNewline).map { $0.drop(while: \.isWhitespace) }
@@ -54,7 +60,8 @@ struct LoggedCommit: Sendable {
     id = fields[0]
     source = fields[1]
     trailers = Array(fields.dropFirst(2))
-    quotedTrailers = Set(lines.filter { $0.hasPrefix("Moai-") }.map(String.init))
+    subject = String(lines.dropFirst().first?.dropFirst() ?? "")
+    body = Array(lines.dropFirst(2))
     reverted = lines.filter { $0.hasPrefix(LoggedCommit.revertPrefix) }.map {
       String($0.dropFirst(LoggedCommit.revertPrefix.count).prefix(while: \.isHexDigit))
     }

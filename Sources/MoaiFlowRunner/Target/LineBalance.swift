@@ -2,12 +2,15 @@
 ///
 /// A squash merge keeps this balance, although it keeps no commit, and may move lines or change their context.
 package struct LineBalance: Equatable, Sendable {
-  private struct Line: Hashable {
+  struct Line: Hashable {
     let file: String
     let text: String
   }
 
-  private var counts: [Line: Int] = [:]
+  /// Starts a line that stands for a file's mode. No real line contains a line feed.
+  static let modePrefix = "\nmode "
+
+  private(set) var counts: [Line: Int] = [:]
 
   package init() {}
 
@@ -16,7 +19,7 @@ package struct LineBalance: Equatable, Sendable {
     add(count, of: Line(file: file, text: text))
   }
 
-  private mutating func add(_ count: Int, of line: Line) {
+  mutating func add(_ count: Int, of line: Line) {
     let sum = counts[line, default: 0] + count
     counts[line] = sum == 0 ? nil : sum
   }

@@ -9,50 +9,69 @@ struct MergeSearch {
 
   /// The commits that `base` lacks, without merge commits, oldest first.
   let commits: [LoggedCommit]
-  /// For each commit that was merged, the commit of `base` that has its changes.
+  /// For each commit that was merged, the commit of `base` that has all or most of its changes.
   private(set) var holders: [ObjectID: ObjectID] = [:]
-  private let git: Git
+  /// The commits that did not match exactly.
+  private(set) var edited: [ObjectID: LineBalance.Likeness] = [:]
+  /// For each file that the base has renamed, the header of its diff under the old name.
+  private var renamed: [String: String] = [:]
+  private var git: Git
 
   init(for tip: ObjectID, in base: ObjectID, using git: Git) throws {
     self.git = git
+    self.git.settings.append("core.quotePath=false")
     commits = try git.commits(["--reverse", "--topo-order", "--no-merges", "\(base)..\(tip)"])
     let fork = try git.output(["merge-base", base, tip], allowing: 0...1).text
     guard !commits.isEmpty, !fork.isEmpty, fork != base else { return }
-    try matchMessages(in: "\(fork)..\(base)")
-    if holders.count < commits.count { try matchContents(of: tip, in: base, since: fork) }
+    try match(tip, in: base, since: fork)
   }
 
-  private mutating func matchMessages(in range: String) throws {
-    // Work that was reverted and landed again has the same trailers twice. One quote accounts for only one of them.
-    var waiting = Dictionary(grouping: commits) { $0.trailers.last ?? "" }
-    for holder in try git.commits(["--reverse", "--grep=Moai-", range]) {
-      for trailer in holder.quotedTrailers where waiting[trailer]?.isEmpty == false {
-        if let commit = waiting[trailer]?.removeFirst() { holders[commit.id] = holder.id }
-      }
-    }
-  }
-
-  private mutating func matchContents(of tip: ObjectID, in base: ObjectID, since fork: ObjectID) throws {
+  private mutating func match(_ tip: ObjectID, in base: ObjectID, since fork: ObjectID) throws {
     let ids = commits.map(\.id)
     let listing = ["diff-tree", "--stdin", "-r", "-z", "--name-only", "--no-commit-id"]
-    let files = Set(try git.output(listing, input: ids.flatMap { "\($0)\n".utf8 }).fields)
+    var files = Set(try git.output(listing, input: ids.flatMap { "\($0)\n".utf8 }).fields)
+    let moves = try git.output(["diff-tree", "-r", "-z", "-M", "--name-status", "--diff-filter=R", tip, base]).fields
+    for index in stride(from: 1, to: moves.count - 1, by: 3) where files.contains(moves[index]) {
+      let headers = moves[index...index + 1].map { "diff --git a/\($0) b/\($0)" }
+      if files.insert(moves[index + 1]).inserted { renamed[headers[1]] = headers[0] }
+    }
     let paths = ["--"] + (files.count <= MergeSearch.pathLimit ? files.map { ":(literal)\($0)" } : [])
     let steps = Array(
       try git.lines(["rev-list", "--reverse", "--topo-order", "--full-history", "\(fork)..\(base)"] + paths)
         .prefix(MergeSearch.commitLimit))
     guard !steps.isEmpty else { return }
     let changes = try balances(of: zip(steps, [fork] + steps).map { "\($0) \($1)" }, in: paths)
-    func lastMerged(_ ends: [ObjectID], diffs: [String]) throws -> (work: Int, base: Int)? {
-      try LineBalance.lastMerged(of: try balances(of: diffs, in: paths), into: changes) { last, step in
+    let work = try balances(of: ids, in: paths)
+    func lastMerged(_ ends: [ObjectID], _ work: [LineBalance]) throws -> (work: Int, base: Int)? {
+      try LineBalance.lastMerged(of: work, into: changes) { last, step in
         let since = try git.output(["merge-base", ends[last], steps[step]], allowing: 0...1).text
         return since.isEmpty ? .absent : try git.presence(of: ends[last], since: since, in: steps[step])
       }
     }
     // If a merge commit of the branch has resolved a conflict, only the sum of all its changes matches.
-    let match =
-      try lastMerged(ids, diffs: ids) ?? lastMerged([tip], diffs: ["\(tip) \(fork)"]).map { (ids.count - 1, $0.base) }
-    guard let match else { return }
-    for id in ids[...match.work] where holders[id] == nil { holders[id] = steps[match.base] }
+    let exact =
+      try lastMerged(ids, work)
+      ?? lastMerged([tip], balances(of: ["\(tip) \(fork)"], in: paths)).map { (ids.count - 1, $0.base) }
+    let count = exact.map { $0.work + 1 } ?? 0
+    for id in ids.prefix(count) { holders[id] = steps[exact?.base ?? 0] }
+    guard count < ids.count else { return }
+
+    let quotes = try git.commits(["--no-walk=unsorted"] + steps).map(\.quotes)
+    let names = distinctNames
+    let matches = LineBalance.editedMerges(of: Array(work[count...]), into: changes, besides: Array(work[..<count])) {
+      position, step in
+      names[count + position].contains(where: quotes[step].contains)
+    }
+    for (position, match) in matches {
+      edited[ids[count + position]] = match.likeness
+      if match.likeness != .part { holders[ids[count + position]] = steps[match.base] }
+    }
+  }
+
+  /// The title and trailers of each landed commit, unless an earlier commit has the same.
+  private var distinctNames: [[String]] {
+    var seen: Set<String> = []
+    return commits.map { $0.trailers.isEmpty ? [] : ($0.trailers + [$0.subject]).filter { seen.insert($0).inserted } }
   }
 
   /// - Parameter diffs: each is a commit, optionally followed by the commit to compare it with.
@@ -79,10 +98,10 @@ struct MergeSearch {
       switch words.first {
       case "commit": balances.append(LineBalance())
       case "diff":
-        file = line
+        file = renamed[line] ?? line
         isInHunk = false
       case "@@": isInHunk = true
-      case "new", "old", "deleted": add(words.first == "new" ? 1 : -1, "\nmode \(words.last ?? "")")
+      case "new", "old", "deleted": add(words.first == "new" ? 1 : -1, LineBalance.modePrefix + (words.last ?? ""))
       case "index": blobs = words[1].split(separator: "..")
       case "Binary": for (count, blob) in zip([-1, 1], blobs) { add(count, "\nblob \(blob)") }
       default: break

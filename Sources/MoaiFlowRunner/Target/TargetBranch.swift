@@ -42,12 +42,7 @@ final class TargetBranch: Sendable {
   /// Nil if the branch does not exist.
   func currentTip(using git: Git) throws -> ObjectID? { try location.refs([ref], using: git)[ref] }
 
-  /// The tip at the time of the last landing, even if the branch was deleted since.
-  func lastFencedTip(using git: Git) throws -> ObjectID? {
-    try location.refs([fenceRef], using: git)[fenceRef].map { try TargetBranch.tip(ofFence: $0, using: git) }
-  }
-
-  /// Any other commit is returned as it is.
+  /// The tip for which a fence was written. Any other commit is returned as it is.
   static func tip(ofFence fence: ObjectID, using git: Git) throws -> ObjectID {
     let words = try git.run(["log", "-1", "--format=%P %s", fence, "--"]).split(separator: " ")
     let isFence =

@@ -14,6 +14,8 @@ struct TargetHistory: Sendable {
   private var scanned: Set<ObjectID> = []
   /// The commits in the tip's history that have the changes of other commits.
   private var holders: [ObjectID: ObjectID] = [:]
+  /// For each commit, the last commit from outside the runner that its work has survived.
+  private var intactAt: [ObjectID: ObjectID] = [:]
   /// The former tips that were searched since the tip last moved.
   private var searched: Set<ObjectID> = []
 
@@ -24,7 +26,12 @@ struct TargetHistory: Sendable {
       for commit in try git.commits(filter + [new] + (tip.isEmpty ? [] : ["^\(tip)"])) {
         holders[commit.id] = commit.id
         for trailer in commit.trailers { commits[trailer] = commit.id }
-        for id in commit.reverted { reverts[id, default: []].append(commit) }
+        // The revert of a merge commit undoes all commits that the merge brought in.
+        let merged =
+          try commit.revertsMerge && !commits.isEmpty
+          ? commit.reverted.flatMap { try git.lines(["rev-list", "--ignore-missing", "\($0)^2", "^\($0)^1", "--"]) }
+          : []
+        for id in commit.reverted + merged { reverts[id, default: []].append(commit) }
       }
       tip = new
       searched = []
@@ -63,6 +70,25 @@ struct TargetHistory: Sendable {
       }
     }
     return work
+  }
+
+  /// Whether a commit from outside the runner has undone all of the work, whatever its message says.
+  ///
+  /// - Parameter successors: commits of tasks that may have removed the work on purpose.
+  mutating func isUndone(_ work: LandedWork, unlessBy successors: [ObjectID], using git: Git) throws -> Bool {
+    func lacksWork(_ commit: ObjectID) throws -> Bool {
+      try git.presence(of: "\(work.commit)^", since: work.commit, in: commit) == .present
+    }
+    let foreign = try git.run([
+      "rev-list", "-1", "--basic-regexp", "--invert-grep", "--grep=^Moai-Task", "\(work.holder)..\(tip)", "--",
+    ])
+    guard !foreign.isEmpty, intactAt[work.commit] != foreign else { return false }
+    // The runner cannot follow work that the squash itself has rewritten or moved.
+    guard try lacksWork(tip), try !lacksWork(work.holder) else {
+      intactAt[work.commit] = foreign
+      return false
+    }
+    return try !successors.contains { try git.isAncestor(work.commit, of: $0) && lacksWork($0) }
   }
 
   /// - Parameter formerTip: the last commit that may have been squashed together with `commit`.

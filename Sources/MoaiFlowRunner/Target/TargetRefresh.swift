@@ -7,6 +7,9 @@ struct TargetRefresh: Sendable {
     let old: ObjectID
     let new: ObjectID
     var note: String?
+    /// Whether the new tip has only the base and work for it.
+    var followsBase = true
+    var warning: String?
   }
 
   let project: RunnerProject
@@ -21,50 +24,72 @@ struct TargetRefresh: Sendable {
   /// Creates commits, but moves no ref.
   func propose() throws -> Proposal {
     let tip = try project.target.tip(using: git)
-    guard base.isPublished, try !git.isAncestor(base.commit, of: tip) else {
-      return Proposal(old: tip, new: tip, note: try noteAboutDroppedWork(at: tip))
+    guard base.isPublished else { return Proposal(old: tip, new: tip, followsBase: false) }
+    // The user may have amended or reset the commits on which the target started, or switched to another branch.
+    var replaced: Set<ObjectID> = []
+    if run.ownsTarget, let former = run.baseCommit, try git.isAncestor(former, of: tip) {
+      replaced = Set(try git.lines(["rev-list", former, "^\(base.commit)", "--"]))
     }
-    let restart = Proposal(
-      old: tip, new: base.commit, note: "\(name) has no unmerged work, so it starts again from \(base.label).")
-    if run.ownsTarget, try git.isAncestor(tip, of: base.commit) { return restart }
+    if replaced.isEmpty, try git.isAncestor(base.commit, of: tip) { return Proposal(old: tip, new: tip) }
+    if run.ownsTarget, try git.isAncestor(tip, of: base.commit) || isMergedIntoFormerBase(tip) {
+      return restart(from: tip)
+    }
     let landed = [tip] + (try project.target.landedSources(of: base.commit, notIn: tip, using: git))
     let lacking = try git.lines(["rev-list", "--no-merges", base.commit, "--not"] + landed + ["--"]).count
-    guard lacking > 0 else { return Proposal(old: tip, new: tip) }
-    let unchanged = Proposal(
-      old: tip, new: tip,
-      note:
-        "Note: \(name) lacks \(counted(lacking, "commit")) of \(base.label). To give the agents that work, merge \(base.label) into \(name)."
-    )
+    var unchanged = Proposal(old: tip, new: tip, followsBase: false)
+    guard lacking > 0 || !replaced.isEmpty else { return unchanged }
+    unchanged.warning =
+      replaced.isEmpty
+      ? "\(name) lacks \(counted(lacking, "commit")) of \(base.label). To give the agents that work, merge \(base.label) into \(name)"
+      : "\(name) still builds on \(run.baseBranch ?? "an earlier base"). To start from \(base.label), choose another target with --into"
     guard run.ownsTarget else { return unchanged }
-
     let search = try MergeSearch(for: tip, in: base.commit, using: git)
-    let isSameBase = base.name != nil && base.name == run.baseBranch
     guard isSameBase || !search.holders.isEmpty else { return unchanged }
-    // The user may have amended or rebased the commits on which the target started.
-    var replaced: Set<ObjectID> = []
-    if isSameBase, let former = run.baseCommit {
-      replaced = Set(try git.lines(["rev-list", "--ignore-missing", former, "^\(base.commit)", "--"]))
-    }
-    let unmerged = search.commits.filter {
-      search.holders[$0.id] == nil && !(replaced.contains($0.id) && $0.trailers.isEmpty)
-    }
-    if unmerged.isEmpty { return restart }
-    // A merge keeps the IDs of the commits, which may be in an open pull request.
-    let new = unmerged.count == search.commits.count ? try merge(into: tip) : try rebase(unmerged.map(\.id))
-    let note =
-      "\(name) starts from the latest \(base.label), and carries over \(counted(unmerged.count, "unmerged commit"))."
-    return Proposal(old: tip, new: new, note: note)
+    return try carryOver(from: tip, search, without: isSameBase ? replaced : [])
   }
 
-  /// Deleting the branch discards its work. That may be an accident, if more landed after a pull request was opened.
-  private func noteAboutDroppedWork(at tip: ObjectID) throws -> String? {
-    guard let former = try project.target.lastFencedTip(using: git), former != tip else { return nil }
-    let search = try MergeSearch(for: former, in: tip, using: git)
-    let dropped = search.commits.filter { search.holders[$0.id] == nil && !$0.trailers.isEmpty }
-    guard !dropped.isEmpty else { return nil }
-    return
-      "Note: \(name) was deleted or reset with \(counted(dropped.count, "unmerged commit")) (\(dropped.map(\.id.abbreviated).summarized)). "
-      + "To restore one, run 'moai-flow land COMMIT'."
+  /// Release 0.3.0 recorded no base.
+  private var isSameBase: Bool { base.name != nil && base.name == run.baseBranch ?? base.name }
+
+  private func isMergedIntoFormerBase(_ tip: ObjectID) throws -> Bool {
+    guard base.name != nil, project.settings.remote == nil, let former = run.baseBranch else { return false }
+    return try git.isAncestor(tip, of: "refs/heads/\(former)")
+  }
+
+  private func restart(from tip: ObjectID) -> Proposal {
+    Proposal(old: tip, new: base.commit, note: "\(name) has no unmerged work, so it starts again from \(base.label).")
+  }
+
+  private func carryOver(from tip: ObjectID, _ search: MergeSearch, without replaced: Set<ObjectID>) throws -> Proposal
+  {
+    let work = search.commits.filter { !replaced.contains($0.id) || !$0.trailers.isEmpty }
+    func titles(_ commits: [LoggedCommit]) -> String {
+      commits.map { "\($0.id.abbreviated) \"\($0.subject.prefix(60))\"" }.summarized
+    }
+    let unclear = work.filter { search.edited[$0.id] ?? .merged != .merged }
+    guard unclear.isEmpty else {
+      throw WorkspaceError(
+        .refused,
+        """
+        \(base.label) has only a part of \(titles(unclear)); to keep the rest, merge \(name) into \(base.label), or to \
+        discard all unmerged work, delete \(name)
+        """)
+    }
+    let unmerged = work.filter { search.holders[$0.id] == nil }
+    var proposal = restart(from: tip)
+    if !unmerged.isEmpty {
+      // A merge keeps the IDs of the commits, which may be in an open pull request.
+      let isWhole = unmerged.count == search.commits.count
+      if isWhole, try git.isAncestor(base.commit, of: tip) { return Proposal(old: tip, new: tip) }
+      let note =
+        "\(name) starts from the latest \(base.label), and carries over \(counted(unmerged.count, "unmerged commit"))."
+      proposal = Proposal(old: tip, new: isWhole ? try merge(into: tip) : try rebase(unmerged.map(\.id)), note: note)
+    }
+    if case let edited = work.filter({ search.edited[$0.id] != nil }), !edited.isEmpty {
+      proposal.warning =
+        "\(base.label) has its own version of \(titles(edited)), so that work was not carried over. \(name) was at \(tip.abbreviated)"
+    }
+    return proposal
   }
 
   private func merge(into tip: ObjectID) throws -> ObjectID {

@@ -7,7 +7,7 @@ import MoaiFlowWorkspace
 struct NotifyCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "notify",
-    abstract: "Set the command that notifies you of questions, failed tasks and finished plans.",
+    abstract: "Set the command that notifies you of questions, failed tasks, and the end of plans and runs.",
     discussion: """
       A hub runs the command once for each event, with the event as JSON on standard input. The variables \
       MOAI_FLOW_TITLE and MOAI_FLOW_TEXT hold a summary. The setting applies to all your projects, and running hubs use \

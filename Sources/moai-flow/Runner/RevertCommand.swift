@@ -43,9 +43,15 @@ struct RevertCommand: AsyncParsableCommand {
 
     let (progress, name) = (RunProgress(), "The revert of task \(task.harmless)")
     let lander = Lander(project: project, swarm: hub.swarm.state, progress: progress)
-    let outcome = try await RunDisplay.showing(progress, output: output, interrupt: lander.interrupt) {
-      try await lander.land(commit, named: name, task: nil, callers: []).outcome
+    let result = try await RunDisplay.showing(progress, output: output, interrupt: lander.interrupt) {
+      try await lander.land(commit, named: name, task: nil, callers: [])
     }
+    if result == .returned(.noChanges, nil) {
+      try await RunnerState(hub.swarm.state).setReverted(true, id, by: try AgentID(settings.namePrefix))
+      throw Failure(
+        .no, "task \(task.harmless) is already undone; to have it redone, run 'moai-flow tasks retry \(task.harmless)'")
+    }
+    let outcome = result.outcome
     guard let landed = outcome.commit else {
       let advice =
         "to finish the revert by hand, run 'git switch -c revert \(commit.abbreviated)', '\(settings.mergeCommand)' and 'moai-flow land'"
