@@ -115,7 +115,7 @@ class RunTests(PageTestCase):
         self.press("Attempt r1")
         self.sees("Landed as")
 
-        self.record(2, phase=HOSTILE, outcome=HOSTILE, driver=HOSTILE, commit=HOSTILE)
+        self.record(2, phase="failed", outcome=HOSTILE, driver=HOSTILE, commit=HOSTILE)
         for view in ["runs", "runs/r2"]:
             self.go(view)
             self.sees("Task 2")
