@@ -54,7 +54,7 @@ import Testing
   @Test func theHubAndTheCommandLineSayThatATaskHasExpired() async throws {
     let hub = try HubProcess()
     let tasks = try HubClient(hub.url).swarm().join(as: "ann").tasks
-    let lease = try await tasks.begin(TaskSpecification(payload: 1))
+    let lease = try await tasks.begin(TaskSpecification(payload: 1), lease: .seconds(3_600))
     try await tasks.fail(lease.token, reason: "broken", retry: false)
     try hub.moai("prune", "--dead", "--yes").expectSuccess("Removed 1 finished task and 0 offline agents.\n")
     for reference in ["1", lease.task.description] {
