@@ -56,7 +56,8 @@ import Testing
     "serve", "mcp", "import", "restore", "token create", "demo", "demo-agent", "resolve", "bench", "bench-hello",
     "crash", "child-writer", "where", "init", "doctor", "hook", "guard", "open", "move", "run", "land",
     "attempts list", "attempts show", "attempts restore", "attempts prune", "demo run", "stop", "notify", "revert",
-    "runs list", "runs show", "runs log", "runs send", "runs stop", "runs retry",
+    "runs list", "runs show", "runs log", "runs send", "runs stop", "runs retry", "runs report", "runs saved",
+    "runs restore", "runs prune",
   ]
 
   private let folder: TemporaryFolder

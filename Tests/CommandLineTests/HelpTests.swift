@@ -119,7 +119,7 @@ struct HelpTests {
       init                    Set up MoaiFlow for a project's coding agents.
       doctor                  Diagnose setup problems and suggest fixes.
       notify                  Set the command that notifies you of questions,
-                              failed tasks and finished plans.
+                              failed tasks, and the end of plans and runs.
       demo                    Run a demo of agents sharing state through failures.
       where                   Show which data folder or hub is in use, and why.
       mcp                     Run an MCP server over standard input and output.
@@ -133,11 +133,11 @@ struct HelpTests {
     RUNNER SUBCOMMANDS:
       run                     Run an agent for each task, and land the work that
                               passes a check.
-      runs                    Watch, steer and stop the agents of 'moai-flow run'.
+      runs                    Review a run, steer its agents, and recover their
+                              work.
       land                    Check a branch and land it as one commit.
       revert                  Undo what a task landed, if the check still passes
                               without it.
-      attempts                List, show, restore and prune work that did not land.
 
     RESERVATION SUBCOMMANDS:
       reserve                 Reserve files or names and print the token.
