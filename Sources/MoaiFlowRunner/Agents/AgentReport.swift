@@ -1,6 +1,6 @@
 import Foundation
 
-/// What an agent says about its work at the end of a turn.
+/// An agent's claim and summary at the end of a turn.
 package struct AgentReport: Equatable, Sendable {
   package enum Claim: Equatable, Sendable {
     case done

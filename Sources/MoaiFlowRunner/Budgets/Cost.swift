@@ -1,6 +1,6 @@
 import MoaiFlow
 
-/// What several turns of agents have spent.
+/// The total cost of several agent turns.
 package struct Cost: Equatable, Sendable, CustomStringConvertible {
   package var usage = Usage()
   /// Whether a turn did not report its cost, so that ``usage`` is a lower bound.

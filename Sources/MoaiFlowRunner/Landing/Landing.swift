@@ -15,7 +15,7 @@ struct Landing: Sendable {
   /// Stores the submission after a review or an approval.
   var store: @Sendable (Submission) throws -> Void = { _ in }
 
-  /// What the steps have learned, apart from what the machine needs.
+  /// The results that later steps need, but the machine does not.
   private struct Findings {
     var landed: ObjectID?
     var taskCheck: TaskCheckResult?

@@ -90,7 +90,7 @@ struct AgentSession: Sendable {
     prompt.driverErrors = merge?.driverErrors ?? ""
     prompt.isContinuing = isContinuing
     prompt.questions = try await state.allQuestions().filter(assignment.task.hasAsked)
-    // Ready tasks are read first, so that one which starts meanwhile is not missed.
+    // Ready tasks are read first, so that a task that starts meanwhile is not missed.
     for taskState in [TaskState.ready, .leased] {
       let page = try await state.request { _ in try await state.tasks.list(in: taskState, limit: RunnerLimits.jobCount)
       }

@@ -1,7 +1,7 @@
 import MoaiCRDT
 package import MoaiFlow
 
-/// What a run has achieved, and what it needs from the user. The summary, `runs report` and the dashboard show it.
+/// A run's results and its requests to the user. The summary, `runs report` and the dashboard show it.
 package struct RunReport: Sendable {
   package struct Request: Sendable {
     package let text: String

@@ -59,7 +59,7 @@ package struct TaskReport: Sendable {
     ].compactMap(\.self)
   }
 
-  /// What a reviewer should look at, in groups of falling risk.
+  /// The warnings for a reviewer, in groups of falling risk.
   private var findings: [[String]] {
     let weakCheck = result?.taskCheck.flatMap {
       $0.failedBefore ? nil : "The task's check already passed before this work: \($0.command)"

@@ -1,7 +1,7 @@
 import MoaiFlow
 import MoaiFlowWorkspace
 
-/// What all attempts of one process share for landing.
+/// The landing queue and the records that all attempts of one process share.
 struct LandingSite: Sendable {
   let state: RunnerState
   let progress: RunProgress

@@ -41,7 +41,7 @@ package final class RunProgress: Sendable {
     set { state.withLock { $0.acceptsTypedAnswers = newValue } }
   }
 
-  /// What the attempts of this process that have ended have spent.
+  /// The cost of this process's finished attempts.
   package var cost: Cost { state.withLock { $0.cost } }
 
   func setOpen(_ isOpen: Bool, question: QuestionID) {

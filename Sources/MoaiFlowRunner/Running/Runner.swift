@@ -3,7 +3,7 @@ package import MoaiFlow
 import MoaiFlowWorkspace
 import Synchronization
 
-/// What one `moai-flow run` has done.
+/// The result of one `moai-flow run`.
 package struct RunResult: Sendable {
   /// The tasks that this process completed, in order.
   package fileprivate(set) var completed: [(task: TaskID, title: String, outcome: AttemptOutcome)] = []

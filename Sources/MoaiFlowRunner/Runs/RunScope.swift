@@ -29,7 +29,7 @@ struct RunScope {
       \.id)
   }
 
-  /// The tasks that have failed, or wait for one that has.
+  /// The tasks that have failed, or wait for a failed task.
   private static func stuck(among tasks: [TaskStatus]) -> Set<TaskID> {
     var followers: [TaskID: [TaskID]] = [:]
     for task in tasks {

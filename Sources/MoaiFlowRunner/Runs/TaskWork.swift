@@ -1,7 +1,7 @@
 import MoaiCRDT
 package import MoaiFlow
 
-/// What the runner has done for one task, over all its attempts. Reports and the prompts of later tasks read it.
+/// The runner's record of one task, over all its attempts. Reports and the prompts of later tasks read it.
 struct TaskWork: Equatable, Sendable {
   static let keyPrefix = "runner/task/"
 

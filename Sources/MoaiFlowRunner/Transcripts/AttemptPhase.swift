@@ -1,4 +1,4 @@
-/// What an attempt is doing, or how it has ended. The raw values are stored, and shown to people.
+/// An attempt's current step, or its ending. The raw values are stored, and shown to people.
 package enum AttemptPhase: String, CaseIterable, Sendable {
   case starting, preparing, planning, working
   case resolvingConflict = "resolving a conflict"
