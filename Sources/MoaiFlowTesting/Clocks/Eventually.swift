@@ -15,8 +15,8 @@ package struct ConditionTimeout: Error, CustomStringConvertible {
 ///
 /// - Parameters:
 ///   - expectation: Completes the phrase "waiting until" in the error message.
-///   - timeout: How long to poll. The condition always gets at least 200 attempts, because on a loaded machine a single
-///     yield can take longer than the timeout.
+///   - timeout: How long to poll. The condition then gets 100 more attempts, each after a pass through the shared thread
+///     pool, because a task can wait there behind other tests for longer than the timeout.
 /// - Throws: `ConditionTimeout`, `CancellationError` if the task is cancelled, or the error that `condition` throws.
 package func eventually(
   _ expectation: String = "the condition is true", timeout: Duration = .seconds(60),
@@ -24,21 +24,22 @@ package func eventually(
   _ condition: () async throws -> Bool
 ) async throws {
   let yieldingAttempts = 100
-  let minimumAttempts = 200
   let deadline = ContinuousClock.now + timeout
   var attempts = 0
-  while true {
-    // Read the clock first, so that the last attempt starts after the deadline.
-    let isOverdue = ContinuousClock.now >= deadline
+  while ContinuousClock.now < deadline {
     if try await condition() { return }
     attempts += 1
-    if isOverdue, attempts >= minimumAttempts {
-      throw ConditionTimeout(expectation: expectation, timeout: timeout, file: file, line: line)
-    }
     if attempts <= yieldingAttempts {
       await Task.yield()
     } else {
       try await Task.sleep(for: .milliseconds(min(attempts - yieldingAttempts, 20)))
     }
   }
+  for _ in 0..<100 {
+    // A yield would not reach the shared pool from a test that has its own executor.
+    await Task.detached {}.value
+    try await Task.sleep(for: .milliseconds(10))
+    if try await condition() { return }
+  }
+  throw ConditionTimeout(expectation: expectation, timeout: timeout, file: file, line: line)
 }
