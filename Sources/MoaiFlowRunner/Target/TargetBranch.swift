@@ -9,7 +9,8 @@ import Synchronization
 /// landed if the branch is deleted. When the branch loses commits, a **retired** ref keeps them.
 final class TargetBranch: Sendable {
   private static let fencePrefix = "refs/moai/fence/"
-  static let retiredPrefix = "refs/moai/retired/"
+  /// A remote may accept only the fence prefix. No branch has this name, because none can start with a hyphen.
+  static let retiredPrefix = "refs/moai/fence/-retired/"
   private static let fenceSubject = "Landing fence"
 
   let name: String
@@ -54,7 +55,7 @@ final class TargetBranch: Sendable {
   /// Reads the tip, and passes its history to `body`.
   func read<Value: Sendable>(using git: Git, _ body: (inout TargetHistory) throws -> Value) throws -> Value {
     try history.withLock { history in
-      let refs = try location.refs([ref, TargetBranch.fencePrefix + "*", TargetBranch.retiredPrefix + "*"], using: git)
+      let refs = try location.refs([ref, TargetBranch.fencePrefix + "*"], using: git)
       try history.update(to: try tip(in: refs), formerTips: refs.values.sorted(), using: git)
       lastTip.withLock { [tip = history.tip] in $0 = tip }
       return try body(&history)
