@@ -18,7 +18,7 @@ package struct Cost: Equatable, Sendable, CustomStringConvertible {
   static let form = JSONRecord<Cost>(
     .nullable("dollars", \.dollars, .number),
     .nullable("tokens", \.usage.tokens, .integer(in: Int64(0)...Amount.largest)),
-    .field("has_unknown_cost", \.isIncomplete, .flag)
+    .field("has_unknown_cost", \.isIncomplete, .flag, else: false)
   ) { (dollars: Double?, tokens: Int64?, isIncomplete: Bool) in
     Cost(usage: Usage(microdollars: dollars.flatMap(Amount.microdollars), tokens: tokens), isIncomplete: isIncomplete)
   }

@@ -48,7 +48,7 @@ package struct AttemptRecord: Equatable, Sendable {
   .adding(\.phaseStartedAt) { .field("phase_started_at", $0, .instant) }
   .adding(\.endedAt) { .nullable("ended_at", $0, .instant) }
   .adding(\.queuedAt) { .nullable("queued_at", $0, .instant) }
-  .adding(\.denied) { .field("denied", $0, .list(.string)) }
+  .adding(\.denied) { .field("denied", $0, .list(.string), else: []) }
   .adding(\.cost) { .all(of: $0, Cost.form) }
 
   /// Optional only because the files of release 0.3.0 lack it.
