@@ -36,6 +36,7 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-nio-extras", from: "1.35.2"),
     .package(url: "https://github.com/groue/GRDB.swift", from: "7.10.0"),
     .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1"),
+    .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
     .package(url: "https://github.com/swift-server/async-http-client", from: "1.37.0"),
     .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
   ],
@@ -97,7 +98,10 @@ let package = Package(
     .target(name: "MoaiFlowSetup", dependencies: ["MoaiCRDT", "MoaiFlow"], swiftSettings: features),
     .target(
       name: "MoaiFlowWorkspace",
-      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowSetup", .product(name: "Crypto", package: "swift-crypto")],
+      dependencies: [
+        "MoaiCRDT", "MoaiFlow", "MoaiFlowSetup", .product(name: "Crypto", package: "swift-crypto"),
+        .product(name: "Yams", package: "Yams"),
+      ],
       swiftSettings: features),
     .target(name: "CProcessControl"),
     .target(

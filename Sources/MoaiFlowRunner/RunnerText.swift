@@ -4,7 +4,7 @@ extension ObjectID {
 
 extension [String] {
   /// The first names, such as "a, b, c and 4 more".
-  var summarized: String { prefix(5).joined(separator: ", ") + (count > 5 ? " and \(count - 5) more" : "") }
+  package var summarized: String { prefix(5).joined(separator: ", ") + (count > 5 ? " and \(count - 5) more" : "") }
 }
 
 extension String {

@@ -10,7 +10,7 @@ import Testing
     let items = try PlanDocument.parse(text, structure: structure).items
     return items.map { item in
       let needs = Set(item.needs).sorted().map { items[$0].name } + item.references.map(\.text)
-      return item.name + (item.isDone ? "!" : "") + (needs.isEmpty ? "" : "<" + needs.joined(separator: ","))
+      return item.name + (item.state == .done ? "!" : "") + (needs.isEmpty ? "" : "<" + needs.joined(separator: ","))
     }.joined(separator: " ")
   }
 
@@ -107,7 +107,7 @@ import Testing
       ("- [ ] A\n```\n- [ ] B", "line 2: this code block is not closed"),
       ("1. A (after: 1-99999999999)", "line 1: no task in this file has the number 2"),
       ("Only prose.", "no tasks were found"),
-      (#"{"id": "a", "title": "A"}"# + "\n{", "line 2: a file that starts with {"),
+      (#"{"id": "a", "title": "A"}"# + "\n{", "line 2: a Beads export must have"),
       (#"[{"body": "b", "title": "A"}]"#, "element 1: an issue needs a number"),
     ])
   func errors(text: String, expected: String) {

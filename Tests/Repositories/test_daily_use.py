@@ -96,14 +96,14 @@ class Plans(DailyUseTest):
         )
         self.assertEqual(self.json("tasks", "show", "release")["priority"], "low")
 
-    def test_a_held_task_and_a_removed_item_are_reported_and_left(self):
+    def test_a_held_task_is_left_and_removed_items_are_cancelled(self):
         self.changes(PLAN)
         self.ok("tasks", "claim", "--agent", "ann")
         write(self.shop / "PLAN.md", "- [ ] Stripe webhook (name: stripe; priority: high)\n")
         remarks = self.attempt(self.shop, "moai-flow", "tasks", "plan", "PLAN.md").errors
         self.assertIn("not changed because it is in progress", remarks)
-        self.assertIn("moai-flow tasks cancel 3", remarks)
-        self.assertEqual(self.states(), {"stripe": "leased", "checkout-page": "waiting", "release": "waiting"})
+        self.assertIn('task 3 "Release", so it was cancelled', remarks)
+        self.assertEqual(self.states(), {"stripe": "leased", "checkout-page": "cancelled", "release": "cancelled"})
 
     def test_concurrent_imports_add_each_task_once(self):
         self.ok("open", "--print")

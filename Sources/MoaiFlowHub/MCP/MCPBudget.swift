@@ -19,7 +19,7 @@ struct MCPBudget {
 
   /// Fields with arbitrary content from agents. Other fields are truncated only if they are lists or objects.
   static let free: Set<UTF8String> = [
-    "body", "detail", "lost", "payload", "preview", "progress", "reason", "result", "status", "value",
+    "body", "detail", "lost", "payload", "plan_context", "preview", "progress", "reason", "result", "status", "value",
   ]
   /// The bytes to allow for each claimed or received element, even in its shortest form.
   static let takenBytes = 2_048

@@ -35,7 +35,7 @@ extension MCPToolCall {
 
   /// Also lists the tasks that the agent still holds, which others may be waiting for.
   mutating func claimTask() async throws -> StateObject {
-    let response: StateObject
+    var response: StateObject
     if arguments["task"] != nil {
       let task = try fields.text("task").string
       try allowOnly(["task", "lease_ms", "wait_ms"], because: "cannot be combined with task")
@@ -43,6 +43,7 @@ extension MCPToolCall {
     } else {
       response = try await sendInterruptibly(awaiting: .task) { $0["tasks"] == [] }
     }
+    response = await addingPlans(to: response)
     let taken = Set((response["tasks"]?.arrayValue ?? []).compactMap { $0["lease"]?["token"] })
     let leases = await backend.get("agents", agent.description)?["leases"]?.arrayValue ?? []
     let held = leases.filter { !taken.contains($0["token"] ?? .null) }
@@ -65,7 +66,7 @@ extension MCPToolCall {
       throw failure
     }
     guard claimsNext, let next = try? await claim(["tasks", "claim"], lease: nil) else { return response }
-    return response.setting("next", to: .object(next))
+    return response.setting("next", to: .object(await addingPlans(to: next)))
   }
 
   mutating func listTasks() async throws -> StateObject {
@@ -97,6 +98,31 @@ extension MCPToolCall {
       listed.append(.object(fields))
     }
     return page.setting("tasks", to: .array(listed))
+  }
+
+  /// Gives each claimed task the path and the context of its plan, in at most half of the response.
+  private func addingPlans(to response: StateObject) async -> StateObject {
+    guard var tasks = response["tasks"]?.arrayValue else { return response }
+    var contexts: [String: PlanContext?] = [:]
+    for (position, claimed) in tasks.enumerated() {
+      guard var fields = claimed.objectValue, let task = await backend.get("tasks", fields["id"]?.stringValue ?? ""),
+        let plan = task["plan"]?.stringValue
+      else { continue }
+      if contexts[plan] == nil {
+        let json = await backend.get("state", PlanContext.key(of: plan))?["value"]
+        contexts[plan] = .some(json.flatMap { try? PlanContext.form.read(json: $0) })
+      }
+      guard let context = contexts[plan] ?? nil else { continue }
+      if let path = context.path { fields = fields.setting("plan_file", to: StateValue(path)) }
+      let room = min(budget.bytes / 2, budget.bytes * 7 / 8 - StateValue.object(response).encodedSize)
+      if let text = context.excerpt(
+        for: task["name"]?.stringValue ?? "", bytes: max(room, budget.bytes / 8) / tasks.count), !text.isEmpty
+      {
+        fields = fields.setting("plan_context", to: StateValue(text))
+      }
+      tasks[position] = .object(fields)
+    }
+    return response.setting("tasks", to: .array(tasks))
   }
 
   private func claim(_ path: [String], lease: StateValue?) async throws(MCPFailure) -> StateObject {

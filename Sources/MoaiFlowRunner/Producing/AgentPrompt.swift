@@ -9,6 +9,7 @@ struct AgentPrompt: Sendable {
   let check: String
   /// Whether the agent is a coding-agent client, which has the swarm's tools and ends with a reply.
   let isClient: Bool
+  var plan: PlanBrief?
   var feedback: Feedback?
   var driverErrors = ""
   /// The tasks that are in progress or ready.
@@ -32,7 +33,7 @@ struct AgentPrompt: Sendable {
       "You have already worked on this task. To see your changes, run: git status; git diff HEAD"
     }
     let sections =
-      [description] + dependencies + [
+      [description, plan?.text] + dependencies + [
         otherTasks, history, answers, notes, baseline, instructions, earlier, request, landedSince,
       ]
     return sections.compactMap(\.self).joined(separator: "\n\n") + "\n"

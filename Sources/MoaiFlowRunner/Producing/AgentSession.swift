@@ -86,6 +86,7 @@ struct AgentSession: Sendable {
     let assignment = try await Assignment(lease.task, of: attempt)
     var prompt = AgentPrompt(
       assignment: assignment, check: attempt.project.settings.check, isClient: call.account.choice.kind != .command)
+    prompt.plan = try await PlanBrief(for: assignment.task, in: folder.checkout.folder, of: attempt)
     prompt.feedback = feedback
     prompt.driverErrors = merge?.driverErrors ?? ""
     prompt.isContinuing = isContinuing

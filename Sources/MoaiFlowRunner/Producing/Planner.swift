@@ -79,12 +79,14 @@ package final class Planner: Sendable {
     async throws -> String
   {
     var (request, problem) = (request, "")
+    let documents = try copyDocuments(namedIn: goal, to: call.template.folder)
     for _ in 0...context.project.settings.rounds {
-      let prompt = [Planner.prompt(for: goal, check: context.project.settings.check), request].compactMap(\.self)
+      let prompt = [Planner.prompt(for: goal, check: context.project.settings.check), documents, request].compactMap(
+        \.self)
       _ = try await call.runWaiting(prompt.joined(separator: "\n"), followUp: request, as: "the agent", with: commands)
       let text = context.redactor.redact(SmallFile.text(PathName.of(Planner.fileName, in: call.template.folder)) ?? "")
       do {
-        if try PlanDocument.parse(text).items.contains(where: { !$0.isDone }) { return text }
+        if try PlanDocument.parse(text).items.contains(where: \.isOpen) { return text }
         problem = "all its items are checked"
       } catch {
         problem = "\(error)"
@@ -92,6 +94,20 @@ package final class Planner: Sendable {
       request = "\(Planner.fileName) is not a valid plan: \(problem). Correct the file."
     }
     throw AttemptAborted(outcome: .failed("the agent wrote no valid plan: \(problem)", mayRetry: false))
+  }
+
+  /// A goal can name a plan that the clone lacks, because it is uncommitted. Returns a sentence for the prompt.
+  private func copyDocuments(namedIn goal: String, to clone: String) throws -> String? {
+    let names = goal.split { $0.isWhitespace || "`'\",".contains($0) }.map { $0.hasSuffix(".") ? $0.dropLast() : $0 }
+    let copies = try names.filter { $0.hasSuffix(".md") }.prefix(10).enumerated().compactMap {
+      number, name -> String? in
+      let copy = "\(PlanCopy.folderInClone)/\(number + 1).md"
+      guard let bytes = SmallFile.read(String(name)), PrivateFiles.isInside(PathName.of(copy, in: clone), of: clone)
+      else { return nil }
+      try PrivateFiles.write(bytes, to: PathName.of(copy, in: clone))
+      return "The current text of \(name) is in \(copy)\n"
+    }
+    return copies.isEmpty ? nil : copies.joined()
   }
 
   private static func prompt(for goal: String, check: String) -> String {
@@ -108,7 +124,7 @@ package final class Planner: Sendable {
           Indented lines describe the task, and say when it is done.
         - [ ] Use the parser in the command line (after: parser)
 
-    Each task goes to a different agent, which sees only that task. Tasks without `after` run at the same time, so they \
+    Each task goes to a different agent, which sees that task and any text above the list. Tasks without `after` run at the same time, so they \
     should change different files. Each task becomes one commit, which must pass this command:
 
     \(AgentPrompt.indented(check))

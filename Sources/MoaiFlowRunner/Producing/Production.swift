@@ -105,6 +105,14 @@ struct Production {
     let reading = try await attempt.withTarget { target in
       try target.read(using: git) { try assignment.read(&$0, of: target.name, using: git) }
     }
+    if reading.landed == nil, let plan = assignment.task.specification.plan,
+      let path = try await PlanCopy(of: plan, in: attempt.project.slots).fileThatDropped(
+        assignment.task, in: attempt.state)
+    {
+      throw AttemptAborted(
+        outcome: .failed(
+          "its item is no longer open in \(path); pass that file to 'moai-flow run' again", mayRetry: false))
+    }
     stored = try await onThread { try StoredSubmission.list(of: assignment.task.id, using: git).last }
     continuedID = stored?.attemptID
     if stored?.instructions != assignment.instructions { stored?.submission.state = .unfinished }

@@ -20,7 +20,7 @@ package struct RunReport: Sendable {
     let work = try await state.allWork()
     let listed = Set(run.tasks)
     let own = all.filter { task in
-      let isNew = run.endedAt == nil && run.lastEarlierTask.map { task.id > $0 } ?? true
+      let isNew = run.endedAt == nil && run.takes(task) && run.lastEarlierTask.map { task.id > $0 } ?? true
       return listed.contains(task.id) || isNew || work[task.id]?.run == run.number
     }
     self.run = run

@@ -25,9 +25,13 @@ package final class Runner: Sendable {
   }
 
   private let context: RunContext
+  private let pool: TaskPool
   private let state = Mutex(State())
 
-  package init(_ context: RunContext) { self.context = context }
+  package init(_ context: RunContext) {
+    self.context = context
+    pool = TaskPool(context)
+  }
 
   private var project: RunnerProject { context.project }
   private var connection: any SwarmConnection { context.connection }
@@ -95,14 +99,14 @@ package final class Runner: Sendable {
       turn += 1
       let worker = try await idleWorker(for: account)
       if idleRounds == 1 || .now >= nextRevival {
-        let tasks = try await outlook(of: worker)
+        let tasks = try await retryingHub(stop) { _ in try await worker.tasks.outlook() }
         if tasks.dead > 0, try await revival.requeueTasks(on: worker, context: context, completedCount: tasks.completed)
         {
           idleRounds = 0
         }
         nextRevival = .now + .seconds(2)
       }
-      if !hasBaseline, try await outlook(of: worker).ready > 0 || watching {
+      if !hasBaseline, try await pool.outlook(for: worker).ready > 0 || watching {
         try await Baseline(on: worker, context: context).establish()
         hasBaseline = true
         revival.forgetResults()
@@ -110,7 +114,8 @@ package final class Runner: Sendable {
       var lease: Lease?
       // Finished work needs no agent, so it does not wait for the provider or the budget.
       while hasBaseline, lease == nil, !submitted.isEmpty {
-        lease = try? await worker.tasks.claim(submitted.removeFirst(), lease: project.settings.lease)
+        let task = submitted.removeFirst()
+        if try await pool.contains(task) { lease = try? await worker.tasks.claim(task, lease: project.settings.lease) }
       }
       if hasBaseline, lease == nil, try await mayStart(account, on: worker, isIdle: isIdle) {
         lease = try await claim(for: worker, of: account, waiting: watching || !isIdle ? .milliseconds(250) : .zero)
@@ -145,7 +150,8 @@ package final class Runner: Sendable {
     if let reason = try await retryingHub(stop, { _ in try await account.pause.reason() }) {
       progress.wait(for: context.accounts.count > 1 ? "\(account.choice.name): \(reason)" : reason)
     } else if let budget = context.budget, !budget.isAvailable(in: try await budget.ledger(stop: stop)) {
-      if isIdle, try await outlook(of: worker).ready > 0, try await budget.isUsedUp(by: worker.agent, stop: stop) {
+      if isIdle, try await pool.outlook(for: worker).ready > 0, try await budget.isUsedUp(by: worker.agent, stop: stop)
+      {
         guard try await budget.askForMore(with: PersonDesk(for: worker, stop: stop, progress: progress)) else {
           throw AttemptAborted(outcome: .outOfBudget)
         }
@@ -160,10 +166,7 @@ package final class Runner: Sendable {
 
   private func claim(for worker: Worker, of account: AgentAccount, waiting limit: Duration) async throws -> Lease? {
     try project.slots.requireFreeSpace(for: project.repository)
-    let leases = try await retryingHub(stop) {
-      try await worker.tasks.claim(lease: project.settings.lease, waiting: limit, id: $0)
-    }
-    guard let lease = leases.first else { return nil }
+    guard let lease = try await pool.claim(for: worker, waiting: limit) else { return nil }
     guard !stop.isRaised, try await retryingHub(stop, { _ in try await account.pause.admit(worker.agent) }) else {
       _ = try? await worker.tasks.release(lease.token)
       return nil
@@ -172,23 +175,14 @@ package final class Runner: Sendable {
     return lease
   }
 
-  private func outlook(of worker: Worker) async throws -> TaskOutlook {
-    try await retryingHub(stop) { _ in try await worker.tasks.outlook() }
-  }
-
   /// Whether no task can become available to this runner without a person's help.
   private func isFinished(_ worker: Worker, of account: AgentAccount) async throws -> Bool {
-    let outlook = try await outlook(of: worker)
+    let outlook = try await pool.outlook(for: worker)
     if outlook.ready > 0 {
       if try await retryingHub(stop, { _ in try await account.pause.reason() }) != nil { return false }
       if let budget = context.budget, !budget.isAvailable(in: try await budget.ledger(stop: stop)) { return false }
     }
-    let delays: [(TaskOutlook.Reason, String)] = [
-      (.time, "a start time"), (.vote, "a vote"), (.files, "reserved files"),
-    ]
-    let reasons =
-      (outlook.held > 0 ? ["tasks that other agents hold"] : [])
-      + delays.filter { outlook.reasons[$0.0] != nil }.map(\.1)
+    let reasons = outlook.delays
     if !reasons.isEmpty { progress.wait(for: "Waiting for \(reasons.joined(separator: " and ")).") }
     return reasons.isEmpty
   }

@@ -9,8 +9,10 @@ package final class ActiveRun: Sendable {
   package struct Plan: Sendable {
     let name: String
     let tasks: Set<TaskID>
+    let isExclusive: Bool
 
-    package init(name: String, tasks: [TaskID]) {
+    package init(name: String, tasks: [TaskID], isExclusive: Bool) {
+      self.isExclusive = isExclusive
       self.name = name
       self.tasks = Set(tasks)
     }
@@ -64,10 +66,13 @@ package final class ActiveRun: Sendable {
     for _ in 0..<RunnerState.raceLimit {
       let runs = try await state.runs()
       let earlier = runs.filter { $0.branch == project.target.name }
-      let scope = RunScope(planned: plan?.tasks, among: tasks, earlier: earlier)
+      let scope = RunScope(
+        planned: plan?.tasks, among: tasks.filter { plan?.isExclusive != true || $0.specification.plan == plan?.name },
+        earlier: earlier)
       var run = RunRecord(
         number: (runs.first?.number ?? 0) &+ 1, runner: coordinator.agent, branch: project.target.name)
       run.plan = plan?.name
+      run.isExclusive = plan?.isExclusive ?? false
       run.remote = project.settings.remote?.withoutCredentials
       let previous = earlier.first { ($0.remote == nil) == (run.remote == nil) }
       run.baseBranch = project.hasCreatedTarget ? project.base.name : previous?.baseBranch

@@ -24,6 +24,8 @@ package struct RunRecord: Equatable, Sendable {
   package var runner: AgentID
   package var branch: String
   package var plan: String?
+  /// Whether the run takes only the tasks of its plan.
+  var isExclusive = false
   /// The value of `--remote`, without credentials.
   var remote: String?
   /// The branch and the commit from which the target last started.
@@ -56,6 +58,8 @@ package struct RunRecord: Equatable, Sendable {
   package var phase: Phase { stopReason == nil ? .running : .ended }
   var key: String { RunRecord.keyPrefix + "\(number)" }
 
+  func takes(_ task: TaskStatus) -> Bool { !isExclusive || task.specification.plan == plan }
+
   /// Such as "was interrupted".
   var predicate: String {
     switch stopReason {
@@ -82,6 +86,7 @@ package struct RunRecord: Equatable, Sendable {
     .field("phase", \.phase, .word)
   ) { number, runner, branch, _ in RunRecord(number: number, runner: runner, branch: branch) }
   .adding(\.plan) { .nullable("plan", $0, .string) }
+  .adding(\.isExclusive) { .field("only", $0, .flag, else: false) }
   .adding(\.remote) { .nullable("remote", $0, .string) }
   .adding(\.baseBranch) { .nullable("base_branch", $0, .string) }
   .adding(\.baseCommit) { .nullable("base_commit", $0, .objectID) }

@@ -98,7 +98,7 @@ package struct RunnerState: Sendable {
 
   func task(_ id: TaskID) async throws -> TaskStatus? { try await request { _ in try await tasks.status(of: id) } }
 
-  func allTasks(in state: TaskState? = nil) async throws -> [TaskStatus] {
+  package func allTasks(in state: TaskState? = nil) async throws -> [TaskStatus] {
     var all: [TaskStatus] = []
     var next: TaskID?
     repeat {

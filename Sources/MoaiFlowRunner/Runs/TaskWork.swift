@@ -95,6 +95,15 @@ extension RunnerState {
     try await read(TaskWork.keyPrefix + "\(task)", as: TaskWork.form).record
   }
 
+  /// The completed tasks whose work was taken back, and has not been redone.
+  package func revertedTasks() async throws -> Set<TaskID> {
+    let work = try await allWork()
+    let completed = Set(try await allTasks(in: .completed).map(\.id))
+    return Set(
+      work.filter { $1.isReverted && $1.copy.map { completed.contains($0) && work[$0]?.isReverted != true } != true }
+        .keys)
+  }
+
   func allWork() async throws -> [TaskID: TaskWork] {
     Dictionary(try await list(TaskWork.keyPrefix, as: TaskWork.form).map { ($0.task, $0) }) { $1 }
   }

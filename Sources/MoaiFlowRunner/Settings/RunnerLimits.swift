@@ -19,6 +19,8 @@ package enum RunnerLimits {
   package static let listLength = 30
   /// The most bytes of a check's output, or of the summaries of all dependencies, in a prompt.
   package static let promptExcerpt = 16 << 10
+  /// The bytes of a plan's context in one prompt.
+  static let planExcerpt = 20 << 10
   /// A transcript keeps this many bytes of an agent's and a check's output.
   package static let transcriptBytes = 8 << 20
   package static let transcriptEntry = 32 << 10

@@ -1,89 +1,113 @@
 import MoaiCRDT
 package import MoaiFlow
 
-/// The tasks in a plan file, with their dependencies resolved as far as the file alone allows.
+/// The tasks and the context of a plan file. The reader of each dialect produces one.
 package struct PlanDocument: Sendable {
-  package struct Item: Sendable {
-    /// Where the task is in the file, such as `line 12`.
-    package let place: String
-    /// Identifies the task when the file is imported again.
-    package let name: String
-    package let title: String
-    /// The task's JSON fields, except for `name`, `plan` and `depends_on`.
-    package var fields: StateObject
-    /// Whether the item is checked, or the issue is closed.
-    package let isDone: Bool
-    /// The positions of the items that it depends on.
-    package var needs: [Int] = []
-    /// Dependencies that are not in the file. They must be existing tasks.
-    package var references: [(text: String, place: String)] = []
-    /// A command that the task's commit must pass. Only Markdown has it, and it is not stored in the task.
-    package var check: String?
-  }
-
-  package let items: [Item]
-  /// The positions of the items, each after its dependencies.
-  package let order: [Int]
-  /// A name for the plan, in case the file has none.
-  package let suggestedName: String
-  /// The headings of the sections whose lists are not tasks.
-  package var skippedSections: [String] = []
-
   /// The most unfinished tasks in a plan. One journal entry adds them all.
   package static let taskLimit = 1_000
+  static let dependencyLimit = 64
 
-  /// Reads Markdown, a JSON array of tasks, the output of `gh issue list --json`, or a Beads export.
-  ///
-  /// - Parameter structure: which parts of a Markdown file are tasks. Nil detects it.
-  package static func parse(_ text: String, structure: MarkdownStructure? = nil) throws(PlanError) -> PlanDocument {
+  package let dialect: PlanDialect
+  package internal(set) var items: [PlanItem]
+  var title: String?
+  /// The text outside the items. The first section encloses all others.
+  package internal(set) var sections = [PlanContext.Section(.essential, text: "")]
+  var impliedOrder = PlanOrder.unordered
+  /// The positions of the items, each after its dependencies, and otherwise in the order of the file.
+  package internal(set) var order: [Int] = []
+  /// The headings of the sections whose lists are not tasks.
+  package internal(set) var skippedSections: [String] = []
+  /// Decisions of the reader that the user should check.
+  package internal(set) var remarks: [String] = []
+
+  /// A name for the plan, in case the file has none.
+  package var suggestedName: String { title.map(PlanDocument.slug) ?? "plan" }
+
+  /// - Parameters:
+  ///   - path: the absolute path of the file. It helps to detect the dialect, and to find the tool's other files.
+  ///   - structure: which parts of a Markdown file are tasks. Nil detects it.
+  package static func parse(
+    _ text: String, at path: String? = nil, structure: MarkdownStructure? = nil, order: PlanOrderChoice? = nil
+  ) throws(PlanError) -> PlanDocument {
     let text = text.unicodeScalars.first == "\u{FEFF}" ? String(text.unicodeScalars.dropFirst()) : text
-    let start = text.lazy.filter { !$0.isWhitespace }.prefix(2)
-    if start.first == "{" { return try PlanDocument(beads: text) }
-    if start.elementsEqual("[{") || start.elementsEqual("[]") { return try PlanDocument(json: text) }
-    return try MarkdownPlan(text, structure: structure).document()
+    var document =
+      if JSONPlan.matches(text) { try JSONPlan.read(text, at: path) } else {
+        try MarkdownDocument(text, at: path).plan(structure: structure)
+      }
+    document.deferDependents()
+    try document.validate()
+    document.order = try document.sorted(document.items.map(\.needs), advice: "")
+    if let order {
+      document.impliedOrder = order == .parallel ? .unordered : .sequence(document.order.map { .item($0) })
+    }
+    let implied = document.impliedOrder.predecessors(given: document.items.map { $0.isOpen ? .pending : .absent })
+    document.order = try document.sorted(
+      zip(document.items, implied).map { $0.needs + $1 },
+      advice: ", because an item depends on a later one; move that item, or pass --order sequential")
+    return document
   }
 
-  /// - Throws: if there are no tasks or too many, if two have the same name, or if dependencies form a cycle.
-  init(_ items: [Item], suggestedName: String) throws(PlanError) {
+  private mutating func deferDependents() {
+    var followers = items.map { _ in [Int]() }
+    for (position, item) in items.enumerated() {
+      for need in item.needs where items[need].parent != position { followers[need].append(position) }
+      if let parent = item.parent { followers[parent].append(position) }
+    }
+    var pending = items.indices.filter { items[$0].state == .deferred }
+    while let position = pending.popLast() {
+      for follower in followers[position] where items[follower].isOpen {
+        items[follower].state = .deferred
+        pending.append(follower)
+      }
+    }
+  }
+
+  /// Also makes the derived names unique.
+  private mutating func validate() throws(PlanError) {
     guard !items.isEmpty else {
       throw PlanError(nil, "no tasks were found; write each task as a list item, such as '- [ ] Add a parser'")
     }
-    let open = items.filter { !$0.isDone }
-    guard open.count <= PlanDocument.taskLimit else {
-      throw PlanError(open[PlanDocument.taskLimit].place, "a plan can have at most 1,000 open tasks; split the file")
+    if let item = items.lazy.filter(\.isOpen).dropFirst(PlanDocument.taskLimit).first {
+      throw PlanError(item.place, "a plan can have at most 1,000 open tasks; split the file")
     }
     var places: [String: String] = [:]
-    for item in items {
+    for item in items where item.identity == .name {
       guard TaskSpecification.isValidName(item.name) else {
         let rule = "use letters, digits, '.', '_' and '-', but not only digits, 'plan', 'claim' or 'complete'"
         throw PlanError(item.place, "\(quoted(item.name)) cannot be the name of a task; \(rule)")
       }
       if let first = places.updateValue(item.place, forKey: item.name) {
-        throw PlanError(item.place, "this task has the same title or name as the one at \(first); change one of them")
+        throw PlanError(duplicate: item.place, of: first)
       }
     }
-    (self.items, self.suggestedName, order) = (items, suggestedName, try PlanDocument.sorted(items))
+    var names = UniqueNames(taken: Set(places.keys))
+    for position in items.indices where items[position].identity != .name {
+      items[position].name = names.take(items[position].name)
+    }
   }
 
-  private static func sorted(_ items: [Item]) throws(PlanError) -> [Int] {
-    var waiting = items.map { Set($0.needs).count }
-    var followers = items.map { _ in [Int]() }
-    for (position, item) in items.enumerated() { for need in Set(item.needs) { followers[need].append(position) } }
-    var (order, next) = (items.indices.filter { waiting[$0] == 0 }, 0)
-    while next < order.count {
-      for follower in followers[order[next]] {
-        waiting[follower] -= 1
-        if waiting[follower] == 0 { order.append(follower) }
+  /// A depth-first search, without recursion because a chain can be long.
+  private func sorted(_ needs: [[Int]], advice: String) throws(PlanError) -> [Int] {
+    enum Visit { case new, active, finished }
+    var visits = items.map { _ in Visit.new }
+    var order: [Int] = []
+    for start in items.indices where visits[start] == .new {
+      var path = [(position: start, rest: needs[start][...])]
+      while let position = path.last?.position {
+        visits[position] = .active
+        guard let need = path[path.count - 1].rest.popFirst() else {
+          visits[position] = .finished
+          order.append(path.removeLast().position)
+          continue
+        }
+        if visits[need] == .new { path.append((need, needs[need][...])) }
+        if visits[need] == .active {
+          throw PlanError(
+            items[need].place, "\(quoted(items[need].title)) depends on itself, directly or indirectly\(advice)")
+        }
       }
-      next += 1
     }
-    guard var position = waiting.firstIndex(where: { $0 > 0 }) else { return order }
-    // That item may only wait for a cycle. Following its dependencies leads into the cycle.
-    var seen: Set<Int> = []
-    while seen.insert(position).inserted, let need = items[position].needs.first(where: { waiting[$0] > 0 }) {
-      position = need
-    }
-    throw PlanError(items[position].place, "\(quoted(items[position].title)) depends on itself, directly or indirectly")
+    return order
   }
 
   /// A valid task or plan name for a text, such as `add-a-parser`.
@@ -103,22 +127,18 @@ package struct PlanDocument: Sendable {
   }
 }
 
-extension PlanDocument.Item {
-  /// An item whose payload is its description, or its title if it has no description.
-  init(place: String, name: String, title: String, description: String, isDone: Bool) {
-    let line = String(String.UnicodeScalarView(title.unicodeScalars.map { $0.value < 32 ? " " : $0 }))
-    var room = 197
-    let short =
-      line.utf8.count <= 200
-      ? line
-      : line.prefix { character in
-        room -= character.utf8.count
-        return room >= 0
-      } + "…"
-    let payload = [short == line && !description.isEmpty ? "" : title, description].filter { !$0.isEmpty }
-    let fields = StateObject.empty.setting("title", to: StateValue(short))
-      .setting("payload", to: StateValue(payload.joined(separator: "\n\n")))
-    self.init(place: place, name: name, title: short, fields: fields, isDone: isDone)
+/// Adds a number to each name that is already taken.
+struct UniqueNames {
+  var taken: Set<String>
+  var counts: [String: Int] = [:]
+
+  mutating func take(_ name: String) -> String {
+    var candidate = name
+    while !taken.insert(candidate).inserted {
+      counts[name, default: 1] += 1
+      candidate = "\(name)-\(counts[name, default: 1])"
+    }
+    return candidate
   }
 }
 
@@ -127,6 +147,10 @@ package struct PlanError: Error, Sendable, CustomStringConvertible {
   package let description: String
 
   package init(_ place: String?, _ problem: String) { description = place.map { "\($0): \(problem)" } ?? problem }
+
+  init(duplicate place: String, of first: String) {
+    self.init(place, "this task has the same title or name as the one at \(first); change one of them")
+  }
 }
 
 /// A user's text in a message: quoted, on one line, and short.

@@ -52,6 +52,9 @@ struct RunCommand: AsyncParsableCommand {
   @Option(help: ArgumentHelp("Also take tasks that require this capability. Can be repeated.", valueName: "name"))
   var capability: [String] = []
 
+  @Flag(help: "Work only on the tasks of this plan, and leave the swarm's other open tasks.")
+  var only = false
+
   @Flag(help: "Keep waiting for new tasks.")
   var watch = false
 
@@ -69,6 +72,7 @@ struct RunCommand: AsyncParsableCommand {
   var save = false
 
   @OptionGroup var output: OutputOptions
+  @OptionGroup(title: "Plan") var planning: PlanOptions
   @OptionGroup(title: "Agents") var agents: AgentOptions
   @OptionGroup(title: "Landing") var landing: LandingOptions
   @OptionGroup(title: "Target") var target: TargetOptions
@@ -78,13 +82,23 @@ struct RunCommand: AsyncParsableCommand {
       throw ValidationError("give only one of a plan file, --goal and --save")
     }
     guard goal?.allSatisfy(\.isWhitespace) != true else { throw ValidationError("--goal cannot be empty") }
-    guard !detach || plan == nil || PlanFile(plan).isFile else {
+    guard plan != nil || !planning.dryRun && !planning.tick && planning.structure == nil else {
+      throw ValidationError("--dry-run, --structure and --tick need a plan file")
+    }
+    guard plan ?? goal != nil || !only && planning.name == nil && planning.order == nil else {
+      throw ValidationError("--only, --name and --order need a plan file or --goal")
+    }
+    guard !detach || plan.map(PlanFile.isFile) != false else {
       throw ValidationError("--detach needs the plan in a file")
     }
   }
 
   func run() async throws {
     let repository = try ProjectRepository(project: target.project)
+    let file = try plan.map { try read($0, options: planning) }
+    if let file, planning.dryRun {
+      return try PlanReport(try await file.importing(by: nil, into: target), of: file).write(output)
+    }
     let options = try mergedOptions(in: repository)
     var settings = try RunnerSettings(options)
     settings.agents = try AgentSettings(options)
@@ -100,10 +114,11 @@ struct RunCommand: AsyncParsableCommand {
     if detach, startedFile == nil { return try await DetachedRun.start(in: repository, output: output) }
     settings.fixesBaseline = fixBaseline
     settings.namePrefix = try target.agentName()?.description ?? settings.namePrefix
-    let document = try plan.map { try PlanFile($0).parse(try InputFile(path: $0).text()) }
     if plan == nil, goal == nil { try RunnerHub.requireProjectSwarm(target) }
     let project = try RunnerProject(repository, settings: settings)
-    try RunnerHub.createProjectSwarm(target, in: repository)
+    if try await file?.needsRepositorySwarm(target) != false {
+      try RunnerHub.createProjectSwarm(target, in: repository)
+    }
     let hub = try await RunnerHub(target)
     defer { withExtendedLifetime(hub) {} }
 
@@ -111,8 +126,8 @@ struct RunCommand: AsyncParsableCommand {
     let names = settings.agents.choices.map(\.description).joined(separator: " and ")
     progress.note("Running \(names). Work that passes \(ShellWord.quoted(settings.check)) lands on \(settings.branch).")
     for choice in settings.agents.choices { progress.note(settings.agents.permissionText(of: choice, in: environment)) }
-    var planned = goal.map { _ in ActiveRun.Plan(name: "goal", tasks: []) }
-    if let plan, let document { planned = try await add(document, from: plan, progress: progress) }
+    var planned = goal.map { _ in ActiveRun.Plan(name: "goal", tasks: [], isExclusive: only) }
+    if let file { planned = try await add(file, progress: progress) }
     var variables = hub.environment
     if settings.agents.passed.contains("MOAI_FLOW_TOKEN") {
       variables["MOAI_FLOW_TOKEN"] = environment["MOAI_FLOW_TOKEN"]
@@ -144,6 +159,9 @@ struct RunCommand: AsyncParsableCommand {
     } else {
       try Terminal.write(summary.lines.map(\.harmless).joined(separator: "\n"))
     }
+    if let plan, planning.tick {
+      for remark in try await read(plan, options: planning).tick(in: target) { Terminal.note(remark) }
+    }
     if case .halted(let reason) = result.ending { throw Failure(.no, "the run stopped: \(reason)") }
     if result.ending == .outOfBudget {
       throw Failure(.no, "the run stopped: the budget is used up; to continue, run it again with a larger --budget")
@@ -151,27 +169,39 @@ struct RunCommand: AsyncParsableCommand {
     if result.report?.isComplete != true { throw ExitCode(Failure.Status.no.rawValue) }
   }
 
-  private func add(_ document: PlanDocument, from path: String, named name: String? = nil, progress: RunProgress)
-    async throws -> ActiveRun.Plan
-  {
-    let file = PlanFile(path, isForRun: true)
-    let result = try await file.importing(
-      document, named: name, by: try target.requiredAgentName(), into: target)
-    for remark in file.remarks(aboutChecksIn: document)
-      + PlanReport(result, document: document, isDryRun: false).remarks
-    { progress.note(remark) }
-    return ActiveRun.Plan(name: result.name, tasks: result.rows.compactMap(\.task?.id))
+  private func read(_ path: String, options: PlanOptions) throws -> PlanFile {
+    try PlanFile(path, text: try InputFile(path: path).text(), options: options, isForRun: true)
+  }
+
+  private func add(_ file: PlanFile, progress: RunProgress) async throws -> ActiveRun.Plan {
+    let result = try await file.importing(by: try target.requiredAgentName(), into: target)
+    for remark in PlanReport(result, of: file).remarks { progress.note(remark) }
+    // The other tasks of the per-user swarm may belong to any repository.
+    let isExclusive = only || target.namedBy == nil && target.locatedProject.origin == .user
+    let others =
+      isExclusive
+      ? []
+      : try await target.readingSwarm { try await RunnerState($0.state).allTasks() }.filter {
+        [.ready, .waiting].contains($0.record.state) && $0.specification.plan != result.name
+      }
+    if !others.isEmpty {
+      progress.note(
+        "This run also takes \(counted(others.count, "other open task")): \(others.map(\.summary.phrase).summarized). To prevent that, pass --only."
+      )
+    }
+    return ActiveRun.Plan(name: result.name, tasks: result.rows.compactMap(\.task?.id), isExclusive: isExclusive)
   }
 
   private func addPlan(for goal: String, _ context: RunContext, progress: RunProgress) async throws {
     let path = try await Planner(context).plan(for: goal)
-    let document = try PlanFile(path).parse(try InputFile(path: path).text())
-    guard document.items.contains(where: { !$0.isDone }) else {
+    var options = planning
+    // The run's ID keeps two plans for the same goal apart.
+    options.name = options.name ?? "goal-\(PathName.components(of: PathName.folder(of: path)).last ?? "")"
+    let file = try read(path, options: options)
+    guard file.document.items.contains(where: \.isOpen) else {
       throw Failure(.no, "the plan in \(path) has no open task, so there is nothing to run; try a more specific goal")
     }
-    // The run's ID keeps two plans for the same goal apart.
-    let run = PathName.components(of: PathName.folder(of: path)).last ?? ""
-    try await context.run.adopt(try await add(document, from: path, named: "goal-\(run)", progress: progress))
+    try await context.run.adopt(try await add(file, progress: progress))
   }
 
   private func mergedOptions(in repository: ProjectRepository) throws -> OptionsFile {

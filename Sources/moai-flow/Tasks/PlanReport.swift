@@ -1,19 +1,25 @@
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowRunner
 import MoaiFlowWorkspace
 
 /// What an import of a plan did, or would do.
 struct PlanReport {
   private let result: PlanImport
-  private let skippedSections: [String]
-  private let isDryRun: Bool
+  private let file: PlanFile
+  private var isDryRun: Bool { file.options.dryRun }
+  private var skippedSections: [String] { file.document.skippedSections }
 
-  init(_ result: PlanImport, document: PlanDocument, isDryRun: Bool) {
-    (self.result, skippedSections, self.isDryRun) = (result, document.skippedSections, isDryRun)
+  init(_ result: PlanImport, of file: PlanFile) {
+    self.result = result
+    self.file = file
   }
 
   func write(_ output: OutputOptions) throws(Failure) {
-    if output.json { return try output.write(json) }
+    if output.json {
+      for remark in doubts { Terminal.note(remark) }
+      return try output.write(json)
+    }
     if isDryRun {
       for line in result.rows.flatMap(preview) { try Terminal.write(line.harmless) }
     } else {
@@ -30,10 +36,55 @@ struct PlanReport {
     for remark in remarks { Terminal.note(remark) }
   }
 
-  var remarks: [String] {
-    var remarks = skippedSections.map {
-      "The section \(StateValue($0).line) was skipped, because it describes the plan."
+  /// The number of tasks in each stage. A task's stage is after those of its dependencies.
+  private var stages: [Int] {
+    var stageOf: [Int: Int] = [:]
+    for position in file.document.order
+    where result.rows[position].item.isOpen && result.rows[position].task?.record.state != .completed {
+      stageOf[position] = (result.rows[position].needs.compactMap { stageOf[$0] }.max() ?? 0) + 1
     }
+    return Dictionary(grouping: stageOf.values, by: \.self).sorted { $0.key < $1.key }.map(\.value.count)
+  }
+
+  /// The dialect, the counts and the order.
+  private var understanding: String {
+    let stages = stages
+    let open = stages.reduce(0, +)
+    let finished = result.rows.count { $0.item.state == .done || $0.item.isOpen && $0.task?.record.state == .completed }
+    let skipped = result.rows.count { [.skipped, .deferred].contains($0.item.state) }
+    let order =
+      if open < 2 { "" } else if stages.count == 1 { " They can all run in parallel." } else if stages.count == open {
+        " They run one after another."
+      } else {
+        " They run in order, in \(stages.count) stages of up to \(stages.max() ?? 0) parallel tasks."
+      }
+    return "Read as \(file.document.dialect.rawValue): \(finished) finished, "
+      + (skipped == 0 ? "" : "\(skipped) optional, cancelled or deferred, ")
+      + "\(counted(open, "open task")).\(order)"
+  }
+
+  /// The parts of the file that may not have the effect that the author expects.
+  private var doubts: [String] {
+    let ignored = result.ignoredReferences.map { "\($0.text) at \($0.place)" }
+    let matched = Set(result.rows.compactMap(\.task?.id))
+    let earlier = Set(
+      result.stored.tasks.filter { $0.record.state == .completed && !matched.contains($0.id) }.map(
+        \.specification.label))
+    let repeated = result.rows.filter { $0.action == .added && earlier.contains($0.item.title) }.map(\.item.place)
+    return file.remarksAboutChecks + file.document.remarks
+      + (ignored.isEmpty ? [] : ["These dependencies name no task, so they are only text: \(ignored.summarized)."])
+      + (repeated.isEmpty
+        ? [] : ["These items count as new work, although a completed task has the same title: \(repeated.summarized)."])
+  }
+
+  var remarks: [String] {
+    var remarks = [understanding]
+    if !skippedSections.isEmpty {
+      remarks.append(
+        "Sections that are context, not tasks: \(skippedSections.map { StateValue(String($0.prefix(60))).line }.summarized)."
+      )
+    }
+    remarks += doubts
     for task in result.rows.filter({ $0.action == .kept }).compactMap(\.task?.summary) {
       remarks.append("The file differs from \(task.phrase), which was not changed because it is \(task.state.words).")
     }
@@ -46,20 +97,25 @@ struct PlanReport {
       let list = completed.prefix(10).joined(separator: ", ") + (completed.count > 10 ? ", …" : "")
       remarks.append("Already completed: \(list). To repeat such a task, give its item a new name.")
     }
-    for task in result.orphans.map(\.summary) {
+    for task in result.removed.map(\.summary) {
+      remarks.append("The file no longer has \(task.phrase), so it \(isDryRun ? "would be" : "was") cancelled.")
+    }
+    for task in result.others.map(\.summary) {
       remarks.append(
-        "The file no longer has \(task.phrase). To remove it, run 'moai-flow tasks cancel \(task.reference)'.")
+        "The plan also has \(task.phrase), which is not in this input. To remove it, run 'moai-flow tasks cancel \(task.reference)'."
+      )
     }
-    let counts = [PlanImport.Action.added, .updated, .cancelled, .unchanged, .kept, .done].compactMap { action in
-      let count = result.rows.count { $0.action == action }
-      return count == 0 ? nil : "\(count) \(isDryRun ? action.intention : action.rawValue)"
-    }
+    let counts = [PlanImport.Action.added, .updated, .reopened, .cancelled, .unchanged, .kept, .done, .skipped]
+      .compactMap { action in
+        let count = result.rows.count { $0.action == action } + (action == .cancelled ? result.removed.count : 0)
+        return count == 0 ? nil : "\(count) \(isDryRun ? action.intention : action.rawValue)"
+      }
     let ending = isDryRun ? " Nothing was changed (--dry-run)." : ""
     return remarks + ["Plan \(StateValue(result.name).line): \(counts.joined(separator: ", ")).\(ending)"]
   }
 
   private func dependencies(of row: PlanImport.Row) -> [String] {
-    Set(result.needs(of: row)).sorted().map { result.rows[$0].item.name } + row.item.references.map(\.text)
+    row.needs.map { result.rows[$0].item.name } + row.item.references.map(\.text)
   }
 
   private func preview(of row: PlanImport.Row) -> [String] {
@@ -73,7 +129,7 @@ struct PlanReport {
       ("description", description == 0 ? "" : description == 1 ? "1 line" : "\(description) lines"),
     ]
     let heading = "\(row.item.place): \(row.item.title) (\(row.action.intention))"
-    guard !row.item.isDone else { return [heading] }
+    guard row.item.isOpen else { return [heading] }
     return [heading, "  " + details.filter { !$1.isEmpty }.map { "\($0): \($1)" }.joined(separator: "; ")]
   }
 
@@ -88,7 +144,8 @@ struct PlanReport {
     }
     return [
       "plan": StateValue(result.name), "tasks": .array(tasks), "dry_run": .bool(isDryRun),
-      "not_in_file": .array(result.orphans.map { TaskSummary.form.json(of: $0.summary) }),
+      "dialect": StateValue(file.document.dialect.rawValue),
+      "not_in_file": .array((result.removed + result.others).map { TaskSummary.form.json(of: $0.summary) }),
       "skipped_sections": .array(skippedSections.map { StateValue($0) }),
     ]
   }
@@ -100,7 +157,8 @@ extension PlanImport.Action {
     case .added: "to add"
     case .updated: "to update"
     case .cancelled: "to cancel"
-    case .unchanged, .kept, .done: rawValue
+    case .reopened: "to reopen"
+    case .unchanged, .kept, .done, .skipped: rawValue
     }
   }
 }

@@ -16,10 +16,11 @@ struct TasksPlan: SwarmCommand {
         - [ ] Write the parser (name: parser; files: src/parser.py)
         - [ ] Test it (after: parser; priority: high)
 
-      Run the command again after you edit the file: it updates the tasks and does not duplicate them. If the file has \
-      an error, nothing is changed.
+      Phases and numbered steps run in order. Run the command again after you edit the file: it updates the tasks, and \
+      cancels those that you removed. If the file has an error, nothing is changed.
 
-      It also reads the output of 'gh issue list --json', a Beads export, and a JSON array of tasks. A JSON array of \
+      It also reads the plans of Spec Kit, Kiro, OpenSpec, Superpowers, ralphex, Claude Code, Cursor, Backlog.md, Ralph \
+      and Task Master, the output of 'gh issue list --json', a Beads export, and a JSON array of tasks. A JSON array of \
       tasks in the argument or on standard input is always added as new tasks, unless you give --name.
 
       Piped output has these tab-separated columns: ID, name, title and, except for such an array, the change.
@@ -29,40 +30,31 @@ struct TasksPlan: SwarmCommand {
         gh issue list --json number,title,body,labels | moai-flow tasks plan -
       """)
 
-  var folderUse: FolderUse { dryRun ? .reports : .writes }
+  var folderUse: FolderUse { options.dryRun ? .reports : .writes }
 
   @Argument(help: "The plan file, - for standard input, or a JSON array of tasks.", completion: .file())
   var plan: String
 
-  @Flag(help: "Show the tasks and the changes without making them.")
-  var dryRun = false
-
-  @Option(help: "The plan's name, which identifies its tasks in later imports (default: from the file's path).")
-  var name: String?
-
-  @Option(help: "Which parts of a Markdown file are tasks (default: detected).")
-  var structure: MarkdownStructure?
-
-  @OptionGroup var repetition: RepeatOptions
+  @OptionGroup var options: PlanOptions
   @OptionGroup var output: OutputOptions
   @OptionGroup(title: "Target") var target: TargetOptions
 
   func run() async throws {
     let agent = try target.requiredAgentName()
     let isInline = plan.first { !$0.isWhitespace && $0 != "\u{FEFF}" } == "[" && !InputFile(path: plan).exists
-    let file = PlanFile(isInline ? nil : plan)
     let text = isInline ? plan : try InputFile(path: plan).text()
-    if name == nil, !dryRun, isInline || plan == "-", text.first(where: { !$0.isWhitespace }) == "[" || isInline {
+    if options.name == nil, options.order == nil, !options.dryRun, !options.tick, isInline || plan == "-",
+      text.first(where: { !$0.isWhitespace }) == "[" || isInline
+    {
       let json: StateValue
       do { json = try JSONParser().parse(text: Array(text.trimmingPrefix("\u{FEFF}").utf8)) } catch {
         throw Failure(.usage, "the plan is not JSON: \(error)")
       }
-      if let tasks = json.arrayValue, !PlanDocument.areGitHubIssues(tasks) { return try await add(tasks, by: agent) }
+      if let tasks = json.arrayValue, !JSONPlan.isForeign(tasks) { return try await add(tasks, by: agent) }
     }
-    let document = try file.parse(text, structure: structure)
-    let result = try await file.importing(document, named: name, by: dryRun ? nil : agent, into: target)
-    for remark in file.remarks(aboutChecksIn: document) { Terminal.note(remark) }
-    try PlanReport(result, document: document, isDryRun: dryRun).write(output)
+    let file = try PlanFile(isInline ? nil : plan, text: text, options: options)
+    try PlanReport(try await file.importing(by: options.dryRun ? nil : agent, into: target), of: file).write(output)
+    for remark in options.tick ? try await file.tick(in: target) : [] { Terminal.note(remark) }
   }
 
   /// Adds a JSON array of tasks that belong to no named plan.
@@ -89,7 +81,7 @@ struct TasksPlan: SwarmCommand {
     {
       elements = resolved
     }
-    let (made, command) = (try read(elements), try repetition.id())
+    let (made, command) = (try read(elements), try options.repetition.id())
     let (ids, first) = try await target.writingSwarm { swarm in
       let ids = try await swarm.tasks(of: agent).add(made.plan, id: command)
       return (ids, try await swarm.tasks.status(of: ids[0])?.record.number)
@@ -108,5 +100,3 @@ struct TasksPlan: SwarmCommand {
     try output.json ? output.write(["tasks": .array(json)]) : table.write()
   }
 }
-
-extension MarkdownStructure: ExpressibleByArgument {}

@@ -1,8 +1,15 @@
 import MoaiCRDT
 import MoaiFlow
 
-/// A task as a Markdown plan writes it: a title, attributes such as `after: parser`, and a description.
-struct MarkdownTask: Sendable {
+/// The attributes of a Markdown task, such as `after: parser`, from its title and its description.
+struct TaskAttributes: Sendable {
+  struct Dependency: Sendable {
+    let text: Substring
+    let place: String
+    /// Whether the text must name tasks. In `Dependencies: react, zod`, it does not.
+    let isStrict: Bool
+  }
+
   private enum Key: Sendable { case name, after, files, priority, assignee, capabilities, check }
 
   private static let keys: [String: Key] = [
@@ -17,86 +24,78 @@ struct MarkdownTask: Sendable {
   private static let misplacedCheck = "a check must be in the parentheses at the end of the line"
   private static let nothing: Set = ["none", "n/a", "-", "–", "—", "nothing"]
 
-  let line: MarkdownLine
-  let isDone: Bool
-  /// The heading above it.
-  let section: String
-  /// The position of the task that it is nested in.
-  let parent: Int?
-  private(set) var title = ""
-  /// Its number in the file, such as `2` or `2.1`.
-  private(set) var label: String?
+  private let place: String
+  /// Other tools use the same words for prose, so only plain Markdown gets errors for them.
+  private let isStrict: Bool
   private(set) var name: String?
   /// The command in ``(check: `COMMAND`)``.
   private(set) var check: String?
-  private(set) var after: [(text: Substring, place: String)] = []
+  private(set) var dependencies: [Dependency] = []
+  /// Whether the task has MoaiFlow's own `after`, or any of its spellings. The value may be `none`.
+  private(set) var hasAfter = false
+  private(set) var statesDependencies = false
   private(set) var fields = StateObject.empty
-  private var body: [MarkdownLine] = []
+  private(set) var mentionedFiles: [String] = []
+  /// The parentheses of the title that say more than their attributes.
+  private(set) var remarks: [String] = []
+  private var isInFileList = false
 
-  init(_ line: MarkdownLine, section: String, parent: Int?) throws(PlanError) {
-    let checkbox = try line.checkbox()
-    (self.line, self.section, self.parent, isDone) = (line, section, parent, checkbox?.isChecked ?? false)
-    if case .item(let number?) = line.kind { label = String(number) }
-    var text = (checkbox?.rest ?? line.content).trimmed
-    text = try extractCheck(from: text)
+  init(place: String, isStrict: Bool) {
+    self.place = place
+    self.isStrict = isStrict
+  }
+
+  /// Returns the title without its attributes.
+  mutating func read(title: Substring) throws(PlanError) -> Substring {
+    guard title.utf8.contains(UInt8(ascii: "(")) else { return title }
+    var text = try extractCheck(from: title)
     while let rest = try readAttributes(atEndOf: text) { text = rest }
-    // Such attributes would silently become a part of the title.
     let prose = text.split(separator: "`", omittingEmptySubsequences: false).enumerated().filter { $0.offset % 2 == 0 }
-    for group in prose.flatMap({ $0.element.split(separator: " (").dropFirst() })
-    where MarkdownTask.attribute(group.prefix { $0 != ")" }) != nil {
-      throw PlanError(line.place, "attributes in parentheses must be at the end of the line")
-    }
-    guard check == nil || !text.contains(MarkdownTask.checkPlaceholder) else {
-      throw PlanError(line.place, MarkdownTask.misplacedCheck)
-    }
-    text = text.unbolded
-    if let (number, rest) = MarkdownTask.label(of: text), !rest.isEmpty { (label, text) = (number, rest) }
-    title = String(text.last == ":" ? text.dropLast().trimmed : text)
-    guard !title.isEmpty else { throw PlanError(line.place, "this task has no title") }
-  }
-
-  /// Reads `Task 2:`, `Step 2 -`, `T002`, `2.` or `2.1` at the start of a text.
-  ///
-  /// - Parameter isReference: whether a bare number counts. In a title such as `404 page` it does not.
-  static func label(of text: Substring, isReference: Bool = false) -> (label: String, rest: Substring)? {
-    let word = text.prefix(while: \.isLetter)
-    guard ["", "t", "task", "tasks", "step", "steps"].contains(word.lowercased()) else { return nil }
-    let start = text[word.endIndex...].drop { $0 == " " || $0 == "#" }
-    let number = start.prefix { $0.isASCII && $0.isNumber || $0 == "." }
-    let parts = number.split(separator: ".").compactMap { Int($0) }
-    let rest = start[number.endIndex...]
-    guard number.first != ".", !parts.isEmpty, rest.first.map({ $0.isWhitespace || ":)".contains($0) }) ?? true,
-      isReference || !word.isEmpty || number.contains(".") || rest.first == ":" || rest.first == ")"
-    else { return nil }
-    return (parts.map(String.init).joined(separator: "."), rest.drop { " :)-–—".contains($0) })
-  }
-
-  /// Adds a line that belongs to the task: an attribute, or a part of its description.
-  mutating func add(_ line: MarkdownLine) throws(PlanError) {
-    if line.kind == .blank, body.isEmpty { return }
-    if line.kind == .text || line.isItem, let (word, key, value) = MarkdownTask.attribute(line.content),
-      !value.isEmpty, body.isEmpty || !MarkdownTask.commonWords.contains(word)
-    {
-      return try set(key, to: value, at: line.place)
-    }
-    // An editor may have wrapped the task's line.
-    if line.kind == .text || line.isItem, line.content.utf8.contains(UInt8(ascii: "`")),
-      case var text = try extractCheck(from: " " + line.content),
-      text.contains(MarkdownTask.checkPlaceholder)
-    {
-      while let rest = try readAttributes(atEndOf: text) { text = " " + rest }
-      guard !text.contains(MarkdownTask.checkPlaceholder) else {
-        throw PlanError(line.place, MarkdownTask.misplacedCheck)
+    let starts: [Substring] = prose.flatMap { $0.element.split(separator: " (").dropFirst() }
+    for start in starts {
+      let group = start.prefix { $0 != ")" }
+      // Such attributes would silently become a part of the title.
+      if isStrict, Self.attribute(group) != nil {
+        throw PlanError(place, "attributes in parentheses must be at the end of the line")
+      }
+      if !isStrict, let attribute = Self.attribute(group, isInParentheses: true), attribute.key == .after {
+        _ = try set(attribute, at: place, isStrict: false)
       }
     }
-    body.append(line)
+    guard check == nil || !text.contains(Self.checkPlaceholder) else { throw PlanError(place, Self.misplacedCheck) }
+    return text
   }
 
-  /// The description, without the indentation that all its lines share.
-  var description: String {
-    let lines = body.dropLast(body.reversed().prefix { $0.kind == .blank }.count)
-    let shared = lines.filter { !$0.content.isEmpty }.map { $0.raw.prefix(while: \.isWhitespace).count }.min() ?? 0
-    return lines.map { $0.raw.dropFirst(shared) }.joined(separator: "\n")
+  /// Returns whether the line is only an attribute, so that the description does not need it.
+  mutating func read(_ line: MarkdownLine, isBeforeDescription: Bool) throws(PlanError) -> Bool {
+    guard line.kind == .text || line.isItem else { return false }
+    isInFileList = isInFileList && line.isItem && line.checkbox == nil
+    if isInFileList, !["read", "reference", "see"].contains(line.content.prefix(12).words.first) {
+      mention(line.content.codeSpans.prefix(1))
+    }
+    if let attribute = Self.attribute(line.content), isBeforeDescription || !Self.commonWords.contains(attribute.word),
+      isStrict || [.after, .files, .priority].contains(attribute.key)
+    {
+      isInFileList = attribute.value.isEmpty && attribute.key == .files
+      // Models write bold labels with free text after them.
+      let isProse = line.content.first == "*" && [.files, .priority].contains(attribute.key)
+      if !attribute.value.isEmpty { return try set(attribute, at: line.place, isStrict: isStrict && !isProse) }
+    }
+    // An editor may have wrapped the task's line.
+    if line.content.utf8.contains(UInt8(ascii: "`")), case var text = try extractCheck(from: " " + line.content),
+      text.contains(Self.checkPlaceholder)
+    {
+      while let rest = try readAttributes(atEndOf: text) { text = " " + rest }
+      guard !text.contains(Self.checkPlaceholder) else { throw PlanError(line.place, Self.misplacedCheck) }
+    }
+    return false
+  }
+
+  static func isAttribute(_ line: MarkdownLine) -> Bool { attribute(line.content)?.value.isEmpty == false }
+
+  /// Drops line numbers, as in `main.py:10-24`.
+  private mutating func mention(_ paths: some Sequence<Substring>) {
+    mentionedFiles += paths.map { String($0.prefix { $0 != ":" }) }.filter { !$0.isEmpty && !$0.hasSuffix(")") }
   }
 
   /// Stores the command of a check attribute, and returns the text with a placeholder for that attribute.
@@ -112,13 +111,13 @@ struct MarkdownTask: Sendable {
         opening.contains("(") || result.contains("(")
       {
         guard check == nil else {
-          throw PlanError(line.place, "a task can have only one check; join the commands with &&")
+          throw PlanError(place, "a task can have only one check; join the commands with &&")
         }
         guard let end, case let command = rest[fence.endIndex..<end.lowerBound].trimmed, !command.isEmpty,
           !command.utf8.contains(0), command.utf8.count <= 2_000
-        else { throw PlanError(line.place, "a check must be a command of at most 2,000 bytes between backticks") }
+        else { throw PlanError(place, "a check must be a command of at most 2,000 bytes between backticks") }
         check = String(command)
-        result += rest[..<opening.endIndex] + MarkdownTask.checkPlaceholder
+        result += rest[..<opening.endIndex] + Self.checkPlaceholder
       } else {
         result += rest[..<(end?.upperBound ?? rest.endIndex)]
       }
@@ -136,28 +135,30 @@ struct MarkdownTask: Sendable {
       return depth == 0
     }
     guard let start, text[..<start].last?.isWhitespace == true else { return nil }
-    var found: [(key: Key, value: Substring)] = []
+    var found: [(word: String, key: Key, value: Substring)] = []
     for clause in text[start...].dropFirst().dropLast().split(separator: ";") {
       // A comma separates the elements of a value, unless a key follows it.
-      var current: (key: Key, value: Substring)?
+      var current: (word: String, key: Key, value: Substring)?
       for part in clause.split(separator: ",") {
-        if let (_, key, value) = MarkdownTask.attribute(part.trimmed, isInParentheses: true) {
+        if let attribute = Self.attribute(part.trimmed, isInParentheses: true) {
           if let current { found.append(current) }
-          current = (key, value)
+          current = attribute
         } else if current != nil {
           current?.value += "," + part
-        } else if found.isEmpty {
+        } else if found.isEmpty || !isStrict && check == nil {
           return nil
         } else {
           let known = "after, files, priority, name, assign, capabilities or check (with a command in backticks)"
           throw PlanError(
-            line.place, "\(quoted(part.trimmed)) is not an attribute; write KEY: VALUE, where KEY is \(known)")
+            place, "\(quoted(part.trimmed)) is not an attribute; write KEY: VALUE, where KEY is \(known)")
         }
       }
       if let current { found.append(current) }
     }
     guard !found.isEmpty else { return nil }
-    for (key, value) in found { try set(key, to: value, at: line.place) }
+    var isComplete = true
+    for attribute in found where try !set(attribute, at: place, isStrict: isStrict) { isComplete = false }
+    if !isComplete { remarks.append(String(text[start...]).replacing(Self.checkPlaceholder, with: "check")) }
     return text[..<start].trimmed
   }
 
@@ -175,54 +176,58 @@ struct MarkdownTask: Sendable {
     for word in ["depends on", "blocked by", "after"] where text.prefix(word.count + 1).lowercased() == word + " " {
       let value = text.dropFirst(word.count).trimmed
       // "(after lunch)" is part of a title.
-      if word != "after" || label(of: value, isReference: true)?.rest.isEmpty == true { return (word, .after, value) }
+      if word != "after" || ItemLabel(value, isReference: true)?.rest.isEmpty == true { return (word, .after, value) }
     }
     return nil
   }
 
-  private mutating func set(_ key: Key, to value: Substring, at place: String) throws(PlanError) {
-    guard !MarkdownTask.nothing.contains(value.lowercased().filter { $0 != "." }) else { return }
+  /// Returns whether the attribute holds everything that its text says.
+  private mutating func set(_ attribute: (word: String, key: Key, value: Substring), at place: String, isStrict: Bool)
+    throws(PlanError) -> Bool
+  {
+    let value = attribute.value
     let plain = value.unbolded.filter { $0 != "`" }
+    if attribute.word == "after" { hasAfter = true }
+    if attribute.key == .after { statesDependencies = true }
+    guard !Self.nothing.contains(value.lowercased().filter { $0 != "." }) else { return true }
     func append(_ texts: [Substring], to field: UTF8String) {
       fields = fields.setting(
         field, to: .array((fields[field]?.arrayValue ?? []) + texts.map { StateValue(String($0)) }))
     }
-    switch key {
+    switch attribute.key {
     case .check:
       guard value.isEmpty else { throw PlanError(place, "a check must be one command between backticks") }
     case .name: name = String(plain)
-    case .after: after.append((plain[...], place))
-    case .files: append(MarkdownTask.elements(of: value), to: "files")
-    case .capabilities: append(MarkdownTask.elements(of: value), to: "required_capabilities")
+    case .after:
+      if plain.words.first == "none", plain.contains(" ") { return false }
+      let isStrict = isStrict && attribute.word != "dependencies"
+      dependencies.append(Dependency(text: plain[...], place: place, isStrict: isStrict))
+      return isStrict && !plain.contains("(")
+    case .files:
+      let paths = Self.elements(of: value)
+      if isStrict { append(paths, to: "files") } else { mention(paths) }
+      return isStrict && paths.flatMap(\.words) == value.words
+    case .capabilities: append(Self.elements(of: value), to: "required_capabilities")
     case .assignee: fields = fields.setting("assigned_to", to: StateValue(String(plain.trimmingPrefix("@"))))
     case .priority:
-      guard let priority = TaskPriority(label: plain) else {
+      guard let priority = TaskPriority(label: plain) ?? plain.words.first.flatMap({ TaskPriority(label: $0) }) else {
+        guard isStrict else { return false }
         throw PlanError(place, "\(quoted(plain)) is not a priority; use critical, high, medium, low or background")
       }
       fields = fields.setting("priority", to: StateValue(priority.rawValue))
+      return plain.words.count == 1
     }
+    return true
   }
 
   /// The code spans of a value, or else its comma-separated parts. A comma in braces belongs to a pattern.
   private static func elements(of value: Substring) -> [Substring] {
-    let spans = value.split(separator: "`", omittingEmptySubsequences: false)
-    if spans.count > 2 { return stride(from: 1, to: spans.count - 1, by: 2).map { spans[$0] } }
+    if case let spans = value.codeSpans, !spans.isEmpty { return spans }
     var depth = 0
     let parts = value.split { character in
       depth += character == "{" ? 1 : character == "}" ? -1 : 0
       return character == "," && depth <= 0
     }
     return parts.map(\.trimmed).filter { !$0.isEmpty }
-  }
-}
-
-extension TaskPriority {
-  /// Reads a priority's name, or `P0` to `P4`.
-  init?(label: some StringProtocol) {
-    let word = label.lowercased().filter { $0.isLetter || $0.isNumber }
-    let levels = Dictionary(uniqueKeysWithValues: TaskPriority.allCases.enumerated().map { ("p\($0)", $1) })
-    guard let priority = TaskPriority(rawValue: word) ?? levels[word] ?? ["urgent": .critical, "normal": .medium][word]
-    else { return nil }
-    self = priority
   }
 }

@@ -11,25 +11,33 @@ struct MarkdownDependencies {
   init(_ tasks: [MarkdownTask], names: [String]) {
     self.tasks = tasks
     byName = Dictionary(grouping: tasks.indices) { names[$0] }
-    byLabel = Dictionary(grouping: tasks.indices) { tasks[$0].label ?? "" }
+    byLabel = Dictionary(grouping: tasks.indices) { tasks[$0].number ?? "" }
     byTitle = Dictionary(grouping: tasks.indices) { tasks[$0].title.lowercased().filter { $0 != "`" } }
   }
 
-  /// A task waits for its subtasks, and a subtask for whatever its parent names in `after:`.
-  func link(_ items: inout [PlanDocument.Item]) throws(PlanError) {
+  /// A task waits for its subtasks, and a subtask for the dependencies of its parent.
+  func link(_ items: inout [PlanItem]) throws(PlanError) {
     for (position, task) in tasks.enumerated() {
       if let parent = task.parent {
-        (items[position].needs, items[position].references) = (items[parent].needs, items[parent].references)
+        items[position].needs = items[parent].needs
+        items[position].references = items[parent].references
       }
-      for (value, place) in task.after {
-        for reference in references(in: value) {
-          if let found = try find(reference, from: task, at: place) {
+      for dependency in task.attributes.dependencies {
+        let place = dependency.place
+        for reference in references(in: dependency.text) {
+          if let found = dependency.isStrict
+            ? try find(reference, from: task, at: place) : guess(reference, from: position)
+          {
             items[position].needs.append(found)
           } else {
-            items[position].references.append((String(reference), place))
+            // A phase is not a task, but the plan's order covers it.
+            let isRequired = dependency.isStrict && ItemLabel(reference)?.kind != .phase
+            let text = String(reference)
+            items[position].references.append(
+              isRequired ? .init(required: text, place: place) : .init(text: text, place: place))
           }
-          guard items[position].needs.count + items[position].references.count <= MarkdownDependencies.limit else {
-            throw PlanError(place, "a task can have at most \(MarkdownDependencies.limit) dependencies")
+          guard items[position].needs.count + items[position].references.count <= PlanDocument.taskLimit else {
+            throw PlanError(place, "a task can have at most 1,000 dependencies")
           }
         }
       }
@@ -37,7 +45,12 @@ struct MarkdownDependencies {
     for (position, task) in tasks.enumerated() { if let parent = task.parent { items[parent].needs.append(position) } }
   }
 
-  private static let limit = 64
+  /// Also finds the task in prose such as "T003 being merged".
+  private func guess(_ reference: Substring, from position: Int) -> Int? {
+    let number = ItemLabel(reference).flatMap { $0.kind == .phase ? nil : $0.number[...] }
+    let found = [reference, number].compactMap { try? $0.flatMap { try find($0, from: tasks[position], at: "") } }.first
+    return sequence(first: position) { tasks[$0].parent }.contains { $0 == found } ? nil : found
+  }
 
   /// Splits a value such as `parser, Task 2 and 4-6`.
   private func references(in value: Substring) -> [Substring] {
@@ -51,20 +64,22 @@ struct MarkdownDependencies {
 
   private func expandingRange(_ text: Substring) -> [Substring] {
     let ends = text.split { $0 == "-" || $0 == "–" }.map { end in
-      MarkdownTask.label(of: end.trimmed, isReference: true).flatMap { $0.rest.isEmpty ? Int($0.label) : nil }
+      ItemLabel(end.trimmed, isReference: true).flatMap { $0.rest.isEmpty && $0.kind != .phase ? Int($0.number) : nil }
     }
     guard ends.count == 2, let first = ends[0], let last = ends[1], first < last, byName[String(text)] == nil else {
       return [text]
     }
-    return (first...last).prefix(MarkdownDependencies.limit + 1).map { "\($0)" }
+    return (first...last).prefix(PlanDocument.taskLimit + 1).map { "\($0)" }
   }
 
   /// The position of the task that a reference means. Nil if it can only mean a task that exists already.
   private func find(_ reference: Substring, from task: MarkdownTask, at place: String) throws(PlanError) -> Int? {
     var found = byName[String(reference)] ?? byTitle[reference.lowercased()] ?? []
     // A remark may follow the number, as in "Task 2 (the parser)".
-    if found.isEmpty, let (label, rest) = MarkdownTask.label(of: reference, isReference: true), rest.first ?? "(" == "("
+    if found.isEmpty, let parsed = ItemLabel(reference, isReference: true), parsed.rest.first ?? "(" == "(",
+      parsed.kind != .phase || task.label?.kind == .phase
     {
+      let label = parsed.number
       found = byLabel[label] ?? []
       guard !found.isEmpty || reference.first == "#" else {
         throw PlanError(

@@ -18,28 +18,49 @@ struct MarkdownLine: Sendable {
   var kind: Kind
   /// The text after the heading's or the item's marker.
   var content: Substring
+  private(set) var checkbox: Checkbox?
+
+  /// A position in ``MarkdownDocument/sections``.
+  var section = 0
 
   var place: String { "line \(number)" }
   var level: Int? { if case .heading(let level) = kind { level } else { nil } }
+  var isCheckboxItem: Bool { isItem && checkbox != nil }
+  var isNumberedItem: Bool { if case .item(.some) = kind { true } else { false } }
   var isItem: Bool { if case .item = kind { true } else { false } }
 
-  /// Splits a file into lines, without its front matter, HTML comments and horizontal rules.
-  static func lines(of text: String) throws(PlanError) -> [MarkdownLine] {
-    let all = text.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" || $0 == "\r" }
+  /// Classifies the lines after the front matter, and omits HTML comments and horizontal rules.
+  static func lines(of all: [Substring], skipping frontMatter: Int) throws(PlanError) -> [MarkdownLine] {
     var lines: [MarkdownLine] = []
     var fence: (marker: Substring, line: Int)?
     var comment: Int?
-    for (offset, raw) in all.enumerated().dropFirst(frontMatterLength(all)) {
+    /// The open blocks inside a block of Markdown. Authors often nest them without a longer outer fence.
+    var innerBlocks: Int?
+    for (offset, raw) in all.enumerated().dropFirst(frontMatter) {
       var line = MarkdownLine(raw, number: offset + 1)
       let trimmed = raw.trimmed
       if let open = fence {
         line.kind = .code(opens: false)
-        if trimmed.hasPrefix(open.marker), trimmed.allSatisfy({ $0 == open.marker.first }) { fence = nil }
+        if trimmed.hasPrefix(open.marker), let marker = fenceMarker(trimmed) {
+          if marker != trimmed {
+            innerBlocks? += 1
+          } else if innerBlocks ?? 0 > 0 {
+            innerBlocks? -= 1
+          } else {
+            fence = nil
+          }
+        }
+      } else if trimmed.utf8.first == 0x1B {
+        throw PlanError(line.place, "this line starts with a terminal color code; save the plan as plain text")
       } else if comment != nil || trimmed.hasPrefix("<!--") {
-        comment = trimmed.contains("-->") ? nil : comment ?? line.number
-        continue
+        let end = trimmed.firstRange(of: "-->")?.upperBound
+        comment = end == nil ? comment ?? line.number : nil
+        guard let end, end < trimmed.endIndex else { continue }
+        line = MarkdownLine(trimmed[end...].trimmed, number: line.number)
       } else if let marker = fenceMarker(trimmed) {
-        (fence, line.kind) = ((marker, line.number), .code(opens: true))
+        fence = (marker, line.number)
+        line.kind = .code(opens: true)
+        innerBlocks = ["markdown", "md", "mdx"].contains(trimmed[marker.endIndex...].trimmed) ? 0 : nil
       } else if isRule(trimmed) {
         // A rule of - or = directly below a paragraph makes that a heading.
         if let last = lines.last, last.kind == .text, last.indent == 0, lines.dropLast().last?.kind ?? .blank == .blank,
@@ -51,12 +72,14 @@ struct MarkdownLine: Sendable {
       }
       lines.append(line)
     }
-    if let fence { throw PlanError("line \(fence.line)", "this code block is not closed; end it with \(fence.marker)") }
+    if let fence, lines.last(where: { !$0.content.isEmpty })?.number != fence.line {
+      throw PlanError("line \(fence.line)", "this code block is not closed; end it with \(fence.marker)")
+    }
     if let comment { throw PlanError("line \(comment)", "this comment is not closed; end it with -->") }
     return lines
   }
 
-  private init(_ raw: Substring, number: Int) {
+  init(_ raw: Substring, number: Int) {
     (self.number, self.raw, content) = (number, raw, raw.trimmed)
     indent = raw.prefix(while: \.isWhitespace).reduce(0) { $1 == "\t" ? $0 + 4 - $0 % 4 : $0 + 1 }
     let word = content.prefix { !$0.isWhitespace }
@@ -74,12 +97,7 @@ struct MarkdownLine: Sendable {
     } else {
       kind = .text
     }
-  }
-
-  private static func frontMatterLength(_ lines: [Substring]) -> Int {
-    guard lines.first?.trimmed == "---", lines.count > 2, lines[1].first?.isLetter == true, lines[1].contains(":")
-    else { return 0 }
-    return lines.dropFirst().firstIndex { $0.trimmed == "---" }.map { $0 + 1 } ?? 0
+    if kind != .text { checkbox = Checkbox(atStartOf: content) }
   }
 
   private static func fenceMarker(_ line: Substring) -> Substring? {
@@ -93,29 +111,28 @@ struct MarkdownLine: Sendable {
     guard let first = line.first, "-*_=".contains(first) else { return false }
     return line.allSatisfy { $0 == first || $0 == " " } && line.count(where: { $0 == first }) >= 3
   }
-
-  /// The checkbox at the start of ``content``, and the text after it. Nil if there is none.
-  ///
-  /// - Throws: for a mark other than a space or an x, whose meaning differs between tools.
-  func checkbox() throws(PlanError) -> (isChecked: Bool, rest: Substring)? {
-    guard content.first == "[", let end = content.prefix(5).firstIndex(of: "]") else { return nil }
-    let (mark, rest) = (content[..<end].dropFirst().trimmed, content[end...].dropFirst())
-    guard mark.count <= 1, rest.first != "(" else { return nil }
-    if mark.isEmpty || mark.lowercased() == "x" { return (!mark.isEmpty, rest.trimmed) }
-    // Such as the tag in "[P] Add a parser", or a footnote.
-    if mark.first?.isLetter == true || mark.isDigits { return nil }
-    throw PlanError(place, "\(quoted("[\(mark)]")) is ambiguous; write [ ] for an open task or [x] for a finished one")
-  }
 }
 
-extension Substring {
-  var trimmed: Substring {
-    let start = drop(while: \.isWhitespace)
-    return start.dropLast(start.reversed().prefix(while: \.isWhitespace).count)
+/// The `[ ]` or `[x]` at the start of a list item or a heading.
+struct Checkbox: Sendable {
+  private let inside: Substring
+  /// Whether a star follows the box, as in Kiro.
+  let isOptional: Bool
+  let rest: Substring
+
+  init?(atStartOf text: Substring) {
+    guard text.first == "[", let end = text.prefix(5).firstIndex(of: "]") else { return nil }
+    let after = text[end...].dropFirst()
+    inside = text[..<end].dropFirst()
+    isOptional = after.hasPrefix("* ") || after.hasPrefix("\\* ")
+    rest = (isOptional ? after.drop { $0 != " " } : after).trimmed
+    // Not a link, a footnote, or the tag in "[P] Add a parser".
+    guard mark.count <= 1, after.first != "(", isChecked || mark.first?.isLetter != true && !mark.isDigits else {
+      return nil
+    }
   }
 
-  var isDigits: Bool { !isEmpty && utf8.allSatisfy { (0x30...0x39).contains($0) } }
-
-  /// The text without the markers of bold text.
-  var unbolded: Substring { contains("**") ? String(self).replacing("**", with: "")[...].trimmed : self }
+  var mark: Substring { inside.trimmed }
+  var isChecked: Bool { mark.unicodeScalars.first.map("xX✓✔✅".unicodeScalars.contains) ?? false }
+  var tick: TextEdit? { isChecked ? nil : TextEdit(replacing: inside.prefix(mark.isEmpty ? 1 : 3), with: "x") }
 }

@@ -1,0 +1,65 @@
+import Foundation
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowRunner
+import MoaiFlowWorkspace
+
+extension PlanFile {
+  /// Checks off the items of completed tasks, and returns remarks for the user.
+  func tick(in target: TargetOptions) async throws -> [String] {
+    let rows = try await importing(by: nil, into: target).rows
+    var completed = rows.indices.filter { rows[$0].item.isOpen && rows[$0].task?.record.state == .completed }
+    let reverted =
+      completed.isEmpty ? [] : try await target.readingSwarm { try await RunnerState($0.state).revertedTasks() }
+    completed.removeAll { rows[$0].task.map { reverted.contains($0.id) } ?? true }
+    // A step that was added after the task had completed is not done.
+    let edited = completed.filter { rows[$0].hasNewSteps }
+    var ticked = Set(completed).subtracting(edited)
+    for position in document.order where rows[position].item.state == .group {
+      if rows[position].item.needs.allSatisfy({
+        ticked.contains($0) || [.done, .skipped].contains(rows[$0].item.state)
+      }) {
+        ticked.insert(position)
+      }
+    }
+    let unmarked = ticked.count { rows[$0].item.ticks.isEmpty }
+    let new = TextEdit.applying(ticked.flatMap { rows[$0].item.ticks }, to: text)
+    if !options.dryRun, new != text { try replaceText(with: new) }
+    return edited.map {
+      "The item at \(rows[$0].item.place) stays open, because it has steps that its completed task did not have."
+    }
+      + (unmarked == 0 ? [] : ["Found no checkbox or status to change for \(counted(unmarked, "completed item"))."])
+      + [
+        "\(options.dryRun ? "Would check" : "Checked") off \(counted(ticked.count - unmarked, "item")) in \(path ?? "the plan")."
+      ]
+  }
+
+  /// Keeps the file's encoding, byte-order mark and permissions.
+  private func replaceText(with new: String) throws(Failure) {
+    let encodings: [String.Encoding] = [
+      .utf8, .utf16LittleEndian, .utf16BigEndian, .utf32LittleEndian, .utf32BigEndian,
+    ]
+    let path = realPath ?? ""
+    let saved = FileManager.default.contents(atPath: path)
+    for encoding in encodings {
+      for mark in ["", "\u{FEFF}"] where saved != nil && (mark + text).data(using: encoding) == saved {
+        guard access(path, W_OK) == 0,
+          (try? (mark + new).data(using: encoding)?.write(to: URL(fileURLWithPath: path), options: .atomic)) != nil
+        else {
+          throw Failure(.engine, "cannot write \(path); check its permissions and the free disk space")
+        }
+        return
+      }
+    }
+    throw Failure(.no, "\(path) has changed since it was read, so nothing was checked off; run the command again")
+  }
+}
+
+extension PlanImport.Row {
+  fileprivate var hasNewSteps: Bool {
+    let old = Set((task?.specification.payload.stringValue ?? "").split(separator: "\n"))
+    return (specification.payload.stringValue ?? "").split(separator: "\n").contains {
+      $0.contains("[ ]") && !old.contains($0)
+    }
+  }
+}
