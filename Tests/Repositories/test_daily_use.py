@@ -211,13 +211,13 @@ class History(DailyUseTest):
         self.ok("send", "ben", "3 tests fail")
         times = [json.loads(line)["appended_at"] for line in self.ok("log", "--json").splitlines()]
         cases = {
-            "": [1, 2, 3, 4, 5, 6, 7],
-            "agent=ben": [2, 4, 6],
-            "task=stripe": [1, 3, 5],
-            "key=k": [5, 6],
-            "kind=conflict": [4],
-            "kind=message": [5, 7],
-            "kind=message&agent=ann&task=1": [5],
+            "": [1, 2, 3, 4, 5, 6, 7, 8],
+            "agent=ben": [3, 5, 7],
+            "task=stripe": [2, 4, 6],
+            "key=k": [6, 7],
+            "kind=conflict": [5],
+            "kind=message": [6, 8],
+            "kind=message&agent=ann&task=1": [6],
             f"from={times[2]}&until={times[4]}": [3, 4, 5],
         }
         for has_hub in (False, True):
@@ -229,7 +229,7 @@ class History(DailyUseTest):
                     self.assertEqual(self.backwards(query), self.request(f"log?{query}")["entries"], query)
             self.assertIn("kim-lee to ben", self.ok("search", "TESTS", "3"))
             self.ok("open", "--print")
-        self.assertEqual(self.ok("log", "--follow", "--agent", "ann", "--limit", "1").split("\t")[0], "3")
+        self.assertEqual(self.ok("log", "--follow", "--agent", "ann", "--limit", "1").split("\t")[0], "4")
 
     def test_an_edit_that_the_guard_denies_is_a_conflict(self):
         for session in ("aaaaaaaa", "bbbbbbbb"):

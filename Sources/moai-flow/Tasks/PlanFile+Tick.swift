@@ -43,9 +43,14 @@ extension PlanFile {
     let saved = FileManager.default.contents(atPath: path)
     for encoding in encodings {
       for mark in ["", "\u{FEFF}"] where saved != nil && (mark + text).data(using: encoding) == saved {
-        guard access(path, W_OK) == 0,
-          (try? (mark + new).data(using: encoding)?.write(to: URL(fileURLWithPath: path), options: .atomic)) != nil
+        let draft = "\(path).\(getpid()).part"
+        var status = stat()
+        guard access(path, W_OK) == 0, stat(path, &status) == 0,
+          (try? (mark + new).data(using: encoding)?.write(to: URL(fileURLWithPath: draft), options: .withoutOverwriting))
+            != nil,
+          chmod(draft, status.st_mode & 0o777) == 0, rename(draft, path) == 0
         else {
+          unlink(draft)
           throw Failure(.engine, "cannot write \(path); check its permissions and the free disk space")
         }
         return

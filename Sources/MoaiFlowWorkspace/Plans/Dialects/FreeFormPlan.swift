@@ -16,11 +16,22 @@ struct FreeFormPlan {
         && (sections[$0].heading?.checkbox != nil || [.id, .task, .step].contains(sections[$0].label?.kind))
     }
     // The file's title, or a step that only groups tasks.
-    if named.count > 1, named.allSatisfy({ sections[$0].lineage.contains(1) }), sections[1].heading?.level == 1 {
+    if named.count > 1 || sections.count > 2, named.allSatisfy({ sections[$0].lineage.contains(1) }),
+      sections[1].heading?.level == 1
+    {
       named.removeAll { $0 == 1 }
     }
     let groups = Set(named.filter { sections[$0].label?.kind == .task }.compactMap { sections[$0].parent })
     named = document.outermost(named.filter { sections[$0].label?.kind != .step || !groups.contains($0) })
+    // An example or a test plan can have steps of its own.
+    let isExample = { (section: Int) in
+      sections[section].title.words.contains(where: ["example", "examples", "flow", "walkthrough"].contains)
+    }
+    named = named.filter { section in
+      let parent = sections[section].parent ?? 0
+      return sections[section].label?.kind != .step || parent <= 1 || sections[parent].label != nil
+        || !isExample(parent) && sections[parent].meaning != .verification
+    }
     taskHeadings = named.count == 1 && sections[named[0]].label?.isCertain == false ? [] : named
   }
 
@@ -44,7 +55,7 @@ struct FreeFormPlan {
   /// - Throws: if explanations cannot be told from tasks.
   func layout() throws(PlanError) -> MarkdownLayout {
     let checklists = listSections.filter { body(of: $0).contains(where: \.isCheckboxItem) }
-    let work = checklists.filter { !hasOnlyCriteria($0) }
+    var work = checklists.filter { !hasOnlyCriteria($0) }
     if let first = taskHeadings.first {
       let tasks = Set(taskHeadings)
       let rival = work.first { section in
@@ -60,10 +71,17 @@ struct FreeFormPlan {
     let lists = listSections.filter { body(of: $0).contains(where: \.isItem) }
     let phases = phases
     let steps = Set(phases.isEmpty ? numberedSteps : phases)
+    // A checklist after the phases verifies them.
+    if let last = phases.last, work.count == 1, work[0] > last, !document.isWithin(steps, section: work[0]),
+      !document.isWithin(.work, section: work[0]), !document.isCollection
+    {
+      work = []
+    }
     let stepsWithBoxes = Set(work.compactMap { sections[$0].lineage.first(where: steps.contains) })
     if stepsWithBoxes.count * 2 < steps.count, work.allSatisfy({ document.isWithin(steps, section: $0) }),
       work.isEmpty || !document.isCollection
     {
+      try requireNoOtherWork(than: steps)
       let arePlainLists =
         tool == nil && checklists.isEmpty && !phases.isEmpty && Set(lists) == steps
         && phases.allSatisfy { sections[$0].label?.kind == .phase && !hasProse($0) }
@@ -79,6 +97,21 @@ struct FreeFormPlan {
       return layout(for: .checklist)
     }
     return lists.isEmpty && tool == nil ? layout(for: .headings) : try listLayout(candidates, among: lists)
+  }
+
+  /// "UI changes" without numbers is work too, if "Backend changes" has the numbered steps.
+  private func requireNoOtherWork(than steps: Set<Int>) throws(PlanError) {
+    let around = Set(steps.flatMap { sections[$0].lineage })
+    let endings = Set(
+      around.subtracting(steps).filter { sections[$0].meaning == .work }.map { sections[$0].title.words.last })
+    for section in listSections where sections[section].meaning == .work && !around.contains(section) {
+      let words = sections[section].title.words
+      guard endings.contains(words.last), !["next", "file"].contains(words.first),
+        !document.isWithin(steps, section: section)
+      else { continue }
+      throw ambiguity(
+        in: section, "\(quoted(sections[section].title)) describes work, but is not one of the numbered steps")
+    }
   }
 
   private func listLayout(_ candidates: [Int], among lists: [Int]) throws(PlanError) -> MarkdownLayout {
@@ -103,7 +136,7 @@ struct FreeFormPlan {
 
   private func ambiguity(in section: Int, _ cause: String) -> PlanError {
     PlanError(
-      body(of: section).first(where: \.isItem)?.place ?? "line 1",
+      body(of: section).first(where: \.isItem)?.place ?? sections[section].heading?.place ?? "line 1",
       "\(cause); choose the tasks with --structure checklist, list or headings, or have an agent convert the file with "
         + "'moai-flow run --goal \"Carry out FILE\"'")
   }

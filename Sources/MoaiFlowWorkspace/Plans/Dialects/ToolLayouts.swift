@@ -15,7 +15,7 @@ struct ToolLayouts {
     }
   }
 
-  var layout: MarkdownLayout? { cursor ?? specKit ?? taskHeadings ?? kiro ?? openSpec ?? ralph }
+  var layout: MarkdownLayout? { cursor ?? specKit ?? taskHeadings ?? kiro ?? openSpec ?? ralph ?? specKitWithoutIDs }
 
   private func isBelow(_ folder: String) -> Bool { document.path.contains("/\(folder)/") }
   private func hasHeading(_ title: String) -> Bool { document.sections.contains { $0.title.lowercased() == title } }
@@ -37,6 +37,14 @@ struct ToolLayouts {
     let phases = Set(document.sections.indices.filter { document.sections[$0].label?.kind == .phase })
     let others = freeForm.listSections.filter { document.sections[$0].heading?.level == 2 && phases.contains($0) }
     return MarkdownLayout(.specKit, .checklist, in: tasks.map(\.section) + others)
+  }
+
+  private var specKitWithoutIDs: MarkdownLayout? {
+    let names = document.path.split(separator: "/").suffix(3)
+    guard !boxes.isEmpty, freeForm.taskHeadings.isEmpty, names.first == "specs", names.last == "tasks.md",
+      names.dropFirst().first?.prefix(3).isDigits == true
+    else { return nil }
+    return MarkdownLayout(.specKit, .checklist, in: freeForm.listSections)
   }
 
   private var taskHeadings: MarkdownLayout? {

@@ -66,7 +66,12 @@ enum HeadingMeaning: Sendable {
     let text = heading.prefix(200).prefix { $0 != "(" && $0 != "（" }.words.drop { $0[...].isDigits }.joined(
       separator: " ")
     let isExcluded = HeadingMeaning.exclusions.contains { (text + " ").hasPrefix($0 + " ") }
-    self = isExcluded ? .excluded : HeadingMeaning.headings[text] ?? .unknown
+    let namesWork =
+      [" steps", " changes", " tasks"].contains(where: text.hasSuffix)
+      && !["test", "verif", "breaking", "no ", "future", "repro", "manual", "summary", "rollback", "recent"].contains {
+        text.contains($0)
+      }
+    self = isExcluded ? .excluded : HeadingMeaning.headings[text] ?? (namesWork ? .work : .unknown)
   }
 
   /// Whether every agent needs the section's text.

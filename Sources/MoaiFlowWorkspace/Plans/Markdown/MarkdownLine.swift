@@ -94,6 +94,8 @@ struct MarkdownLine: Sendable {
       (kind, content) = (.item(number: nil), rest)
     } else if word.last == "." || word.last == ")", word.dropLast().isDigits {
       (kind, content) = (.item(number: word.dropLast()), rest)
+    } else if content.first == "[", ["[ ] ", "[] ", "[x] ", "[X] "].contains(where: content.hasPrefix) {
+      kind = .item(number: nil)
     } else {
       kind = .text
     }

@@ -3,6 +3,12 @@ import MoaiFlow
 
 extension MarkdownPlan {
   func plan() throws(PlanError) -> PlanDocument {
+    if tasks.isEmpty, let table = document.lines.first(where: { $0.kind == .text && $0.content.first == "|" }) {
+      throw PlanError(
+        table.place,
+        "the rows of a table are not read as tasks; write them as a checklist, pass --structure headings, or have an agent convert the file with --goal"
+      )
+    }
     var plan = PlanDocument(dialect: dialect, items: try items(), title: document.title)
     try MarkdownDependencies(tasks, names: plan.items.map(\.name)).link(&plan.items)
     plan.impliedOrder = hasOnlyStatedOrder(plan.items) ? .unordered : MarkdownOrder(self).order
