@@ -60,6 +60,8 @@ import Testing
     (.checklist, "## Cart\n- [ ] A\n## Login\n- [ ] B\n## Step 1 of the rollout\ntext", "A B"),
     (.checklist, "1. [ ] A\n2. [ ] B\n3. [ ] C (after: 1)", "A B C<A"),
     (.checklist, "1. [ ] A\n   Dependencies: react, zod\n2. [ ] B", "A B<A"),
+    (.checklist, "[ ] A\n[] B", "A B"),
+    (.headings, "## Step 1: A\n**Depends on:** none\n- [ ] a\n## Step 2: B\n- [ ] b", "A B<A"),
     (.checklist, "These steps can be done in any order.\n\n1. [ ] A\n2. [ ] B", "A B"),
   ]
 
@@ -109,6 +111,7 @@ import Testing
     "a doubtful file is refused with the cause",
     arguments: [
       ("## Current state\n- slow\n## Ideas\n- cache\n- fewer calls", "--structure"),
+      ("## Phase 1\n- [ ] A\n## Phase 2\n- B\n## Phase 3\n- [ ] C", "line 4: this phase has no checkboxes"),
       ("- [ ] A\n## Step 1: B\n## Step 2: C", "--goal"),
       ("### Task 1: A\n```\n### Task 2: B\n```", "line 3: this task is inside a code block"),
       ("- [ ] A\n\u{1B}[1m- [ ] B", "color code"),

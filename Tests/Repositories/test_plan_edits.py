@@ -51,6 +51,22 @@ class PlanEdits(WorkspaceTest):
             self.assertEqual(self.changes(json.dumps(stories), "prd.json"), [(number, "added")])
             self.complete(number)
 
+    def test_the_next_release_repeats_its_steps(self):
+        for number in (1, 2):
+            self.assertEqual(self.changes(f"# Release {number}.0\n- [ ] Bump the version\n"), [(number, "added")])
+            self.complete(number)
+
+    def test_doubtful_matches_without_an_index_are_refused(self):
+        self.changes("## Cart\n- Write tests\n")
+        self.json("state", "delete", "runner/plan-items/plan")
+        self.complete(1)
+        for plan, remedy in (
+            ("## Login\n- [ ] Write tests\n## Cart\n- [ ] Write tests\n", "check off the one that is done"),
+            ("## 1. Cart\n- Write tests\n## 2. Login\n- Add a form\n", "--structure list"),
+        ):
+            write(self.shop / "PLAN.md", plan)
+            self.assertIn(remedy, self.attempt(self.shop, "moai-flow", "tasks", "plan", "PLAN.md").errors)
+
     def test_a_removed_item_is_cancelled_until_it_returns(self):
         plan = "1. Drop\n2. Fill\n"
         self.changes(plan)

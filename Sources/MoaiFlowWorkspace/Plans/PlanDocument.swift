@@ -12,6 +12,7 @@ package struct PlanDocument: Sendable {
   var title: String?
   /// The text outside the items. The first section encloses all others.
   package internal(set) var sections = [PlanContext.Section(.essential, text: "")]
+  var hasChosenStructure = false
   var impliedOrder = PlanOrder.unordered
   /// The positions of the items, each after its dependencies, and otherwise in the order of the file.
   package internal(set) var order: [Int] = []
@@ -34,6 +35,7 @@ package struct PlanDocument: Sendable {
       if JSONPlan.matches(text) { try JSONPlan.read(text, at: path) } else {
         try MarkdownDocument(text, at: path).plan(structure: structure)
       }
+    document.hasChosenStructure = structure != nil
     document.deferDependents()
     try document.validate()
     document.order = try document.sorted(document.items.map(\.needs), advice: "")

@@ -98,7 +98,8 @@ extension PlanItem.State {
     case "", "open", "pending", "todo", "new", "ready", "next", "backlog", "planned", "notstarted", "inprogress",
       "doing", "failed", "error":
       self = .open
-    case "done", "complete", "completed", "closed", "finished", "implemented", "passed", "tombstone": self = .done
+    case "done", "complete", "completed", "closed", "finished", "implemented", "passed", "resolved", "tombstone":
+      self = .done
     case "cancelled", "canceled", "wontdo", "wontfix", "skipped", "archived", "pinned", "review", "inreview":
       self = .skipped
     case "deferred", "blocked", "onhold", "draft": self = .deferred

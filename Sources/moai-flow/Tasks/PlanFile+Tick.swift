@@ -13,7 +13,7 @@ extension PlanFile {
       completed.isEmpty ? [] : try await target.readingSwarm { try await RunnerState($0.state).revertedTasks() }
     completed.removeAll { rows[$0].task.map { reverted.contains($0.id) } ?? true }
     // A step that was added after the task had completed is not done.
-    let edited = completed.filter { rows[$0].hasNewSteps }
+    let edited = completed.filter { rows[$0].asksForMore }
     var ticked = Set(completed).subtracting(edited)
     for position in document.order where rows[position].item.state == .group {
       if rows[position].item.needs.allSatisfy({
@@ -26,7 +26,7 @@ extension PlanFile {
     let new = TextEdit.applying(ticked.flatMap { rows[$0].item.ticks }, to: text)
     if !options.dryRun, new != text { try replaceText(with: new) }
     return edited.map {
-      "The item at \(rows[$0].item.place) stays open, because it has steps that its completed task did not have."
+      "The item at \(rows[$0].item.place) stays open, because it was changed after its task had completed."
     }
       + (unmarked == 0 ? [] : ["Found no checkbox or status to change for \(counted(unmarked, "completed item"))."])
       + [
@@ -61,7 +61,10 @@ extension PlanFile {
 }
 
 extension PlanImport.Row {
-  fileprivate var hasNewSteps: Bool {
+  fileprivate var asksForMore: Bool {
+    if action == .kept, specification.payload != task?.specification.payload, !PlanMatching.isSimilar(item, to: task) {
+      return true
+    }
     let old = Set((task?.specification.payload.stringValue ?? "").split(separator: "\n"))
     return (specification.payload.stringValue ?? "").split(separator: "\n").contains {
       $0.contains("[ ]") && !old.contains($0)

@@ -7,10 +7,11 @@ import MoaiFlowWorkspace
 struct PlanReport {
   private let result: PlanImport
   private let file: PlanFile
-  private var isDryRun: Bool { file.options.dryRun }
+  private let isDryRun: Bool
   private var skippedSections: [String] { file.document.skippedSections }
 
-  init(_ result: PlanImport, of file: PlanFile) {
+  init(_ result: PlanImport, of file: PlanFile, isPreview: Bool = false) {
+    isDryRun = isPreview || file.options.dryRun
     self.result = result
     self.file = file
   }
@@ -47,7 +48,7 @@ struct PlanReport {
   }
 
   /// The dialect, the counts and the order.
-  private var understanding: String {
+  var understanding: String {
     let stages = stages
     let open = stages.reduce(0, +)
     let finished = result.rows.count { $0.item.state == .done || $0.item.isOpen && $0.task?.record.state == .completed }

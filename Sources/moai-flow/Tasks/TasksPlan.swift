@@ -30,7 +30,7 @@ struct TasksPlan: SwarmCommand {
         gh issue list --json number,title,body,labels | moai-flow tasks plan -
       """)
 
-  var folderUse: FolderUse { options.dryRun ? .reports : .writes }
+  var folderUse: FolderUse { options.dryRun || options.tick ? .reports : .writes }
 
   @Argument(help: "The plan file, - for standard input, or a JSON array of tasks.", completion: .file())
   var plan: String
@@ -53,8 +53,13 @@ struct TasksPlan: SwarmCommand {
       if let tasks = json.arrayValue, !JSONPlan.isForeign(tasks) { return try await add(tasks, by: agent) }
     }
     let file = try PlanFile(isInline ? nil : plan, text: text, options: options)
-    try PlanReport(try await file.importing(by: options.dryRun ? nil : agent, into: target), of: file).write(output)
-    for remark in options.tick ? try await file.tick(in: target) : [] { Terminal.note(remark) }
+    let result = try await file.importing(by: options.dryRun || options.tick ? nil : agent, into: target)
+    guard options.tick else { return try PlanReport(result, of: file).write(output) }
+    if output.json { try PlanReport(result, of: file, isPreview: true).write(output) }
+    if result.rows.allSatisfy({ $0.task == nil }) {
+      Terminal.note("No item has a task. Pass the --name and --structure with which the plan was imported.")
+    }
+    for remark in try await file.tick(in: target) { Terminal.note(remark) }
   }
 
   /// Adds a JSON array of tasks that belong to no named plan.

@@ -69,6 +69,10 @@ struct FreeFormPlan {
       return layout(for: .headings)
     }
     let lists = listSections.filter { body(of: $0).contains(where: \.isItem) }
+    let hasAttributes = document.lines.contains { line in
+      line.isItem && line.content.last == ")" && ["(after: ", "(name: "].contains { line.content.contains($0) }
+    }
+    if hasAttributes, tool == nil { return layout(for: checklists.isEmpty ? .list : .checklist) }
     let phases = phases
     let steps = Set(phases.isEmpty ? numberedSteps : phases)
     // A checklist after the phases verifies them.

@@ -14,7 +14,8 @@ package enum JSONPlan {
       if isHeading, rest.first == "`" || rest.trimmed.last.map("]}".contains) != true { return false }
     }
     let second = rest.dropFirst().first { !$0.isWhitespace }
-    return rest.first == "{" || rest.first == "[" && second.map("{]/\"".contains) == true
+    return rest.first == "{"
+      || rest.first == "[" && (second.map("{/\"".contains) == true || rest.filter { !$0.isWhitespace } == "[]")
   }
 
   /// Whether a JSON array comes from another tool, rather than listing MoaiFlow's tasks.

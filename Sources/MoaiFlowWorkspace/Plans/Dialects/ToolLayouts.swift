@@ -89,7 +89,7 @@ struct ToolLayouts {
   }
 
   private var ralph: MarkdownLayout? {
-    guard !boxes.isEmpty,
+    guard !Set(freeForm.listSections).isDisjoint(with: boxes.map(\.section)),
       document.fileName.hasSuffix("fix_plan.md") || document.title?.hasPrefix("Ralph Fix Plan") == true
     else { return nil }
     return MarkdownLayout(.ralph, .checklist, in: freeForm.listSections)

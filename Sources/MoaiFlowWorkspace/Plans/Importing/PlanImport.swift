@@ -30,6 +30,9 @@ package struct PlanImport: Sendable {
     package fileprivate(set) var needs: [Int] = []
   }
 
+  /// Starts the reason with which the runner fails a task whose item has left the file.
+  package static let droppedItem = "its item is no longer open"
+
   /// In the order of the file.
   package private(set) var rows: [Row] = []
   /// The unfinished tasks whose items were removed from the file. They are cancelled.
@@ -54,6 +57,7 @@ package struct PlanImport: Sendable {
     files: PatternResolver
   ) async throws {
     let matching = PlanMatching(document, to: stored)
+    if let problem = matching.problem { throw problem }
     self.stored = stored
     index = matching.index
     context = document.context(from: origin, names: index.entries.map(\.name))
@@ -64,7 +68,9 @@ package struct PlanImport: Sendable {
       item.name = index.entries[position].name
       let task = matching.task(of: position)
       let state = task?.record.state
-      let isWithdrawn = state == .cancelled && withdrawn.contains(item.name)
+      let isWithdrawn =
+        state == .cancelled && withdrawn.contains(item.name)
+        || state == .dead && task?.record.failures.last?.reason.string.hasPrefix(PlanImport.droppedItem) == true
       let action: Action =
         if item.isOpen {
           task == nil ? .added : isWithdrawn ? .reopened : .unchanged
@@ -191,9 +197,10 @@ package struct PlanImport: Sendable {
     }
   }
 
+  /// - Parameter state: nil for one of the runner's agents, which may not write a plan's records.
   /// - Throws: `.refused(.task(.duplicateName))` if another import has added a task meanwhile. No task was changed then.
-  package mutating func apply(with allocator: TaskAllocator, state: StateSynchronizer) async throws {
-    try await stored.write(index, context, with: state)
+  package mutating func apply(with allocator: TaskAllocator, state: StateSynchronizer?) async throws {
+    if let state { try await stored.write(index, context, with: state) }
     try await addTasks(with: allocator)
     // Dependencies are edited first, so that a reversed dependency never forms a cycle. Cancelling comes last, so that it
     // blocks no task that is about to lose that dependency.
@@ -222,7 +229,7 @@ package struct PlanImport: Sendable {
     for position in index.entries.indices where reopened.contains(index.entries[position].name) {
       index.entries[position].state = .open
     }
-    try await stored.write(index, context, with: state)
+    if let state { try await stored.write(index, context, with: state) }
   }
 
   private mutating func addTasks(with allocator: TaskAllocator) async throws(SwarmError) {

@@ -21,6 +21,8 @@ package struct PlanMatching {
   private var taken: Set<String> = []
   /// One entry for each item, with the item's final name.
   private(set) var index: PlanIndex
+  /// Set if the work that release 0.3.0 completed cannot be assigned to the items.
+  private(set) var problem: PlanError?
 
   package init(_ document: PlanDocument, to stored: StoredPlan) {
     let byName = Dictionary(stored.tasks.compactMap { task in task.specification.name.map { ($0, task) } }) { $1 }
@@ -34,6 +36,7 @@ package struct PlanMatching {
     taken = Set(names.compactMap(\.self))
     if let old = stored.index { matchEntries(of: old) }
     matchFormerNames(in: stored)
+    if stored.index == nil, !document.hasChosenStructure { findAbsorbedTasks(in: stored) }
     var unique = UniqueNames(taken: taken.union(byName.keys))
     for (position, item) in items.enumerated() {
       index.entries[position].name = names[position] ?? unique.take(item.name)
@@ -99,7 +102,8 @@ package struct PlanMatching {
     }
     match(by: \.id, among: all) { position, other in
       if case .id = items[position].identity { return true }
-      return entries[position].place == other.entry.place && PlanMatching.isSimilar(items[position], to: other)
+      return entries[position].place == other.entry.place
+        && (hasSameText(position, other) || PlanMatching.isSimilar(items[position], to: other.task))
     }
   }
 
@@ -109,14 +113,22 @@ package struct PlanMatching {
     let titles = Set(listed.map(\.entry.title))
     let byID = Dictionary(listed.filter { !$0.entry.id.isEmpty }.map { ($0.entry.id, $0) }) { $1 }
     let hasNewTitle = !PlanMatching.isVariant(index.title, of: old.title)
+    // "Release 2.0" repeats the steps of "Release 1.0".
+    let numbers = [index.title, old.title].map { $0.filter(\.isNumber) }
+    let isFinished = listed.allSatisfy { $0.task?.record.state.isSettled != false }
+    if isFinished,
+      hasNewTitle && !titles.contains(index.entries[0].title) || !numbers.contains("") && numbers[0] != numbers[1]
+    {
+      return true
+    }
     let kept = index.entries.indices.filter { position in
       titles.contains(index.entries[position].title)
         || !hasNewTitle
-          && byID[index.entries[position].id].map { PlanMatching.isSimilar(items[position], to: $0) } == true
+          && byID[index.entries[position].id].map { PlanMatching.isSimilar(items[position], to: $0.task) } == true
     }
     guard let first = listed.first, kept.count * 2 <= min(listed.count, items.count) else { return false }
     let hasNewStart =
-      kept.first != 0 && !PlanMatching.isSimilar(items[0], to: first)
+      kept.first != 0 && !PlanMatching.isSimilar(items[0], to: first.task)
       && !index.entries.contains { $0.title == first.entry.title } && !taken.contains(first.entry.name)
     return hasNewTitle || listed.count > 1 && hasNewStart && (kept.isEmpty || byID.isEmpty)
   }
@@ -128,15 +140,62 @@ package struct PlanMatching {
     for (position, item) in items.enumerated() {
       for name in item.formerNames { candidates[name, default: []].append(position) }
     }
+    let tasks = stored.tasks.compactMap { task in task.specification.name.map { (name: $0, task: task) } }
+    let kept = tasks.count { candidates[$0.name] != nil || taken.contains($0.name) }
+    let hasNewStart =
+      tasks.first.map {
+        candidates[$0.name] == nil && !taken.contains($0.name) && !PlanMatching.isSimilar(items[0], to: $0.task)
+      } == true
+      && items[0].isOpen && !items[0].formerNames.contains { tasksByName[$0] != nil }
+    let takesFinished = stored.index == nil && !(hasNewStart && kept * 2 <= min(tasks.count, items.count))
+    let knownSections = Set(
+      tasks.compactMap { candidates[$0.name] }.filter { $0.count == 1 }.map { items[$0[0]].section })
     var previous = -1
-    for task in stored.tasks where stored.index == nil || !task.record.state.isSettled {
-      guard let name = task.specification.name, !indexed.contains(name), !taken.contains(name) else { continue }
-      // Tasks were added in the order of the file, which tells repeated titles apart.
-      let free = candidates[name, default: []].filter { names[$0] == nil }
-      guard let position = free.first(where: { $0 > previous }) ?? free.first else { continue }
+    for (name, task) in tasks
+    where (takesFinished || !task.record.state.isSettled) && !indexed.contains(name) && !taken.contains(name) {
+      var free = candidates[name, default: []].filter { names[$0] == nil }
+      // A repeated title is told apart by the other tasks, which were added in the order of the file.
+      let hints: [(Int) -> Bool] = [
+        { [items, tasksByName] in tasksByName[items[$0].formerNames.last ?? ""] == nil }, { $0 > previous },
+        { [items] in items[$0].fields["payload"] == task.specification.payload },
+        { [items] in knownSections.contains(items[$0].section) }, { [items] in !items[$0].isOpen },
+      ]
+      for hint in hints where free.contains(where: hint) { free = free.filter(hint) }
+      if free.isEmpty, let next = items.indices.dropFirst(previous + 1).first, names[next] == nil,
+        items[next].identity != .title,
+        PlanMatching.isSimilar(items[next], to: task),
+        !items[next].formerNames.contains(where: { tasksByName[$0] != nil })
+      {
+        free = [next]
+      }
+      guard let position = free.first else { continue }
+      if free.count > 1, task.record.state == .completed, items[position].isOpen {
+        problem = PlanError(
+          items[position].place,
+          "either this item or the one at \(items[free[1]].place) is a completed task; check off the one that is done")
+      }
       names[position] = name
       taken.insert(name)
       previous = position
+    }
+  }
+
+  /// Release 0.3.0 took some lists for tasks that are now descriptions. Their work must not be repeated unnoticed.
+  private mutating func findAbsorbedTasks(in stored: StoredPlan) {
+    let titles = Set(
+      stored.tasks.filter { $0.record.state == .completed && !taken.contains($0.specification.name ?? "") }.map(
+        \.specification.label.words))
+    guard !titles.isEmpty else { return }
+    for (item, name) in zip(items, names)
+    where item.isOpen && name == nil && item.fields["payload"] != item.fields["title"] {
+      guard
+        (item.fields["payload"]?.plainText ?? "").split(separator: "\n").contains(where: { titles.contains($0.words) })
+      else { continue }
+      problem = PlanError(
+        item.place,
+        "an earlier import completed items below this heading as separate tasks; to continue those, pass --structure list or checklist, or to run the headings, pass --structure headings"
+      )
+      return
     }
   }
 
@@ -174,8 +233,8 @@ package struct PlanMatching {
   }
 
   /// Whether the titles share most of their pairs of letters.
-  private static func isSimilar(_ item: PlanItem, to other: Known) -> Bool {
-    let pairs = [item.title, other.task?.specification.label ?? ""].map { title in
+  package static func isSimilar(_ item: PlanItem, to task: TaskStatus?) -> Bool {
+    let pairs = [item.title, task?.specification.label ?? ""].map { title in
       let letters = Array(title.words.joined())
       return Set(zip(letters, letters.dropFirst()).map { [$0, $1] })
     }

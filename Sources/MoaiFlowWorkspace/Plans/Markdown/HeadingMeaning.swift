@@ -56,7 +56,7 @@ enum HeadingMeaning: Sendable {
       changes, proposed changes, changes required, required changes, implementation, implementation plan, implementation steps, \
       implementation tasks, implementation order, implementation phases, execution plan, execution order, step by step, \
       aufgaben, schritte, umsetzung, implementierung, tâches, étapes, tareas, pasos, cambios, implementación, tarefas, passos, \
-      задачи, шаги, 任务, 步骤, 实施步骤, 实现步骤, タスク, 実装手順, 実装ステップ, 変更内容, 구현 단계, 구현 계획
+      задачи, шаги, 任务, 步骤, 执行顺序, 执行步骤, 实施计划, 实施步骤, 实现步骤, タスク, 実装手順, 実装ステップ, 変更内容, 구현 단계, 구현 계획
       """,
     ]
     return lists.reduce(into: [:]) { all, entry in for phrase in phrases(entry.value) { all[phrase] = entry.key } }
@@ -92,6 +92,7 @@ enum HeadingMeaning: Sendable {
     {
       return state == .deferred ? .skipped : state
     }
+    if words.contains(where: ["progress", "current", "partial", "partially", "wip"].contains) { return .open }
     let title: Substring = text.prefix { $0 != "(" }
     let ends: [Character?] = [text.first, text.last, title.trimmed.last]
     return ends.contains("✅") || ends.contains("✓") || text.contains("✅ DONE") || text.contains("✅ COMPLETE")

@@ -50,7 +50,7 @@ struct ItemLabel: Sendable {
     let isOption = separator.first == "-" && after[separator.endIndex...].first?.isWhitespace == false
     rest = after[(isOption ? separator.startIndex : separator.endIndex)...].trimmed
     switch kind {
-    case .id: isCertain = token.count >= 3 || isSeparated
+    case .id: isCertain = token.count == 3 || token.first == "0" || isSeparated
     case .number: isCertain = token.last == "." || after.first == ")"
     case .task, .step, .phase: isCertain = isSeparated || rest.first?.isLowercase != true
     }

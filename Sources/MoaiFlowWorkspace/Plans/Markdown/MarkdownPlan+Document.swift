@@ -17,8 +17,9 @@ extension MarkdownPlan {
     if let lines = document.frontMatter?.lines {
       plan.sections[0].text = (lines + [plan.sections[0].text[...]]).joined(separator: "\n")
     }
-    let unread = context.filter { !layout.sections.contains($0.key) }.sorted { $0.key < $1.key }
+    let unread = context.sorted { $0.key < $1.key }
     let withTasks = Set(tasks.flatMap { sections[$0.section].lineage })
+    if dialect == .checklist { try requireNoPhaseWithoutTasks(withTasks) }
     plan.skippedSections = document.outermost(
       unread.filter { !withTasks.contains($0) && $1.contains { $0.kind != .blank } }.map(\.key)
     ).map { String(sections[$0].title) }
@@ -29,9 +30,26 @@ extension MarkdownPlan {
     return plan
   }
 
+  private func requireNoPhaseWithoutTasks(_ withTasks: Set<Int>) throws(PlanError) {
+    let phases = document.outermost(document.sections.indices.filter { sections[$0].label?.kind == .phase })
+    let used = phases.filter(withTasks.contains)
+    for phase in phases where phase > used.first ?? .max && phase < used.last ?? 0 && !withTasks.contains(phase) {
+      guard HeadingMeaning.state(markedIn: sections[phase].title) == nil,
+        let item = context[phase]?.first(where: \.isItem)
+      else { continue }
+      throw PlanError(
+        item.place,
+        "this phase has no checkboxes, unlike those around it; add [ ] to its tasks, or pass --structure list")
+    }
+  }
+
   /// Whether the author has described the order with dependencies, and all of them were understood.
   private func hasOnlyStatedOrder(_ items: [PlanItem]) -> Bool {
     if dialect.isPlainMarkdown, tasks.contains(where: \.attributes.hasAfter) { return true }
+    // A few tasks that depend on "none" say nothing about the others.
+    if tasks.allSatisfy(\.attributes.dependencies.isEmpty), !tasks.allSatisfy(\.attributes.statesDependencies) {
+      return false
+    }
     return items.allSatisfy { $0.references.allSatisfy { $0.problem != nil } }
       && tasks.contains {
         dialect.isSequential
@@ -53,7 +71,8 @@ extension MarkdownPlan {
   private func items() throws(PlanError) -> [PlanItem] {
     let states = sections.map { section -> PlanItem.State? in
       if dialect == .ralph, section.title.words.first == "optional" { return .skipped }
-      return section.meaning == .finished ? .done : HeadingMeaning.state(markedIn: section.title)
+      return section.meaning == .finished || context[section.lineage[0]]?.statedStatus == .done
+        ? .done : HeadingMeaning.state(markedIn: section.title)
     }
     var used = Set(tasks.compactMap(\.attributes.name))
     var places: [[String]: String] = [:]

@@ -84,8 +84,7 @@ struct MarkdownTask: Sendable {
     }
     if let state = HeadingMeaning.state(markedIn: text) ?? HeadingMeaning.state(markedIn: unlabeled) { return state }
     if case let boxes = checkboxes, !boxes.isEmpty { return boxes.allSatisfy(\.isChecked) ? .done : .open }
-    let status = body.prefix(6).first { $0.content.prefix(12).unbolded.lowercased().hasPrefix("status:") }
-    return status?.content.words.dropFirst().first.flatMap { PlanItem.State(status: $0) }
+    return body.statedStatus
   }
 
   /// - Parameter inherited: the state that the headings above it give.

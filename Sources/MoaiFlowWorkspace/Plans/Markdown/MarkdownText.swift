@@ -45,6 +45,12 @@ extension Substring {
 }
 
 extension [MarkdownLine] {
+  /// Reads a line such as `**Status:** done` near the start.
+  var statedStatus: PlanItem.State? {
+    let line = prefix(6).first { $0.content.prefix(12).unbolded.lowercased().hasPrefix("status:") }
+    return line?.content.words.dropFirst().first.flatMap { PlanItem.State(status: $0) }
+  }
+
   /// The lines without surrounding blank lines, and without the indentation that they share.
   var text: String {
     let start = drop { $0.kind == .blank }

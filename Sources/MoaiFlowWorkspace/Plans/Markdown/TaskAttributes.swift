@@ -228,6 +228,8 @@ struct TaskAttributes: Sendable {
       depth += character == "{" ? 1 : character == "}" ? -1 : 0
       return character == "," && depth <= 0
     }
-    return parts.map(\.trimmed).filter { !$0.isEmpty }
+    return parts.map {
+      $0.trimmed.last == ")" ? $0[..<($0.firstRange(of: " (")?.lowerBound ?? $0.endIndex)].trimmed : $0.trimmed
+    }.filter { !$0.isEmpty }
   }
 }
