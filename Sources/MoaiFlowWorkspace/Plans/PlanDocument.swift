@@ -46,6 +46,14 @@ package struct PlanDocument: Sendable {
     document.order = try document.sorted(
       zip(document.items, implied).map { $0.needs + $1 },
       advice: ", because an item depends on a later one; move that item, or pass --order sequential")
+    if order == nil, document.dialect != .specKit, implied.contains(where: { !$0.isEmpty }),
+      document.sections.contains(where: { section in
+        ["in parallel", "is independent", "are independent"].contains { section.text.prefix(20_000).contains($0) }
+      })
+    {
+      document.remarks.append(
+        "The text mentions parallel work. Such sentences may not be understood, so check the order with --dry-run.")
+    }
     return document
   }
 

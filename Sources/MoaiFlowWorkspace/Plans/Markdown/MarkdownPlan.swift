@@ -120,12 +120,16 @@ struct MarkdownPlan {
     }
   }
 
-  /// Kiro does not always indent `2.1` below `2`.
+  /// Kiro does not always indent `2.1` below `2`. If `2` has a description, it is a step of its own.
   private mutating func nestByNumber() {
     var top: Int?
     for (position, task) in tasks.enumerated()
     where task.parent == nil && task.line.isItem && task.label?.kind == .number {
-      if let top, tasks[top].number == task.label?.parentNumber { tasks[position].parent = top } else { top = position }
+      if let top, tasks[top].body.isEmpty, tasks[top].number == task.label?.parentNumber {
+        tasks[position].parent = top
+      } else {
+        top = position
+      }
     }
   }
 
