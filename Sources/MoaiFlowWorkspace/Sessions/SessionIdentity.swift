@@ -53,7 +53,10 @@ package struct SessionIdentity: Equatable, Sendable {
     for session: ClientSession, inheritedName: AgentID?, root: String?, in registry: SessionRegistry
   ) -> [AgentID] {
     let servers = registry.servers.filter {
-      let isSameClient = ClientKind(mcpClient: $0.clientName) == session.client && ($0.root ?? root) == root
+      // Codex names its session in every tool call, so a server that has not heard this ID works for another session.
+      let isSameClient =
+        (session.client != .codex || session.id == nil) && ClientKind(mcpClient: $0.clientName) == session.client
+        && ($0.root ?? root) == root
       return !$0.hasSession && (isSameClient || $0.agent == inheritedName) && $0.isRunning
     }
     // A caller without a session id, such as a commit hook in Cursor's shell, may belong to any of them.
