@@ -43,6 +43,6 @@ package var fuzzTargets: [any FuzzTarget.Type] {
     ExportTarget.self, TextTarget.self, ReplicaTarget.self, AnswerTarget.self,
     SavedTextTarget.self,
     MessageTarget.self, SetupTarget.self, ClusterTarget.self, HookTarget.self, PatternTarget.self,
-    HTTPTarget.self, RunnerTarget.self, PlanTarget.self, DialogueTarget.self,
+    HTTPTarget.self, RunnerTarget.self, PlanTarget.self, DialogueTarget.self, SandboxTarget.self,
   ]
 }

@@ -13,13 +13,19 @@ package struct RunnerProject: Sendable {
   let protected: ProtectedFiles
   let redactor: Redactor
   let base: BaseBranch
+  let submodules: Submodules
+  /// Exactly one of these two makes commands use the clone instead of the user's checkout.
+  let sandbox: Sandbox?
+  private let references: CheckoutReferences?
   /// Whether the target branch was missing.
   let hasCreatedTarget: Bool
 
   /// Rejects everything that would make a run fail later, and then creates the target branch if it is missing.
   ///
   /// - Parameter work: the commit that `land` is about to land.
-  package init(_ repository: ProjectRepository, settings: RunnerSettings, work: ObjectID? = nil)
+  package init(
+    _ repository: ProjectRepository, settings: RunnerSettings, work: ObjectID? = nil, createsTarget: Bool = true
+  )
     throws
   {
     (self.repository, self.settings) = (repository, settings)
@@ -35,6 +41,10 @@ package struct RunnerProject: Sendable {
     do { try target.requireNotCheckedOut() } catch let error as TargetUnavailable { throw error.cause }
     copied = try CopiedFiles(from: repository, patterns: settings.copied)
     template = try CloneTemplate(repository, settings: settings, copied: copied)
+    submodules = try Submodules(of: repository)
+    sandbox =
+      settings.isSandboxed ? try Sandbox(repository, settings: settings, slots: slots, submodules: submodules) : nil
+    references = settings.isSandboxed ? nil : try CheckoutReferences(repository, settings: settings)
     protected = ProtectedFiles(check: settings.check, patterns: settings.protected)
     redactor = Redactor(environment: repository.environment, secrets: copied.values)
 
@@ -45,6 +55,9 @@ package struct RunnerProject: Sendable {
     if let work { try repository.requireSupportedContents(of: work) }
     // A run may still move the target to the base, and then tests it again.
     do { try requireUsable(tip ?? base.commit) } catch  where work == nil { try requireUsable(base.commit) }
+    if base.isPublished {
+      try RunnerProject.withoutWaiting { try target.requireAcceptedPushes(of: base.commit, using: repository.git) }
+    }
     guard tip == nil else { return }
     guard work != head else {
       throw WorkspaceError(
@@ -63,7 +76,19 @@ package struct RunnerProject: Sendable {
         pushed; push your branch, or switch to a pushed one
         """)
     }
-    try RunnerProject.withoutWaiting { try target.create(at: base.commit, using: repository.git) }
+    if createsTarget { try RunnerProject.withoutWaiting { try target.create(at: base.commit, using: repository.git) } }
+  }
+
+  /// Differences between the clones and what the user may expect.
+  package var notes: [String] {
+    (references?.sourceFolders.isEmpty == false
+      ? ["An editable Python install points at your checkout, so commands get the clone's code through PYTHONPATH."]
+      : [])
+      + (submodules.uninitialized.isEmpty
+        ? []
+        : [
+          "These submodules stay empty until you run 'git submodule update --init': \(submodules.uninitialized.summarized)."
+        ])
   }
 
   /// Before any work has started, an unreachable target is probably a typing error, and gets only a few quick retries.
@@ -94,6 +119,6 @@ package struct RunnerProject: Sendable {
   func commands(in slot: Slot, logName: String, stop: StopSignal) -> CommandRunner {
     CommandRunner(
       slot: slot, logs: LogFolder(path: slots.logFolder), logName: logName, timeout: settings.timeout, stop: stop,
-      secrets: copied.values, environment: repository.environment)
+      secrets: copied.values, environment: repository.environment, sandbox: sandbox, references: references)
   }
 }

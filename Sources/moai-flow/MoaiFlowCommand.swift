@@ -75,6 +75,9 @@ struct MoaiFlowCommand: AsyncParsableCommand {
       if CommandLine.arguments.dropFirst().first == Supervisor.commandName {
         return try Terminal.write(try Supervisor.main(Array(CommandLine.arguments.dropFirst(2))))
       }
+      if CommandLine.arguments.dropFirst().first == SandboxRelay.commandName {
+        try SandboxRelay.main(Array(CommandLine.arguments.dropFirst(2)))
+      }
       try requireReadableArguments()
       try requireKnownTopic()
       var command = try parseArguments()

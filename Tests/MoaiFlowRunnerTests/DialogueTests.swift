@@ -47,6 +47,26 @@ extension ClaudeDialogue {
 @Suite struct DialogueTests {
   private let turn = AgentTurn(prompt: "go", folder: "/work")
 
+  @Test("an ACP agent may choose models, announce tools and report tokens as Gemini does")
+  func gemini() throws {
+    var dialogue = ACPDialogue(
+      turn, choice: try AgentChoice("acp:gemini", option: ""), model: "pro", serverEnvironment: [:])
+    try dialogue.receive(
+      lines: """
+        {"id": "initialize 0", "result": {"protocolVersion": 1}}
+        {"id": "session/new 0", "result": {"sessionId": "s", "models": {}}}
+        {"id": "session/set_model 0", "result": {}}
+        {"id": 1, "method": "session/request_permission", "params": {"toolCall": {"toolCallId": "c", "kind": "execute"}, "options": [{"kind": "allow_once"}]}}
+        """)
+    #expect(
+      dialogue.sentMethods.suffix(2) == ["session/set_model", "session/prompt"] && dialogue.state.runningTools == ["c"])
+    try dialogue.receive(
+      lines:
+        #"{"id": "session/prompt 1", "result": {"stopReason": "end_turn", "_meta": {"quota": {"token_count": {"input_tokens": 7, "output_tokens": 2}}}}}"#
+    )
+    #expect(dialogue.state.usage.tokens == 9)
+  }
+
   private func claude(_ turn: AgentTurn) throws -> ClaudeDialogue {
     ClaudeDialogue(
       turn, choice: try AgentChoice("claude --effort 'very high'", option: ""), model: "m", hasSandbox: true)

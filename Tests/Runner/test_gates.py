@@ -108,7 +108,7 @@ class FailingChecks(RunnerTest):
     @pytest.mark.slow
     def test_a_passing_tip_is_not_rechecked_after_every_failure(self):
         self.add("one")
-        self.run_tasks(NOTE_TURN + WRITE_FILE, check='[ ! -e one.txt ] && echo >> "$T/tip"', status=1)
+        self.run_tasks(NOTE_TURN + "echo >> one.txt", check='[ ! -e one.txt ] && echo >> "$T/tip"', status=1)
         # At the start, after the first failure, and before the task fails for good.
         self.assertEqual((len(self.lines("turns")), len(self.lines("tip"))), (12, 3))
 

@@ -63,13 +63,9 @@ class Refusals(RunnerTest):
         self.wrap_git(before='case "$*" in *--version) echo git version 2.34.1; exit; esac')
         self.refuse("needs git 2.38 or later")
 
-    def test_submodules(self):
-        self.project = self.submodule().parent
-        self.refuse("does not support submodules, and 'vendor' is one")
-
     def test_large_file_storage(self):
         self.commit_files({"art/.gitattributes": "*.png filter=lfs\n"})
-        self.refuse("does not support Git LFS")
+        self.refuse("git lfs install")
 
     def test_signing_that_fails(self):
         self.git(self.project, "config", "commit.gpgSign", "true")

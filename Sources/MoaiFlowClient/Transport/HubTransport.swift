@@ -313,8 +313,20 @@ final class HubTransport: Sendable {
     if options.consistency != .session, call.method == .get {
       request.headers.add(name: "Moai-Consistency", value: options.consistency.rawValue)
     }
+    if let rights = HubClient.rights { request.headers.add(name: AttemptRights.header, value: "\(rights)") }
     for (name, value) in headers { request.headers.add(name: name, value: value) }
     return request
+  }
+
+  /// The program whose request this is does its own retries.
+  func relay(_ method: String, _ target: String, headers: [(String, String)], body: [UInt8]) async throws
+    -> HTTPClientResponse
+  {
+    var request = request(HubCall(.post, []), headers)
+    request.url += target
+    request.method = HTTPMethod(rawValue: method)
+    if !body.isEmpty { request.body = .bytes(ByteBuffer(bytes: body)) }
+    return try await requests.execute(request, timeout: .hours(24))
   }
 
   private func note(_ cursor: String?, of call: HubCall, from hub: String) {

@@ -88,6 +88,7 @@ extension HubContext {
       // A write counts as a heartbeat by itself.
       if route.method == .get, let agent = caller.token?.agent { await swarms.open(swarm)?.hearReader(agent) }
     }
+    try await AgentRules(for: parsed)?.check(parsed, for: route, at: self)
     var answer =
       if let contact { try await answerInCluster(parsed, by: route, contact) } else {
         try await route.handler(parsed, self)

@@ -198,7 +198,6 @@ package struct MCPServer: Sendable {
         return MCPFailure(invalid: error).result()
       }
     }
-    if let refusal = refusalInRunner(of: tool, arguments) { return refusal.result() }
     return await request.tellingProgress(upTo: tool.wait(arguments.objectValue ?? .empty)) {
       await callTool(tool, arguments)
     }

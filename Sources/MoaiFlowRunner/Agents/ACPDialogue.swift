@@ -56,6 +56,10 @@ package struct ACPDialogue: Dialogue {
     if let answered = state.answeredMethod(of: message) {
       if answered == "session/prompt" { isPrompting = false }
       endMessage()
+      // Gemini can start a session with a key that it does not accept for loading one.
+      if !message.at("error").isNull, ["session/load", "session/resume"].contains(answered) {
+        return state.ending = .cannotResume
+      }
       guard message.at("error").isNull else { return state.ending = failure(message.at("error")) }
       receiveResult(message.at("result"), of: answered)
     } else if !id.isNull, !method.isEmpty {
@@ -75,13 +79,21 @@ package struct ACPDialogue: Dialogue {
       state.conversation = turn.conversation ?? Conversation(id: result.at("sessionId").string)
       guard let model else { return prompt() }
       guard let option = result.at("configOptions").elements.first(where: { $0.at("category") == "model" }) else {
+        guard result.at("models").isNull else {
+          return state.request("session/set_model", ["sessionId": sessionID, "modelId": StateValue(model)])
+        }
         return state.ending = .needsUser("\(choice) offers no choice of model; remove --model")
       }
       state.request(
         "session/set_config_option", ["sessionId": sessionID, "configId": option.at("id"), "value": StateValue(model)])
-    case "session/set_config_option": prompt()
+    case "session/set_config_option", "session/set_model": prompt()
     case "session/prompt":
       (state.runningTools, calls, state.expectsMore) = ([], [:], state.usage != Usage())
+      // Gemini reports its usage only here.
+      let reported = ["input_tokens", "output_tokens"].reduce(0) {
+        $0 + result.at("_meta", "quota", "token_count", $1).quantity
+      }
+      if reported > 0, contextSize == 0 { state.usage = state.usage.adding(Usage(microdollars: nil, tokens: reported)) }
       switch result.at("stopReason").string {
       case "end_turn" where !unsent.isEmpty && !isCancelled, "cancelled" where !unsent.isEmpty && !isCancelled: prompt()
       case "end_turn": state.ending = .finished
@@ -182,6 +194,10 @@ package struct ACPDialogue: Dialogue {
     // A lasting grant could be stored in the user's configuration.
     let option = request.at("options").elements.first { $0.at("kind") == (isAllowed ? "allow_once" : "reject_once") }
     guard let option, !isCancelled, unsent.isEmpty else { return ["outcome": ["outcome": "cancelled"]] }
+    // An agent need not announce a tool that it has asked for.
+    if isAllowed, state.runningTools.insert(call.at("toolCallId").string).inserted {
+      state.add(.tool, Self.text(of: call))
+    }
     return ["outcome": ["outcome": "selected", "optionId": option.at("optionId")]]
   }
 

@@ -50,7 +50,7 @@ package struct AgentChoice: Equatable, Sendable, CustomStringConvertible {
   var loginAdvice: String {
     switch kind {
     case .claude: "run 'claude' and log in, or set ANTHROPIC_API_KEY"
-    case .codex: "run 'codex login', or pass your provider's key with --env NAME"
+    case .codex: "run 'codex login', with --with-api-key for a key. For another provider, pass its key with --env NAME"
     case .acp, .command: "log in to the agent, or pass its key with --env NAME"
     }
   }

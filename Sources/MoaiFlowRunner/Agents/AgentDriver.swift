@@ -22,6 +22,15 @@ package struct AgentTurn: Sendable {
   /// The variables that describe the task.
   var variables: [String: String] = [:]
   var timeout = Duration.zero
+  /// The user's checkout, which has settings that git ignores.
+  var project = ""
+  /// Claude Code's deny rules and instructions from those settings.
+  var deniedTools: [String] = []
+  var localInstructions: String?
+  /// The MCP servers from Codex's settings that must not start.
+  var disabledServers: [String] = []
+  /// Whether the runner's sandbox replaces the client's own.
+  var isSandboxed = false
   /// Whether the agent receives the messages that people send to its run.
   var takesMessages = true
 

@@ -5,9 +5,16 @@ enum AgentEnvironment {
   private static let names: Set = [
     "HOME", "USER", "LOGNAME", "SHELL", "TERM", "LANG", "LANGUAGE", "TZ", "TMPDIR", "HTTP_PROXY", "HTTPS_PROXY",
     "ALL_PROXY", "NO_PROXY", "SSL_CERT_FILE", "SSL_CERT_DIR", "NODE_EXTRA_CA_CERTS", "VIRTUAL_ENV", "CONDA_PREFIX",
-    "GOROOT", "CC", "CXX", "DISABLE_TELEMETRY", "DISABLE_AUTOUPDATER",
+    "GOROOT", "CC", "CXX", "DISABLE_TELEMETRY", "DISABLE_AUTOUPDATER", "DISABLE_ERROR_REPORTING", "DO_NOT_TRACK", "CI",
+    "NO_COLOR", "FORCE_COLOR", "CFLAGS", "CXXFLAGS", "LDFLAGS", "RUSTFLAGS", "RUSTUP_TOOLCHAIN", "GOFLAGS",
+    "GOTOOLCHAIN", "CGO_ENABLED", "PYENV_VERSION", "PYTHONDONTWRITEBYTECODE", "PIP_CERT", "GIT_SSL_CAINFO",
   ]
-  private static let prefixes = ["LC_", "XDG_", "MOAI_FLOW_"]
+  /// These name package registries. They pass unless they contain a password.
+  static let registries = [
+    "PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL", "UV_INDEX_URL", "UV_DEFAULT_INDEX", "GOPROXY", "npm_config_registry",
+    "NPM_CONFIG_REGISTRY",
+  ]
+  private static let prefixes = ["LC_", "XDG_", "MOAI_FLOW_", "GIT_AUTHOR_", "GIT_COMMITTER_"]
   /// These locate toolchains and certificates, as in `JAVA_HOME` and `GOPATH`.
   private static let suffixes = ["PATH", "_HOME", "_ROOT", "_CA_BUNDLE"]
   /// A client sets these for its own child processes. They would make the agent a part of the user's session.
@@ -20,9 +27,12 @@ enum AgentEnvironment {
   static func filter(_ environment: [String: String], for kind: AgentChoice.Kind, passing passed: [String])
     -> [String: String]
   {
-    let own = kind == .claude ? ["ANTHROPIC_", "CLAUDE_"] : kind == .codex ? ["OPENAI_", "CODEX_"] : []
+    let cloud = ClientLogin(kind, environment: environment)?.cloud?.prefixes ?? []
+    let own =
+      kind == .claude ? ["ANTHROPIC_", "CLAUDE_", "OTEL_"] + cloud : kind == .codex ? ["OPENAI_", "CODEX_"] : []
     let passedPrefixes = passed.filter { $0.hasSuffix("*") }.map { String($0.dropLast()) }
-    return environment.filter { name, _ in
+    return environment.filter { name, value in
+      if registries.contains(name), !value.contains("@") { return true }
       guard !sessionNames.contains(name) else { return false }
       return names.contains(name.uppercased()) || passed.contains(name) || suffixes.contains(where: name.hasSuffix)
         || (prefixes + own + passedPrefixes).contains(where: name.hasPrefix)

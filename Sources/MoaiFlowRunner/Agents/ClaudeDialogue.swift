@@ -28,7 +28,11 @@ package struct ClaudeDialogue: Dialogue {
     let isSandboxed = hasSandbox && turn.permissions != .all
     // The project's hooks would register a second agent, and release its tasks when the session ends.
     let settings: StateValue = [
-      "disableAllHooks": true, "sandbox": ["enabled": .bool(isSandboxed), "allowUnsandboxedCommands": false],
+      "disableAllHooks": true,
+      "sandbox": [
+        "enabled": .bool(isSandboxed), "allowUnsandboxedCommands": false, "failIfUnavailable": .bool(isSandboxed),
+      ],
+      "permissions": ["deny": StateValue(strings: Set(turn.deniedTools).sorted())],
     ]
     let servers: StateValue =
       turn.toolServer.first.map {
@@ -41,6 +45,7 @@ package struct ClaudeDialogue: Dialogue {
       "--strict-mcp-config", "--mcp-config=\(JSONWriter.text(["mcpServers": servers]))",
     ]
     if let id = turn.conversation?.id { command.append("--resume=\(id)") }
+    if let text = turn.localInstructions { command.append("--append-system-prompt=\(text)") }
     if let model { command.append("--model=\(model)") }
     if let cap = turn.cap, cap.unit == .dollars { command.append("--max-budget-usd=\(cap.number)") }
     self.command = command + ShellWord.words(of: choice.text)
@@ -87,6 +92,7 @@ package struct ClaudeDialogue: Dialogue {
     case "background_tasks_changed": receiveBackgroundTasks(message.at("tasks").elements)
     case "api_retry":
       error = message.at("error").string
+      state.retry = (error, state.progress)
       state.add(.note, "Claude Code retries a request that failed (\(error)).")
       // The first retry may refresh a token. The other nine would take three minutes.
       if error == "authentication_failed", message.at("attempt").quantity >= 2 { state.ending = apiFailure("") }
@@ -194,6 +200,8 @@ package struct ClaudeDialogue: Dialogue {
     case "billing_error": .needsUser("Claude Code's account has no credit; add credit, and run the command again")
     case _ where isAtUsageLimit: .limitReached(until: resetTime)
     case _ where status == 403 || status == 404: .needsUser("Claude Code cannot use the model: \(text)")
+    case _ where status == 400 && text.concernsAccount:
+      .needsUser("the provider refuses Claude Code's account: \(text)")
     case _ where error == "invalid_request" || status == 400: .failed("sent a request that was rejected: \(text)")
     default: .unavailable(text)
     }

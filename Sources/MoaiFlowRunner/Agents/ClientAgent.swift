@@ -14,19 +14,26 @@ struct ClientAgent: AgentDriver {
       .merging(turn.variables) { $1 }
     // Otherwise a turn can end while a subagent or a command still works, and half of the task would land.
     if choice.kind == .claude { commands.environment["CLAUDE_CODE_DISABLE_BACKGROUND_TASKS"] = "1" }
+    // In an untrusted folder, Gemini starts no MCP server and reads no instructions.
+    if choice.kind == .acp { commands.environment["GEMINI_CLI_TRUST_WORKSPACE"] = "true" }
+    let login = ClientLogin(choice.kind, environment: commands.environment)
+    commands.grants.variables = Set(commands.environment.keys)
+    if let sandbox = commands.sandbox { try login?.grant(&commands.grants, in: sandbox, checkout: turn.folder) }
     var exchange = Exchange(
-      dialogue: dialogue(for: turn, in: commands.environment), pipes: try MessagePipes(in: commands.slot),
+      dialogue: dialogue(for: localized(turn, login: login, sandbox: commands.sandbox), in: commands.environment),
+      pipes: try MessagePipes(in: commands.slot),
       cap: turn.cap, stall: settings.stall, log: commands.log, takesMessages: turn.takesMessages)
     var ending: TurnEnding
     do {
-      let command = exchange.pipes.redirecting(settings.wrapping(exchange.dialogue.command))
+      let command = settings.wrapping(exchange.dialogue.command)
       let result = try commands.run(
-        command, in: turn.folder, as: "agent", inputFile: exchange.pipes.inputPath, timeout: turn.timeout
+        command, in: turn.folder, as: "agent", inputFile: exchange.pipes.inputPath,
+        outputFile: exchange.pipes.outputPath, timeout: turn.timeout
       ) { exchange.step() }
       exchange.drain()
       ending = exchange.ending ?? .failed(result.failure?.summary ?? "exited without a result")
       if result.ending == .timedOut, let failure = result.failure {
-        ending = .failed(failure.summary)
+        ending = exchange.outage ?? .failed(failure.summary)
       } else if case .failed(let summary) = ending, !exchange.dialogue.state.hasResponse, !exchange.hasStalled {
         ending = endingBeforeResponse(summary, turn, exchange.dialogue.state, errors: result.log)
       }
@@ -46,13 +53,33 @@ struct ClientAgent: AgentDriver {
       report: AgentReport(reply: state.reply))
   }
 
+  /// The turn as the client sees it, with the user's local settings.
+  private func localized(_ turn: AgentTurn, login: ClientLogin?, sandbox: Sandbox?) -> AgentTurn {
+    var turn = turn
+    if choice.kind == .claude {
+      let rules = SmallFile.json("\(turn.project)/.claude/settings.local.json")?.at("permissions") ?? .null
+      // No person can answer a prompt, so a rule that asks must deny. In a settings file, `/path` starts at the project.
+      turn.deniedTools = ["deny", "ask"].flatMap { rules.at($0).elements }.map(\.string).flatMap { rule in
+        [rule, rule.replacing("(/\(turn.project)/", with: "(./").replacing(/\(\/(?!\/)/, with: "(./")]
+      }
+      turn.localInstructions = SmallFile.text("\(turn.project)/CLAUDE.local.md")?.prefix(bytes: 64 << 10)
+    }
+    if turn.toolServer.isEmpty { turn.disabledServers = login?.toolServers(in: turn.folder) ?? [] }
+    turn.isSandboxed = sandbox != nil
+    turn.folder = sandbox?.root ?? FileKind.real(turn.folder) ?? turn.folder
+    return turn
+  }
+
   /// A client that cannot even start a conversation would use up the attempts of every task.
   private func endingBeforeResponse(_ summary: String, _ turn: AgentTurn, _ state: DialogueState, errors: String)
     -> TurnEnding
   {
     if turn.conversation != nil { return .cannotResume }
     guard state.conversation == nil else { return .failed(summary) }
-    return .needsUser(CommandFailure(summary: summary, log: errors).text(about: "\(choice) did not start: it"))
+    let reason = BoundedLog.excerpt(of: errors, bytes: 600).oneLine(bytes: 300)
+    return .needsUser(
+      CommandFailure(summary: summary, log: errors).text(about: "\(choice) did not start: it")
+        + (reason.isEmpty ? "" : ": \(reason)"))
   }
 
   private func dialogue(for turn: AgentTurn, in environment: [String: String]) -> any Dialogue {
@@ -83,9 +110,14 @@ private struct Exchange: ~Copyable {
   /// When the turn ended or was cancelled.
   var endedAt: SuspendingClock.Instant?
 
+  /// Set while the client retries a request. Codex does that without end.
+  var outage: TurnEnding? {
+    dialogue.state.retry.flatMap { $0.progress == dialogue.state.progress ? .unavailable($0.error) : nil }
+  }
+
   var ending: TurnEnding? {
     switch dialogue.state.ending {
-    case _ where hasStalled: .failed("was silent for longer than --stall")
+    case _ where hasStalled: outage ?? .failed("was silent for longer than --stall")
     case .failed, nil: isOverCap ? .capReached : dialogue.state.ending
     case let ending?: ending
     }

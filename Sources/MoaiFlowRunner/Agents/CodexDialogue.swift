@@ -33,14 +33,22 @@ package struct CodexDialogue: Dialogue {
     // Without a trust level, Codex would store one for the clone in the user's configuration. In an untrusted
     // folder it would ignore AGENTS.md. The project's hooks stay off, because they would register a second agent.
     var settings = ["projects={\(toml(turn.folder))={trust_level=\"trusted\"}}", "features.hooks=false"]
+    // The app server takes a model only as a setting.
+    var arguments = ShellWord.words(of: choice.text).flatMap {
+      $0.hasPrefix("--model=") ? ["--model", String($0.dropFirst(8))] : [$0]
+    }
+    if let index = arguments.dropLast().firstIndex(where: ["--model", "-m"].contains) {
+      arguments[index...index + 1] = ["-c", "model=\(toml(arguments[index + 1]))"]
+    }
     if let model { settings.append("model=\(toml(model))") }
+    settings += turn.disabledServers.map { "mcp_servers.\($0).enabled=false" }
     if let program = turn.toolServer.first {
       settings += [
         "command=\(toml(program))", "args=\(JSONWriter.text(StateValue(strings: turn.toolServer.dropFirst())))",
         "default_tools_approval_mode=\"approve\"", "env_vars=[\"MOAI_FLOW_TOKEN\"]", "tool_timeout_sec=86400",
       ].map { "mcp_servers.swarm.\($0)" }
     }
-    command = ["codex", "app-server"] + settings.flatMap { ["-c", $0] } + ShellWord.words(of: choice.text)
+    command = ["codex", "app-server"] + settings.flatMap { ["-c", $0] } + arguments
     state.request("initialize", ["clientInfo": ["name": "moai-flow", "version": StateValue(Release.version)]])
   }
 
@@ -80,7 +88,9 @@ package struct CodexDialogue: Dialogue {
       .max()
     case "item/started": receiveItem(parameters.at("item"), in: thread, isComplete: false)
     case "item/completed": receiveItem(parameters.at("item"), in: thread, isComplete: true)
-    case "error": state.add(.note, "Codex: \(parameters.at("error", "message").string)")
+    case "error":
+      if parameters.at("willRetry") == true { state.retry = (parameters.at("error", "message").string, state.progress) }
+      state.add(.note, "Codex: \(parameters.at("error", "message").string)")
     case "turn/started" where thread != threadID.string: subagents.turnDidStart(parameters.at("turn", "id"), in: thread)
     case "turn/completed" where thread == threadID.string: turnDidEnd(parameters.at("turn"))
     case "turn/completed":
@@ -102,8 +112,9 @@ package struct CodexDialogue: Dialogue {
     case "initialize":
       state.notify("initialized")
       let sandbox: StateValue =
-        turn.permissions == .read ? "read-only" : turn.permissions == .all ? "danger-full-access" : "workspace-write"
-      // With "untrusted", Codex asks before each command that is not known to be harmless.
+        turn.isSandboxed || turn.permissions == .all
+        ? "danger-full-access" : turn.permissions == .read ? "read-only" : "workspace-write"
+      // With "untrusted", Codex asks before each command.
       var fields = StateObject.empty.setting("cwd", to: StateValue(turn.folder)).setting("sandbox", to: sandbox)
         .setting("approvalPolicy", to: turn.permissions == .edit ? "untrusted" : "never")
       if let id = turn.conversation?.id {
@@ -136,11 +147,18 @@ package struct CodexDialogue: Dialogue {
 
   private static func input(_ text: String) -> StateValue { [["type": "text", "text": StateValue(text)]] }
 
-  /// Answers a request by Codex. Only edits inside the clone are granted.
+  /// Answers a request by Codex. Only reads, and edits inside the clone are granted.
   private mutating func answer(_ method: String, _ parameters: StateValue, id: StateValue) {
     switch method {
     case "item/fileChange/requestApproval"
     where turn.permissions == .edit && editsInClone.contains(parameters.at("itemId")):
+      state.respond(to: id, with: ["decision": "accept"])
+    // Codex has no other tool for reading. A reason means that it wants to leave its sandbox.
+    case "item/commandExecution/requestApproval"
+    where parameters.at("reason").isNull && !parameters.at("commandActions").elements.isEmpty
+      && parameters.at("commandActions").elements.allSatisfy({
+        ["read", "listFiles", "search"].contains($0.at("type"))
+      }):
       state.respond(to: id, with: ["decision": "accept"])
     case "item/commandExecution/requestApproval", "item/fileChange/requestApproval":
       state.add(.denied, parameters.at("command").stringValue ?? "a change outside the clone")
@@ -246,6 +264,7 @@ package struct CodexDialogue: Dialogue {
     case "rateLimitExceeded", "serverOverloaded", "internalServerError", "flexUnavailable", "httpConnectionFailed",
       "responseStreamConnectionFailed", "responseStreamDisconnected", "responseTooManyFailedAttempts":
       return .unavailable(text)
+    case _ where text.concernsAccount: return .needsUser("the provider refuses Codex's account or model: \(text)")
     default: return .failed("ended with an error: \(text)")
     }
   }

@@ -12,9 +12,9 @@ struct ShellAgent: AgentDriver {
 
     /// Nil if the file does not exist. One that cannot be read counts as empty.
     func text(in slot: Slot) -> String? {
-      guard PrivateFiles.status(of: slot.path(rawValue)) != nil else { return nil }
-      return SmallFile.text(slot.path(rawValue))?.prefix(bytes: 1 << 20).trimmingCharacters(in: .whitespacesAndNewlines)
-        ?? ""
+      let path = slot.path("reports/\(rawValue)")
+      guard PrivateFiles.status(of: path) != nil else { return nil }
+      return PrivateFiles.text(path)?.prefix(bytes: 1 << 20).trimmingCharacters(in: .whitespacesAndNewlines) ?? ""
     }
   }
 
@@ -30,9 +30,13 @@ struct ShellAgent: AgentDriver {
     try PrivateFiles.write(turn.prompt.utf8, to: promptFile)
     var commands = commands
     commands.environment.merge(turn.variables) { $1 }
+    let reports = Mount.writable(
+      slot.path("reports"), at: commands.sandbox == nil ? slot.path("reports") : "/run/moai/reports")
+    try PrivateFiles.remove(reports.source)
+    try PrivateFiles.makeFolder(reports.source)
+    commands.grants.mounts.append(reports)
     for file in ReportFile.allCases {
-      try PrivateFiles.remove(slot.path(file.rawValue))
-      commands.environment[file.variable] = slot.path(file.rawValue)
+      commands.environment[file.variable] = PathName.of(file.rawValue, in: reports.target)
     }
     commands.environment["MOAI_FLOW_BUDGET"] = turn.cap?.number
     commands.environment["MOAI_FLOW_MODEL"] = settings.model

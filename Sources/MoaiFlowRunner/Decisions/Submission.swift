@@ -13,6 +13,8 @@ package struct Submission: Equatable, Sendable {
   package var work: ObjectID
   package var state = State.finished
   package var summary = ""
+  /// The agent's own subject for the commit.
+  var subject: String?
   package var noChangeReason: String?
   /// The reviews and approvals that this work has received. See ``Gate/clearance(for:reviewer:)``.
   package var clearances: [String] = []
@@ -22,6 +24,7 @@ package struct Submission: Equatable, Sendable {
   static let form = JSONRecord<Submission>(.field("work", \.work, .string)) { Submission(work: $0) }
     .adding(\.state) { .field("state", $0, .word) }
     .adding(\.summary) { .field("summary", $0, .string) }
+    .adding(\.subject) { .optional("subject", $0, .string) }
     .adding(\.noChangeReason) { .optional("no_change", $0, .string) }
     .adding(\.clearances) { .some("clearances", $0, .string) }
 }
@@ -32,6 +35,9 @@ package struct Work: Equatable, Sendable {
   /// The files of the last conflict that the agent has not resolved.
   package var unresolved: [String]
   package var hasChanges = true
+  var tree: ObjectID?
+  /// The subject of the agent's last commit, if it made one.
+  var subject: String?
 
   package init(commit: ObjectID, unresolved: [String] = []) {
     self.commit = commit

@@ -73,6 +73,9 @@ package struct WorkMachine: Sendable {
   /// The latest work, and its conflicts. It is stored only if it is finished or blocked.
   private var submission: Submission?
   private var unresolved: [String] = []
+  private var tree: ObjectID?
+  /// The gate, the files and the subject of the last rejection by a hook or a check.
+  private var lastRejection: [String?] = []
 
   /// - Parameters:
   ///   - rounds: how often work may go back to the agent.
@@ -123,6 +126,8 @@ package struct WorkMachine: Sendable {
       if case .needsNoChange(let reason) = report.claim { new.noChangeReason = reason }
       if unresolved.isEmpty { new.state = .finished }
     }
+    new.subject = CommitMessage.subject(in: new.summary[...]) ?? work.subject ?? submission?.subject
+    tree = work.tree
     submission = new
     if case .finished(let report) = ending, case .blocked(let reason) = report.claim {
       return block(.agent, reason: reason)
@@ -142,6 +147,7 @@ package struct WorkMachine: Sendable {
 
   /// Starts another round, or fails the attempt if no round is left.
   private mutating func sendBack(_ feedback: Feedback, merge: Merge?) {
+    if let outcome = outcome(ofRepeating: feedback, on: merge) { return finish(outcome) }
     // A new conflict means that another task landed first, which must not use up this task's rounds.
     let isNewConflict = merge?.conflicts.isEmpty == false
     if isNewConflict { conflictCount += 1 }
@@ -155,6 +161,20 @@ package struct WorkMachine: Sendable {
       states.append(.updating(merge))
     }
     enter(states + [.working(feedback, timeout: agentTimeLeft)])
+  }
+
+  /// An agent that has changed nothing after a rejection would get the same one in every round.
+  private mutating func outcome(ofRepeating feedback: Feedback, on merge: Merge?) -> AttemptOutcome? {
+    let gate: Gate?
+    switch feedback {
+    case .hookFailed: gate = nil
+    case .checkFailed(let failed, _): gate = failed
+    case .conflict, .rejected, .noChanges: return nil
+    }
+    let isRepeated = tree != nil && lastRejection == [gate?.description, tree, submission?.subject]
+    lastRejection = [gate?.description, merge?.tree ?? tree, submission?.subject]
+    // A new attempt starts from a clean folder, which can help with a check. A hook's rules stay the same.
+    return isRepeated ? .failed("\(feedback), again after the agent changed nothing", mayRetry: gate != nil) : nil
   }
 
   private var withdrawal: [State] { submission?.state == .finished ? [.withdrawing] : [] }

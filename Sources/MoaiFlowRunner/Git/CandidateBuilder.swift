@@ -24,26 +24,30 @@ struct CandidateBuilder: Sendable {
   /// - Parameter bases: the commits whose changes are not part of the work.
   func build(_ work: ObjectID, onto tip: ObjectID, since bases: [String], message: CommitMessage) throws -> BuildResult
   {
-    let merge = try merge(work, onto: tip, since: bases)
+    try stage.repair()
+    var merge = try merge(work, onto: tip, since: bases)
+    if message.text.contains(LoggedCommit.revertPrefix), message.task == nil {
+      merge = try removingRevertedLines(of: work, from: merge)
+    }
     guard merge.conflicts.isEmpty else { return .conflict(merge) }
     if try stage.git.run(["rev-parse", "\(tip)^{tree}"]) == merge.tree { return .empty }
-    if let failure = try commit(merge, message: message) { return .rejectedByHook(merge, failure) }
-
-    // Hooks can change the commit, and even make further ones.
-    let fields = try stage.innerGit.run(["log", "-1", "--format=%H%x09%P%x09\(Trailer.format)"])
-      .split(separator: "\t").map(String.init)
-    guard fields.dropFirst() == [tip] + message.trailers else {
-      let problem = "a commit hook changed the parent of the commit or its '\(message.trailers.last ?? "")' trailer"
-      throw WorkspaceError(.refused, "\(problem); add --no-verify to skip the hooks")
+    var candidate: Candidate
+    switch try Committer(stage: stage, project: project, commands: commands).commit(merge, message: message) {
+    case .rejected(let fixed, let failure): return .rejectedByHook(fixed, failure)
+    case .committed(let commit): candidate = Candidate(commit: commit, merge: merge)
     }
-    try stage.importCommits([fields[0]])
-    var candidate = Candidate(commit: fields[0], merge: merge)
     candidate.changes = try stage.git.changes(from: tip, to: candidate.commit)
     candidate.tests = try stage.git.testChanges(in: candidate.changes)
     return candidate.changes.isEmpty ? .empty : .candidate(candidate)
   }
 
   func merge(_ work: ObjectID, onto tip: ObjectID, since bases: [String]) throws -> Merge {
+    // The target has not moved since the work began.
+    if bases == ["\(work)^"],
+      case let ids = try project.git(in: slot).lines(["rev-parse", bases[0], "\(work)^{tree}"]), ids[0] == tip
+    {
+      return Merge(tip: tip, tree: ids[1])
+    }
     // Merge drivers are chosen by the `.gitattributes` files in the folder, which must be those of the tip.
     try stage.reset(to: tip, head: tip, deleting: .nothing)
     var git = stage.git
@@ -66,6 +70,32 @@ struct CandidateBuilder: Sendable {
     merge.driverFiles = try filesWithDrivers(among: merge.conflicts, using: git)
     if !merge.driverFiles.isEmpty { merge.driverErrors = project.redactor.redact(output.errors).oneLine(bytes: 500) }
     return try regenerateConflicts(of: merge).map { Merge(tip: tip, tree: $0) } ?? merge
+  }
+
+  /// A union merge keeps a line that a revert deletes, if later work has added lines beside it.
+  private func removingRevertedLines(of work: ObjectID, from merge: Merge) throws -> Merge {
+    var git = stage.git
+    try PrivateFiles.write(project.template.attributes.utf8, to: slot.path("attributes"))
+    git.settings.append("core.attributesFile=\(slot.path("attributes"))")
+    var merge = merge
+    for change in merge.conflicts.isEmpty ? try git.changes(from: "\(work)^", to: work) : []
+    where try git.output(["check-attr", "-z", "merge", "--", change.path]).fields.last == "union" {
+      let versions = try ["\(work)^", work, merge.tip, merge.tree].map {
+        try git.output(["cat-file", "blob", "\($0):\(change.path)"], allowing: 0...128).bytes.split(
+          separator: 10, omittingEmptySubsequences: false)
+      }
+      let deleted = Set(versions[0]).subtracting(versions[1]).filter { line in
+        versions[2].count { $0 == line } == 1 && line.first != UInt8(ascii: "#")
+      }
+      guard versions[3].contains(where: deleted.contains) else { continue }
+      let blob = try git.run(
+        ["hash-object", "-w", "--stdin"],
+        input: Array(versions[3].filter { !deleted.contains($0) }.joined(separator: [10])))
+      try stage.reset(to: merge.tree, head: merge.tip, deleting: .nothing)
+      try git.run(["update-index", "--cacheinfo", "100644", blob, change.path])
+      merge = Merge(tip: merge.tip, tree: try git.run(["write-tree"]))
+    }
+    return merge
   }
 
   private func filesWithDrivers(among paths: [String], using git: Git) throws -> Set<String> {
@@ -94,32 +124,5 @@ struct CandidateBuilder: Sendable {
     }
     try stage.git.run(["update-index", "-z", "--add", "--remove", "--stdin"], input: merge.conflicts.nulSeparated)
     return try stage.git.run(["write-tree"])
-  }
-
-  /// Commits with `git commit`, so that the project's hooks and signing apply. Returns a hook's failure.
-  private func commit(_ merge: Merge, message: CommitMessage) throws -> CommandFailure? {
-    let hooks = project.template.hooksFolder
-    try stage.reset(
-      to: merge.tree, head: merge.tip, deleting: hooks == nil ? .nothing : .everything(except: project.settings.cached))
-    if hooks != nil, project.settings.setup != nil {
-      // Hooks often run tools that the setup command installs. If it fails, the check reports that.
-      _ = try stage.setUp(merge.tree, with: commands)
-      let excluded = try stage.untrackedFiles(["--directory"]).map { CloneTemplate.literal($0) + "\n" }.joined()
-      let file = PathName.of(".git/info/exclude", in: stage.folder)
-      try PrivateFiles.write(((SmallFile.text(file) ?? "") + excluded).utf8, to: file)
-    }
-    // Settings must not be passed with `-c` or variables, which would also apply to repositories that a hook creates.
-    try stage.innerGit.run(["config", "core.hooksPath", hooks ?? "/dev/null"])
-    try PrivateFiles.write(
-      "\(message.text)\n\n\(message.trailers.joined(separator: "\n"))\n".utf8, to: slot.path("message"))
-    let author = message.author.map { ["--author=\($0)"] } ?? []
-    let command = ["git", "commit", "-q", "--cleanup=whitespace", "-F", slot.path("message")] + author
-    let result = try commands.run(command, in: stage.folder, as: "commit")
-    guard let failure = result.failure else {
-      unlink(result.log)
-      return nil
-    }
-    guard hooks != nil else { throw AttemptAborted(outcome: .halted(failure.text(about: "'git commit'"))) }
-    return failure
   }
 }

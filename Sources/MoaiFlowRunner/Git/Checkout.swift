@@ -13,6 +13,14 @@ struct Checkout: Sendable {
     /// Ignored files, such as installed packages, stay.
     case unignored
     case everything(except: [String])
+
+    var command: [String]? {
+      switch self {
+      case .nothing: nil
+      case .unignored: ["clean", "-qffd"]
+      case .everything(let kept): ["clean", "-qffdx"] + kept.map { "--exclude=\($0)" }
+      }
+    }
   }
 
   let folder: String
@@ -29,7 +37,12 @@ struct Checkout: Sendable {
     git.folder = folder
     git.environment["GIT_WORK_TREE"] = folder
     git.environment["GIT_DIR"] = PathName.of(".git", in: folder)
-    innerGit = git
+    var inner = git
+    if let launcher = project.sandbox?.launcher(for: folder) {
+      inner.launcher = launcher
+      git.settings += project.template.drivers(inside: launcher)
+    }
+    innerGit = inner
     git.environment["GIT_DIR"] = project.repository.checkout.gitFolder
     git.environment["GIT_INDEX_FILE"] = indexFile
     self.git = git
@@ -38,6 +51,7 @@ struct Checkout: Sendable {
   /// Makes the tracked files equal to `tree`, and shows `head` as the current commit. Unsaved changes are lost.
   func reset(to tree: ObjectID, head: ObjectID, deleting cleaning: Cleaning) throws(WorkspaceError) {
     project.copied.remove(from: folder)
+    if cleaning.command != nil { try project.sandbox?.reset(folder) }
     do { try restore(tree, deleting: cleaning) } catch {
       // A command may have left read-only folders or a damaged index.
       for path in [folder, indexFile] { try PrivateFiles.remove(path) }
@@ -58,6 +72,26 @@ struct Checkout: Sendable {
     return nil
   }
 
+  /// Runs the clean filters on a few files. Git ignores a filter's failure by default, and would store unfiltered files.
+  func requireWorkingFilters() throws(WorkspaceError) {
+    for name in project.template.filterNames {
+      guard
+        let path = try git.output(["ls-files", "-z", "--", ":(attr:filter=\(name))"], allowing: 0...128).fields.first
+      else { continue }
+      try requireSuccess(try git.output(["hash-object", "--", path], allowing: 0...128))
+    }
+  }
+
+  private func requireSuccess(_ output: Git.Output) throws(WorkspaceError) {
+    guard output.status != 0 || output.errors.contains("external filter") else { return }
+    let access = project.sandbox == nil ? "" : ", give it its files with --allow-path, or pass --no-sandbox"
+    let remedy = output.errors.contains("filter") ? "; install the git filter\(access)" : ""
+    let lines = output.errors.split(separator: "\n").map { $0.count > 300 ? "…\($0.suffix(100))" : String($0) }
+    throw WorkspaceError(
+      .system,
+      "git cannot use the project's files in a clone (\(lines.joined(separator: " ").oneLine(bytes: 600)))\(remedy)")
+  }
+
   /// By default, the untracked files that git does not ignore.
   func untrackedFiles(_ options: [String] = []) throws(WorkspaceError) -> [String] {
     try git.output(["ls-files", "-z", "--others", "--exclude-standard"] + options).fields
@@ -68,7 +102,11 @@ struct Checkout: Sendable {
     var git = git
     git.settings += ["protocol.version=2", "protocol.file.allow=always"]
     let options = ["-q", "--no-tags", "--no-write-fetch-head", "--no-recurse-submodules", "--no-auto-maintenance"]
-    try git.run(["fetch"] + options + ["--", PathName.of(".git", in: folder)] + commits)
+    let server =
+      innerGit.launcher.map { ["--upload-pack=\($0.map(ShellWord.quoted).joined(separator: " ")) git upload-pack"] }
+      ?? []
+    try git.run(
+      ["fetch"] + options + server + ["--", PathName.of(".git", in: project.sandbox?.root ?? folder)] + commits)
   }
 
   /// Creates the folder if a command deleted it, and removes the lock of a git process that was killed.
@@ -80,11 +118,8 @@ struct Checkout: Sendable {
 
   private func restore(_ tree: ObjectID, deleting cleaning: Cleaning) throws(WorkspaceError) {
     try repair()
-    try git.run(["read-tree", "--reset", "-u", tree])
-    switch cleaning {
-    case .nothing: break
-    case .unignored: try git.run(["clean", "-qffd"])
-    case .everything(let kept): try git.run(["clean", "-qffdx"] + kept.map { "--exclude=\($0)" })
-    }
+    try requireSuccess(try git.output(["read-tree", "--reset", "-u", tree], allowing: 0...128))
+    if let command = cleaning.command { try git.run(command) }
+    try project.submodules.populate(self, at: tree, cleaning: cleaning.command, isSandboxed: project.sandbox != nil)
   }
 }

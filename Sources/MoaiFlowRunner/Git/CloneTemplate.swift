@@ -13,7 +13,7 @@ struct CloneTemplate: Sendable {
     "user.", "author.", "committer.", "commit.gpgsign", "gpg.", "filter.", "merge.", "i18n.", "core.autocrlf",
     "core.eol",
     "core.filemode", "core.symlinks", "core.ignorecase", "core.precomposeunicode", "core.excludesfile",
-    "extensions.objectformat",
+    "extensions.objectformat", "hook.",
   ]
   private static let commitHooks = ["pre-commit", "prepare-commit-msg", "commit-msg"]
 
@@ -22,6 +22,10 @@ struct CloneTemplate: Sendable {
   let hooksFolder: String?
   /// Git attributes for merges, with the lowest precedence: the union rules and the user's global attributes.
   let attributes: String
+  let signs: Bool
+  /// The commands of filters and merge drivers, by their settings.
+  private var drivers: [String: String] = [:]
+  private let isSandboxed: Bool
 
   init(_ repository: ProjectRepository, settings: RunnerSettings, copied: CopiedFiles) throws(WorkspaceError) {
     var git = repository.git
@@ -29,6 +33,15 @@ struct CloneTemplate: Sendable {
     let common = repository.checkout.commonFolder
     let configuration = try git.output(["config", "-z", "--list"]).fields.filter { entry in
       CloneTemplate.copiedSettings.contains(where: entry.hasPrefix)
+        && !(settings.isSandboxed && entry.hasPrefix("commit.gpgsign"))
+    }
+    isSandboxed = settings.isSandboxed
+    signs = try git.output(["config", "--bool", "commit.gpgSign"], allowing: 0...1).text == "true"
+    for entry in configuration {
+      // Git LFS runs no code from a checkout, and needs the project's storage.
+      guard let match = entry.wholeMatch(of: /(?s)((?:filter|merge)\.[^\n]+\.(?:clean|smudge|process|driver))\n(.+)/)
+      else { continue }
+      drivers[String(match.1)] = match.2.contains(/^git[- ]lfs [-a-z %]*$/) ? nil : String(match.2)
     }
     let format = configuration.contains { $0.hasPrefix("extensions.") } ? 1 : 0
     let excludes =
@@ -37,17 +50,24 @@ struct CloneTemplate: Sendable {
       "HEAD": "ref: refs/heads/work\n",
       "config": "[core]\nrepositoryformatversion = \(format)\n[gc]\nauto = 0\n[maintenance]\nauto = false\n"
         + configuration.map(CloneTemplate.configurationText).joined(),
-      "objects/info/alternates": PathName.of("objects", in: common) + "\n",
+      "objects/info/alternates": PathName.of("objects", in: isSandboxed ? Sandbox.gitFolder : common) + "\n",
       "info/exclude": excludes.joined(separator: "\n") + "\n",
     ]
     // Builds often derive a version from tags.
     let tags = try git.run(["for-each-ref", "--format=%(objectname) %(refname)", "refs/tags"])
     if !tags.isEmpty { texts["packed-refs"] = tags + "\n" }
     texts["shallow"] = SmallFile.text(PathName.of("shallow", in: common))
-    files = texts.mapValues { Array($0.utf8) }
+    var files = texts.mapValues { Array($0.utf8) }
+    for name in isSandboxed ? [] : PrivateFiles.names(in: "\(common)/git-crypt/keys") {
+      files["git-crypt/keys/\(name)"] = SmallFile.read("\(common)/git-crypt/keys/\(name)")
+    }
+    self.files = files
 
     let hooks = try git.run(["rev-parse", "--path-format=absolute", "--git-path", "hooks"])
-    let hasHooks = CloneTemplate.commitHooks.contains { access(PathName.of($0, in: hooks), X_OK) == 0 }
+    let hasHooks = CloneTemplate.commitHooks.contains { name in
+      access(PathName.of(name, in: hooks), X_OK) == 0
+        || configuration.contains { $0.hasPrefix("hook.") && $0.hasSuffix(".event\n\(name)") }
+    }
     hooksFolder = hasHooks && settings.runsHooks ? hooks : nil
 
     let configured = try git.output(["config", "--path", "core.attributesFile"], allowing: 0...1).text
@@ -57,13 +77,35 @@ struct CloneTemplate: Sendable {
     attributes = union.joined() + "*.json !merge\n" + global
   }
 
+  var filterNames: Set<String> {
+    Set(
+      drivers.keys.filter { $0.hasPrefix("filter.") }.map {
+        $0.split(separator: ".").dropFirst().dropLast().joined(separator: ".")
+      })
+  }
+
+  /// Settings that run each filter and merge driver inside a launcher, because it may run a script of the checkout.
+  func drivers(inside launcher: [String]) -> [String] {
+    drivers.map { key, command in
+      let placeholders = key.hasSuffix(".process") ? [] : (key.hasSuffix(".driver") ? "OABLPSXY" : "f").map { "%\($0)" }
+      let script = placeholders.enumerated().reduce(command) { script, entry in
+        ["'\(entry.element)'", "\"\(entry.element)\"", entry.element].reduce(script) {
+          $0.replacing($1, with: "\"$\(entry.offset + 1)\"")
+        }
+      }
+      let start = launcher.map { placeholders.isEmpty ? $0 : $0.replacing("%", with: "%%") }
+      return "\(key)="
+        + ((start + ["sh", "-c", script, "sh"]).map(ShellWord.quoted) + placeholders).joined(separator: " ")
+    }
+  }
+
   /// Writes a new `.git` folder whose branch is at `head`.
   func write(to folder: String, head: ObjectID, indexFile: String) throws(WorkspaceError) {
     try PrivateFiles.remove(folder)
     for (name, bytes) in files { try PrivateFiles.write(bytes, to: PathName.of(name, in: folder)) }
     try PrivateFiles.write("\(head)\n".utf8, to: PathName.of("refs/heads/work", in: folder))
-    // Git replaces an index instead of writing into it, so the two repositories can share the file.
-    guard link(indexFile, PathName.of("index", in: folder)) != 0 else { return }
+    // Git replaces an index instead of writing into it, so the two repositories can share the file. A sandbox must not.
+    guard isSandboxed || link(indexFile, PathName.of("index", in: folder)) != 0 else { return }
     try PrivateFiles.write(SmallFile.read(indexFile, limit: .max - 1) ?? [], to: PathName.of("index", in: folder))
   }
 

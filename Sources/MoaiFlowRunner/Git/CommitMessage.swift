@@ -20,6 +20,7 @@ extension LoggedCommit {
 /// The description of the commit that an attempt lands.
 package struct CommitMessage: Sendable {
   private static let width = 72
+  static let subjectMarker = "COMMIT:"
 
   var text: String
   var task: TaskID?
@@ -27,6 +28,21 @@ package struct CommitMessage: Sendable {
   var author: String?
   /// The commit that `land` lands. A later landing of the same branch merges only what follows it.
   var source: ObjectID?
+  /// The subject to try if a hook rejects the message.
+  var agentsSubject: String?
+
+  var fullText: String { "\(text)\n\n\(trailers.joined(separator: "\n"))\n" }
+
+  var withAgentsSubject: CommitMessage? {
+    guard let agentsSubject else { return nil }
+    return CommitMessage(
+      text: CommitMessage.subject(agentsSubject) + text.drop { $0 != "\n" }, task: task, author: author, source: source)
+  }
+
+  /// Git ignores everything below a scissors line, including the trailers.
+  private static func subject(_ text: String) -> String {
+    text.harmless.replacing("- >8 -", with: "-").replacing(LoggedCommit.revertPrefix, with: "Revert ")
+  }
 
   var trailers: [String] {
     [source.map(Trailer.init(source:)), task.map(Trailer.init(task:))].compactMap { $0?.description }
@@ -58,5 +74,26 @@ package struct CommitMessage: Sendable {
       rest = rest[space...].drop(while: \.isWhitespace)
     }
     return lines + [String(rest)]
+  }
+}
+
+extension CommitMessage {
+  init(title: String, of submission: Submission, task: TaskID) {
+    let body = submission.summary.split(separator: "\n", omittingEmptySubsequences: false).filter {
+      CommitMessage.subject(in: $0) == nil
+    }
+    self.init(
+      text: "\(CommitMessage.subject(title))\n\n\(CommitMessage.body(of: body.joined(separator: "\n")))", task: task,
+      agentsSubject: submission.subject)
+  }
+
+  /// The subject that a summary proposes.
+  static func subject(in summary: Substring) -> String? {
+    let line = summary.split(whereSeparator: \.isNewline).map { $0.drop(while: " *`".contains) }.last {
+      $0.hasPrefix(subjectMarker)
+    }
+    return line.map {
+      String($0.dropFirst(subjectMarker.count).drop(while: " *".contains).filter { $0 != "`" }.prefix(200))
+    }.flatMap { $0.isEmpty ? nil : $0 }
   }
 }

@@ -20,10 +20,12 @@ package struct ProjectRepository: Sendable {
     "GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_COMMON_DIR", "GIT_OBJECT_DIRECTORY", "GIT_PREFIX",
     "GIT_NAMESPACE",
     "GIT_ALTERNATE_OBJECT_DIRECTORIES", "GIT_LITERAL_PATHSPECS", "CLAUDE_PROJECT_DIR", "MOAI_FLOW_AGENT",
-    "MOAI_FLOW_TOKEN", "MOAI_FLOW_DATA", "MOAI_FLOW_HUB", "MOAI_FLOW_SWARM", "MOAI_FLOW_NOTIFY",
+    "MOAI_FLOW_TOKEN", "MOAI_FLOW_DATA", "MOAI_FLOW_HUB", "MOAI_FLOW_SWARM", "MOAI_FLOW_NOTIFY", AttemptRights.variable,
   ]
 
   package let checkout: GitCheckout
+  /// The subproject of a monorepo in which the command was started. Empty at the top.
+  let subfolder: String
   /// The environment for all commands that the runner starts.
   let environment: [String: String]
   /// Runs in the user's working tree with ``overrides``.
@@ -34,6 +36,9 @@ package struct ProjectRepository: Sendable {
       throw WorkspaceError(.usage, "\(folder) is not in a git repository; run 'git init' and commit your files")
     }
     self.checkout = checkout
+    let folders = PathName.ancestry(of: FileKind.real(folder) ?? folder).prefix { $0 != checkout.root }
+    subfolder =
+      folders.first { ProjectDetector(folder: $0).isProject }.flatMap { PathName.relative($0, to: checkout.root) } ?? ""
     self.environment = environment.filter { !ProjectRepository.removedVariables.contains($0.key) }
     git = Git(in: checkout.root, environment: self.environment, timeout: RunnerLimits.gitTimeout)
     git.environment["GIT_TERMINAL_PROMPT"] = "0"
@@ -79,18 +84,22 @@ package struct ProjectRepository: Sendable {
     }
   }
 
+  func usesLFS(at commit: ObjectID) throws(WorkspaceError) -> Bool {
+    try git.output(
+      ["grep", "-q", "-E", "^[^#]*filter=lfs", commit, "--", ".gitattributes", "*/.gitattributes"], allowing: 0...1
+    ).status == 0
+  }
+
+  /// Without its filter, large files would be checked out as pointers and committed whole.
   func requireSupportedContents(of commit: ObjectID) throws(WorkspaceError) {
-    let entries = try git.output(["ls-tree", "-r", "-d", "-z", commit]).fields
-    if let submodule = entries.first(where: { $0.hasPrefix("160000 ") })?.split(separator: "\t", maxSplits: 1).last {
-      throw WorkspaceError(
-        .usage, "the runner does not support submodules, and '\(submodule)' is one; use a repository without submodules"
-      )
+    guard try usesLFS(at: commit) else { return }
+    if ProgramPath(environment).find("git-lfs") != nil,
+      try git.output(["config", "filter.lfs.clean"], allowing: 0...1).status == 0
+    {
+      return
     }
-    let search = ["grep", "-q", "-E", "^[^#]*filter=lfs", commit, "--", ".gitattributes", "*/.gitattributes"]
-    if try git.output(search, allowing: 0...1).status == 0 {
-      throw WorkspaceError(
-        .usage, "the runner does not support Git LFS, and .gitattributes enables it; use a repository without Git LFS")
-    }
+    throw WorkspaceError(
+      .usage, ".gitattributes enables Git LFS, which is not set up; install git-lfs, and run 'git lfs install'")
   }
 
   /// Commands run in checkouts of a commit, so a script that exists only in the user's working tree would be missing.

@@ -24,6 +24,7 @@ struct WorkFolder: Sendable {
     if let failure = try checkout.setUp(record.base, with: commands) {
       throw AttemptAborted(outcome: .halted(failure.text(about: "the agent")))
     }
+    try checkout.requireWorkingFilters()
     var record = record
     (record.copiedPaths, record.secrets) = (Set(project.copied.paths), project.copied.secrets)
     if project.settings.setup != nil { record.setupOutput = Set(try checkout.untrackedFiles()) }
@@ -57,11 +58,18 @@ struct WorkFolder: Sendable {
     let record = record
     do {
       guard let record else { throw WorkspaceError(.system, "\(recordFile) is damaged") }
+      try project.submodules.requireUnchanged(in: checkout)
       let snapshot = WorkSnapshot(folder: self, record: record)
       let tree = try snapshot.writeTree()
       let commit = try snapshot.store(tree, note: note)
       var work = Work(commit: commit, unresolved: try merge.map { try unresolvedFiles(of: $0, in: tree) } ?? [])
       work.hasChanges = try checkout.git.tree(of: record.base) != tree
+      work.tree = tree
+      if project.template.hooksFolder != nil,
+        let subject = try? checkout.innerGit.run(["log", "-1", "--format=%s", "\(record.base)..HEAD"]), !subject.isEmpty
+      {
+        work.subject = project.redactor.redact(subject).oneLine(bytes: 200)
+      }
       return work
     } catch {
       let kept = try project.slots.keep(checkout.folder, as: record?.attempt ?? "slot-\(slot.number)")

@@ -30,6 +30,7 @@ struct WorkSnapshot {
       let file = PathName.of(path, in: checkout.folder)
       let status = PrivateFiles.status(of: file)
       guard !record.excludes(path, status: status), try !isCopyOfSecret(file, status: status) else { continue }
+      if status?.isFolder == true, folder.project.submodules.contains(path) { continue }
       let isGone = status?.isFolder != false || !PrivateFiles.isInside(file, of: checkout.folder)
       if isGone, path.utf8.elementsEqual(bytes) { removed += bytes + [0] } else { added += bytes + [0] }
       size += Int(status?.st_size ?? 0)
@@ -55,8 +56,9 @@ struct WorkSnapshot {
 
   /// Git lists a nested repository as one folder. Moving its `.git` away makes its files ordinary ones.
   private func changedPaths() throws(WorkspaceError) -> [ArraySlice<UInt8>] {
+    let caches = folder.project.settings.cached.map { "--exclude=\($0)" }
     for _ in 0..<WorkSnapshot.nestingLimit {
-      let output = try checkout.git.output(["ls-files", "-z", "--modified", "--others", "--exclude-standard"])
+      let output = try checkout.git.output(["ls-files", "-z", "--modified", "--others", "--exclude-standard"] + caches)
       let nested = output.fields.filter { $0.hasSuffix("/") && !record.setupOutput.contains($0) }
       if nested.isEmpty { return output.bytes.split(separator: 0) }
       for path in nested {

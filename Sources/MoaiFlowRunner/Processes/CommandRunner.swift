@@ -16,6 +16,9 @@ struct CommandRunner: Sendable {
   /// The secrets of the copied files.
   let secrets: [String]
   var environment: [String: String]
+  let sandbox: Sandbox?
+  let references: CheckoutReferences?
+  var grants = Sandbox.Grants()
   /// Receives the output of the commands as they run.
   var log: AttemptLog?
   /// If this becomes true, the running command is stopped and ``Superseded`` is thrown.
@@ -51,16 +54,28 @@ struct CommandRunner: Sendable {
   /// - Throws: ``AttemptAborted`` if the attempt was stopped or the disk is full.
   func run(
     _ command: [String], in folder: String, as purpose: String, inputFile: String = "/dev/null",
-    timeout: Duration? = nil, step: (() -> Bool)? = nil
+    outputFile: String? = nil, timeout: Duration? = nil, step: (() -> Bool)? = nil
   ) throws -> Result {
     try stop.throwIfRaised()
     try PrivateFiles.write(secrets.joined(separator: "\n").utf8, to: slot.path("secrets"))
     let (log, timeout) = (try logs.newLog(named: "\(logName)-\(purpose)"), max(timeout ?? self.timeout, .zero))
+    var environment = environment.merging(slot.environment) { $1 }
+    references?.redirect(&environment, to: folder)
+    let launch = try sandbox?.launch(command, in: folder, environment: environment, grants: grants) {
+      [log = self.log] in log?.add(.note, $0)
+    }
+    defer {
+      launch?.network.close()
+      references?.restore(after: folder)
+    }
+    // Standard error stays with the supervisor's log.
+    let command =
+      (outputFile.map { ["/bin/sh", "-c", "exec \"$@\" >\"$0\"", $0] } ?? []) + (launch?.command ?? command)
     let supervisor = Supervisor(
       parent: getpid(), folder: folder, inputFile: inputFile, logFile: log, secretsFile: slot.path("secrets"),
       timeout: timeout, command: command)
     var options = ChildProcess.Options(output: .captured, errors: .appended(toFile: log))
-    options.environment = environment.merging(slot.environment) { $1 }
+    options.environment = launch?.environment ?? environment
     options.isDetached = true
     options.inheritedDescriptor = slot.lockDescriptor
     let process = try ChildProcess([CurrentProgram.launchPath] + supervisor.arguments, options)

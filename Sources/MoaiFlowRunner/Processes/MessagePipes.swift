@@ -9,7 +9,7 @@ import MoaiFlowWorkspace
 /// SIGPIPE.
 struct MessagePipes: ~Copyable {
   let inputPath: String
-  private let outputPath: String
+  let outputPath: String
   private var input: CInt?
   private let output: CInt
   private var unsent: [UInt8] = []
@@ -40,9 +40,6 @@ struct MessagePipes: ~Copyable {
   }
 
   var isOpen: Bool { input != nil }
-
-  /// The command with its standard output in the pipe. Its standard error stays with the supervisor's log.
-  func redirecting(_ command: [String]) -> [String] { ["/bin/sh", "-c", "exec \"$@\" >\"$0\"", outputPath] + command }
 
   /// Writes what the pipe accepts, and keeps the rest for the next call.
   mutating func send(_ messages: [StateValue]) {

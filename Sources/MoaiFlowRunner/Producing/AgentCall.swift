@@ -1,4 +1,5 @@
 import MoaiFlow
+import MoaiFlowWorkspace
 
 /// Has an agent answer prompts in one conversation, within the budget.
 struct AgentCall: Sendable {
@@ -10,6 +11,7 @@ struct AgentCall: Sendable {
   let task: TaskID?
   /// The folder, permissions and variables of every turn.
   var template: AgentTurn
+  private var gateway: HubGateway?
   private var conversation: Conversation?
   /// The last turn, until the hub knows its cost.
   private var unsettled: (result: TurnResult, reservation: SharedBudget.Reservation?, elapsed: Duration)?
@@ -24,9 +26,12 @@ struct AgentCall: Sendable {
   }
 
   /// Gives the agent the swarm's tools.
-  mutating func addTools(as name: String) {
-    template.toolServer = context.toolServer(for: name, in: template.folder)
+  mutating func addTools(as name: String, followUps: Int) throws {
+    let rights = AttemptRights(swarm: context.access.swarm, agent: try AgentID(name), followUps: followUps)
+    template.toolServer = context.toolServer(with: rights, in: template.folder)
     template.variables["MOAI_FLOW_AGENT"] = name
+    template.variables[AttemptRights.variable] = "\(rights)"
+    gateway = HubGateway(rights: rights, relay: context.access.relay)
   }
 
   /// Runs turns until the agent finishes, fails, or must pause.
@@ -99,12 +104,17 @@ struct AgentCall: Sendable {
   {
     let (stop, budget) = (commands.stop, context.budget)
     let reservation = try await budget?.reserve(for: task, continuation: continuation, by: worker.agent, stop: stop)
+    var commands = commands
+    commands.grants.hub = gateway
     var capped = turn
+    capped.project = context.project.repository.checkout.root
     capped.cap = reservation?.amount
     commands.log?.add(.prompt, turn.prompt)
     let start = SuspendingClock.now
     var result: TurnResult
-    do { result = try await onThread { [account, capped] in try account.driver.run(capped, with: commands) } } catch {
+    do {
+      result = try await onThread { [account, capped, commands] in try account.driver.run(capped, with: commands) }
+    } catch {
       result = TurnResult(ending: .aborted(.halted("\(error)")), usage: .zero)
     }
     let elapsed = SuspendingClock.now - start

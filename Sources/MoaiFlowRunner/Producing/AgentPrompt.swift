@@ -10,6 +10,7 @@ struct AgentPrompt: Sendable {
   /// Whether the agent is a coding-agent client, which has the swarm's tools and ends with a reply.
   let isClient: Bool
   var plan: PlanBrief?
+  var project: RunnerProject?
   var feedback: Feedback?
   var driverErrors = ""
   /// The tasks that are in progress or ready.
@@ -34,7 +35,7 @@ struct AgentPrompt: Sendable {
     }
     let sections =
       [description, plan?.text] + dependencies + [
-        otherTasks, history, answers, notes, baseline, instructions, earlier, request, landedSince,
+        otherTasks, history, answers, notes, baseline, surroundings, instructions, earlier, request, landedSince,
       ]
     return sections.compactMap(\.self).joined(separator: "\n\n") + "\n"
   }
@@ -133,6 +134,31 @@ struct AgentPrompt: Sendable {
     }
   }
 
+  private static let subjectInstruction =
+    "If a hook has rules for commit messages, add a line to your summary that starts with \(CommitMessage.subjectMarker) and gives a valid subject."
+
+  private var surroundings: String? {
+    guard let project else { return nil }
+    let facts: [(applies: Bool, text: String)] = [
+      (!project.repository.subfolder.isEmpty, "The user works in the folder \(project.repository.subfolder.harmless)."),
+      (
+        !project.submodules.all.isEmpty,
+        "Do not change these submodules: \(project.submodules.all.map(\.path).summarized.harmless)."
+      ),
+      (project.template.hooksFolder != nil, "The project has commit hooks. " + AgentPrompt.subjectInstruction),
+      (
+        project.sandbox != nil,
+        "You work in a sandbox. It reaches the internet through $HTTPS_PROXY, and has none of the user's other files."
+      ),
+      (
+        isClient && project.settings.agents.budget != nil,
+        "Any spending limit that you see is for one installment, so do not cut the task short for it."
+      ),
+    ]
+    return facts.contains(where: \.applies)
+      ? "## Your environment\n\n" + facts.filter(\.applies).map(\.text).joined(separator: " ") : nil
+  }
+
   private var instructions: String {
     let checks = [check, assignment.check].compactMap(\.self)
     let summary =
@@ -173,7 +199,7 @@ struct AgentPrompt: Sendable {
 
     You work unattended, in a private clone. The task is already claimed, and will be completed for you, whatever the \
     project's instructions say about claiming tasks or reserving files. With the swarm's tools, you can ask the user a \
-    question (ask), add a follow-up task (task_add), leave a note on this task (task_note), and share state (state_set). \
+    question (ask), add necessary follow-up work, which starts without approval (task_add), leave a note on this task (task_note), and share state (state_set). \
     After a question, call wait a few times. If no answer arrives, end your turn. Your work then waits for the answer.
     """
 
@@ -205,7 +231,7 @@ struct AgentPrompt: Sendable {
         + AgentPrompt.output(of: failure)
     case .hookFailed(let failure):
       return "## Fix the commit\n\nYour changes are in the folder. A commit hook rejected them. "
-        + AgentPrompt.output(of: failure)
+        + AgentPrompt.output(of: failure) + "\n\n" + AgentPrompt.subjectInstruction
     case .noChanges:
       return
         "## No files were changed\n\nMake the change. If you cannot, \(blockedInstruction). If none is needed, \(noChangeInstruction)."

@@ -22,7 +22,6 @@ struct AgentSession: Sendable {
     call = AgentCall(
       account, in: folder.checkout.folder, permissions: attempt.project.settings.agents.permissions, task: lease.task,
       on: attempt.worker, context: context)
-    call.addTools(as: account.choice.name + TaskStatus.agentSuffix(of: lease.task, number: lease.number))
     let variables = [
       "MOAI_FLOW_TASK": "\(lease.task)", "MOAI_FLOW_TASK_TITLE": attempt.title, "MOAI_FLOW_ATTEMPT": "\(lease.attempt)",
     ]
@@ -72,6 +71,8 @@ struct AgentSession: Sendable {
   mutating func runAgent(_ feedback: Feedback?, timeout: Duration) async throws -> WorkMachine.Event {
     attempt.log.enter(AttemptPhase(answering: feedback))
     let prompt = try await prompt(feedback ?? merge.flatMap { $0.conflicts.isEmpty ? nil : .conflict($0.conflicts) })
+    let name = call.account.choice.name + TaskStatus.agentSuffix(of: lease.task, number: lease.number)
+    try call.addTools(as: name, followUps: prompt.assignment.task.isFollowUp ? 0 : RunnerLimits.followUps)
     attempt.task?.record { $0.turns &+= 1 }
     try await attempt.task?.flush(attempt.log.record.cost, to: attempt.state)
     instructions = prompt.assignment.instructions
@@ -88,6 +89,7 @@ struct AgentSession: Sendable {
       assignment: assignment, check: attempt.project.settings.check, isClient: call.account.choice.kind != .command)
     prompt.plan = try await PlanBrief(for: assignment.task, in: folder.checkout.folder, of: attempt)
     prompt.feedback = feedback
+    prompt.project = attempt.project
     prompt.driverErrors = merge?.driverErrors ?? ""
     prompt.isContinuing = isContinuing
     prompt.questions = try await state.allQuestions().filter(assignment.task.hasAsked)

@@ -85,6 +85,9 @@ extension TaskStatus {
     "-task-" + (number.map(String.init) ?? String(SmallFile.name(for: "\(task)").prefix(8)))
   }
 
+  /// Whether the agent of another task has added this one.
+  var isFollowUp: Bool { record.author.description.contains(/-task-[0-9a-f]+$/) }
+
   func isOwnAgent(_ agent: AgentID) -> Bool {
     agent.description.hasSuffix(TaskStatus.agentSuffix(of: id, number: record.number))
   }

@@ -84,7 +84,8 @@ package final class Planner: Sendable {
       let prompt = [Planner.prompt(for: goal, check: context.project.settings.check), documents, request].compactMap(
         \.self)
       _ = try await call.runWaiting(prompt.joined(separator: "\n"), followUp: request, as: "the agent", with: commands)
-      let text = context.redactor.redact(SmallFile.text(PathName.of(Planner.fileName, in: call.template.folder)) ?? "")
+      let text = context.redactor.redact(
+        PrivateFiles.text(PathName.of(Planner.fileName, in: call.template.folder)) ?? "")
       do {
         if try PlanDocument.parse(text).items.contains(where: \.isOpen) { return text }
         problem = "all its items are checked"

@@ -111,7 +111,7 @@ struct Production {
     {
       throw AttemptAborted(
         outcome: .failed(
-          "its item is no longer open in \(path); pass that file to 'moai-flow run' again", mayRetry: false))
+          "\(PlanImport.droppedItem) in \(path); pass that file to 'moai-flow run' again", mayRetry: false))
     }
     stored = try await onThread { try StoredSubmission.list(of: assignment.task.id, using: git).last }
     continuedID = stored?.attemptID
@@ -138,8 +138,7 @@ struct Production {
     let git = attempt.git
     let settings = attempt.project.settings
     let assignment = try await Assignment(task.token.task, of: attempt)
-    let message = CommitMessage(
-      text: "\(attempt.title)\n\n\(CommitMessage.body(of: submission.summary))", task: task.token.task)
+    let message = CommitMessage(title: attempt.title, of: submission, task: task.token.task)
     var landing = Landing(attempt: attempt, submission: submission, message: message, taskCheck: assignment.check) {
       try assignment.read(&$0, of: settings.branch, using: git)
     } mergeBases: { _ in

@@ -1,5 +1,6 @@
 import MoaiCRDT
 package import MoaiFlow
+import MoaiFlowWorkspace
 
 /// A run's results and its requests to the user. The summary, `runs report` and the dashboard show it.
 package struct RunReport: Sendable {
@@ -65,7 +66,8 @@ package struct RunReport: Sendable {
         Request(
           text:
             "Task \(task.reference) \(task.outcome == .blocked ? "is blocked" : "has failed"): \(task.reason ?? task.title)",
-          command: task.work.blockCause == .dependency ? nil : "moai-flow tasks retry \(task.reference)\(note)"))
+          command: task.work.blockCause == .dependency || task.reason?.hasPrefix(PlanImport.droppedItem) == true
+            ? nil : "moai-flow tasks retry \(task.reference)\(note)"))
     }
     return requests
   }

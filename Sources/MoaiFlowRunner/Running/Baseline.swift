@@ -78,6 +78,17 @@ struct Baseline: Sendable {
     )
   }
 
+  /// Commits that were pushed to the target by hand, or by an agent, have passed none of the gates.
+  static func foreignCommitWarning(for project: RunnerProject, since start: ObjectID) throws -> String? {
+    let git = project.repository.git
+    guard let tip = try project.target.currentTip(using: git) else { return nil }
+    let foreign = try git.commits(["--first-parent", tip, "^\(start)", "^\(project.base.commit)", "^HEAD"]).filter(
+      \.trailers.isEmpty)
+    return foreign.isEmpty
+      ? nil
+      : "\(project.target.name) has \(counted(foreign.count, "commit")) that no runner landed or checked: \(foreign.map(\.id.abbreviated).summarized)"
+  }
+
   private func warn(_ text: String) async throws {
     attempt.progress.note("Note: \(text).")
     try await context.run.update { $0.warnings.append(text) }

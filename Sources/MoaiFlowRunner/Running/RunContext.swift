@@ -8,9 +8,18 @@ package struct SwarmAccess: Sendable {
   /// The same as options, for clients that give an MCP server no variables.
   package let options: [String]
   package let runs: AttemptFolder
+  let swarm: SwarmName
+  let relay: HubGateway.Relay
 
-  package init(environment: [String: String], options: [String], runs: AttemptFolder) {
-    (self.environment, self.options, self.runs) = (environment, options, runs)
+  package init(
+    environment: [String: String], options: [String], runs: AttemptFolder, swarm: SwarmName,
+    relay: @escaping HubGateway.Relay
+  ) {
+    self.environment = environment
+    self.options = options
+    self.runs = runs
+    self.swarm = swarm
+    self.relay = relay
   }
 }
 
@@ -54,7 +63,9 @@ package struct RunContext: Sendable {
   }
 
   /// The command that serves the swarm's tools to an agent, under a name that holds no lease.
-  func toolServer(for agent: String, in folder: String) -> [String] {
-    [CurrentProgram.path, "mcp", "--in-runner", "--agent", agent, "--project", folder] + access.options
+  func toolServer(with rights: AttemptRights, in folder: String) -> [String] {
+    let arguments = ["mcp", "--in-runner", "--rights", "\(rights)", "--agent", "\(rights.agent)", "--project"]
+    guard let sandbox = project.sandbox else { return [CurrentProgram.path] + arguments + [folder] + access.options }
+    return [Sandbox.program] + arguments + [sandbox.root, "--hub", SandboxNetwork.hubURL, "--swarm", "\(access.swarm)"]
   }
 }

@@ -22,6 +22,8 @@ package final class Runner: Sendable {
     /// The stop signals of the running attempts, by slot.
     var running: [Int: StopSignal] = [:]
     var result = RunResult()
+    /// The commit after which the target should have only the runner's commits.
+    var trustedTip: ObjectID?
   }
 
   private let context: RunContext
@@ -61,6 +63,11 @@ package final class Runner: Sendable {
     forwarding.cancel()
     for (worker, _) in state.withLock({ exchange(&$0.idle, with: []) }) { await worker.leave() }
     await recoverAbandonedSlots()
+    if let start = state.withLock({ $0.trustedTip }),
+      let warning = try? await onThread({ [project] in try Baseline.foreignCommitWarning(for: project, since: start) })
+    {
+      try? await context.run.update { $0.warnings.append(warning) }
+    }
     var result = state.withLock { $0.result }
     result.ending = stop.outcome
     if let budget = context.budget { result.budget = (try? await budget.ledger(stop: stop)).map(budget.text) }
@@ -109,6 +116,7 @@ package final class Runner: Sendable {
       if !hasBaseline, try await pool.outlook(for: worker).ready > 0 || watching {
         try await Baseline(on: worker, context: context).establish()
         hasBaseline = true
+        state.withLock { $0.trustedTip = context.run.record.ownsTarget ? project.base.commit : project.target.knownTip }
         revival.forgetResults()
       }
       var lease: Lease?

@@ -20,6 +20,8 @@ package struct AgentSettings: Sendable {
   package var budget: Amount?
   package var taskBudget: Amount?
   package var price: TokenPrice?
+  /// Whether the runner's sandbox replaces the clients' own, which cannot always start inside it.
+  package var isSandboxed = false
 
   package init() {}
 
@@ -52,6 +54,17 @@ package struct AgentSettings: Sendable {
       guard ProgramPath(environment).find(choice.name) == nil else { continue }
       throw WorkspaceError(.usage, "'\(choice.name)' is not on your PATH; install \(choice) and log in to it")
     }
+    // A client whose sandbox cannot start would spend money without running any command.
+    if permissions != .all, wrapper == nil, !isSandboxed, ProgramPath(environment).find("bwrap") != nil,
+      choices.contains(where: { $0.kind == .codex || $0.kind == .claude && hasClaudeSandbox(in: environment) })
+    {
+      _ = try Bubblewrap.find(in: environment, alternative: "--permissions all")
+    }
+  }
+
+  /// One sentence for each client, which names the login that pays.
+  package func billingTexts(in environment: [String: String]) -> [String] {
+    Set(allChoices.compactMap { ClientLogin($0.kind, environment: environment)?.billingText }).sorted()
   }
 
   func wrapping(_ command: [String]) -> [String] {
@@ -60,20 +73,21 @@ package struct AgentSettings: Sendable {
 
   /// Claude Code's sandbox needs two programs, and cannot start inside most other sandboxes.
   func hasClaudeSandbox(in environment: [String: String]) -> Bool {
-    wrapper == nil && ["bwrap", "socat"].allSatisfy { ProgramPath(environment).find($0) != nil }
+    wrapper == nil && !isSandboxed && ["bwrap", "socat"].allSatisfy { ProgramPath(environment).find($0) != nil }
   }
 
   /// One sentence that says what an agent is allowed to do.
   package func permissionText(of choice: AgentChoice, in environment: [String: String]) -> String {
     let place: String
-    if let wrapper {
+    if isSandboxed {
+      place = "in the runner's sandbox, as does the check"
+    } else if let wrapper {
       place = "inside \(ShellWord.quoted(wrapper))"
     } else if permissions != .all, choice.kind == .codex || choice.kind == .claude && hasClaudeSandbox(in: environment)
     {
-      place = "in its own sandbox"
+      place = "in its own sandbox, but the check does not (to change that, use --sandbox)"
     } else {
-      let advice = choice.kind == .claude && permissions != .all ? "install bubblewrap and socat, or " : ""
-      place = "without a sandbox, so they can reach everything that you can (to limit that, \(advice)use --wrap)"
+      place = "without a sandbox, so they can reach everything that you can (to limit that, use --sandbox)"
     }
     let name = choice.description.prefix(1).uppercased() + choice.description.dropFirst()
     switch permissions {

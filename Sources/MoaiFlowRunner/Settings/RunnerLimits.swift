@@ -45,6 +45,8 @@ package enum RunnerLimits {
   /// Three failures in a row within this time each count as a usage limit.
   package static let quickFailure = Duration.seconds(10)
 
+  /// How many tasks the agents of one task may add. Those tasks may add none.
+  static let followUps = 10
   package static let agentCount = 4
   package static let checkJobCount = 16
   package static let jobCount = 32

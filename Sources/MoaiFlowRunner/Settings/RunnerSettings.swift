@@ -45,6 +45,10 @@ package struct RunnerSettings: Sendable {
   package var union: [String] = []
   package var regenerations: [Regeneration] = []
   package var capabilities: [String] = []
+  package var isSandboxed = false
+  /// Paths that the sandbox can read, or with the suffix `:rw` also change.
+  package var allowedPaths: [String] = []
+  package var allowedEndpoints: [Endpoint] = []
   package var runsHooks = true
   package var agents = AgentSettings()
   /// The beginning of the names under which the slots hold their leases.

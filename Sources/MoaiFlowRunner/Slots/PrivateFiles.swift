@@ -36,6 +36,9 @@ enum PrivateFiles {
     guard Foundation.remove(path) == 0 else { throw WorkspaceError("cannot delete \(path)", code: errno) }
   }
 
+  /// Reads a file that an agent wrote. A link could point at a file that the agent may not read.
+  static func text(_ path: String) -> String? { FileKind.isLink(path) ? nil : SmallFile.text(path) }
+
   static func names(in folder: String) -> [String] {
     ((try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []).sorted()
   }

@@ -11,6 +11,7 @@ final class TargetBranch: Sendable {
   private static let fencePrefix = "refs/moai/fence/"
   /// A remote may accept only the fence prefix. No branch has this name, because none can start with a hyphen.
   static let retiredPrefix = "refs/moai/fence/-retired/"
+  static let trialRef = fencePrefix + "-trial"
   private static let fenceSubject = "Landing fence"
 
   let name: String
@@ -91,6 +92,26 @@ final class TargetBranch: Sendable {
     }
   }
 
+  /// Finds out before any work whether a remote takes atomic pushes and the runner's refs.
+  ///
+  /// - Parameter commit: a commit that the remote already has.
+  func requireAcceptedPushes(of commit: ObjectID, using git: Git) throws {
+    guard location.remote != nil else { return }
+    let ref = TargetBranch.trialRef
+    let old = try location.refs([ref], using: git)[ref] ?? ""
+    let new = try git.run([
+      "commit-tree", "--no-gpg-sign", "-m", "\(TargetBranch.fenceSubject) \(UUID().uuidString)", "-p", commit,
+      try git.run(["mktree"]),
+    ])
+    guard let message = try location.push([ref: new], ifUnchanged: [ref: old], using: git),
+      try location.refs([ref], using: git)[ref] ?? "" == old
+    else { return }
+    throw WorkspaceError(
+      .refused,
+      "the remote does not accept pushes to refs/moai/; check your access, or omit --remote and push \(name) yourself (\(message))"
+    )
+  }
+
   /// Sets the fence to a commit that has never existed before.
   func writeFence(using git: Git) throws -> ObjectID {
     var rejection = ""
@@ -124,6 +145,8 @@ final class TargetBranch: Sendable {
   ///
   /// - Returns: git's message if the push failed or may have failed.
   func move(from old: ObjectID, to new: ObjectID, fence: ObjectID, using git: Git) throws -> String? {
+    if location.isPartialClone { try requireNotCheckedOut() }
+    try location.uploadLargeFiles(of: new, using: git)
     // Git does not check the condition of a ref that it leaves unchanged, so the fence must move too.
     let rejection = try location.push([ref: new, fenceRef: new], ifUnchanged: [ref: old, fenceRef: fence], using: git)
     if rejection != nil { try requireNotCheckedOut() } else { lastTip.withLock { $0 = new } }

@@ -27,6 +27,8 @@ package struct Git: Sendable {
   package var scratchFolder: String?
   /// A locked file that git keeps open. Git then also runs in its own session, so that Ctrl-C cannot interrupt an update.
   package var lockDescriptor: CInt?
+  /// A command that runs git in a sandbox, in the right folder.
+  package var launcher: [String]?
   private let timeout: Duration
 
   package init(
@@ -65,7 +67,8 @@ package struct Git: Sendable {
     } else {
       options.input = input
     }
-    let command = ["git", "-C", folder] + settings.flatMap { ["-c", $0] } + arguments
+    let command =
+      (launcher.map { $0 + ["git"] } ?? ["git", "-C", folder]) + settings.flatMap { ["-c", $0] } + arguments
     let (status, bytes) = try ChildProcess.run(command, options, timeout: timeout)
     let errors = (scratch.flatMap { SmallFile.text($0 + ".err") } ?? "").trimmingCharacters(in: .whitespacesAndNewlines)
     guard statuses.contains(status) else {

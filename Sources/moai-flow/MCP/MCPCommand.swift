@@ -39,6 +39,10 @@ struct MCPCommand: AsyncParsableCommand {
   )
   var inRunner = false
 
+  /// The ``AttemptRights``, for clients that give an MCP server no variables.
+  @Option(help: .private)
+  var rights: String?
+
   @OptionGroup(title: "Target") var target: TargetOptions
 
   /// Requests that a client sends before any conversation. They are answered without an agent.
@@ -52,6 +56,7 @@ struct MCPCommand: AsyncParsableCommand {
     let think = try DurationText.duration(think, of: "--think")
     _ = try DurationText.duration(idleExit, of: "--idle-exit")
     let name = try target.agentName()
+    HubClient.rights = rights.flatMap { AttemptRights($0) } ?? target.attemptRights
     let (hub, folder) = try await hub()
     let supervising = Task { await folder?.supervise() }
     defer { supervising.cancel() }

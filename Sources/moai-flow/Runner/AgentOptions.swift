@@ -31,7 +31,8 @@ struct AgentOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "Pass this environment variable to the agents, or all that match PREFIX*. Can be repeated.", valueName: "name"))
+      "Pass this environment variable to the agents and the sandbox, or all that match PREFIX*. Can be repeated.",
+      valueName: "name"))
   var env: [String] = []
 
   @Option(
@@ -82,6 +83,7 @@ extension AgentSettings {
       return value
     }
     self.init()
+    isSandboxed = options[.sandbox] == true
     choices = try options.list(.with).map { try AgentChoice($0, option: "--with") }
     if let command = options[.command]?.stringValue, !command.allSatisfy(\.isWhitespace) {
       choices.append(AgentChoice(command: command))

@@ -69,6 +69,19 @@ struct LandingOptions: ParsableArguments {
   @Flag(inversion: .prefixedNo, help: "Run the project's commit hooks (default: on).")
   var verify: Bool?
 
+  @Flag(
+    inversion: .prefixedNo, help: "Confine agents, checks and hooks to their clone, with bubblewrap (default: off).")
+  var sandbox: Bool?
+
+  @Option(
+    help: ArgumentHelp(
+      "Let the sandbox read this path, or with PATH:rw also change it. Can be repeated.", valueName: "path"))
+  var allowPath: [String] = []
+
+  @Option(
+    help: ArgumentHelp("Let the sandbox reach this local or private server. Can be repeated.", valueName: "host:port"))
+  var allowHost: [String] = []
+
   /// The project's saved options, overridden by the command line.
   func merged(in repository: ProjectRepository) throws -> OptionsFile {
     let path = PathName.of(OptionsFile.name, in: repository.checkout.root)
@@ -82,13 +95,16 @@ struct LandingOptions: ParsableArguments {
     // Git runs in the repository's top folder, so a relative path would change its meaning.
     let remote = remote.map { $0.hasPrefix(".") ? FileKind.real($0) ?? $0 : $0 }
     let texts: [OptionsFile.Key: String?] = [
-      .check: check, .into: into, .remote: remote, .setup: setup, .timeout: timeout, .lease: lease,
+      .check: check.map(repository.inSubfolder), .into: into, .remote: remote,
+      .setup: setup.map(repository.inSubfolder), .timeout: timeout, .lease: lease,
     ]
     let lists: [OptionsFile.Key: [String]] = [
-      .protect: protect, .copy: copy, .cache: cache, .union: union, .regenerate: regenerate,
+      .protect: protect, .copy: copy, .cache: cache, .union: union, .regenerate: regenerate, .allowPath: allowPath,
+      .allowHost: allowHost,
     ]
     for (key, text) in texts { options.override(key, with: text.map { StateValue($0) }) }
     for (key, list) in lists { options.override(key, with: .array(list.map { StateValue($0) })) }
+    options.override(.sandbox, with: sandbox.map(StateValue.bool))
     options.override(.verify, with: verify.map(StateValue.bool))
     options.override(.protectTests, with: protectTests.map(StateValue.bool))
     options.override(.checkRetries, with: checkRetries.map { StateValue($0) })
@@ -117,6 +133,15 @@ extension RunnerSettings {
     (copied, cached, union) = (options.list(.copy), options.list(.cache), options.list(.union))
     regenerations = try options.list(.regenerate).map(Regeneration.init)
     capabilities = options.list(.capability)
+    isSandboxed = options[.sandbox] == true
+    agents.passed = options.list(.env)
+    allowedPaths = options.list(.allowPath)
+    allowedEndpoints = try options.list(.allowHost).map { text in
+      guard let endpoint = Endpoint(text) else {
+        throw Failure(.usage, "--allow-host must be HOST:PORT, such as localhost:5432, not \(StateValue(text).line)")
+      }
+      return endpoint
+    }
     runsHooks = options[.verify]?.boolValue ?? runsHooks
     protectsTests = options[.protectTests]?.boolValue ?? protectsTests
     checkRetries = options[.checkRetries]?.intValue.map { Int($0) } ?? checkRetries

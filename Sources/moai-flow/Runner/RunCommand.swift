@@ -16,11 +16,14 @@ struct RunCommand: AsyncParsableCommand {
       commit on the target branch, after the check has passed on exactly that commit. A conflict or a failed check goes \
       back to the agent. Your branch and working tree are not changed.
 
+      Without an agent or a check, it proposes options for the project, tries them, and saves them.
+
       'moai-flow runs' shows what the agents do. 'moai-flow runs report' shows the result.
 
       Exits with 0 if all tasks of the run are completed, and with 1 if some are not. Options are also read from moai-run.json.
 
       Example:
+        moai-flow run PLAN.md
         moai-flow run PLAN.md --with claude --check 'make test' --budget 20
         moai-flow run --goal 'Add CSV export' --with codex --check 'make test'
         moai-flow run --command 'sh agent.sh' --check 'make test'
@@ -68,6 +71,9 @@ struct RunCommand: AsyncParsableCommand {
   @Option(help: .private)
   var startedFile: String?
 
+  @Flag(help: "Accept the proposed options of a first run.")
+  var yes = false
+
   @Flag(help: "Save the options to moai-run.json, and exit.")
   var save = false
 
@@ -82,8 +88,8 @@ struct RunCommand: AsyncParsableCommand {
       throw ValidationError("give only one of a plan file, --goal and --save")
     }
     guard goal?.allSatisfy(\.isWhitespace) != true else { throw ValidationError("--goal cannot be empty") }
-    guard plan != nil || !planning.dryRun && !planning.tick && planning.structure == nil else {
-      throw ValidationError("--dry-run, --structure and --tick need a plan file")
+    guard plan != nil || !planning.tick && planning.structure == nil else {
+      throw ValidationError("--structure and --tick need a plan file")
     }
     guard plan ?? goal != nil || !only && planning.name == nil && planning.order == nil else {
       throw ValidationError("--only, --name and --order need a plan file or --goal")
@@ -96,23 +102,25 @@ struct RunCommand: AsyncParsableCommand {
   func run() async throws {
     let repository = try ProjectRepository(project: target.project)
     let file = try plan.map { try read($0, options: planning) }
-    if let file, planning.dryRun {
-      return try PlanReport(try await file.importing(by: nil, into: target), of: file).write(output)
+    let firstRun = FirstRun(repository: repository, fixesBaseline: fixBaseline)
+    var options = try mergedOptions(in: repository)
+    if planning.dryRun {
+      if let file { try PlanReport(try await file.importing(by: nil, into: target), of: file).write(output) }
+      return try await firstRun.preview(options)
     }
-    let options = try mergedOptions(in: repository)
-    var settings = try RunnerSettings(options)
-    settings.agents = try AgentSettings(options)
-    if save { return try save(options, settings, in: repository) }
-
+    if save { return try Terminal.write(try firstRun.save(options)) }
+    if !options.isComplete, plan ?? goal != nil {
+      if let file { Terminal.note(PlanReport(try await file.importing(by: nil, into: target), of: file).understanding) }
+      options = try await firstRun.complete(options, isAccepted: yes)
+    }
+    var settings = try firstRun.settings(options)
     guard !settings.agents.choices.isEmpty else {
       throw Failure(
         .usage, "no coding agent was chosen; name one with --with, such as --with claude, or give --command")
     }
     let environment = ProcessInfo.processInfo.environment
-    try settings.validate()
     try settings.agents.requirePrograms(in: environment)
     if detach, startedFile == nil { return try await DetachedRun.start(in: repository, output: output) }
-    settings.fixesBaseline = fixBaseline
     settings.namePrefix = try target.agentName()?.description ?? settings.namePrefix
     if plan == nil, goal == nil { try RunnerHub.requireProjectSwarm(target) }
     let project = try RunnerProject(repository, settings: settings)
@@ -121,11 +129,18 @@ struct RunCommand: AsyncParsableCommand {
     }
     let hub = try await RunnerHub(target)
     defer { withExtendedLifetime(hub) {} }
+    if settings.isSandboxed, try await !hub.swarm.enforcesAttemptRights() {
+      throw Failure(
+        .usage,
+        "the hub is too old to limit the rights of sandboxed agents; upgrade it, or restart a local one with 'moai-flow stop'"
+      )
+    }
 
     let progress = RunProgress()
     let names = settings.agents.choices.map(\.description).joined(separator: " and ")
     progress.note("Running \(names). Work that passes \(ShellWord.quoted(settings.check)) lands on \(settings.branch).")
     for choice in settings.agents.choices { progress.note(settings.agents.permissionText(of: choice, in: environment)) }
+    for line in settings.agents.billingTexts(in: environment) + project.notes { progress.note(line) }
     var planned = goal.map { _ in ActiveRun.Plan(name: "goal", tasks: [], isExclusive: only) }
     if let file { planned = try await add(file, progress: progress) }
     var variables = hub.environment
@@ -133,7 +148,11 @@ struct RunCommand: AsyncParsableCommand {
       variables["MOAI_FLOW_TOKEN"] = environment["MOAI_FLOW_TOKEN"]
     }
     let access = SwarmAccess(
-      environment: variables, options: hub.options, runs: try AttemptFolder(of: target, in: repository))
+      environment: variables, options: hub.options, runs: try AttemptFolder(of: target, in: repository),
+      swarm: hub.swarm.name
+    ) { head, body, write in
+      try await hub.swarm.relay(head.method, head.target, headers: head.headers, body: body, to: write)
+    }
     let context = try await RunContext(
       project: project, plan: planned, swarm: hub.swarm.state, access: access, progress: progress)
     TypedAnswers.start(for: progress, in: hub.swarm, by: try? target.requiredAgentName())
@@ -213,20 +232,5 @@ struct RunCommand: AsyncParsableCommand {
     options.override(.pause, with: pause.map { StateValue($0) })
     options.override(.capability, with: .array(capability.map { StateValue($0) }))
     return options
-  }
-
-  private func save(_ options: OptionsFile, _ settings: RunnerSettings, in repository: ProjectRepository) throws {
-    try settings.validate()
-    try repository.requireValidBranchName(settings.branch, option: "--into")
-    guard settings.remote?.hasPrefix("http") != true || settings.remote == settings.remote?.withoutCredentials else {
-      throw Failure(.usage, "--remote contains credentials, which must not be saved; use a git credential helper")
-    }
-    let path = PathName.of(OptionsFile.name, in: repository.checkout.root)
-    do {
-      try (PrettyJSON.text(options.json, width: 80) + "\n").write(toFile: path, atomically: true, encoding: .utf8)
-    } catch {
-      throw Failure(.engine, "cannot write \(path); check its folder's permissions and the free disk space")
-    }
-    try Terminal.write("Saved the options to \(path)")
   }
 }

@@ -68,6 +68,7 @@ extension TargetOptions {
 
   /// The hub that is named, or the live one of the data folder, or the folder itself.
   func place() async throws -> TargetPlace {
+    if let attemptRights { HubClient.rights = attemptRights }
     if let url = try hubURL() { return .hub(try await client(of: url)) }
     let folder = DataFolder(path: try namedFolder())
     let token = TargetOptions.value(token, or: "MOAI_FLOW_TOKEN")

@@ -43,3 +43,10 @@ extension TargetOptions {
       .compactMap { try? AgentID($0) }
   }
 }
+
+extension TargetOptions {
+  /// Set if one of the runner's agents uses the run's swarm. The agent then acts under its own name.
+  var attemptRights: AttemptRights? {
+    data == nil && hub == nil ? TargetOptions.value(nil, or: AttemptRights.variable).flatMap { AttemptRights($0) } : nil
+  }
+}

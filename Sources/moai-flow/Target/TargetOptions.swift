@@ -100,6 +100,7 @@ struct TargetOptions: ParsableArguments {
 
   /// Nil if nobody is named.
   func agentName() throws(Failure) -> AgentID? {
+    if let attemptRights { return attemptRights.agent }
     guard let name = TargetOptions.value(agent, or: "MOAI_FLOW_AGENT") else { return nil }
     do { return try AgentID(name) } catch { throw Failure(.usage, "--agent: \(error.problem)") }
   }

@@ -107,7 +107,9 @@ struct PlanFile {
           } catch  where !isForRun {}
         }
         if mayHaveChecks { try await TaskChecks.announce(result, in: RunnerState(swarm.state), by: agent) }
-        do { try await result.apply(with: swarm.tasks(of: agent), state: state) } catch SwarmError.refused(
+        do {
+          try await result.apply(with: swarm.tasks(of: agent), state: target.attemptRights == nil ? state : nil)
+        } catch SwarmError.refused(
           .task(.duplicateName))
         {
           continue

@@ -3,7 +3,7 @@ import MoaiFlowWorkspace
 
 /// The options that `tasks plan` and `run` share.
 struct PlanOptions: ParsableArguments {
-  @Flag(help: "Show the tasks and the changes without making them.")
+  @Flag(help: "Show the tasks and the changes without making them. 'run' also tries its options, without an agent.")
   var dryRun = false
 
   @Option(help: "The plan's name, which identifies its tasks in later imports (default: from the file's path).")

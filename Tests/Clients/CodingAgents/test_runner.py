@@ -232,6 +232,26 @@ class ClaudeRunnerTests(RunnerScenarios, Scenario):
         return error(429, "rate_limit_error", "You have reached your usage limit", headers)
 
     @pytest.mark.slow
+    def test_the_users_local_rules_and_instructions_apply(self):
+        (self.project / ".claude").mkdir()
+        rules = {"permissions": {"deny": ["Bash(touch:*)", "Edit(/src/new.py)"]}}
+        (self.project / ".claude/settings.local.json").write_text(json.dumps(rules))
+        (self.project / "CLAUDE.local.md").write_text("Always say howdy.")
+        one = self.start_task()
+        self.shell(one, "touch denied")
+        one.result(one.respond(Response(tool="Write", arguments={"file_path": "src/new.py", "content": "x"})))
+        self.shell(one, "echo 'x = 2' > src/a.py")
+        one.end_turn()
+        self.finish()
+        self.assertEqual(self.machine.run("git", "diff", "--name-only", "HEAD", "moai/landed"), "src/a.py")
+        self.assertTrue("Always say howdy." in (self.machine.root / "requests.jsonl").read_text())
+
+    @pytest.mark.slow
+    def test_a_spending_limit_stops_the_run(self):
+        self.start_task().respond(error(400, "invalid_request_error", "You have reached your API usage limits."))
+        self.assertIn("the run stopped: the provider refuses", self.finish(1))
+
+    @pytest.mark.slow
     def test_a_turn_waits_for_its_subagent(self):
         one = self.start_task()
         helper = self.machine.model.conversation("helper")
@@ -273,6 +293,29 @@ class CodexRunnerTests(RunnerScenarios, Scenario):
         window = {"used-percent": "100", "window-minutes": "300", "reset-at": str(reset)}
         headers = {f"x-codex-primary-{name}": value for name, value in window.items()}
         return error(429, "usage_limit_reached", "The usage limit has been reached", headers, resets_at=reset)
+
+    @pytest.mark.slow
+    def test_an_unreachable_provider_is_an_outage(self):
+        settings = self.machine.home / ".codex/config.toml"
+        settings.write_text(settings.read_text().replace(self.machine.model.url, "http://127.0.0.1:9"))
+        self.options = ("--with", "codex --model other", "--env", "MOCK_KEY")
+        self.start_task("--stall", "15s")
+        self.wait_for("The provider is unavailable")
+        self.assertNotIn("failed", self.output())
+
+    @pytest.mark.slow
+    def test_an_editing_agent_can_read(self):
+        self.assertIn("x = 1", self.shell(self.start_task("--permissions", "edit"), "cat src/a.py"))
+
+    @pytest.mark.slow
+    def test_a_reviewer_gets_no_swarm_tools(self):
+        self.machine.moai("init", "--yes")
+        self.machine.shell("git add -A && git commit -qm 'Add the tools'")
+        self.options = ("--command", "touch new", "--review", "codex", "--env", "MOCK_KEY")
+        reviewer = self.start_task()
+        self.assertIn("not a function", reviewer.result(reviewer.respond(self.tool_call("task_list"))))
+        reviewer.end_turn("APPROVE")
+        self.finish()
 
     @pytest.mark.slow
     def test_the_sandbox_confines_commands_and_the_users_configuration_is_unchanged(self):

@@ -21,7 +21,10 @@ class SessionStoreTests(Scenario):
         # The link points to claude_agent_sdk/_bundled/claude. The SDK's dependencies are in .build-python.
         packages = (machine.root / "bin/claude").resolve().parents[2]
         variables = {
-            "HOME": str(home), "PYTHONPATH": f"{REPOSITORY}/clients/python/src:{packages}", SCRATCH: str(machine.root)}
+            "HOME": str(home),
+            "PYTHONPATH": f"{REPOSITORY}/clients/python/src:{packages}",
+            SCRATCH: str(machine.root),
+        }
         python, script = REPOSITORY / ".build-python/bin/python", Path(__file__).with_name("mirrored_session.py")
         command = [str(python), "-B", str(script), url, f"ROLE:{role} {prompt}", *resume]
         process = Process(machine, role, command, self.project, variables)

@@ -1,0 +1,81 @@
+import MoaiCRDT
+import MoaiFlow
+package import MoaiFlowWorkspace
+
+extension OptionsFile {
+  /// Whether the options name both an agent and a check.
+  package var isComplete: Bool { self[.check] != nil && (self[.command] != nil || !list(.with).isEmpty) }
+
+  /// Adds the settings of a first run. Options that the user gave stay.
+  package func proposal(for repository: ProjectRepository) throws(WorkspaceError) -> OptionsFile {
+    var options = self
+    func propose(_ key: Key, _ value: StateValue?) { if self[key] == nil { options.override(key, with: value) } }
+    if self[.check] == nil {
+      guard
+        let commands = ProjectDetector(folder: PathName.joining(repository.checkout.root, repository.subfolder))
+          .commands
+      else {
+        throw WorkspaceError(
+          .usage,
+          "--check is missing, and no test command was detected; give the command that tests the project, such as --check 'make test'"
+        )
+      }
+      propose(.check, StateValue(repository.inSubfolder(commands.check)))
+      propose(.setup, commands.setup.map { StateValue(repository.inSubfolder($0)) })
+      propose(
+        .cache,
+        StateValue(
+          strings: commands.caches.map {
+            $0 == "node_modules" ? $0 : PathName.of($0, in: PathName.joining("/", repository.subfolder))
+          }))
+    }
+    if !options.isComplete {
+      guard let agent = ["claude", "codex"].first(where: { ProgramPath(repository.environment).find($0) != nil }) else {
+        throw WorkspaceError(
+          .usage,
+          "no coding agent was chosen, and neither claude nor codex is on your PATH; install one, name another with --with, or give --command"
+        )
+      }
+      options.override(.with, with: [StateValue(agent)])
+    }
+    // A script may report no cost, and Codex reports only tokens.
+    if options[.command] == nil, options[.taskBudget] == nil {
+      let agents = options.list(.with) + (options[.review]?.stringValue.map { [$0] } ?? [])
+      propose(
+        .budget,
+        options[.price] != nil || agents.allSatisfy { $0.hasPrefix("claude") || $0 == "me" } ? "20" : "10M tokens")
+    }
+    #if os(Linux)
+      propose(.sandbox, true)
+    #endif
+    propose(.protectTests, true)
+    return options
+  }
+
+  /// One line for each option, as it would be typed.
+  package var lines: [String] {
+    Key.allCases.flatMap { key -> [String] in
+      guard let value = self[key] else { return [] }
+      if let isOn = value.boolValue { return ["--\(isOn ? "" : "no-")\(key.rawValue)"] }
+      return (value.arrayValue ?? [value]).map {
+        "--\(key.rawValue) \(ShellWord.quoted(($0.stringValue ?? $0.line).withoutCredentials))"
+      }
+    }
+  }
+}
+
+extension ProjectRepository {
+  /// Commands run at the top of a checkout. One that was typed in a monorepo's subproject is meant for that folder.
+  package func inSubfolder(_ command: String) -> String {
+    let words = command.split { $0.isWhitespace || "'\";=&()".contains($0) }.map { $0.trimmingPrefix("./") }
+    func exists(_ word: Substring, in folder: String) -> Bool {
+      FileKind(at: "\(checkout.root)/\(folder)/\(word)") != .none
+    }
+    guard !subfolder.isEmpty, words.first != "cd",
+      !words.contains(where: {
+        ($0 == subfolder || $0.contains { "./".contains($0) }) && exists($0, in: ".") && !exists($0, in: subfolder)
+      })
+    else { return command }
+    return "cd \(ShellWord.quoted(subfolder)) && \(command)"
+  }
+}

@@ -1,0 +1,110 @@
+import Foundation
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowWorkspace
+
+/// The usual commands of a project, as its files suggest them.
+struct ProjectCommands: Equatable {
+  var check: String
+  var setup: String?
+  var caches: [String] = []
+}
+
+/// Detects the build tool of a folder.
+struct ProjectDetector {
+  let folder: String
+
+  var commands: ProjectCommands? { python ?? node ?? compiled ?? cmake ?? make }
+
+  var isProject: Bool {
+    has("pyproject.toml", "setup.py", "package.json") || compiled ?? make != nil
+      || text("CMakeLists.txt").lowercased().contains("project(")
+  }
+
+  private func has(_ names: String...) -> Bool { names.contains { FileKind(at: "\(folder)/\($0)") != .none } }
+  private func text(_ name: String) -> String { SmallFile.text("\(folder)/\(name)") ?? "" }
+
+  private var compiled: ProjectCommands? {
+    if has("Cargo.toml") {
+      return ProjectCommands(
+        check: "cargo test" + (text("Cargo.toml").contains("[workspace]") ? " --workspace" : ""), caches: ["target"])
+    }
+    if has("go.mod") { return ProjectCommands(check: "go test ./...") }
+    return has("Package.swift") ? ProjectCommands(check: "swift test", caches: [".build"]) : nil
+  }
+
+  private var cmake: ProjectCommands? {
+    guard has("CMakeLists.txt"), text("CMakeLists.txt").lowercased().contains("test") else { return nil }
+    let switches = text("CMakeLists.txt").matches(of: /(?i)option *\( *(\w*TEST(?:S|ING)?)\s/).map { " -D\($0.1)=ON" }
+    return ProjectCommands(
+      check:
+        "cmake -B build\(Set(switches).sorted().joined()) && cmake --build build && ctest --test-dir build --output-on-failure --no-tests=error",
+      caches: ["build"])
+  }
+
+  private var make: ProjectCommands? {
+    let lines = ["GNUmakefile", "makefile", "Makefile"].flatMap { text($0).split(whereSeparator: \.isNewline) }
+    let target = ["test", "check", "tests"].first { name in
+      lines.contains { $0.hasPrefix("\(name):") || $0.hasPrefix("\(name) :") }
+    }
+    return target.map { ProjectCommands(check: "make \($0)") }
+  }
+
+  private var node: ProjectCommands? {
+    guard let package = SmallFile.json("\(folder)/package.json"),
+      let script = package.at("scripts", "test").stringValue, !script.contains("no test specified")
+    else { return nil }
+    let tool = has("pnpm-lock.yaml") ? "pnpm" : has("yarn.lock") ? "yarn" : "npm"
+    guard
+      ["dependencies", "devDependencies", "workspaces"].contains(where: { ![.null, [:]].contains(package.at($0)) })
+    else { return ProjectCommands(check: "\(tool) test") }
+    let setup =
+      tool != "npm"
+      ? "\(tool) install --frozen-lockfile" : has("package-lock.json") ? "npm ci" : "npm install --no-package-lock"
+    return ProjectCommands(check: "\(tool) test", setup: setup, caches: ["node_modules"])
+  }
+
+  private var python: ProjectCommands? {
+    let manifest = text("pyproject.toml")
+    let isPackage = has("setup.py") || ["[project]", "[build-system]"].contains { manifest.contains($0) }
+    let hasTests = ["", "/tests", "/test"].contains {
+      PrivateFiles.names(in: folder + $0).contains { $0.hasPrefix("test") && $0.hasSuffix(".py") }
+    }
+    guard
+      isPackage || has("uv.lock") || hasTests && (has("requirements.txt") || node ?? compiled ?? cmake ?? make == nil)
+    else { return nil }
+    // Pytest does not find these files by itself.
+    let pytest =
+      "pytest -q" + (has("tests") ? "" : ["tests.py", "test.py"].filter { has($0) }.map { " \($0)" }.joined())
+    let extra = testGroup(in: manifest, table: "project.optional-dependencies")
+    let group = testGroup(in: manifest, table: "dependency-groups")
+    if has("uv.lock") {
+      let options = (group.map { " --group \($0)" } ?? "") + (extra.map { " --extra \($0)" } ?? "")
+      let missing = text("uv.lock").contains("name = \"pytest\"") ? "" : " --with pytest"
+      return ProjectCommands(
+        check: "uv run --no-sync\(missing) python -m \(pytest)", setup: "uv sync --frozen" + options, caches: [".venv"])
+    }
+    let tests = [
+      "requirements-test.txt", "test-requirements.txt", "tests/requirements.txt", "requirements/tests.txt",
+      "requirements/test.txt", "requirements-dev.txt", "requirements_dev.txt", "dev-requirements.txt",
+    ]
+    let files = (["requirements.txt"].filter { has($0) } + tests.filter { has($0) }.prefix(1)).map { " -r \($0)" }
+      .joined()
+    let packages =
+      files + (group.map { " --group \($0)" } ?? "") + (isPackage ? " -e " + (extra.map { "'.[\($0)]'" } ?? ".") : "")
+    // Dependency groups need a recent pip.
+    let create = "python3 -m venv \(group == nil ? "" : "--upgrade-deps ").venv"
+    return ProjectCommands(
+      check: ".venv/bin/python -m \(pytest)",
+      setup: "(test -x .venv/bin/pip || \(create)) && .venv/bin/pip install -q pytest\(packages)", caches: [".venv"])
+  }
+
+  private func testGroup(in manifest: String, table: String) -> String? {
+    let lines = manifest.split(whereSeparator: \.isNewline).drop { !$0.hasPrefix("[\(table)]") }.dropFirst().prefix {
+      $0.first != "["
+    }
+    return ["test", "tests", "testing", "dev"].first { name in
+      lines.contains { $0.prefix { $0 != " " && $0 != "=" } == name }
+    }
+  }
+}

@@ -1,0 +1,78 @@
+"""The proposal of a first run, and the trial before any agent starts."""
+
+import json
+
+import pytest
+from runner import NOTE_TURN, RunnerTest
+from workspace import write
+
+
+class FirstRun(RunnerTest):
+    def setUp(self):
+        super().setUp()
+        self.commit_files({"svc/Makefile": "test:\n\tpython3 -B shop.py\n", "svc/shop.py": "x = 1\n"})
+        self.arguments = ["--command", NOTE_TURN + "echo 'y = 2' >> svc/shop.py", "--no-sandbox"]
+
+    def first(self, *options, folder="svc"):
+        return self.attempt(self.project / folder, "moai-flow", "run", self.plan("one"), *options)
+
+    def test_options_are_proposed_tried_and_saved(self):
+        saved = self.project / "moai-run.json"
+        self.assertIn("add --yes", self.first(*self.arguments).text)
+        self.assertIn("so it sees the clone", self.first(*self.arguments, "--dry-run").text)
+        self.assertFalse(saved.exists() or self.lines("turns") or self.git(self.project, "branch", "--list", "moai/*"))
+        self.assertIn("one: landed", self.first(*self.arguments, "--yes").text)
+        self.assertEqual(json.loads(saved.read_text())["check"], "cd svc && make test")
+        self.assertIn("works in the folder svc", self.prompt("one"))
+        self.assertEqual(self.first(folder="").status, 0)
+
+    def test_each_build_tool_and_the_billed_login_are_detected(self):
+        write(self.program.parent / "claude", "")
+        (self.program.parent / "claude").chmod(0o755)
+        self.environment["ANTHROPIC_API_KEY"] = "dummy"
+        package = '{"scripts": {"test": "jest"}, "devDependencies": {"jest": "1"}}'
+        cases = {
+            "uv sync": {"uv.lock": "", "pyproject.toml": ""},
+            ".[test]": {"pyproject.toml": "[project]\n[project.optional-dependencies]\ntest = []"},
+            "npm ci": {"package.json": package, "package-lock.json": ""},
+            "pnpm install": {"package.json": package, "pnpm-lock.yaml": ""},
+            "cargo test": {"Cargo.toml": ""},
+            "go test": {"go.mod": ""},
+            "swift test": {"Package.swift": ""},
+            "-DA_TESTS=ON": {"CMakeLists.txt": 'project(a)\noption(A_TESTS "" OFF)'},
+        }
+        for number, (command, files) in enumerate(cases.items()):
+            for name, text in files.items():
+                write(self.project / f"p{number}" / name, text)
+            output = self.first(folder=f"p{number}").text
+            for text in (command, "--with claude", "--budget 20", "--sandbox", "--protect-tests", "ANTHROPIC_API_KEY"):
+                self.assertIn(text, output)
+
+    def test_a_cloud_providers_variables_reach_claude_code_only_if_it_is_used(self):
+        write(self.program.parent / "claude", f"#!/bin/sh\necho $AWS_PROFILE $AZURE_CLIENT_ID > {self.shared}/seen")
+        (self.program.parent / "claude").chmod(0o755)
+        self.environment |= {"CLAUDE_CODE_USE_BEDROCK": "1", "AWS_PROFILE": "work", "AZURE_CLIENT_ID": "other"}
+        self.assertIn("Amazon Bedrock", self.first("--with", "claude", "--check", "true", "--permissions", "all").text)
+        self.assertEqual(self.lines("seen"), ["work"])
+
+    @pytest.mark.slow
+    def test_a_trial_names_each_problem_and_its_remedy(self):
+        def fails(*options):
+            result = self.first(*self.arguments, "--dry-run", *options)
+            self.assertNotEqual(result.status, 0, result.text)
+            return result.text
+
+        self.assertIn("--fix-baseline", fails("--check", "false"))
+        self.assertIn("does not test the clone's code", fails("--check", f"make -C '{self.project}/svc' test"))
+        self.git(self.root, "clone", "-q", "--bare", self.project, "remote")
+        self.git(self.root / "remote", "config", "receive.hideRefs", "refs/moai")
+        self.assertIn("does not accept pushes", fails("--remote", str(self.root / "remote")))
+        self.git(self.root / "remote", "config", "receive.advertiseAtomic", "false")
+        self.assertIn("does not support atomic", fails("--remote", str(self.root / "remote")))
+        self.commit_files({".gitattributes": "*.bin filter=gone\n", "a.bin": "1"})
+        write(self.project / ".git/hooks/pre-commit", "#!/bin/sh\nmissing-tool")
+        (self.project / ".git/hooks/pre-commit").chmod(0o755)
+        self.assertIn("--no-verify", fails())
+        self.git(self.project, "config", "filter.gone.clean", "missing-tool")
+        self.assertIn("install the git filter", fails())
+        self.assertEqual(self.lines("turns"), [])

@@ -1,0 +1,91 @@
+"""Editable installs, commit hooks, submodules, Git LFS and partial clones, with and without the sandbox."""
+
+import sys
+
+import pytest
+from runner import TARGET, WRITE_FILE, RunnerTest
+from test_sandbox import has_sandbox
+from workspace import write
+
+
+class OrdinaryProjects(RunnerTest):
+    mode = "--no-sandbox"
+
+    def work(self, agent, *options, **settings):
+        self.add("one", "--attempts", "1")
+        return self.run_tasks(agent, self.mode, *options, **settings)
+
+    def hook(self, name, script):
+        write(self.project / ".git/hooks" / name, "#!/bin/sh\n" + script)
+        (self.project / ".git/hooks" / name).chmod(0o755)
+
+    def test_an_editable_install_imports_the_candidate(self):
+        self.commit_files({"src/shop.py": "", ".gitignore": ".venv\n"})
+        self.must(self.project, sys.executable, "-m", "venv", "--without-pip", ".venv")
+        write(next(self.project.glob(".venv/lib/*/site-packages")) / "shop.pth", f"{self.project}/src\n")
+        self.environment["PATH"] = f"{self.project}/.venv/bin:{self.environment['PATH']}"
+        output = self.work("echo '(' > src/shop.py", check="python -B -c 'import shop'", status=1)
+        self.assertIn("again after the agent changed nothing", output)
+        if self.mode == "--no-sandbox":
+            self.assertIn("your own virtual environment", self.work("true", "--setup", "pip install -e .", status=2))
+
+    def test_hooks_can_format_files_and_demand_a_subject(self):
+        self.hook("pre-commit", "grep -q ' $' a.txt || exit 0; sed -i 's/ *$//' a.txt; exit 1")
+        self.hook("commit-msg", "head -1 $1 | grep -q '^feat: '")
+        self.work("echo 'new ' > a.txt; printf 'Why.\\nCOMMIT: feat: x' > $MOAI_FLOW_SUMMARY_FILE", "--rounds", "0")
+        self.assertEqual(self.git(self.project, "cat-file", "-s", f"{TARGET}:a.txt"), "4")
+        self.assertRegex(self.git(self.project, "log", "-1", "--format=%B", TARGET), "^feat: x\n\nWhy.\n\nMoai-Task")
+        self.add("two")
+        self.run_tasks(WRITE_FILE, self.mode, status=1)
+        self.assertEqual(self.report()["tasks"][0]["turns"], 2)
+
+    @pytest.mark.slow
+    def test_submodules_are_checked_out_and_their_edits_are_not_dropped(self):
+        submodule = ["-c", "protocol.file.allow=always", "submodule"]
+        outer = self.repository("outer.txt", name="outer")
+        self.git(outer, *submodule, "add", self.repository("inner.txt", name="inner"), "inner")
+        self.commit(outer)
+        self.git(self.project, *submodule, "add", outer, "lib")
+        self.git(self.project, *submodule, "update", "--init", "--recursive")
+        self.commit(self.project)
+        check = 'git submodule update --init && test -f lib/inner/inner.txt && [ -z "$(git status -s)" ]'
+        self.work(WRITE_FILE, check=check)
+        self.assertEqual(self.git(self.project, "diff", "--name-only", "HEAD", TARGET), "one.txt")
+        self.assertIn("outer.txt in the submodule lib", self.work("echo x | tee a.txt lib/outer.txt", status=1))
+
+    @pytest.mark.slow
+    def test_large_files_are_checked_out_stored_and_uploaded(self):
+        self.git(self.project, "lfs", "install", "--local")
+        self.commit_files({".gitattributes": "*.bin filter=lfs -text\n", "old.bin": "data\n"})
+        self.git(self.root, "init", "-q", "--bare", "remote")
+        self.git(self.project, "remote", "add", "origin", f"file://{self.root}/remote")
+        self.git(self.project, "push", "-q", "origin", "HEAD")
+        self.work("cat old.bin old.bin > new.bin; git status", "--remote", "origin", check="! grep -v data *.bin")
+        self.assertIn("size 10", self.git(self.root / "remote", "show", f"{TARGET}:new.bin"))
+        self.assertEqual(len(list(self.root.glob("remote/lfs/objects/*/*/*"))), 2)
+        self.assertEqual(self.git(self.root / "remote", "diff", "--name-only", f"{TARGET}^", TARGET), "new.bin")
+        self.assertEqual(self.git(self.project, "status", "--short"), "")
+
+    @pytest.mark.slow
+    def test_a_partial_clone(self):
+        self.commit_files({"a.txt": "second\n"})
+        self.git(self.project, "config", "uploadpack.allowFilter", "true")
+        self.git(self.root, "clone", "-q", "--filter=blob:none", f"file://{self.project}", "partial")
+        self.project = self.root / "partial"
+        self.hook("pre-commit", "true")
+        self.work("echo third > a.txt; git commit -qam mine")
+        self.assertEqual(self.show("a.txt"), "third")
+
+    @pytest.mark.slow
+    def test_a_revert_removes_its_line_from_the_changelog(self):
+        self.commit_files({"CHANGELOG.md": "# Changes\n"})
+        for line in ("first", "second"):
+            self.work(f"echo '- {line}' >> CHANGELOG.md; touch {line}")
+        self.moai(self.project, "revert", "1", "--check", "true", self.mode)
+        self.assertEqual(self.show("CHANGELOG.md"), "# Changes\n- second")
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not has_sandbox(), reason="bubblewrap cannot start on this machine")
+class SandboxedProjects(OrdinaryProjects):
+    mode = "--sandbox"
