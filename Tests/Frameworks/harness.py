@@ -62,11 +62,15 @@ class ObservedState:
         self.received += len(json.dumps(keys))
         return iter(keys)
 
-    def items(self, prefix):
+    @property
+    def _swarm(self):
+        return self
+
+    def _call(self, *arguments, **options):
         self._count()
-        items = list(self._state.items(prefix))
-        self.received += len(json.dumps(items))
-        return iter(items)
+        response = self._state._swarm._call(*arguments, **options)
+        self.received += len(json.dumps(response))
+        return response
 
     def batch(self, writes):
         self._count(is_write=True)

@@ -7,9 +7,8 @@ import uuid
 from unittest import mock
 
 import pytest
+from conformance import check_conformance
 from harness import HubTestCase, noise
-from langgraph.checkpoint.conformance import checkpointer_test, validate
-from langgraph.checkpoint.conformance.capabilities import Capability
 from langgraph.checkpoint.serde.types import ERROR
 from moaiflow.langgraph import StorageError, SwarmSaver
 from real_hub import together
@@ -17,25 +16,12 @@ from threads import config, contents, put
 
 
 class ConformanceTests(HubTestCase):
-    async def check(self, member):
-        @checkpointer_test(name="SwarmSaver")
-        async def saver():
-            yield SwarmSaver(member)
-
-        report = await validate(saver)
-        self.assertEqual(set(report.results), {capability.value for capability in Capability})
-        for name, result in report.results.items():
-            with self.subTest(name):
-                self.assertEqual(result.failures, [])
-                self.assertEqual((result.detected, result.passed, result.tests_skipped), (True, True, 0))
-                self.assertGreater(result.tests_passed, 0)
-
     @pytest.mark.slow
     async def test_the_official_suite_passes_with_a_member(self):
-        await self.check(self.member)
+        await check_conformance(self, self.member)
 
     async def test_the_official_suite_passes_with_an_async_member(self):
-        await self.check(self.async_member())
+        await check_conformance(self, self.async_member())
 
 
 class CheckpointerTests(HubTestCase):
@@ -109,8 +95,8 @@ class CheckpointerTests(HubTestCase):
         self.assertLess(costs[-1][2], costs[1][2] + 100)
         saver.prune(["t"])
         self.assertTrue(contents(saver) == [(id, values | {"step": id}, [("task", "step", id)])])
-        # The head, the pointer, the checkpoint, its writes and one blob.
-        self.assertEqual(len(self.keys()), 5)
+        # The head, the counter, the pointer, the checkpoint, its writes and one blob.
+        self.assertEqual(len(self.keys()), 6)
 
     def test_a_step_costs_the_same_as_the_thread_grows(self):
         self.check_costs(12)
@@ -120,7 +106,7 @@ class CheckpointerTests(HubTestCase):
         self.check_costs(2_000)
 
     def test_a_thread_continues_after_the_journal_was_trimmed(self):
-        stored = put(self.saver, config(), 1, {"text": noise(100)})
+        stored = put(self.saver, config(), 1, {"text": noise(300)})
         put(self.saver, config("other"), 1, {})
         self.hub.stop()
         trim = ["swarms", "trim", self.swarm.name, "--yes", "--data", f"{self.hub.folder.name}/data"]
@@ -128,9 +114,9 @@ class CheckpointerTests(HubTestCase):
             subprocess.run([os.environ["MOAI_FLOW"], *trim], check=True, capture_output=True)
         finally:
             self.hub.start()
-        put(self.saver, stored, 2, {"text": noise(100)}, changed=[])
+        put(self.saver, stored, 2, {"text": noise(300)}, changed=[])
         self.saver.prune(["t"])
-        self.assertEqual(contents(self.saver), [(2, {"text": noise(100)}, [])])
+        self.assertEqual(contents(self.saver), [(2, {"text": noise(300)}, [])])
 
     def test_a_put_can_be_repeated_often(self):
         stored = put(self.saver, config(), 1, {}, run_id="run")
@@ -149,11 +135,11 @@ class CheckpointerTests(HubTestCase):
         self.assertEqual(texts, ["000003" * 50, "000002" * 50, "root"])
 
     def test_a_checkpoint_can_be_replaced(self):
-        put(self.saver, config(), 1, {"text": noise(100)}, run_id="old")
-        put(self.saver, config(), 1, {"text": noise(100, 1)}, run_id="new")
+        put(self.saver, config(), 1, {"text": noise(300)}, run_id="old")
+        put(self.saver, config(), 1, {"text": noise(300, 1)}, run_id="new")
         self.saver.delete_for_runs(["old"])
         self.assertEqual(self.saver.remove_leftovers(), 1)
-        self.assertEqual(contents(self.saver), [(1, {"text": noise(100, 1)}, [])])
+        self.assertEqual(contents(self.saver), [(1, {"text": noise(300, 1)}, [])])
         self.saver.delete_for_runs(["new"])
         self.assertEqual(self.keys("langgraph-checkpoints/data/"), [])
 
@@ -215,23 +201,27 @@ class CheckpointerTests(HubTestCase):
     def test_a_newer_format_is_not_read_changed_or_deleted(self):
         put(self.saver, config(), 1, {})
         head = "langgraph-checkpoints/heads/t"
-        self.member.state.set(head, self.member.state.value(head) | {"format": 2})
+        self.member.state.set(head, self.member.state.value(head) | {"format": 3})
+        # An upgrade is a commit.
+        self.member.state.increment(*self.keys("langgraph-checkpoints/commits/"))
         before = self.keys()
         for call in (
             lambda: self.saver.get(config()), lambda: put(self.saver, config(), 2, {}),
             lambda: self.saver.delete_thread("t"), self.saver.remove_leftovers,
         ):
-            with self.assertRaisesRegex(StorageError, "storage format 2.*upgrade moaiflow"):
+            with self.assertRaisesRegex(StorageError, "storage format 3.*upgrade moaiflow"):
                 call()
         self.assertEqual(self.keys(), before)
 
     def test_damage_is_reported_and_the_thread_can_be_deleted(self):
-        for part in ("/blobs/", "/checkpoints/"):
+        for part in ("/blobs/", "/d00000001-", "/d00000002-", "/checkpoints/=/000003"):
             for damage in (self.member.state.delete, lambda key: self.member.state.set(key, "AAAA")):
-                put(self.saver, config(), 1, {"text": noise(100)})
+                stored = config()
+                for id in (1, 2, 3):
+                    stored = put(self.saver, stored, id, {"text": noise(2_000) + bytes(id)})
                 damage(next(key for key in self.keys() if part in key))
                 with self.assertRaisesRegex(StorageError, "is damaged"):
-                    self.saver.get(config())
+                    SwarmSaver(self.member).get(config())
                 self.saver.delete_thread("t")
                 self.assertEqual(self.keys(), [])
 

@@ -9,7 +9,8 @@ from harness import IS_THOROUGH, Crash, HubTestCase, crash, noise
 from moaiflow.langgraph import SwarmSaver
 from threads import config, contents, put
 
-SHARED, LARGE = noise(100), noise(5_000, 1)
+SHARED = noise(300)
+LARGE = noise(5_000, 1)
 
 
 def at(id):
@@ -17,7 +18,8 @@ def at(id):
 
 
 def values(id):
-    return {"shared": SHARED, "own": LARGE if id == 3 else noise(100, id)}
+    """Each `own` is a delta from the previous value. The third delta needs several requests."""
+    return {"shared": SHARED, "own": bytes(3_000) + (LARGE if id == 3 else noise(100, id))}
 
 
 def create(saver):
@@ -48,12 +50,15 @@ class FaultTests(HubTestCase):
         self.addCleanup(patch.stop)
 
     def interruptions(self, operation, interruption, only_writes=not IS_THOROUGH):
-        """Interrupts the operation before each request in turn. Yields another client's saver and the result."""
+        """Interrupts the operation before each request in turn. Yields a saver without cached data, and the result."""
         for call in itertools.count():
             self.prefix = self.unique()
             saver = SwarmSaver(self.observed, self.prefix, value_bytes=1_024)
             other = SwarmSaver(self.member, self.prefix, value_bytes=1_024)
-            create(other)
+            self.observed.state.reset()
+            # Both savers have the thread in their caches.
+            create(saver)
+            other.get(config())
             self.observed.state.reset(call, lambda other=other: interruption(other), only_writes)
             result = None
             with contextlib.suppress(Crash):
@@ -61,7 +66,7 @@ class FaultTests(HubTestCase):
             if not self.observed.state.was_interrupted:
                 self.assertGreater(call, 0)
                 return
-            yield other, result
+            yield SwarmSaver(self.member, self.prefix, value_bytes=1_024), result
 
     def check_crashes(self, operation, allowed, thread="t"):
         """Each crash must leave an allowed state. After a cleanup, it must have as many keys as without a crash."""
@@ -131,7 +136,10 @@ class FaultTests(HubTestCase):
                 self.check_race(first, second)
 
     def test_a_read_during_a_deletion_returns_all_or_nothing(self):
-        for _, found in self.interruptions(lambda saver: saver.get_tuple(at(1)), PRUNE, only_writes=False):
+        def read(saver):
+            return SwarmSaver(self.observed, self.prefix).get_tuple(at(1))
+
+        for _, found in self.interruptions(read, PRUNE, only_writes=False):
             self.assertTrue(found is None or (1, found.checkpoint["channel_values"], found.pending_writes) == ONE)
 
     @pytest.mark.slow

@@ -2,11 +2,15 @@
 
 A blob is compressed with zlib, encoded as Base64 and cut into chunks. Below a scope's data prefix, the keys are:
 
-    blobs/UPLOAD/DIGEST/N    chunk N of a blob
-    uploads/UPLOAD           exists while an upload that needs several requests is in progress
+    blobs/UPLOAD/DIGEST/N                        chunk N of a blob
+    blobs/UPLOAD/DIGEST/DELTA/PARENT/UPLOAD/N    chunk N of a delta, which a later upload added to that blob
+    uploads/UPLOAD                               exists while an upload that needs several requests is in progress
 
 Each request of such an upload is conditional on its marker, and the last one deletes the marker. Deleting the marker
 therefore aborts the upload, and the chunks of an upload without a marker are either committed or garbage.
+
+The deltas of a blob form a tree with the blob as its root. A delta is named `dDEPTH-DIGEST`, so that a listing returns
+its ancestors first. PARENT is the name of another delta, or `blob`.
 """
 
 from __future__ import annotations
@@ -14,21 +18,32 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
-import uuid
+import re
+import secrets
 import zlib
 from collections.abc import Iterable, Iterator
-from typing import Any, TypedDict
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, TypedDict
 
 from moaiflow import HubError
 
 from . import _steps
 from ._steps import Steps
 
+if TYPE_CHECKING:
+    from .types import BatchOutcome
+
 # The hub's limits for one value and one batch. The request size leaves room for the envelope.
 MAX_VALUE_BYTES = 512 << 10
 MAX_KEY_BYTES = 512
 _MAX_WRITES = 1_000
 _MAX_REQUEST_BYTES = (4 << 20) - 1_024
+
+# The parent of a blob's first deltas. It sorts before the name of any delta.
+ROOT = "blob"
+_CHUNK_PATH = re.compile(
+    r"blobs/(?P<root>(?P<root_upload>\w+)/\w+)/"
+    r"(?:(?P<delta>d\d{8}-\w+)/(?P<parent>blob|d\d{8}-\w+)/(?P<upload>\w+)/)?(?P<number>\d+)")
 
 Write = dict[str, Any]
 
@@ -45,12 +60,30 @@ class MissingChunk(Exception):
     """A blob was deleted after its reference was read, or it is damaged. The argument is the chunk's key."""
 
 
-class Blob(TypedDict):
-    """A reference to a blob."""
-
+class _Root(TypedDict):
     # UPLOAD/DIGEST
     blob: str
     chunks: int
+
+
+class Blob(_Root, total=False):
+    """A reference to a blob, or to the result of applying a delta and its ancestors to that blob."""
+
+    delta: str
+
+
+@dataclass(frozen=True)
+class Delta:
+    parent: str
+    chunks: dict[int, str]
+
+
+def identity(blob: Blob) -> tuple[str, str]:
+    return blob["blob"], blob.get("delta", ROOT)
+
+
+def depth(delta: str) -> int:
+    return 0 if delta == ROOT else int(delta[1:9])
 
 
 def assignment(key: str, value: Any, **condition: int) -> Write:
@@ -60,6 +93,10 @@ def assignment(key: str, value: Any, **condition: int) -> Write:
 
 def deletion(key: str, **condition: int) -> Write:
     return {"state_key": key, "delete": True, **condition}
+
+
+def increment(key: str) -> Write:
+    return {"state_key": key, "ops": [{"op": "increment", "by": 1}]}
 
 
 def guard(key: str, revision: int, **fields: Any) -> Write:
@@ -101,46 +138,98 @@ def download(prefix: str, blob: Blob) -> Steps[bytes]:
         if reading is None:
             raise MissingChunk(key)
         chunks.append(reading.value)
+    return decode(prefix, blob["blob"], chunks)
+
+
+def download_deltas(prefix: str, root: str, last: str, count: int) -> Steps[dict[str, Delta]]:
+    """Reads `count` levels of a blob's deltas, up to the delta `last`. The result includes those of other branches."""
+    start = f"{prefix}blobs/{root}/"
+    count = min(count, depth(last))
+    listing = yield from _steps.scan(start, f"{start}d{depth(last) - count + 1:08}", f"{start}{last}/~", 2 * count)
+    deltas: dict[str, Delta] = {}
+    for entry in listing.entries:
+        path = _CHUNK_PATH.fullmatch(entry.key.removeprefix(prefix))
+        if path and path["delta"] and path["parent"] < path["delta"] <= last:
+            deltas.setdefault(path["delta"], Delta(path["parent"], {})).chunks[int(path["number"])] = entry.value
+    return deltas
+
+
+def decode(prefix: str, root: str, chunks: list[str]) -> bytes:
     try:
         return zlib.decompress(base64.b64decode("".join(chunks)))
     except (TypeError, ValueError, zlib.error) as error:
-        raise StorageError(
-            f"the data under {prefix}blobs/{blob['blob']} is damaged ({error}); 'moai-flow state history' shows who "
-            "changed its keys") from error
+        raise damage(prefix, root, error) from error
+
+
+def damage(prefix: str, root: str, cause: Exception) -> StorageError:
+    return StorageError(
+        f"the data under {prefix}blobs/{root} is damaged ({cause}); 'moai-flow state history' shows who changed its "
+        "keys")
+
+
+def unused_chunks(paths: list[str], references: Iterable[Blob], active_uploads: set[str]) -> list[str]:
+    """Selects the chunks that no reference and no active upload needs. The paths are keys without the data prefix."""
+    chunks = [chunk for chunk in map(_CHUNK_PATH.fullmatch, paths) if chunk]
+    parents = {(chunk["root"], chunk["delta"]): chunk["parent"] for chunk in chunks if chunk["delta"]}
+    used = set()
+    for root, name in map(identity, references):
+        while (root, name) not in used:
+            used.add((root, name))
+            name = parents.get((root, name), ROOT)
+    return [
+        chunk.string for chunk in chunks
+        if (chunk["root"], chunk["delta"] or ROOT) not in used
+        and (chunk["upload"] or chunk["root_upload"]) not in active_uploads]
+
+
+def _digest(owner: str, data: bytes) -> str:
+    return hashlib.sha256(owner.encode() + bytes(1) + data).hexdigest()[:24]
 
 
 class Upload:
     """The blobs of one commit. If the commit is retried, blobs that were already sent are not sent again."""
 
     def __init__(self, prefix: str, value_bytes: int) -> None:
-        self.id = uuid.uuid4().hex
+        self.id = secrets.token_hex(8)
         self.is_reusable = True
         self._prefix = prefix
         self._value_bytes = value_bytes
         self._marker = f"{prefix}uploads/{self.id}"
         # 0 until the marker is created.
         self._marker_revision = 0
-        self._sent: dict[str, Blob] = {}
-        self._unsent: dict[str, Blob] = {}
+        # The number of chunks of each blob and delta.
+        self._sent: dict[str, int] = {}
+        self._unsent: dict[str, int] = {}
         self._writes: list[Write] = []
         self.unsent_bytes = 0
 
     def add(self, data: bytes, owner: str = "") -> Blob:
         """Queues a blob. Equal data with the same owner is stored once."""
-        name = f"{self.id}/{hashlib.sha256(owner.encode() + bytes(1) + data).hexdigest()[:32]}"
+        name = f"{self.id}/{_digest(owner, data)}"
+        return Blob(blob=name, chunks=self._queue(name, data))
+
+    def add_delta(self, base: Blob, data: bytes) -> Blob:
+        root, parent = identity(base)
+        name = f"d{depth(parent) + 1:08}-{_digest(self.id + parent, data)}"
+        self._queue(f"{root}/{name}/{parent}/{self.id}", data)
+        return Blob(blob=root, chunks=base["chunks"], delta=name)
+
+    def _queue(self, name: str, data: bytes) -> int:
         if known := self._sent.get(name) or self._unsent.get(name):
             return known
         text = base64.b64encode(zlib.compress(data, 1)).decode()
         # The two quotes count towards the limit.
         size = self._value_bytes - 2
         chunks = [text[start:start + size] for start in range(0, len(text), size)]
-        blob = self._unsent[name] = Blob(blob=name, chunks=len(chunks))
-        self._writes += map(assignment, chunk_keys(self._prefix, blob), chunks)
+        self._unsent[name] = len(chunks)
+        self._writes += map(assignment, chunk_keys(self._prefix, Blob(blob=name, chunks=len(chunks))), chunks)
         self.unsent_bytes += len(text)
-        return blob
+        return len(chunks)
 
     def discard_unsent(self) -> None:
-        self._unsent, self._writes, self.unsent_bytes = {}, [], 0
+        self._unsent = {}
+        self._writes = []
+        self.unsent_bytes = 0
 
     def stage(self, writes: Iterable[Write] = ()) -> Steps[None]:
         """Sends the queued blobs, and other writes that no reader can reach before the commit."""
@@ -148,25 +237,30 @@ class Upload:
             if self._marker_revision:
                 yield from self._send([guard(self._marker, self._marker_revision), *batch])
             else:
-                self._marker_revision = yield from self._send([guard(self._marker, 0, active=True), *batch])
+                outcome = yield from self._send([guard(self._marker, 0, active=True), *batch])
+                self._marker_revision = outcome["revision"]
         self._sent |= self._unsent
         self.discard_unsent()
 
-    def commit(self, writes: list[Write]) -> Steps[int]:
-        """Applies the writes atomically once all blobs are stored, and returns their revision."""
+    def commit(self, writes: list[Write]) -> Steps[BatchOutcome]:
+        """Applies the writes atomically once all blobs are stored."""
         if self._writes and len(list(batches([*writes, *self._writes], reserved=1))) > 1:
             yield from self.stage()
         if self._marker_revision:
             writes = [*writes, deletion(self._marker, if_revision=self._marker_revision)]
         return (yield from self._send([*writes, *self._writes]))
 
-    def _send(self, writes: list[Write]) -> Steps[int]:
+    def _send(self, writes: list[Write]) -> Steps[BatchOutcome]:
         try:
             return (yield from _steps.write(writes))
         except HubError as error:
             if error.code == "condition_failed":
                 if error.problem.get("state_key") == self._marker:
                     self.is_reusable = False
+                raise Conflict from error
+            # The swarm was restored, recreated or trimmed since the cached state was read.
+            if error.code in ("trimmed", "future_revision"):
+                self.is_reusable = False
                 raise Conflict from error
             # The values here are strings, so the hub can find them invalid only because of their size.
             if error.code == "value_too_large" or (error.code == "invalid" and (error.field or "").endswith("/value")):

@@ -1,14 +1,18 @@
-"""Transactions on groups of records, for the framework integrations.
+"""Groups of records, for the framework integrations.
 
 A scope is a group of records that is created and deleted atomically, such as a LangGraph thread. Its keys are:
 
-    PREFIX/heads/SCOPE                            {"format": 1, "generation": …, "deletions": …}
+    PREFIX/heads/SCOPE                            {"format": …, "generation": …, "deletions": …}
+    PREFIX/commits/SCOPE/GENERATION               the number of commits, since format 2
     PREFIX/data/SCOPE/records/GENERATION/NAME     {"json": TEXT}, or a reference to a blob that holds the text
     PREFIX/data/SCOPE/blobs/…, …/uploads/…        see `_blobs`
 
 Only the head's generation is visible, so deleting the head deletes the scope. Every commit is conditional on the head,
 and changes the head only if it removes data. Writers that add unrelated records therefore do not conflict, and an
 unchanged head proves that nothing was removed during a read.
+
+Format 2 adds deltas and the commit counter, which shows in one request whether cached records are current. The first
+commit in format 2 upgrades a scope's head, so that clients that know only format 1 leave the scope alone.
 
 Records hold JSON as ASCII text, because the hub rejects some values that Python accepts, such as very large integers.
 """
@@ -17,29 +21,28 @@ from __future__ import annotations
 
 import datetime
 import hashlib
-import json
 import math
 import random
 import time
 import urllib.parse
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Any, NoReturn, TypeVar
+from typing import TypeVar
 
 from . import _blobs, _steps
-from ._blobs import Blob, Conflict, MissingChunk, StorageError, Upload, Write
+from ._blobs import Blob, Conflict, StorageError, Upload
+from ._cache import Cache
+from ._mirror import Head, Mirror
 from ._steps import Steps
+from ._transactions import COUNTED_FORMAT, Content, Transaction, View
 
 T = TypeVar("T")
 
-FORMAT = 1
 # With these lengths, the longest key has fewer than 512 bytes.
 _MAX_PREFIX_BYTES = 100
 _MAX_SEGMENT_BYTES = 64
 _MIN_VALUE_BYTES = 1_024
 _RETRY_SECONDS = 60.0
-# A new scope is sent in parts of about this size, to bound the memory that a copy needs.
-_STAGE_BYTES = 8 << 20
 
 
 def segment(name: str) -> str:
@@ -65,34 +68,10 @@ def is_older(timestamp: str, seconds: float) -> bool:
     return max(0.0, time.time() - epoch_seconds(timestamp)) >= seconds
 
 
-@dataclass(frozen=True)
-class Content:
-    """A record without the details that only a single read returns."""
-
-    name: str
-    document: Any
-    # The blob that holds the document, if it does not fit in one value.
-    blob: Blob | None
-
-
-@dataclass(frozen=True)
-class Record(Content):
-    revision: int
-    # When the hub stored the record.
-    timestamp: str
-
-
-@dataclass(frozen=True)
-class _Head:
-    generation: str
-    deletions: int
-    revision: int
-
-
 class Database:
     """All scopes under one key prefix."""
 
-    def __init__(self, prefix: str, value_bytes: int) -> None:
+    def __init__(self, prefix: str, value_bytes: int, *, format: int = 1, cache_bytes: int = 0) -> None:
         if not 0 < len(prefix.encode()) <= _MAX_PREFIX_BYTES:
             raise ValueError(f"prefix must have 1 to {_MAX_PREFIX_BYTES} bytes, but has {len(prefix.encode())}")
         if not _MIN_VALUE_BYTES <= value_bytes <= _blobs.MAX_VALUE_BYTES:
@@ -100,10 +79,15 @@ class Database:
                 f"value_bytes must be between {_MIN_VALUE_BYTES} and {_blobs.MAX_VALUE_BYTES}, but is {value_bytes}")
         self._heads = f"{prefix}/heads/"
         self._data = f"{prefix}/data/"
+        self._commits = f"{prefix}/commits/"
         self._value_bytes = value_bytes
+        self._format = format
+        self._mirrors: Cache[Mirror] = Cache(cache_bytes)
 
     def scope(self, name: str) -> Scope:
-        return Scope(self._heads + name, f"{self._data}{name}/", self._value_bytes)
+        return Scope(
+            self._heads + name, f"{self._data}{name}/", f"{self._commits}{name}/", self._value_bytes, self._format,
+            self._mirrors)
 
     def scopes(self, start: str) -> Steps[list[Scope]]:
         """Lists the existing scopes whose names begin with `start`."""
@@ -139,49 +123,81 @@ class Database:
 class Scope:
     head_key: str
     prefix: str
+    counter_prefix: str
     value_bytes: int
+    format: int
+    mirrors: Cache[Mirror]
 
-    def head(self) -> Steps[_Head | None]:
+    def head(self) -> Steps[Head | None]:
         reading = yield from _steps.read(self.head_key)
         if reading is None:
             return None
         found = reading.value.get("format") if isinstance(reading.value, dict) else None
-        if found != FORMAT:
+        if not isinstance(found, int) or not 1 <= found <= self.format:
             raise StorageError(
-                f"{self.head_key} has storage format {found}, but this version of moaiflow supports only format "
-                f"{FORMAT}; upgrade moaiflow, or use another prefix")
-        return _Head(reading.value["generation"], reading.value["deletions"], reading.revision)
+                f"{self.head_key} has storage format {found}, but this version of moaiflow supports formats up to "
+                f"{self.format}; upgrade moaiflow, or use another prefix")
+        return Head(found, reading.value["generation"], reading.value["deletions"], reading.revision)
 
-    def read(self, body: Callable[[View], Steps[T]]) -> Steps[T]:
+    def read(self, body: Callable[[View], Steps[T]], *, cached: bool = False) -> Steps[T]:
         """Runs `body` until it finishes without a concurrent deletion."""
 
-        def attempt() -> Steps[T]:
-            view = View(self, (yield from self.head()))
-            result = yield from body(view)
-            yield from view.verify()
+        def attempt(is_first: bool) -> Steps[T]:
+            known = self.mirrors.get(self.head_key) if is_first else None
+            reads = known.reads if known else 0
+            mirror = (yield from self._current_mirror(known)) if cached else None
+            view = View(self, mirror.head if mirror else (yield from self.head()), mirror)
+            try:
+                result = yield from body(view)
+            finally:
+                if mirror and self.mirrors.get(self.head_key) is mirror:
+                    self.cache(mirror)
+            # The counter has already confirmed the records that were cached before it was read.
+            if view.head and (mirror is None or mirror is not known or mirror.reads != reads or view.has_listed):
+                yield from view.verify()
             return result
 
         return (yield from self._retry(attempt))
 
-    def update(self, body: Callable[[Transaction], Steps[None]]) -> Steps[None]:
-        """Runs `body` and commits its changes. Starts again after a conflict."""
+    def update(self, body: Callable[[Transaction], Steps[None]], *, cached: bool = False) -> Steps[None]:
+        """Runs `body` and commits its changes. Starts again after a conflict.
+
+        With `cached`, the first attempt uses the cached records as they are, and relies on the commit's conditions.
+        """
         upload = Upload(self.prefix, self.value_bytes)
 
-        def attempt() -> Steps[None]:
+        def attempt(is_first: bool) -> Steps[None]:
             nonlocal upload
             if not upload.is_reusable:
                 upload = Upload(self.prefix, self.value_bytes)
             upload.discard_unsent()
-            transaction = Transaction(self, (yield from self.head()), upload)
+            known = self.mirrors.get(self.head_key) if cached and is_first else None
+            # Without a cursor, the commit could not detect that the swarm was restored.
+            if known and known.head and not known.cursor:
+                known = None
+            mirror = (known or (yield from self._current_mirror(None))) if cached else None
+            head = mirror.head if mirror else (yield from self.head())
+            transaction = Transaction(self, head, mirror, upload, is_optimistic=known is not None)
             yield from body(transaction)
             yield from transaction.commit()
 
         yield from self._retry(attempt)
 
+    def cache(self, mirror: Mirror) -> None:
+        self.mirrors.put(self.head_key, mirror, mirror.size)
+
     def delete(self, references: Callable[[Content], Iterable[Blob]]) -> Steps[None]:
         """Hides all records at once, then removes their keys."""
-        if (yield from self.head()) is not None:
-            yield from _blobs.delete_keys([self.head_key])
+
+        def attempt(is_first: bool) -> Steps[None]:
+            if head := (yield from self.head()):
+                writes = [_blobs.deletion(self.head_key, if_revision=head.revision)]
+                if head.format >= COUNTED_FORMAT:
+                    writes.append(_blobs.deletion(self.counter_prefix + head.generation))
+                yield from Upload(self.prefix, self.value_bytes).commit(writes)
+
+        yield from self._retry(attempt)
+        self.mirrors.discard(self.head_key)
         yield from self.sweep(references, abort_after=0)
 
     def sweep(self, references: Callable[[Content], Iterable[Blob]], abort_after: float = math.inf) -> Steps[int]:
@@ -199,32 +215,53 @@ class Scope:
                 aborted.append(key)
         yield from _blobs.delete_keys(aborted)
 
-        # The order matters. Markers sort last, so an upload whose data is listed without its marker has ended. If it
-        # was committed, the records that are read afterwards show that.
-        paths = [key.removeprefix(self.prefix).split("/") for key in (yield from _steps.keys(self.prefix))]
-        active = {path[1] for path in paths if path[0] == "uploads"}
-        paths = [path for path in paths if len(path) > 2 and path[1] not in active]
-
-        def unreachable(view: View) -> Steps[list[list[str]]]:
-            used: set[str] = set()
-            if any(path[0] == "blobs" for path in paths):
+        def unreachable(is_first: bool) -> Steps[list[str]]:
+            view = View(self, (yield from self.head()))
+            # The order matters. Markers sort last, so an upload whose data is listed without its marker has ended. If
+            # it was committed, the records that are read afterwards show that. While the head is unchanged, a new delta
+            # can only extend a value that one of those records still refers to.
+            paths = [key.removeprefix(self.prefix) for key in (yield from _steps.keys(self.prefix))]
+            active = {path.removeprefix("uploads/") for path in paths if path.startswith("uploads/")}
+            used: list[Blob] = []
+            if any(path.startswith("blobs/") for path in paths):
                 for record in (yield from view.contents("")):
-                    used.update(blob["blob"] for blob in (record.blob, *references(record)) if blob)
-            return [
-                path for path in paths
-                if (path[0] == "blobs" and f"{path[1]}/{path[2]}" not in used)
-                or (path[0] == "records" and path[1] != view.generation)]
+                    used += (blob for blob in (record.blob, *references(record)) if blob)
+            yield from view.verify()
+            generations = {view.generation, *active}
+            records = [path for path in paths if path.startswith("records/") and path.split("/")[1] not in generations]
+            return _blobs.unused_chunks(paths, used, active) + records
 
-        garbage = yield from self.read(unreachable)
-        yield from _blobs.delete_keys(self.prefix + "/".join(path) for path in garbage)
+        garbage = yield from self._retry(unreachable)
+        yield from _blobs.delete_keys(self.prefix + path for path in garbage)
         return len(aborted) + len(garbage)
 
-    def _retry(self, attempt: Callable[[], Steps[T]]) -> Steps[T]:
+    def _current_mirror(self, known: Mirror | None) -> Steps[Mirror]:
+        """Returns `known` if it has every commit, and otherwise replaces it with an empty mirror."""
+        counter = None
+        if known and known.head and known.cursor:
+            counter = yield from _steps.read(self.counter_prefix + known.head.generation)
+            if counter and known.belongs_to(known.head, counter.cursor) and counter.version <= known.commits:
+                return known
+        head = yield from self.head()
+        if head is None or head.format < COUNTED_FORMAT:
+            counter = None
+        elif counter is None or counter.key != self.counter_prefix + head.generation:
+            counter = yield from _steps.read(self.counter_prefix + head.generation)
+        mirror = Mirror(head, counter.version, counter.cursor) if counter else Mirror(head)
+        previous = self.mirrors.get(self.head_key)
+        # A rewind can remove values without changing the head. It makes the counter's value differ from its version.
+        if previous and counter and previous.belongs_to(head, counter.cursor) and counter.value == counter.version:
+            mirror.add_bases(previous.bases())
+        self.cache(mirror)
+        return mirror
+
+    def _retry(self, attempt: Callable[[bool], Steps[T]]) -> Steps[T]:
+        """Tells `attempt` whether it is the first."""
         deadline = math.inf
         longest_pause = 0.005
         while True:
             try:
-                return (yield from attempt())
+                return (yield from attempt(deadline == math.inf))
             except Conflict as conflict:
                 deadline = min(deadline, time.monotonic() + _RETRY_SECONDS)
                 if time.monotonic() >= deadline:
@@ -233,140 +270,3 @@ class Scope:
                         "concurrent writers") from conflict
             yield from _steps.pause(random.uniform(0, longest_pause))
             longest_pause = min(longest_pause * 2, 0.25)
-
-
-class View:
-    """Reads the records of a scope."""
-
-    def __init__(self, scope: Scope, head: _Head | None) -> None:
-        self._scope = scope
-        self._head = head
-
-    @property
-    def generation(self) -> str | None:
-        """None if the scope does not exist."""
-        return None if self._head is None else self._head.generation
-
-    def get(self, name: str) -> Steps[Record | None]:
-        reading = None if self._head is None else (yield from _steps.read(self._key(name)))
-        if reading is None:
-            return None
-        content = yield from self._decode(name, reading.value)
-        return Record(name, content.document, content.blob, reading.revision, reading.timestamp)
-
-    def names(self, start: str) -> Steps[list[str]]:
-        keys = [] if self._head is None else (yield from _steps.keys(self._key(start)))
-        return [key.removeprefix(self._key("")) for key in keys]
-
-    def contents(self, start: str) -> Steps[list[Content]]:
-        """Reads the records whose names begin with `start`, many per request."""
-        items = [] if self._head is None else (yield from _steps.items(self._key(start)))
-        found = []
-        for key, value in items:
-            found.append((yield from self._decode(key.removeprefix(self._key("")), value)))
-        return found
-
-    def download(self, blob: Blob) -> Steps[bytes]:
-        try:
-            return (yield from _blobs.download(self._scope.prefix, blob))
-        except MissingChunk as missing:
-            return (yield from self.report_missing(f"the key {missing}"))
-
-    def report_missing(self, what: str) -> Steps[NoReturn]:
-        """Raises `Conflict` if a concurrent deletion explains why data is missing, and `StorageError` otherwise."""
-        yield from self.verify()
-        raise StorageError(
-            f"{self._scope.head_key} is damaged, because {what} is missing; do not delete its keys by hand or with a "
-            "retention policy")
-
-    def verify(self) -> Steps[None]:
-        """Raises `Conflict` if any data was removed since this view was opened."""
-        if self._head is not None and (yield from self._scope.head()) != self._head:
-            raise Conflict
-
-    def _key(self, name: str) -> str:
-        return f"{self._scope.prefix}records/{self.generation}/{name}"
-
-    def _decode(self, name: str, value: Any) -> Steps[Content]:
-        try:
-            blob = None if "json" in value else Blob(blob=value["blob"], chunks=value["chunks"])
-            document = json.loads(value["json"] if blob is None else (yield from self.download(blob)))
-        except (KeyError, TypeError, json.JSONDecodeError) as error:
-            raise StorageError(
-                f"the key {self._key(name)} is damaged; 'moai-flow state history' shows who changed it") from error
-        return Content(name, document, blob)
-
-
-class Transaction(View):
-    """Collects changes to a scope, and creates the scope if needed. Reads do not see uncommitted changes."""
-
-    def __init__(self, scope: Scope, head: _Head | None, upload: Upload) -> None:
-        super().__init__(scope, head)
-        self._upload = upload
-        self._writes: list[Write] = []
-        self._unsent_bytes = 0
-        self._has_changes = False
-        self._removes_data = False
-        self._replaced: list[Blob] = []
-
-    def add_blob(self, data: bytes) -> Blob:
-        return self._upload.add(data)
-
-    def put(self, name: str, document: Any, *, replaces: Record | None = None) -> None:
-        """Stores a new or changed record. The commit conflicts unless it is still absent, or still `replaces`."""
-        if replaces and replaces.document == document:
-            return
-        text = json.dumps(document, separators=(",", ":"))
-        value: Any = {"json": text}
-        size = len(json.dumps(value))
-        if size > self._scope.value_bytes:
-            value, size = self._upload.add(text.encode(), owner=name), 0
-        self._writes.append(_blobs.assignment(self._key(name), value, if_revision=replaces.revision if replaces else 0))
-        self._unsent_bytes += size
-        self._has_changes = True
-        if replaces and replaces.blob:
-            self._replaced.append(replaces.blob)
-            self.mark_removal()
-
-    def remove(self, name: str, *, replaces: Record | None = None) -> None:
-        """Removes a record. If `replaces` is given, the commit conflicts unless the record is unchanged."""
-        condition = {"if_revision": replaces.revision} if replaces else {}
-        self._writes.append(_blobs.deletion(self._key(name), **condition))
-        self._has_changes = True
-        self.mark_removal()
-
-    def mark_removal(self) -> None:
-        """Restarts concurrent readers and writers. Call it when a new document drops a reference to a blob."""
-        self._removes_data = True
-
-    def stage(self, *, everything: bool = False) -> Steps[None]:
-        """Sends the records of a new scope ahead of the commit, so that they need not fit in one request."""
-        assert self._head is None, "the records of an existing scope would be visible at once"
-        if self._writes and (everything or self._unsent_bytes + self._upload.unsent_bytes > _STAGE_BYTES):
-            # Another attempt must not publish this attempt's records.
-            self._upload.is_reusable = False
-            yield from self._upload.stage(self._writes)
-            self._writes, self._unsent_bytes = [], 0
-
-    def commit(self) -> Steps[None]:
-        """Applies the changes atomically. The transaction can then collect more."""
-        if not self._has_changes:
-            return
-        old = self._head or _Head(self._upload.id, deletions=0, revision=0)
-        fields: dict[str, Any] = {}
-        if self._head is None:
-            fields = {"format": FORMAT, "generation": old.generation, "deletions": 0}
-        elif self._removes_data:
-            fields = {"deletions": old.deletions + 1}
-        guard = _blobs.guard(self._scope.head_key, old.revision, **fields)
-        revision = yield from self._upload.commit([guard, *self._writes])
-        if fields:
-            self._head = _Head(old.generation, fields["deletions"], revision)
-        self._upload.is_reusable = False
-        self._upload = Upload(self._scope.prefix, self._scope.value_bytes)
-        replaced, self._replaced, self._writes = self._replaced, [], []
-        self._has_changes = self._removes_data = False
-        yield from _blobs.delete_keys(key for blob in replaced for key in _blobs.chunk_keys(self._scope.prefix, blob))
-
-    def _key(self, name: str) -> str:
-        return f"{self._scope.prefix}records/{self.generation or self._upload.id}/{name}"

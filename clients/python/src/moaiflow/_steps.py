@@ -11,12 +11,38 @@ from collections.abc import AsyncIterator, Callable, Generator, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from moaiflow import Batch, Member, Reading
+from moaiflow import Member, Reading
 
 if TYPE_CHECKING:
     from moaiflow import AsyncMember
 
+    from .types import BatchOutcome
+
 T = TypeVar("T")
+
+PAGE_SIZE = 1_000
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """A key as a listing returns it."""
+
+    key: str
+    value: Any
+    revision: int
+    timestamp: str
+
+    @classmethod
+    def from_json(cls, item: dict[str, Any]) -> Entry:
+        return cls(item["state_key"], item.get("value"), item["revision"], item["timestamp"])
+
+
+@dataclass(frozen=True)
+class Page:
+    entries: list[Entry]
+    # The key after which the listing continues, or None at its end.
+    next: str | None
+    cursor: str
 
 
 @dataclass(frozen=True)
@@ -46,22 +72,41 @@ def keys(prefix: str, keep: Callable[[str], bool] = lambda key: True) -> Steps[l
     return found
 
 
-def items(prefix: str) -> Steps[list[tuple[str, Any]]]:
-    """Like `keys`, with each key's value."""
-    found: list[tuple[str, Any]] = yield _Request(lambda state: state.items(prefix), lambda item: True)
-    return found
+def page(prefix: str, after: str | None = None, limit: int = PAGE_SIZE, *, values: bool = True) -> Steps[Page]:
+    query = {"prefix": prefix, "after": after, "limit": min(limit, PAGE_SIZE), "include": "value" if values else None}
+    response = yield _Request(lambda state: state._swarm._call("GET", "/state", query=query, has="keys"))
+    return Page(list(map(Entry.from_json, response["keys"])), response["next"], response["cursor"])
 
 
-def snapshot(prefix: str) -> Steps[Batch]:
-    """Reads all values under a prefix, oldest first. The hub scans every key of the swarm for this."""
-    found: Batch = yield _Request(lambda state: state.changes(prefix=prefix, whole=True))
-    return found
+def scan(
+    prefix: str, after: str | None = None, until: str | None = None, expected: int = PAGE_SIZE, *, values: bool = True
+) -> Steps[Page]:
+    """Joins growing pages until they reach the key `until`. The result has the cursor of the first page."""
+    first = yield from page(prefix, after, expected, values=values)
+    entries = first.entries
+    last = first
+    while last.next is not None and (until is None or last.next < until):
+        last = yield from page(prefix, last.next, 4 * len(entries), values=values)
+        entries += last.entries
+    return Page(entries, last.next, first.cursor)
 
 
-def write(writes: list[dict[str, Any]]) -> Steps[int]:
-    """Applies the writes atomically, and returns the revision of their journal entry."""
-    response = yield _Request(lambda state: state.batch(writes))
-    return int(response["revision"])
+def changes(prefix: str, since: str) -> Steps[Page | None]:
+    """Lists the keys that changed since a cursor, or returns None if they need more than one page.
+
+    A deleted key has the value None.
+    """
+    query = {"prefix": prefix, "since": since, "limit": PAGE_SIZE, "as": "value"}
+    response = yield _Request(lambda state: state._swarm._call("GET", "/changes", query=query, has="changes"))
+    if response["more"] or response["snapshot"]:
+        return None
+    return Page(list(map(Entry.from_json, response["changes"])), None, response["cursor"])
+
+
+def write(writes: list[dict[str, Any]]) -> Steps[BatchOutcome]:
+    """Applies the writes atomically."""
+    outcome: BatchOutcome = yield _Request(lambda state: state.batch(writes))
+    return outcome
 
 
 def pause(seconds: float) -> Steps[None]:

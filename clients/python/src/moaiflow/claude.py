@@ -29,8 +29,9 @@ except ImportError as error:
         f"moaiflow.claude needs the Claude Agent SDK ({error}); run: pip install 'moaiflow[claude]'") from error
 
 from ._blobs import MAX_VALUE_BYTES, Blob, StorageError
-from ._records import Content, Database, Record, Transaction, View, epoch_seconds, segment
+from ._records import Database, epoch_seconds, segment
 from ._steps import Runner, Steps
+from ._transactions import Content, Record, Transaction, View
 
 if TYPE_CHECKING:
     from claude_agent_sdk import (

@@ -7,6 +7,7 @@
 `SwarmSaver` keeps each thread under these keys, where RECORDS is `PREFIX/data/THREAD/records/GENERATION`:
 
     PREFIX/heads/THREAD                          the format version and the current generation
+    PREFIX/commits/THREAD/GENERATION             a counter that shows whether a cached thread is current
     RECORDS/latest/NAMESPACE                     the ID of the newest checkpoint
     RECORDS/checkpoints/NAMESPACE/CHECKPOINT     a checkpoint, its metadata and references to its channel values
     RECORDS/writes/NAMESPACE/CHECKPOINT/TASK     the pending writes of one task
@@ -14,7 +15,8 @@
     PREFIX/data/THREAD/blobs/…, …/uploads/…      chunks of channel values, and of records larger than one value
 
 Names are percent-encoded, and long names are hashed. A checkpoint shares the blobs of unchanged channels with its
-parent. Blobs are stored before, or together with, the record that refers to them.
+parent, and stores changed channels as deltas (decision 0043). Blobs and deltas are stored before, or together with,
+the record that refers to them.
 """
 
 try:

@@ -8,9 +8,11 @@ import itertools
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from .._blobs import Blob, Conflict
-from .._records import Content, Database, Scope, Transaction, View, is_older, segment
+from .._blobs import Blob, Conflict, identity
+from .._records import Database, Scope, is_older, segment
 from .._steps import Steps
+from .._transactions import Content, Transaction, View
+from ._chains import copy_chains
 from ._checkpoints import checkpoint_id, stored_values, thread_scope
 
 # The checkpoint documents of one namespace, by ID.
@@ -64,24 +66,22 @@ def copy_thread(database: Database, source_id: str, target_id: str) -> Steps[Non
         if target.generation is not None:
             raise ValueError(f"cannot copy to thread {target_id!r}, which already exists; delete it first")
         view = View(source, (yield from source.head()))
-        copies: dict[str, Blob] = {}
         newest: dict[str, str] = {}
         # Checkpoints are read before writes, so that a checkpoint that is added meanwhile never lacks earlier writes.
-        for kind in ("checkpoints/", "writes/"):
-            for record in (yield from view.contents(kind)):
-                for value in stored_values(record):
-                    if blob := value.get("blob"):
-                        if blob["blob"] not in copies:
-                            copies[blob["blob"]] = target.add_blob((yield from view.download(blob)))
-                        value["blob"] = copies[blob["blob"]]
-                if kind == "checkpoints/":
-                    record.document["thread"] = str(target_id)
-                    _, namespace, id = record.name.split("/")
-                    newest[namespace] = max(newest.get(namespace, ""), record.document["id"])
-                    if record.document["run"] is not None:
-                        target.put(f"runs/{namespace}/{id}/{record.document['run']}", {})
-                target.put(record.name, record.document)
-                yield from target.stage()
+        records = (yield from view.contents("checkpoints/")) + (yield from view.contents("writes/"))
+        copies = yield from copy_chains(view, target, (blob for record in records for blob in _references(record)))
+        for record in records:
+            for value in stored_values(record):
+                if "blob" in value:
+                    value["blob"] = copies[identity(value["blob"])]
+            if record.name.startswith("checkpoints/"):
+                record.document["thread"] = str(target_id)
+                _, namespace, id = record.name.split("/")
+                newest[namespace] = max(newest.get(namespace, ""), record.document["id"])
+                if record.document["run"] is not None:
+                    target.put(f"runs/{namespace}/{id}/{record.document['run']}", {})
+            target.put(record.name, record.document)
+            yield from target.stage()
         for namespace, id in newest.items():
             target.put(f"latest/{namespace}", {"id": id, "puts": 0})
         yield from view.verify()

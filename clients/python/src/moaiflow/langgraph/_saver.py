@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from langgraph.checkpoint.base import (
@@ -14,39 +14,62 @@ from langgraph.checkpoint.base import (
 )
 
 from .._blobs import MAX_VALUE_BYTES
+from .._cache import DEFAULT_CACHE_BYTES
 from .._records import Database
 from .._steps import Runner
 from . import _maintenance
-from ._checkpoints import Checkpoints, Listing
+from ._chains import Chains
+from ._channel_history import channel_history
+from ._channel_versions import next_version
+from ._checkpoints import FORMAT, Checkpoints
+from ._listing import Listing
+from ._packing import Codec
 
 if TYPE_CHECKING:
     from langchain_core.runnables import RunnableConfig
+    from langgraph.checkpoint.base import DeltaChannelHistory
     from langgraph.checkpoint.serde.base import SerializerProtocol
 
     from moaiflow import AsyncMember, Member
 
 
-class SwarmSaver(BaseCheckpointSaver[int]):
+class SwarmSaver(BaseCheckpointSaver[Any]):
     """Stores checkpoints in a swarm, so that any process can resume a graph. Threads and processes can share it.
 
     With a `Member`, the async methods run in worker threads. With an `AsyncMember`, the blocking methods work only from
     other threads while its event loop is running.
 
     All keys begin with `prefix`. If the swarm sets `limits.value_bytes`, pass that limit as `value_bytes`.
+    The saver caches up to about `cache_bytes` of recent threads, and checks with the hub that they are current.
     """
 
     def __init__(
         self, member: Member | AsyncMember, prefix: str = "langgraph-checkpoints", *,
         serde: SerializerProtocol | None = None, value_bytes: int = MAX_VALUE_BYTES,
+        cache_bytes: int = DEFAULT_CACHE_BYTES,
     ) -> None:
         super().__init__(serde=serde)
         self._runner = Runner(member)
-        self._database = Database(prefix, value_bytes)
+        self._database = Database(prefix, value_bytes, format=FORMAT, cache_bytes=cache_bytes // 4)
+        self._chains = Chains(cache_bytes * 3 // 4)
 
     @property
     def _checkpoints(self) -> Checkpoints:
         # LangGraph copies a checkpointer and replaces its `serde`, so this cannot be built once.
-        return Checkpoints(self._database, self.serde)
+        return Checkpoints(self._database, Codec(self.serde, self._chains))
+
+    def get_next_version(self, current: Any, channel: None) -> Any:
+        return next_version(current)
+
+    def get_delta_channel_history(
+        self, *, config: RunnableConfig, channels: Sequence[str]
+    ) -> Mapping[str, DeltaChannelHistory]:
+        return self._runner.run(channel_history(self._checkpoints, config, channels))
+
+    async def aget_delta_channel_history(
+        self, *, config: RunnableConfig, channels: Sequence[str]
+    ) -> Mapping[str, DeltaChannelHistory]:
+        return await self._runner.arun(channel_history(self._checkpoints, config, channels))
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         return self._runner.run(self._checkpoints.get(config))
