@@ -6,6 +6,7 @@ import sys
 import unittest
 from typing import Annotated, TypedDict
 
+from chats import THREAD, chat, concatenate, take_turn
 from harness import IS_THOROUGH, HubTestCase
 from langgraph.channels import DeltaChannel
 from langgraph.checkpoint.memory import InMemorySaver
@@ -13,12 +14,6 @@ from langgraph.graph import START, StateGraph
 from langgraph.types import Command, Send, interrupt
 from moaiflow.langgraph import StorageError, SwarmSaver, SwarmStore
 from real_hub import eventually
-
-THREAD = {"configurable": {"thread_id": "t"}}
-
-
-def concatenate(state, writes):
-    return [*state, *(item for write in writes for item in write)]
 
 
 class Log(TypedDict):
@@ -133,3 +128,37 @@ class GraphTests(HubTestCase):
         with self.assertRaisesRegex(StorageError, "was deleted while the graph ran"):
             builder.add_edge(START, "delete").compile(saver).invoke({"log": [0]}, THREAD, durability="sync")
         self.assertIsNone(saver.get(THREAD))
+
+
+class MovedThreadTests(HubTestCase):
+    def move(self, source, target):
+        for saved in reversed(list(source.list(THREAD))):
+            parent = saved.parent_config or {"configurable": {"thread_id": "t", "checkpoint_ns": ""}}
+            stored = target.put(parent, saved.checkpoint, saved.metadata, saved.checkpoint["channel_versions"])
+            for task, writes in itertools.groupby(saved.pending_writes, operator.itemgetter(0)):
+                target.put_writes(stored, [write[1:] for write in writes], task)
+        return target
+
+    def test_a_thread_from_another_saver_continues_and_can_move_back(self):
+        saver = InMemorySaver()
+        take_turn(chat(saver), 0)
+        for turn, target in enumerate([SwarmSaver(self.member), InMemorySaver()], 1):
+            saver = self.move(saver, target)
+            self.assertEqual(len(take_turn(chat(saver), turn)["messages"]), 2 * turn + 2)
+
+    def test_a_moved_thread_can_be_forked_before_the_first_write_to_a_delta_channel(self):
+        """LangGraph then asks for a first version, and compares it with the thread's strings."""
+
+        class State(DeltaLog):
+            text: str
+
+        builder = StateGraph(State).add_node("add", lambda state: {"log": [state["text"]]}).add_edge(START, "add")
+        source = InMemorySaver()
+        builder.compile(source).invoke({"text": "old"}, THREAD)
+        saver = self.move(source, SwarmSaver(self.member))
+        graph = builder.compile(saver)
+        before = next(state for state in graph.get_state_history(THREAD) if state.next == ("add",))
+        fork = graph.update_state(before.config, {"text": "new"}, as_node=START)
+        self.assertIsInstance(saver.get(fork)["channel_versions"]["log"], str)
+        self.assertEqual(graph.invoke(None, fork)["log"], ["new"])
+        self.assertEqual(graph.invoke({"text": "again"}, before.config)["log"], ["again"])

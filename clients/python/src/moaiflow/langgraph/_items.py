@@ -19,7 +19,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from langgraph.store.base import SearchItem
+from langgraph.store.base import InvalidNamespaceError, SearchItem
 
 from .. import _blobs
 from .._blobs import MAX_KEY_BYTES, MAX_VALUE_BYTES, StorageError
@@ -49,6 +49,8 @@ class StoredItem:
 
 
 def item_key(prefix: str, namespace: tuple[str, ...], name: str) -> str:
+    if not all(isinstance(label, str) and "\0" not in label for label in namespace):
+        raise InvalidNamespaceError(f"the labels of the namespace {namespace!r} must be strings without NUL bytes")
     parts = (_RESERVED.sub(lambda match: f"%{ord(match[0]):02X}", part) for part in (*namespace, name))
     return "/".join([prefix, *parts])
 
