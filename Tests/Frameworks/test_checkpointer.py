@@ -181,7 +181,7 @@ class CheckpointerTests(HubTestCase):
         saver = SwarmSaver(self.member, value_bytes=1_024)
         # Records of about this size move from a value to a blob.
         for id in range(1, 40):
-            put(saver, config(), id, {"text": noise(5_000)}, note="x" * (200 + 8 * id))
+            put(saver, config(), id, {"text": noise(5_000)}, note=noise(250 + 8 * id))
         self.assertEqual(saver.get(config())["channel_values"], {"text": noise(5_000)})
 
     def test_invalid_arguments_are_rejected(self):

@@ -1,15 +1,14 @@
 """The storage and the requests that a thread needs as it grows."""
 
-import base64
 import json
 import re
-import zlib
 from pathlib import Path
 
 import pytest
 from chats import THREAD, Cipher, chat, delta_chat, take_turn, text
 from harness import HubTestCase, noise
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
+from moaiflow._compression import decompress
 from moaiflow.langgraph import StorageError, SwarmSaver
 from real_hub import HubTests
 from threads import config, put
@@ -41,7 +40,7 @@ class GrowthTests(HubTestCase):
         saver.delete_thread("t")
         self.assertLess(self.size(), 1.1 * before)
         saver.prune(["copy"])
-        self.assertLess(self.size(), before / 3)
+        self.assertLess(self.size(), before / 2)
 
     def test_subgraphs_share_values_even_if_each_turn_has_a_new_saver(self):
         self.check_growth(lambda: SwarmSaver(self.member), is_nested=True)
@@ -54,11 +53,8 @@ class GrowthTests(HubTestCase):
         saver = SwarmSaver(self.member, serde=EncryptedSerializer(Cipher()))
         self.check_growth(lambda: saver)
         stored = b""
-        for key, value in self.member.state.items("langgraph-checkpoints/data/"):
-            if "/blobs/" in key:
-                stored += zlib.decompress(base64.b64decode(value))
-            else:
-                stored += b"".join(map(base64.b64decode, re.findall(r'"data":"(.*?)"', value["json"])))
+        for _, value in self.member.state.items("langgraph-checkpoints/data/"):
+            stored += decompress(value)
         self.assertEqual([number for number in range(32) if text(number)[100:].encode() in stored], [])
 
     def test_a_value_does_not_depend_on_a_previous_cipher(self):

@@ -6,6 +6,7 @@ import asyncio
 import random
 from typing import Any
 
+from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import interrupt
 from moaiflow import Member
@@ -22,6 +23,23 @@ ENTRIES = [
 ]
 # Small enough that LONG_TEXT is stored in several chunks.
 VALUE_BYTES = 1024
+
+
+class ReversingCipher:
+    def encrypt(self, plaintext: bytes) -> tuple[str, bytes]:
+        return "reversed", plaintext[::-1]
+
+    def decrypt(self, ciphername: str, ciphertext: bytes) -> bytes:
+        return ciphertext[::-1]
+
+
+def encrypted_saver(member: Member) -> SwarmSaver:
+    return SwarmSaver(member, "encrypted", serde=EncryptedSerializer(ReversingCipher()))
+
+
+def indexed_store(member: Member) -> SwarmStore:
+    index = {"dims": 2, "embed": lambda texts: [[text.count("a"), text.count("b")] for text in texts]}
+    return SwarmStore(member, "indexed", index=index)
 
 
 def thread(name: str) -> Any:
@@ -43,6 +61,11 @@ def write_framework_sample(member: Member) -> None:
     for name, text in [("chat", "Hello"), ("chat", LONG_TEXT), ("paused", "Ask")]:
         graph.invoke({"messages": [text]}, thread(name), durability="sync")
     SwarmStore(member).put(("users", "ann"), "profile", {"language": "Swift"})
+    chat(encrypted_saver(member)).invoke({"messages": [LONG_TEXT]}, thread("chat"), durability="sync")
+    store = indexed_store(member)
+    store.put(("notes",), "kept", {"text": "aaabbbb"})
+    store.put(("notes",), "expired", {"text": "b"}, ttl=0)
+    store.get(("notes",), "expired")
     sessions = SwarmSessionStore(member, value_bytes=VALUE_BYTES)
     for key, entries in [(SESSION, ENTRIES[:2]), (SESSION, ENTRIES[2:]), (SUBAGENT, ENTRIES[:1])]:
         asyncio.run(sessions.append(key, entries))

@@ -62,7 +62,7 @@ def _matches(base: bytes, data: bytes) -> Iterator[tuple[int, range]]:
         probe = data[position:position + _PROBE_BYTES]
         gap = position - done
         found = base.find(probe, expected, expected + gap + _NEARBY_BYTES)
-        if found < 0:
+        if found < 0 and gap > 0:
             # A match of repeated structure can lead too far ahead.
             found = base.rfind(probe, max(0, expected - 2 * _NEARBY_BYTES), expected)
         is_worth_searching = gap > 0 and end - position > min(_NEARBY_BYTES, len(base) // 16)

@@ -14,7 +14,8 @@ unchanged head proves that nothing was removed during a read.
 Format 2 adds deltas and the commit counter, which shows in one request whether cached records are current. The first
 commit in format 2 upgrades a scope's head, so that clients that know only format 1 leave the scope alone.
 
-Records hold JSON as ASCII text, because the hub rejects some values that Python accepts, such as very large integers.
+Records hold JSON as text, because the hub rejects some values that Python accepts, such as very large integers.
+Format 2 stores the compressed text as a string, instead of {"json": TEXT}.
 """
 
 from __future__ import annotations

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from . import _blobs, _steps
 from ._blobs import Blob, Conflict, MissingChunk, StorageError, Upload, Write
+from ._compression import compress, decompress
 from ._mirror import Head, Mirror
 from ._steps import Entry, Steps
 
@@ -139,10 +140,17 @@ class View:
         return f"{self.scope.prefix}records/{self.generation}/{name}"
 
     def _decode(self, name: str, value: Any) -> Steps[Content]:
+        blob = None
         try:
-            blob = None if "json" in value else Blob(blob=value["blob"], chunks=value["chunks"])
-            document = json.loads(value["json"] if blob is None else (yield from self.download(blob)))
-        except (KeyError, TypeError, json.JSONDecodeError) as error:
+            if isinstance(value, str):
+                text = decompress(value)
+            elif "json" in value:
+                text = value["json"]
+            else:
+                blob = Blob(blob=value["blob"], chunks=value["chunks"])
+                text = yield from self.download(blob)
+            document = json.loads(text)
+        except (KeyError, TypeError, ValueError) as error:
             raise StorageError(
                 f"the key {self._key(name)} is damaged; 'moai-flow state history' shows who changed it") from error
         return Content(name, document, blob)
@@ -187,11 +195,12 @@ class Transaction(View):
         """Stores a new or changed record. The commit conflicts unless it is still absent, or still `replaces`."""
         if replaces and replaces.document == document:
             return
-        text = json.dumps(document, separators=(",", ":"))
-        value: Any = {"json": text}
+        is_plain = self.scope.format == 1
+        data = json.dumps(document, ensure_ascii=is_plain, separators=(",", ":")).encode(errors="surrogatepass")
+        value: Any = {"json": data.decode()} if is_plain else compress(data)
         size = len(json.dumps(value))
         if size > self.scope.value_bytes:
-            value = self._upload.add(text.encode(), owner=name)
+            value = self._upload.add(data, owner=name)
             size = 0
         self._writes.append(_blobs.assignment(self._key(name), value, if_revision=replaces.revision if replaces else 0))
         self._unsent_bytes += size

@@ -17,8 +17,9 @@ from ._chains import Chains
 if TYPE_CHECKING:
     from langgraph.checkpoint.serde.base import SerializerProtocol
 
-# A stored object has its `type`, and either Base64 `data` or a reference in `blob`. Since format 2, a reference comes
+# A stored object has its `type`, and either its `bytes` as Latin-1 text or a reference in `blob`. A reference comes
 # with the object's `size`, the `cost` in bytes of reading its chain, and the name of its `cipher` if it is encrypted.
+# Format 1 lacks those three fields, and has Base64 `data` instead of `bytes`.
 Value = dict[str, Any]
 Serialized = tuple[str, bytes]
 
@@ -70,7 +71,10 @@ class Codec:
 
     def unpack(self, view: View, value: Value, label: str | None = None) -> Steps[Any]:
         """Loads an object. With a label, such as its channel, it can become the base of later values."""
-        data = base64.b64decode(value["data"]) if "data" in value else (yield from self.read(view, value))
+        if "blob" in value:
+            data = yield from self.read(view, value)
+        else:
+            data = value["bytes"].encode("latin-1") if "bytes" in value else base64.b64decode(value["data"])
         view.loaded_bytes += len(data)
         if label and view.mirror and "cost" in value:
             view.mirror.add_bases({label: value})
@@ -146,7 +150,7 @@ class Packer:
     def _inline(self, serialized: Serialized) -> Value:
         type, data = serialized
         cipher, stored = self._codec.encrypt(data)
-        return {"type": type if cipher is None else f"{type}+{cipher}", "data": base64.b64encode(stored).decode()}
+        return {"type": type if cipher is None else f"{type}+{cipher}", "bytes": stored.decode("latin-1")}
 
     def _remember(self, label: str, value: Value, serialized: Serialized) -> Value:
         self._codec.chains.remember(value["blob"], serialized[1])
