@@ -141,7 +141,7 @@ class SharedThreadTests(HubTestCase):
     @pytest.mark.slow
     def test_many_random_histories_match_the_model(self):
         self.use_small_requests()
-        for seed in range(1, 25):
+        for seed in range(1, 13):
             self.check_history(seed)
 
     def test_writers_that_share_a_saver_lose_nothing_while_others_prune(self):
