@@ -41,6 +41,7 @@ class GrowthTests(HubTestCase):
         self.assertLess(self.size(), 1.1 * before)
         saver.prune(["copy"])
         self.assertLess(self.size(), before / 2)
+        self.assertEqual(len(SwarmSaver(self.member).get(config("copy"))["channel_values"]["messages"]), 32)
 
     def test_subgraphs_share_values_even_if_each_turn_has_a_new_saver(self):
         self.check_growth(lambda: SwarmSaver(self.member), is_nested=True)
@@ -105,6 +106,7 @@ class RequestTests(HubTestCase):
     def test_a_delta_channel_takes_one_more_request_after_400_turns(self):
         self.check_delta_channel(400)
 
+    @pytest.mark.slow
     def test_a_new_saver_reads_a_delta_channel_only_from_its_last_snapshot(self):
         graph = delta_chat(SwarmSaver(self.member), snapshot_frequency=5)
         for turn in range(16):

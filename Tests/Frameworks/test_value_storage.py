@@ -127,6 +127,8 @@ class SharedThreadTests(HubTestCase):
         saver.remove_leftovers(older_than=0)
         saver.copy_thread("t", "copy")
         self.assertEqual(self.deltas("t"), self.deltas("copy"), f"seed {seed} kept a delta that a copy does not need")
+        saver.prune(["t"])
+        self.assertTrue(contents(make()) == list(model.values())[-1:], f"seed {seed}")
         saver.prune(["t", "copy"], strategy="delete")
         self.assertEqual(self.keys(), [])
 
