@@ -141,10 +141,12 @@ class RunnerScenarios:
     @pytest.mark.slow
     def test_a_message_reaches_the_running_agent(self):
         one = self.start_task()
-        call = self.shell_call("echo 'x = 2' > src/a.py; sleep 3")
+        call = self.shell_call("sleep 3; echo 'x = 2' > src/a.py")
         one.respond(call)
         self.machine.moai("runs", "send", "1", "Please use tabs")
         self.assertTrue("Please use tabs" in one.request().text)
+        # Codex delivers the message while the command runs, and a command that outlives the turn causes another turn.
+        self.shell(one, "until grep -q 2 src/a.py; do sleep 0.1; done")
         self.shell(one, "echo 'x = 3' > src/a.py")
         one.end_turn()
         self.finish()
@@ -248,7 +250,9 @@ class ClaudeRunnerTests(RunnerScenarios, Scenario):
 
     @pytest.mark.slow
     def test_a_spending_limit_stops_the_run(self):
-        self.start_task().respond(error(400, "invalid_request_error", "You have reached your API usage limits."))
+        refusal = error(400, "invalid_request_error", "You have reached your API usage limits.")
+        self.machine.model.conversation("one").failure = refusal
+        self.start_task()
         self.assertIn("the run stopped: the provider refuses", self.finish(1))
 
     @pytest.mark.slow
