@@ -44,7 +44,7 @@ package struct RunnerProject: Sendable {
     submodules = try Submodules(of: repository)
     sandbox =
       settings.isSandboxed ? try Sandbox(repository, settings: settings, slots: slots, submodules: submodules) : nil
-    references = settings.isSandboxed ? nil : try CheckoutReferences(repository, settings: settings)
+    references = settings.isSandboxed ? nil : try CheckoutReferences(repository, settings: settings, slots: slots)
     protected = ProtectedFiles(check: settings.check, patterns: settings.protected)
     redactor = Redactor(environment: repository.environment, secrets: copied.values)
 
@@ -81,14 +81,23 @@ package struct RunnerProject: Sendable {
 
   /// Differences between the clones and what the user may expect.
   package var notes: [String] {
-    (references?.sourceFolders.isEmpty == false
-      ? ["An editable Python install points at your checkout, so commands get the clone's code through PYTHONPATH."]
-      : [])
-      + (submodules.uninitialized.isEmpty
-        ? []
-        : [
-          "These submodules stay empty until you run 'git submodule update --init': \(submodules.uninitialized.summarized)."
-        ])
+    var notes: [String] = []
+    if references?.sourceFolders.isEmpty == false {
+      notes.append(
+        "An editable Python install points at your checkout, so commands get the clone's code through PYTHONPATH.")
+    }
+    if let sandbox, settings.setup?.contains(/venv|uv\s/) == false,
+      let name = repository.environment["VIRTUAL_ENV"].flatMap({ PathName.relative($0, to: sandbox.root) })
+    {
+      notes.append(
+        "With --setup, the sandbox hides your \(name). Create it in the setup command, or omit --setup to use yours.")
+    }
+    if !submodules.uninitialized.isEmpty {
+      notes.append(
+        "These submodules stay empty until you run 'git submodule update --init': \(submodules.uninitialized.summarized)."
+      )
+    }
+    return notes
   }
 
   /// Before any work has started, an unreachable target is probably a typing error, and gets only a few quick retries.

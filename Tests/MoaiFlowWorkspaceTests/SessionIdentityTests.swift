@@ -82,6 +82,14 @@ import Testing
     withExtendedLifetime(servers) {}
   }
 
+  @Test("a Codex session may not edit the files of a server that has not heard its ID")
+  func otherCodexSession() throws {
+    let server = try lock("codex-1", client: "codex-mcp-client")
+    #expect(try !identity(ClientSession(.codex, id: "other")).writers.contains("codex-1"))
+    #expect(try identity(ClientSession(.codex, id: nil)).writers.contains("codex-1"))
+    withExtendedLifetime(server) {}
+  }
+
   @Test("the servers of one session share a name, and only the last one may unregister it")
   func sharedLock() throws {
     let parent = try #require(try lock("codex-a", sharing: true))

@@ -25,6 +25,8 @@ class FirstRun(RunnerTest):
         self.assertEqual(json.loads(saved.read_text())["check"], "cd svc && make test")
         self.assertIn("works in the folder svc", self.prompt("one"))
         self.assertEqual(self.first(folder="").status, 0)
+        self.commit_files({"web/Makefile": "test:\n\tfalse\n"})
+        self.assertIn("tests svc, but you are in web", self.first(folder="web").text)
 
     def test_each_build_tool_and_the_billed_login_are_detected(self):
         write(self.program.parent / "claude", "")
@@ -34,6 +36,7 @@ class FirstRun(RunnerTest):
         cases = {
             "uv sync": {"uv.lock": "", "pyproject.toml": ""},
             ".[test]": {"pyproject.toml": "[project]\n[project.optional-dependencies]\ntest = []"},
+            "pytest pre-commit": {"setup.py": "", ".venv/bin/pre-commit": ""},
             "npm ci": {"package.json": package, "package-lock.json": ""},
             "pnpm install": {"package.json": package, "pnpm-lock.yaml": ""},
             "cargo test": {"Cargo.toml": ""},

@@ -29,6 +29,54 @@ class OrdinaryProjects(RunnerTest):
         if self.mode == "--no-sandbox":
             self.assertIn("your own virtual environment", self.work("true", "--setup", "pip install -e .", status=2))
 
+    @pytest.mark.slow
+    def test_an_editable_install_is_repaired_and_followed_from_another_worktree(self):
+        if self.mode == "--sandbox":
+            self.skipTest("the sandbox hides other worktrees, and the environment is read-only")
+        self.commit_files({"src/shop.py": "", "Makefile": "install:\n\tpip install -e .\n"})
+        self.git(self.project, "worktree", "add", "-q", self.root / "other")
+        self.must(self.root, sys.executable, "-m", "venv", "--without-pip", "venv")
+        pointer = next(self.root.glob("venv/lib/*/site-packages")) / "shop.pth"
+        write(pointer, f"{self.root}/other/src\n")
+        self.environment["PATH"] = f"{self.root}/venv/bin:{self.environment['PATH']}"
+        agent = f"pwd > {self.shared}/clone; echo '(' > src/shop.py"
+        self.assertIn("changed nothing", self.work(agent, check="python -B -c 'import shop'", status=1))
+        write(pointer, f"{self.lines('clone')[0]}/src\n")
+        self.assertIn("your own virtual environment", self.work("true", "--setup", "make install", status=2))
+        self.assertEqual(pointer.read_text(), f"{self.project}/src\n")
+
+    @pytest.mark.slow
+    def test_a_linked_hook_is_never_skipped(self):
+        for script in (self.home / "hook", self.project / "untracked"):
+            write(script, "#!/bin/sh\necho rejected; exit 1")
+            script.chmod(0o755)
+            link = self.project / ".git/hooks/pre-commit"
+            link.unlink(missing_ok=True)
+            link.symlink_to(script)
+            text = "links to a file" if script.name == "untracked" and self.mode == "--sandbox" else "| rejected"
+            self.assertIn(text, self.work("true", "--dry-run", status=1))
+
+    @pytest.mark.slow
+    def test_a_filter_that_no_file_uses_yet_is_never_skipped(self):
+        self.commit_files({".gitattributes": "*.new filter=strip\n"})
+        self.git(self.project, "config", "filter.strip.clean", "false")
+        self.assertIn("install the git filter", self.work("echo secret > a.new", status=1))
+        self.git(self.project, "config", "filter.strip.clean", "missing-tool")
+        self.assertIn("install the git filter", self.work("true", "--dry-run", status=3))
+
+    @pytest.mark.slow
+    def test_land_and_revert_find_a_subject_that_the_hook_accepts(self):
+        self.work(WRITE_FILE)
+        self.hook("commit-msg", "head -1 $1 | grep -qE '^(feat|chore): '")
+        self.moai(self.project, "revert", "1", "--check", "true", self.mode)
+        self.assertIn("reverted", self.moai(self.project, "runs", "report").lower())
+        for name in "fg":
+            write(self.project / name, name)
+            self.git(self.project, "add", name)
+            self.git(self.project, "commit", "-qm", f"feat: {name}")
+        self.moai(self.project, "land", "HEAD", "--check", "true", self.mode)
+        self.assertEqual(self.git(self.project, "log", "-2", "--format=%s", TARGET), 'feat: f\nchore: revert "one"')
+
     def test_hooks_can_format_files_and_demand_a_subject(self):
         self.hook("pre-commit", "grep -q ' $' a.txt || exit 0; sed -i 's/ *$//' a.txt; exit 1")
         self.hook("commit-msg", "head -1 $1 | grep -q '^feat: '")

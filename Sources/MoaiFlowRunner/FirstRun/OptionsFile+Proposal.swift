@@ -65,6 +65,20 @@ extension OptionsFile {
 }
 
 extension ProjectRepository {
+  /// Rejects a check that was saved for another subproject, because it would pass whatever happens to this one.
+  package func requireOwnCheck(_ saved: String) throws(WorkspaceError) {
+    let words = ShellWord.words(of: saved)
+    guard !subfolder.isEmpty, words.count > 2, words[0] == "cd",
+      !words.contains(where: { "/\($0)/".contains("/\(subfolder)/") }),
+      let other = FileKind.real(PathName.absolute(words[1], from: checkout.root)),
+      ProjectDetector(folder: other).isProject, PathName.relative("\(checkout.root)/\(subfolder)", to: other) == nil
+    else { return }
+    throw WorkspaceError(
+      .usage,
+      "the check in \(OptionsFile.name) tests \(words[1]), but you are in \(subfolder); pass --check for this folder, or start in the top folder to use the saved check"
+    )
+  }
+
   /// Commands run at the top of a checkout. One that was typed in a monorepo's subproject is meant for that folder.
   package func inSubfolder(_ command: String) -> String {
     let words = command.split { $0.isWhitespace || "'\";=&()".contains($0) }.map { $0.trimmingPrefix("./") }

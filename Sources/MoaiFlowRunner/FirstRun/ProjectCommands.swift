@@ -78,11 +78,15 @@ struct ProjectDetector {
       "pytest -q" + (has("tests") ? "" : ["tests.py", "test.py"].filter { has($0) }.map { " \($0)" }.joined())
     let extra = testGroup(in: manifest, table: "project.optional-dependencies")
     let group = testGroup(in: manifest, table: "dependency-groups")
+    // The commit hook runs the Python of `.venv`, which is the clone's own in the sandbox.
+    let hookTool = has(".venv/bin/pre-commit") ? " pre-commit" : ""
     if has("uv.lock") {
+      let tools = hookTool.isEmpty ? "" : " && uv pip install -q\(hookTool)"
       let options = (group.map { " --group \($0)" } ?? "") + (extra.map { " --extra \($0)" } ?? "")
       let missing = text("uv.lock").contains("name = \"pytest\"") ? "" : " --with pytest"
       return ProjectCommands(
-        check: "uv run --no-sync\(missing) python -m \(pytest)", setup: "uv sync --frozen" + options, caches: [".venv"])
+        check: "uv run --no-sync\(missing) python -m \(pytest)", setup: "uv sync --frozen" + options + tools,
+        caches: [".venv"])
     }
     let tests = [
       "requirements-test.txt", "test-requirements.txt", "tests/requirements.txt", "requirements/tests.txt",
@@ -96,7 +100,8 @@ struct ProjectDetector {
     let create = "python3 -m venv \(group == nil ? "" : "--upgrade-deps ").venv"
     return ProjectCommands(
       check: ".venv/bin/python -m \(pytest)",
-      setup: "(test -x .venv/bin/pip || \(create)) && .venv/bin/pip install -q pytest\(packages)", caches: [".venv"])
+      setup: "(test -x .venv/bin/pip || \(create)) && .venv/bin/pip install -q pytest\(hookTool)\(packages)",
+      caches: [".venv"])
   }
 
   private func testGroup(in manifest: String, table: String) -> String? {

@@ -38,6 +38,7 @@ package struct TrialRun: Sendable {
     for line in BoundedLog.excerpt(of: failure.log, bytes: 1_500).split(whereSeparator: \.isNewline).suffix(12) {
       report("  | \(line)")
     }
+    project.notes.forEach(report)
     let access =
       project.sandbox == nil
       ? "" : ". If the sandbox hides something that it needs, pass --allow-path, --allow-host or --env"
@@ -106,7 +107,7 @@ package struct TrialRun: Sendable {
     let git = stage.git
     // A hook that has rules for messages has probably accepted the last one.
     var message = CommitMessage(text: "chore: try the commit hooks", source: commit)
-    message.agentsSubject = try git.run(["log", "-1", "--no-merges", "--format=%s", commit, "--"])
+    message.fallbackSubject = try git.run(["log", "-1", "--no-merges", "--format=%s", commit, "--"])
     let merge = Merge(tip: commit, tree: try git.tree(of: commit))
     if case .rejected(_, let failure) = try Committer(stage: stage, project: project, commands: commands).commit(
       merge, message: message)

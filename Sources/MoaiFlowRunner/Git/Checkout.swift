@@ -77,12 +77,26 @@ struct Checkout: Sendable {
     for name in project.template.filterNames {
       guard
         let path = try git.output(["ls-files", "-z", "--", ":(attr:filter=\(name))"], allowing: 0...128).fields.first
-      else { continue }
+      else {
+        try requireInstalledFilter(name)
+        continue
+      }
       try requireSuccess(try git.output(["hash-object", "--", path], allowing: 0...128))
     }
   }
 
-  private func requireSuccess(_ output: Git.Output) throws(WorkspaceError) {
+  /// Starts a filter that no file uses yet. It may reject the empty input, so only a missing program is an error.
+  private func requireInstalledFilter(_ name: String) throws(WorkspaceError) {
+    let rules = try git.output(["cat-file", "blob", ":.gitattributes"], allowing: 0...128).text
+      .split(whereSeparator: \.isNewline).map { $0.split(whereSeparator: \.isWhitespace) }
+    guard let pattern = rules.first(where: { $0.contains("filter=\(name)") })?.first else { return }
+    let path = pattern.trimmingPrefix("/").replacing("*", with: "a")
+    let output = try git.output(["hash-object", "--path=\(path)", "/dev/null"], allowing: 0...128)
+    if output.errors.contains(/failed 127|cannot fork/) { try requireSuccess(output) }
+  }
+
+  /// Also throws if git has ignored the failure of a filter.
+  func requireSuccess(_ output: Git.Output) throws(WorkspaceError) {
     guard output.status != 0 || output.errors.contains("external filter") else { return }
     let access = project.sandbox == nil ? "" : ", give it its files with --allow-path, or pass --no-sandbox"
     let remedy = output.errors.contains("filter") ? "; install the git filter\(access)" : ""

@@ -15,7 +15,7 @@ struct CloneTemplate: Sendable {
     "core.filemode", "core.symlinks", "core.ignorecase", "core.precomposeunicode", "core.excludesfile",
     "extensions.objectformat", "hook.",
   ]
-  private static let commitHooks = ["pre-commit", "prepare-commit-msg", "commit-msg"]
+  static let commitHooks = ["pre-commit", "prepare-commit-msg", "commit-msg"]
 
   private let files: [String: [UInt8]]
   /// The folder of the project's hooks. Nil if none of them can reject a commit.

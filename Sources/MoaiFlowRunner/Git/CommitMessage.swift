@@ -29,14 +29,15 @@ package struct CommitMessage: Sendable {
   /// The commit that `land` lands. A later landing of the same branch merges only what follows it.
   var source: ObjectID?
   /// The subject to try if a hook rejects the message.
-  var agentsSubject: String?
+  var fallbackSubject: String?
 
   var fullText: String { "\(text)\n\n\(trailers.joined(separator: "\n"))\n" }
 
-  var withAgentsSubject: CommitMessage? {
-    guard let agentsSubject else { return nil }
+  var withFallbackSubject: CommitMessage? {
+    guard let fallbackSubject, fallbackSubject != text.prefix(while: { $0 != "\n" }) else { return nil }
     return CommitMessage(
-      text: CommitMessage.subject(agentsSubject) + text.drop { $0 != "\n" }, task: task, author: author, source: source)
+      text: CommitMessage.subject(fallbackSubject) + text.drop { $0 != "\n" }, task: task, author: author,
+      source: source)
   }
 
   /// Git ignores everything below a scissors line, including the trailers.
@@ -84,7 +85,7 @@ extension CommitMessage {
     }
     self.init(
       text: "\(CommitMessage.subject(title))\n\n\(CommitMessage.body(of: body.joined(separator: "\n")))", task: task,
-      agentsSubject: submission.subject)
+      fallbackSubject: submission.subject)
   }
 
   /// The subject that a summary proposes.

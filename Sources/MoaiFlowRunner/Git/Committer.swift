@@ -31,7 +31,7 @@ struct Committer: Sendable {
       if tree != merge.tree, fixes < Committer.fixLimit {
         merge = Merge(tip: merge.tip, tree: tree)
         fixes += 1
-      } else if let next = message.withAgentsSubject {
+      } else if let next = message.withFallbackSubject {
         message = next
       } else {
         return .rejected(merge, failure)
@@ -77,13 +77,29 @@ struct Committer: Sendable {
     try stage.innerGit.run(["config", "core.hooksPath", hooks])
     try PrivateFiles.write(message.fullText.utf8, to: PathName.of(".git/moai-message", in: stage.folder))
     var commands = commands
-    commands.grants.mounts.append(.readable(hooks))
-    let command = [
-      "git", "commit", "-q", "--allow-empty", "--no-gpg-sign", "--cleanup=whitespace", "-F", ".git/moai-message",
-    ]
+    commands.grants.mounts += ([hooks] + linkTargets(in: hooks)).map { .readable($0) }
+    let command =
+      requiringVisibleHooks(in: hooks) + [
+        "git", "commit", "-q", "--allow-empty", "--no-gpg-sign", "--cleanup=whitespace", "-F", ".git/moai-message",
+      ]
     let result = try commands.run(
       command + (message.author.map { ["--author=\($0)"] } ?? []), in: stage.folder, as: "commit")
     if result.failure == nil { unlink(result.log) }
     return result.failure
+  }
+
+  /// The scripts outside the project that hooks link to.
+  private func linkTargets(in hooks: String) -> [String] {
+    CloneTemplate.commitHooks.map { PathName.of($0, in: hooks) }.filter(FileKind.isLink).compactMap(FileKind.real)
+      .filter { PathName.relative($0, to: project.repository.checkout.root) == nil }
+  }
+
+  /// The start of a command line that fails if the sandbox breaks a hook's link. Git would silently skip that hook.
+  private func requiringVisibleHooks(in hooks: String) -> [String] {
+    let tests = CloneTemplate.commitHooks.map { PathName.of($0, in: hooks) }.filter { access($0, X_OK) == 0 }.map {
+      let problem = "\($0) links to a file that is missing here; commit that file, or pass --allow-path"
+      return "test -x \(ShellWord.quoted($0)) || { echo \(ShellWord.quoted(problem)); exit 1; }; "
+    }
+    return ["sh", "-c", tests.joined() + "exec \"$@\"", "sh"]
   }
 }

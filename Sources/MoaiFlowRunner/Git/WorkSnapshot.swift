@@ -42,7 +42,8 @@ struct WorkSnapshot {
     }
     if !removed.isEmpty { try git.run(["update-index", "-z", "--force-remove", "--stdin"], input: removed) }
     if !added.isEmpty {
-      try git.run(["update-index", "-z", "--add", "--remove", "--replace", "--stdin"], input: added)
+      try checkout.requireSuccess(
+        try git.output(["update-index", "-z", "--add", "--remove", "--replace", "--stdin"], input: added))
     }
     return try git.run(["write-tree"])
   }

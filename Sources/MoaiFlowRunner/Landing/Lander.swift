@@ -155,6 +155,8 @@ package final class Lander: Sendable {
       ["-100", "--no-merges", commit, "--not", tip]
       + (try project.target.landedSources(of: "\(commit)^@", notIn: tip, using: git))
     let subjects = try git.output(["log", "-z", "--format=%s"] + range + ["--"]).fields
+    // Conventional Commits hooks reject "Land" and git's own subject for a revert.
+    source.message.fallbackSubject = subjects.last?.replacing(/^Revert\s/, with: "chore: revert ")
     guard subjects.count != 1 || last.count != 2 else { return source }
     let reverts = try git.commits(range).flatMap(\.reverted).map { "\n\(LoggedCommit.revertPrefix)\($0)." }
     source.message.text = (["Land \(name)\n"] + subjects.reversed().map { "- \($0)" } + reverts).joined(separator: "\n")

@@ -11,13 +11,18 @@ struct CheckoutReferences: Sendable {
   ]
 
   private let root: String
+  /// All worktrees of the repository. A nested one comes before its parent.
+  private let worktrees: [String]
+  private let slots: String
   /// The folders that editable installs import from, relative to the project.
   private(set) var sourceFolders: [String] = []
   /// The contents of the files that name those folders.
   private var pointers: [String: String] = [:]
 
-  init(_ repository: ProjectRepository, settings: RunnerSettings) throws(WorkspaceError) {
+  init(_ repository: ProjectRepository, settings: RunnerSettings, slots: SlotFolder) throws(WorkspaceError) {
     root = repository.checkout.root
+    worktrees = ([root, repository.checkout.mainRoot ?? root] + repository.checkout.linkedRoots).sorted(by: >)
+    self.slots = slots.path
     let environment = repository.environment
     let programs = (["python", "python3"] + ShellWord.words(of: settings.check).prefix(1)).compactMap(
       ProgramPath(environment).find)
@@ -37,7 +42,7 @@ struct CheckoutReferences: Sendable {
       }
     }
     guard !pointers.isEmpty || environment["VIRTUAL_ENV"] != nil else { return }
-    for case (let option, let script?) in [("--setup", settings.setup), ("--check", settings.check)]
+    for case (let option, let script?) in [("--setup", settings.setup.map(expanding)), ("--check", settings.check)]
     where script.contains(/pip3? install[^;&|]* (-e|--editable)|setup\.py develop|poetry install/)
       && !script.contains(/env\/bin\/|activate/)
     {
@@ -48,16 +53,43 @@ struct CheckoutReferences: Sendable {
     }
   }
 
+  /// A command, followed by the shell scripts and make recipes that it names.
+  private func expanding(_ command: String) -> String {
+    let words = ShellWord.words(of: command)
+    let makefile = (words.contains("make") ? SmallFile.text("\(root)/Makefile") ?? "" : "").split(separator: "\n")
+    let recipes = words.flatMap { target in
+      makefile.drop { !$0.hasPrefix("\(target):") }.dropFirst().prefix { $0.first == "\t" }.map(String.init)
+    }
+    let scripts = words.filter { $0.hasSuffix(".sh") }.compactMap { SmallFile.text("\(root)/\($0)") }
+    // A variable may name the clone's own environment.
+    return
+      ([command] + (recipes + scripts).filter { !$0.contains("/pip") && !$0.contains("/python") && !$0.contains("$(") })
+      .joined(separator: ";")
+  }
+
+  private func relative(_ path: String) -> String? {
+    worktrees.lazy.compactMap { PathName.relative(path, to: $0) }.first
+  }
+
+  /// Reads an install's file, and repairs it if a killed runner left it pointing at a clone.
+  private func repaired(_ path: String) -> String? {
+    guard let text = SmallFile.text(path) else { return nil }
+    guard text.contains(slots + "/") else { return text }
+    let original = text.replacing(slots + "/", with: "\0").replacing(/\x00[^\/]+\/[a-z]+/, with: root)
+    if !original.contains("\0") { try? PrivateFiles.write(original.utf8, to: path, mode: 0o644) }
+    return original
+  }
+
   private mutating func scan(_ packages: String) {
     for name in PrivateFiles.names(in: packages)
     where name.hasSuffix(".pth") || name.hasPrefix("__editable__") || name.hasPrefix("_editable_impl") {
-      guard let text = SmallFile.text("\(packages)/\(name)") else { continue }
+      guard let text = repaired("\(packages)/\(name)") else { continue }
       // A finder module maps each package to its own folder.
       let isFinder = name.hasSuffix(".py")
       let lines = text.split(whereSeparator: \.isNewline).filter { !$0.hasPrefix("NAMESPACES") }
       for word in isFinder ? lines.flatMap({ $0.split { "'\"".contains($0) } }) : lines where word.first == "/" {
         let path = isFinder ? PathName.folder(of: word.replacing("/__init__.py", with: "").description) : String(word)
-        guard let folder = PathName.relative(FileKind.real(path) ?? path, to: root), !folder.contains("site-packages")
+        guard let folder = relative(FileKind.real(path) ?? path), !folder.contains("site-packages")
         else { continue }
         pointers["\(packages)/\(name)"] = text
         if !sourceFolders.contains(folder) { sourceFolders.append(folder) }
@@ -69,7 +101,7 @@ struct CheckoutReferences: Sendable {
   func redirect(_ environment: inout [String: String], to checkout: String) {
     for name in CheckoutReferences.searchPaths {
       var entries = (environment[name]?.split(separator: ":", omittingEmptySubsequences: false) ?? []).map { entry in
-        PathName.relative(String(entry), to: root).map { PathName.joining(checkout, $0) }.flatMap {
+        relative(String(entry)).map { PathName.joining(checkout, $0) }.flatMap {
           FileKind(at: $0) == .none ? nil : $0
         } ?? String(entry)
       }

@@ -46,7 +46,7 @@ package struct GitCheckout: Equatable, Sendable {
   }
 
   /// The tops of the repository's linked worktrees, ordered by name.
-  var linkedRoots: [String] {
+  package var linkedRoots: [String] {
     let folder = PathName.of("worktrees", in: commonFolder)
     return ((try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []).sorted().compactMap { name in
       let own = PathName.of(name, in: folder)

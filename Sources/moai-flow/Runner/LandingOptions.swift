@@ -92,6 +92,7 @@ struct LandingOptions: ParsableArguments {
       }
       options = try OptionsFile(parsing: bytes)
     }
+    if check == nil, let saved = options[.check]?.stringValue { try repository.requireOwnCheck(saved) }
     // Git runs in the repository's top folder, so a relative path would change its meaning.
     let remote = remote.map { $0.hasPrefix(".") ? FileKind.real($0) ?? $0 : $0 }
     let texts: [OptionsFile.Key: String?] = [

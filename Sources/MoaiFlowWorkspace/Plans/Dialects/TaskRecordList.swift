@@ -50,8 +50,7 @@ struct TaskRecordList {
   {
     let status = record["status"]?.plainText.lowercased() ?? ""
     if ["passes", "completed", "done"].contains(where: { (key: String) in record[key]?.plainText.lowercased() == "true"
-      })
-    {
+    }) {
       return .done
     }
     return status == "blocked" && hasDependencies ? .open : try PlanItem.State(status: status, at: place)
