@@ -137,11 +137,7 @@ struct MarkdownPlan {
   private func requireNoHiddenTask() throws(PlanError) {
     let numbers = Set(tasks.map(\.number))
     for task in tasks {
-      for line in task.body where line.kind == .code(opens: false) && line.raw.hasPrefix("##") {
-        guard MarkdownLine(line.raw, number: 0).level == task.line.level, let own = task.label, own.kind != .number,
-          let label = ItemLabel(line.content), label.kind == own.kind, label.follows(own),
-          !numbers.contains(label.number)
-        else { continue }
+      if let line = task.body.first(where: { task.successorNumber(in: $0).map(numbers.contains) == false }) {
         throw PlanError(
           line.place,
           "this task is inside a code block; close the block above it, or indent the line if it is an example")
@@ -171,4 +167,16 @@ struct MarkdownPlan {
     }
   }
 
+}
+
+extension MarkdownTask {
+  /// The number in a line of code that looks like the heading of the next task.
+  @inline(never)  // Avoids a crash of Swift 6.3's optimizer.
+  fileprivate func successorNumber(in code: MarkdownLine) -> String? {
+    guard code.kind == .code(opens: false), code.raw.hasPrefix("##"),
+      code.raw.prefix(while: { $0 == "#" }).count == line.level,
+      let own = label, own.kind != .number
+    else { return nil }
+    return ItemLabel(code.content).flatMap { $0.kind == own.kind && $0.follows(own) ? $0.number : nil }
+  }
 }
