@@ -13,6 +13,17 @@ import Testing
     }.joined(separator: " ")
   }
 
+  @Test(arguments: ["- [ ] task1\n- [ ] task2", "- [ ] Fix #12\n- [ ] Fix #13: Crash\n- [ ] Fix 404 Page"])
+  func numbersInTitlesDoNotOrderAChecklist(text: String) throws {
+    #expect(try !outline(PlanDocument.parse(text)).contains("<"))
+  }
+
+  @Test func checkboxesThatDescribeABugAreRefused() throws {
+    let text = "## Cart\n- [ ] **Actual:** 3\n- [ ] **Expected:** 4\n- [ ] Round up"
+    #expect(throws: PlanError.self) { try PlanDocument.parse(text) }
+    #expect(try PlanDocument.parse(text, structure: .checklist).items.count == 3)
+  }
+
   static let plans: [(PlanDialect, String, String)] = [
     (
       .specKit,

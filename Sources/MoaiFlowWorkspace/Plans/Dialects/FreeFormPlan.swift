@@ -98,9 +98,24 @@ struct FreeFormPlan {
       throw ambiguity(in: work[0], "both this checklist and the numbered headings could be the tasks")
     }
     if !work.isEmpty || !checklists.isEmpty && Set(candidates).isSubset(of: checklists) && tool == nil {
+      if let report = work.first(where: isBugReport) {
+        throw ambiguity(
+          in: report, "some checkboxes of \(quoted(sections[report].title)) describe a problem instead of a task")
+      }
       return layout(for: .checklist)
     }
     return lists.isEmpty && tool == nil ? layout(for: .headings) : try listLayout(candidates, among: lists)
+  }
+
+  /// Whether open checkboxes are fields, such as "Location:" and "Expected:".
+  private func isBugReport(_ section: Int) -> Bool {
+    let fields = body(of: section).filter { $0.checkbox?.isChecked == false && $0.content.contains(":") }.map {
+      $0.content.prefix { $0 != ":" }.words.joined(separator: " ")
+    }
+    let names: Set = [
+      "problem", "symptom", "cause", "root cause", "location", "current", "actual", "expected", "should be",
+    ]
+    return names.intersection(fields).count > 1
   }
 
   /// "UI changes" without numbers is work too, if "Backend changes" has the numbered steps.

@@ -44,7 +44,7 @@ struct MarkdownOrder {
     var numbered = 0
     for node in nodes {
       switch node {
-      case .task(let position): if plan.tasks[position].number != nil { numbered += 1 }
+      case .task(let position): if stepNumber(position) != nil { numbered += 1 }
       case .section(let position):
         let section = plan.sections[position]
         if let label = section.label, label.kind != .number || label.parentNumber != nil || !plan.document.isCollection
@@ -61,14 +61,23 @@ struct MarkdownOrder {
     return numbered > 1 || firsts.count > 1 && Set(firsts).count == nodes.count
   }
 
+  /// In a plain checklist, `task1` is only a name, and `Fix #12` refers to an issue.
+  private func stepNumber(_ position: Int) -> String? {
+    let task = plan.tasks[position]
+    guard case .item(let listNumber) = task.line.kind, let label = task.label else { return task.number }
+    let isName = label.rest.isEmpty && [.id, .task].contains(label.kind)
+    let isReference = ["fix", "change", "pr", "story"].contains(task.text.prefix(while: \.isLetter).lowercased())
+    return isName || isReference ? listNumber.map { String($0) } : task.number
+  }
+
   private func firstNumber(_ node: Node) -> String? {
-    if case .task(let position) = node { return plan.tasks[position].number }
+    if case .task(let position) = node { return stepNumber(position) }
     return children[node]?.first.flatMap(firstNumber)
   }
 
   private func overlaps(_ node: Node) -> Bool {
     switch node {
-    case .task(let position): plan.tasks[position].isParallel || !isSequential && plan.tasks[position].number == nil
+    case .task(let position): plan.tasks[position].isParallel || !isSequential && stepNumber(position) == nil
     case .section(let position): plan.sections[position].title.contains("[P]")
     }
   }

@@ -14,7 +14,7 @@ struct MarkdownTask: Sendable {
   private(set) var body: [MarkdownLine] = []
   /// The title as it is written, without its attributes.
   private let written: Substring
-  private let text: Substring
+  let text: Substring
 
   init(_ line: MarkdownLine, section: Int, parent: Int?, dialect: PlanDialect) throws(PlanError) {
     self.line = line
