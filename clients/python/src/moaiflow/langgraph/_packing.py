@@ -41,7 +41,7 @@ class Codec:
 
     def __init__(self, serde: SerializerProtocol, chains: Chains) -> None:
         self.chains = chains
-        self._serde = serde
+        self.serde = serde
         self._encrypted = serde if isinstance(serde, EncryptedSerializer) else None
         # A subclass that overrides these methods must see whole values.
         is_separable = all(
@@ -54,7 +54,7 @@ class Codec:
         return self._separable is not None
 
     def serialize(self, value: Any) -> Serialized:
-        type, data = (self._separable.serde if self._separable else self._serde).dumps_typed(value)
+        type, data = (self._separable.serde if self._separable else self.serde).dumps_typed(value)
         # The serializer returns a `bytearray` as it is, and its owner can change it later.
         return type, bytes(data)
 
@@ -78,7 +78,7 @@ class Codec:
         view.loaded_bytes += len(data)
         if label and view.mirror and "cost" in value:
             view.mirror.add_bases({label: value})
-        serde = self._encrypted.serde if self._encrypted and "cipher" in value else self._serde
+        serde = self._encrypted.serde if self._encrypted and "cipher" in value else self.serde
         return serde.loads_typed((value["type"], data))
 
 

@@ -52,11 +52,14 @@ class SwarmSaver(BaseCheckpointSaver[Any]):
         self._runner = Runner(member)
         self._database = Database(prefix, value_bytes, format=FORMAT, cache_bytes=cache_bytes // 4)
         self._chains = Chains(cache_bytes * 3 // 4)
+        self._codec = Codec(self.serde, self._chains)
 
     @property
     def _checkpoints(self) -> Checkpoints:
         # LangGraph copies a checkpointer and replaces its `serde`, so this cannot be built once.
-        return Checkpoints(self._database, Codec(self.serde, self._chains))
+        if self._codec.serde is not self.serde:
+            self._codec = Codec(self.serde, self._chains)
+        return Checkpoints(self._database, self._codec)
 
     def get_next_version(self, current: Any, channel: None) -> Any:
         return next_version(current)
