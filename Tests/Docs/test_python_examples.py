@@ -1,4 +1,4 @@
-"""Runs the Python examples of the manual against a real hub. MOAI_FLOW names the binary. They need aiohttp.
+"""Runs the Python examples of the manual against a real hub. MOAI_FLOW names the binary.
 
 The ```python blocks of a page run in order, as one program. A comment after `print(…)` is the expected output.
 """

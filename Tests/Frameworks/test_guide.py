@@ -77,6 +77,6 @@ class GuideTests(HubTestCase):
             self.output(sys.executable, "-m", "venv", folder / "user")
             python = folder / "user" / "bin" / "python"
             self.output(python, "-m", "pip", "install", "--no-compile", f"{wheel}[langgraph]")
-            self.output(python, "-c", "import aiohttp, moaiflow.langgraph", folder=name)
+            self.output(python, "-c", "import moaiflow.langgraph", folder=name)
             self.output(python, "-m", "pip", "install", "--no-compile", f"{wheel}[claude]")
             self.check_guide(python, folder=name)

@@ -14,8 +14,8 @@
     for batch in swarm.state.follow():      # the current state, then each change
         print(batch.changes)
 
-`Hub` blocks, and needs only the standard library. `AsyncHub` has the same methods for asyncio. It is part of the
-installed package, and needs `pip install 'moaiflow[async]'`.
+`Hub` blocks. `AsyncHub` has the same methods for asyncio, and is not part of the single file. Both need only the
+standard library.
 
 Every write carries an idempotency key. If a response is lost, the client retries and the hub applies the write once.
 While the hub is down or busy, or a proxy responds in its place, the client retries with backoff for `patience` seconds
@@ -1312,6 +1312,12 @@ class _Endpoint:
         self.port = port or (443 if parts.scheme == "https" else 80)
         self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
         self._ready_at = -math.inf
+
+    @functools.cached_property
+    def authority(self) -> str:
+        """The value of the Host header."""
+        host = f"[{self.host.partition('%')[0]}]" if ":" in self.host else self.host.encode("idna").decode()
+        return host if self.port == (443 if self.scheme == "https" else 80) else f"{host}:{self.port}"
 
     @property
     def was_just_ready(self) -> bool:

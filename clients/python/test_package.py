@@ -114,13 +114,12 @@ class PackageTests(unittest.TestCase):
                 done = run(python, "-E", "-S", "-B", "-c", program, f"http://127.0.0.1:{hub.port}", cwd=self.folder)
                 self.assertEqual((done.stderr, done.stdout), ("", "HELLO\n"))
 
-    def test_only_the_async_client_needs_the_extra(self) -> None:
-        program = "import moaiflow; moaiflow.Hub(); print('imported'); moaiflow.AsyncHub()"
+    def test_neither_client_needs_another_package(self) -> None:
+        program = "import moaiflow; moaiflow.Hub(); moaiflow.AsyncHub(); print('imported')"
         for python in interpreters():
             with self.subTest(python):
                 done = run(python, "-E", "-S", "-B", "-c", program, cwd=FOLDER / "src")
                 self.assertEqual(done.stdout, "imported\n", done.stderr)
-                self.assertRegex(done.stderr, r"ImportError: .*pip install 'moaiflow\[async\]'\n$")
 
     def test_both_clients_have_the_same_methods_and_arguments(self) -> None:
         def interface(cls: type) -> dict[str, list[str]]:

@@ -1,4 +1,4 @@
-"""Shared setup for the tests that need aiohttp. Import it before `moaiflow`. To run them:
+"""Shared setup for the async client's tests. Import it before `moaiflow`. To run them:
 
     Tools/pytest clients/python/async_tests
 """

@@ -117,7 +117,7 @@ class ConnectionTests(AsyncHubTests):
             await soon(self.alice.state.set("k", "x" * 20_000_000))
         self.assertEqual(rejected.exception.status, 413)
 
-    async def test_aiohttp_does_not_hide_an_attempt(self) -> None:
+    async def test_the_transport_does_not_hide_an_attempt(self) -> None:
         """It would resend a DELETE whose reused connection closed."""
         gone = answer(404, {"code": "unknown_token", "detail": "there is no such token"})
         with impostor(in_turn(answer(200, STATUS), None, gone)) as server:

@@ -11,8 +11,8 @@
     for batch in swarm.state.follow():      # the current state, then each change
         print(batch.changes)
 
-`Hub` blocks, and needs only the standard library. `AsyncHub` has the same methods for asyncio. It is part of the
-installed package, and needs `pip install 'moaiflow[async]'`.
+`Hub` blocks. `AsyncHub` has the same methods for asyncio, and is not part of the single file. Both need only the
+standard library.
 
 Every write carries an idempotency key. If a response is lost, the client retries and the hub applies the write once.
 While the hub is down or busy, or a proxy responds in its place, the client retries with backoff for `patience` seconds

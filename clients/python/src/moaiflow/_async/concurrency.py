@@ -14,11 +14,11 @@ from .._threaded_handler import _ThreadedHandler
 from .._undelivered import _Undelivered
 from .._waits import _EXIT_TIMEOUT, _Waits
 from .._watchdog import _Watchdog
+from .transport import _AsyncTransport
 
 if TYPE_CHECKING:
     from .copies import AsyncSynchronizedCopy
     from .member import AsyncMember
-    from .transport import _AsyncTransport
 
 _T = TypeVar("_T")
 
@@ -30,8 +30,6 @@ class _AsyncRuntime:
     """A client's state that belongs to one process: its connections, waits and background tasks."""
 
     def __init__(self, *, can_fail_over: bool) -> None:
-        from .transport import _AsyncTransport  # Only AsyncHub needs aiohttp.
-
         self.transport: _AsyncTransport = _AsyncTransport(can_fail_over=can_fail_over)
         self.waits = _Waits()
         self.undelivered = _Undelivered()

@@ -1,39 +1,22 @@
-"""Sends single HTTP requests with aiohttp. This module is imported only when an `AsyncHub` is created."""
+"""Sends single HTTP requests with asyncio."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import contextvars
-import functools
-import http.client
-import io
 import math
 import socket
-import ssl
 import weakref
-from collections.abc import AsyncGenerator, Awaitable
-from typing import Any, TypeVar
+from collections.abc import AsyncGenerator
 
-from .._endpoint import _MAX_IDLE, _PROBE_AFTER, _PROBE_TIMEOUT, _Endpoint
+from .._connection_pool import _Connection, _Pool
+from .._endpoint import _PROBE_AFTER, _Endpoint
+from .._http_messages import _encode_request, _ResponseParser
 from .._responses import _Head
 from .._retry import _AttemptFailed
 from .._waits import _EXIT_TIMEOUT, _Waits
 
-try:
-    import aiohttp
-    import yarl
-except ImportError as _error:
-    raise ImportError("AsyncHub needs aiohttp; install it with: pip install 'moaiflow[async]'") from _error
-
-_T = TypeVar("_T")
-
-# The limit for concurrent requests that do not wait, so that a large `gather` does not run out of file descriptors.
-# Long polls and streams are not counted, so they cannot starve other calls.
-_MAX_ACTIVE_REQUESTS = 100
-_MAX_SINGLE_WRITE = 1 << 20
-
-_current_exchange: contextvars.ContextVar[_Exchange | None] = contextvars.ContextVar("exchange", default=None)
 # The transport that last received a stale response in this task, and the response's age.
 _staleness: contextvars.ContextVar[tuple[weakref.ref[_AsyncTransport], float] | None] = contextvars.ContextVar(
     "staleness", default=None)
@@ -110,88 +93,21 @@ class _AsyncTransport:
         return self._pools[loop][0]
 
 
-class _Pool:
-    """A client's connections in one event loop."""
-
-    def __init__(self, loop: asyncio.AbstractEventLoop, can_fail_over: bool) -> None:
-        self.loop = loop
-        self.can_fail_over = can_fail_over
-        self.slots = asyncio.Semaphore(_MAX_ACTIVE_REQUESTS)
-        self.unresponsive_at: dict[_Endpoint, float] = {}
-        self._keep_alive = _session(_Connector(limit=0, keepalive_timeout=_MAX_IDLE))
-        self._single_use = _session(_Connector(limit=0, force_close=True))
-        self._probes: dict[_Endpoint, asyncio.Task[bool]] = {}
-
-    async def lifetime(self) -> AsyncGenerator[None, None]:
-        """Closes the pool when the generator is closed, which asyncio does at shutdown if the program has not."""
-        try:
-            yield
-        finally:
-            for probe in self._probes.values():
-                probe.cancel()
-            await self._keep_alive.close()
-            await self._single_use.close()
-
-    @functools.cached_property
-    def _tls(self) -> ssl.SSLContext:
-        return ssl.create_default_context()
-
-    def request(
-        self, endpoint: _Endpoint, method: str, path: str, *, reuse: bool, **options: Any
-    ) -> Awaitable[aiohttp.ClientResponse]:
-        session = self._keep_alive if reuse else self._single_use
-        # Without `encoded`, yarl would normalize keys such as ".." and "%2F".
-        url = yarl.URL(_origin(endpoint.scheme, endpoint.host, endpoint.port) + endpoint.prefix + path, encoded=True)
-        tls = self._tls if endpoint.scheme == "https" else True
-        return session.request(method, url, allow_redirects=False, ssl=tls, **options)
-
-    def probe(self, endpoint: _Endpoint) -> asyncio.Task[bool]:
-        """Checks whether a hub reports in time that it is ready. Concurrent callers share one request."""
-        if endpoint not in self._probes or self._probes[endpoint].done():
-            self._probes[endpoint] = self.loop.create_task(self._is_ready(endpoint))
-        return self._probes[endpoint]
-
-    async def _is_ready(self, endpoint: _Endpoint) -> bool:
-        _current_exchange.set(None)
-        if self._single_use.closed:
-            return False
-        timeout = aiohttp.ClientTimeout(connect=_PROBE_TIMEOUT, sock_read=_PROBE_TIMEOUT)
-        try:
-            response = await self.request(endpoint, "GET", "/readyz", reuse=False, timeout=timeout)
-        except (aiohttp.ClientError, asyncio.TimeoutError, OSError):
-            return False
-        response.close()
-        return endpoint.record_probe(response.status)
-
-
-class _Connector(aiohttp.TCPConnector):
-    """Tells the current exchange which connection it got."""
-
-    async def connect(self, *arguments: Any, **options: Any) -> aiohttp.connector.Connection:
-        exchange = _current_exchange.get()
-        if exchange is not None and exchange.connection is not None:
-            # aiohttp silently resends some requests. The client must see each attempt, which may have been applied.
-            raise aiohttp.ClientConnectionError("the connection closed before the response arrived")
-        connection = await super().connect(*arguments, **options)
-        if exchange is not None:
-            exchange.attach(connection)
-        return connection
-
-
 class _Exchange:
     """One request and its response. Aborts the connection if the hub is silent for too long or fails a probe."""
 
     head: _Head
+    _response: _ResponseParser
 
     def __init__(self, pool: _Pool, endpoint: _Endpoint, waits: _Waits | None, *, is_stream: bool) -> None:
-        self.connection: aiohttp.connector.Connection | None = None
+        # None after `close`, because another request may then be using the connection.
+        self._connection: _Connection | None = None
+        self._may_reuse = False
         self._pool = pool
         self._endpoint = endpoint
         self._waits = waits
         self._is_stream = is_stream
         self._resources = contextlib.ExitStack()
-        self._response: aiohttp.ClientResponse | None = None
-        self._abort_reason: OSError | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._timeout = self._deadline = math.inf
         self._unsent_bytes = 0
@@ -200,73 +116,53 @@ class _Exchange:
         self, method: str, path: str, data: bytes | None, headers: dict[str, str], timeout: float,
         connect_timeout: float, *, reuse: bool,
     ) -> None:
-        self._timeout = timeout
-        # aiohttp sends a file in chunks, and warns about large bodies that it has to send in one piece.
-        body = io.BytesIO(data) if data is not None and len(data) > _MAX_SINGLE_WRITE else data
-        token = _current_exchange.set(self)
+        request = _encode_request(self._endpoint, method, path, headers, data)
+        idle = self._pool.take_idle(self._endpoint) if reuse else None
         try:
-            self._response = await self._guard(self._pool.request(
-                self._endpoint, method, path, reuse=reuse, data=body, headers=headers,
-                timeout=aiohttp.ClientTimeout(connect=connect_timeout)))
-        finally:
-            with contextlib.suppress(ValueError):  # The garbage collector closes coroutines in another context.
-                _current_exchange.reset(token)
-        self.head = _Head(self._response.status, self._response.headers.get)
+            self._connection = idle or await self._pool.connect(self._endpoint, connect_timeout)
+        except OSError as error:
+            raise _AttemptFailed.to_connect(error) from error
+        self._may_reuse = reuse
+        self._response = self._connection.send(request)
+        if self._waits is not None:
+            self._resources.enter_context(self._waits.on_end(self._interrupt_from_any_thread))
+        while self._response.head is None:
+            await self._receive(timeout)
+        self.head = self._response.head
 
     async def read(self, timeout: float) -> bytes:
         """Returns the next chunk, or no bytes at the end."""
-        assert self._response is not None
-        content = self._response.content
-        if not content.is_eof():
-            self._timeout = timeout
-            self._start_timer()
-        return await self._guard(content.readany())
+        while not (self._response.body or self._response.is_complete):
+            await self._receive(timeout)
+        chunk = bytes(self._response.body)
+        self._response.body.clear()
+        return chunk
 
     def close(self) -> None:
-        """Closes the connection, unless the response is complete and aiohttp has returned it to the pool."""
+        """Returns the connection to the pool if the response is complete, and closes it otherwise."""
         self._resources.close()
-        if self._response is not None:
-            self._response.close()
+        # The garbage collector can close a request after its loop.
+        if self._connection is not None and not self._pool.loop.is_closed():
+            self._connection.release(may_reuse=self._may_reuse)
+        self._connection = None
 
-    def attach(self, connection: aiohttp.connector.Connection) -> None:
-        self.connection = connection
-        self._start_timer()
-        if self._waits is not None:
-            self._resources.enter_context(self._waits.on_end(self._interrupt_from_any_thread))
-
-    async def _guard(self, operation: Awaitable[_T]) -> _T:
-        """Stops the timer after an operation, and translates aiohttp's errors to those of the standard library."""
+    async def _receive(self, timeout: float) -> None:
+        if self._connection is None:
+            raise ConnectionAbortedError("the connection is closed")
+        self._timeout = timeout
+        self._deadline = self._pool.loop.time() + timeout
+        self._schedule_check()
         try:
-            return await operation
-        except (aiohttp.ClientError, aiohttp.http.HttpProcessingError, asyncio.TimeoutError, OSError) as error:
-            if self.connection is None:
-                raise _AttemptFailed.to_connect(self._connect_error(error)) from error
-            raise self._abort_reason or _response_error(error) from error
-        except asyncio.CancelledError:
-            # A plain close would keep the socket open until a frozen hub has read the rest of the request.
-            self._abort(ConnectionAbortedError("the call was cancelled"))
-            raise
+            await self._connection.receive()
         finally:
             if self._timer is not None:
                 self._timer.cancel()
                 self._timer = None
 
-    def _connect_error(self, error: Exception) -> Exception:
-        if isinstance(error, asyncio.TimeoutError):
-            self._pool.unresponsive_at[self._endpoint] = self._pool.loop.time()
-            return TimeoutError("timed out")
-        if isinstance(error, aiohttp.ClientConnectorCertificateError):
-            return error.certificate_error
-        return error.os_error if isinstance(error, aiohttp.ClientConnectorError) else error
-
     @property
     def _socket(self) -> asyncio.Transport | None:
-        """None once the connection is closed, or back in the pool where another request may be using it."""
-        return None if self.connection is None else self.connection.transport
-
-    def _start_timer(self) -> None:
-        self._deadline = self._pool.loop.time() + self._timeout
-        self._schedule_check()
+        connection = self._connection
+        return None if connection is None or connection.has_ended else connection.transport
 
     def _schedule_check(self) -> None:
         interval = _PROBE_AFTER if self._pool.can_fail_over else self._timeout / 4
@@ -296,9 +192,8 @@ class _Exchange:
         self._abort(reason)
 
     def _abort(self, reason: OSError) -> None:
-        if self._socket is not None:
-            self._abort_reason = reason
-            self._socket.abort()
+        if self._connection is not None:
+            self._connection.abort(reason)
 
     def _interrupt_from_any_thread(self) -> None:
         with contextlib.suppress(RuntimeError):  # The loop is closed.
@@ -306,9 +201,9 @@ class _Exchange:
 
     def _interrupt(self) -> None:
         """Ends a stream at once. Half-closes a long poll, which makes the hub end it and respond with its outcome."""
-        if self._socket is None or self.connection is None or self.connection.protocol is None:
+        if self._socket is None:
             return
-        self.connection.protocol.force_close()
+        self._may_reuse = False
         sock = self._socket.get_extra_info("socket")
         if sock is not None:
             # Unlike `write_eof`, this also works below TLS.
@@ -320,25 +215,3 @@ class _Exchange:
 
 
 _AsyncDownload = _Exchange
-
-
-def _session(connector: _Connector) -> aiohttp.ClientSession:
-    return aiohttp.ClientSession(
-        connector=connector, cookie_jar=aiohttp.DummyCookieJar(), auto_decompress=False,
-        headers={"Accept-Encoding": "identity"}, skip_auto_headers=["Accept", "Content-Type"],
-        max_line_size=65_536, max_field_size=65_536)
-
-
-@functools.lru_cache(maxsize=64)
-def _origin(scheme: str, host: str, port: int) -> str:
-    return str(yarl.URL.build(scheme=scheme, host=host, port=port))
-
-
-def _response_error(error: Exception) -> Exception:
-    if isinstance(error, aiohttp.ClientResponseError):
-        return http.client.BadStatusLine(error.message)
-    if isinstance(error, (aiohttp.ClientPayloadError, aiohttp.http.HttpProcessingError)):
-        return http.client.IncompleteRead(b"")
-    if isinstance(error, aiohttp.ServerDisconnectedError):
-        return ConnectionResetError("the connection closed before the response arrived")
-    return ConnectionError(str(error) or type(error).__name__)

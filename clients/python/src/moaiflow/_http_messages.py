@@ -1,0 +1,128 @@
+"""Encodes HTTP/1.1 requests and parses responses (RFC 9112), without any I/O."""
+
+from __future__ import annotations
+
+import http.client
+import math
+import re
+from collections.abc import Generator
+
+from ._endpoint import _Endpoint
+from ._responses import _Head
+
+_MAX_LINE_BYTES = 65_536
+_MAX_FIELDS = 128
+_MAX_INTERIM_RESPONSES = 100
+_STATUS_LINE = re.compile(r"HTTP/1\.([01]) +([1-9][0-9][0-9])(?: |$)")
+_CHUNK_SIZE = re.compile(r"([0-9a-fA-F]{1,16})[ \t]*(?:;|$)")
+_LENGTH = re.compile(r"([0-9]{1,18})(?:, *\1)*")
+
+
+def _encode_request(endpoint: _Endpoint, method: str, path: str, headers: dict[str, str], body: bytes | None) -> bytes:
+    lines = [f"{method} {endpoint.prefix}{path} HTTP/1.1", f"Host: {endpoint.authority}", "Accept-Encoding: identity"]
+    lines += [f"{name}: {value}" for name, value in headers.items()]
+    if body is not None or method in ("POST", "PUT", "PATCH"):
+        lines.append(f"Content-Length: {len(body or b'')}")
+    if " " in path or not all(map(str.isprintable, lines)):
+        raise ValueError(f"the path or a header of {method} {path!r} contains an invalid character")
+    return "\r\n".join(lines).encode() + b"\r\n\r\n" + (body or b"")
+
+
+class _ResponseParser:
+    """Parses one response as its bytes arrive. It raises the same errors as `http.client`."""
+
+    def __init__(self) -> None:
+        self.head: _Head | None = None
+        # The part of the body that the caller has not removed yet.
+        self.body = bytearray()
+        self.is_complete = False
+        self._keeps_alive = False
+        self._ends_at_close = False
+        self._unparsed = bytearray()
+        # The generator pauses whenever it needs more bytes.
+        self._steps = self._parse()
+
+    @property
+    def allows_reuse(self) -> bool:
+        """Whether the connection can carry another request, which must not receive any bytes of this response."""
+        return self.is_complete and self._keeps_alive and not self._unparsed
+
+    def feed(self, data: bytes) -> None:
+        self._unparsed += data
+        next(self._steps, None)
+
+    def feed_end(self) -> None:
+        """Handles the orderly end of the connection."""
+        if self.head is None:
+            raise ConnectionResetError("the connection closed before the response arrived")
+        if not (self.is_complete or self._ends_at_close):
+            raise http.client.IncompleteRead(b"")
+        self.is_complete = True
+
+    def _parse(self) -> Generator[None, None, None]:
+        for _ in range(_MAX_INTERIM_RESPONSES):
+            line = yield from self._line()
+            if not (start := _STATUS_LINE.match(line)):
+                raise http.client.BadStatusLine(line)
+            status = int(start[2])
+            fields = yield from self._fields()
+            if status >= 200:
+                break
+        else:
+            raise http.client.HTTPException("the server sends only interim responses")
+        self.head = _Head(status, lambda name: fields.get(name.lower()))
+        if status not in (204, 304):
+            yield from self._content(fields)
+        self._keeps_alive = start[1] == "1" and "close" not in fields.get("connection", "").lower()
+        self.is_complete = True
+
+    def _content(self, fields: dict[str, str]) -> Generator[None, None, None]:
+        if fields.get("transfer-encoding", "").lower().endswith("chunked"):
+            yield from self._chunks()
+        elif "content-length" not in fields:
+            self._ends_at_close = True
+            yield from self._copy(math.inf)
+        elif length := _LENGTH.fullmatch(fields["content-length"]):
+            yield from self._copy(int(length[1]))
+        else:
+            raise http.client.HTTPException("the response has an invalid Content-Length")
+
+    def _chunks(self) -> Generator[None, None, None]:
+        while match := _CHUNK_SIZE.match((yield from self._line())):
+            size = int(match[1], 16)
+            if size == 0:
+                yield from self._fields()
+                return
+            yield from self._copy(size)
+            if (yield from self._line()):
+                break
+        raise http.client.IncompleteRead(b"")
+
+    def _fields(self) -> Generator[None, None, dict[str, str]]:
+        fields: dict[str, str] = {}
+        for _ in range(_MAX_FIELDS):
+            if not (line := (yield from self._line())):
+                return fields
+            name, _colon, value = line.partition(":")
+            name = name.lower()
+            fields[name] = f"{fields[name]}, {value.strip()}" if name in fields else value.strip()
+        raise http.client.HTTPException("the response has too many headers")
+
+    def _line(self) -> Generator[None, None, str]:
+        while (end := self._unparsed.find(b"\n", 0, _MAX_LINE_BYTES)) < 0:
+            if len(self._unparsed) >= _MAX_LINE_BYTES:
+                raise http.client.LineTooLong("a line of the response")
+            yield
+        line = self._unparsed[:end].decode("latin-1")
+        del self._unparsed[:end + 1]
+        return line.removesuffix("\r")
+
+    def _copy(self, remaining: float) -> Generator[None, None, None]:
+        while True:
+            count = int(min(remaining, len(self._unparsed)))
+            self.body += self._unparsed[:count]
+            del self._unparsed[:count]
+            remaining -= count
+            if remaining == 0:
+                return
+            yield
