@@ -14,11 +14,12 @@ import threading
 import unittest
 import unittest.mock
 
+import uvloop
 from support import CLIENT, AsyncHubTests, soon, until
 
 # isort: split
 from impostor import answer, impostor, in_turn
-from moaiflow import HubError, Unreachable
+from moaiflow import AsyncHub, HubError, Unreachable, WaitEnded
 from real_hub import RealHub
 
 STATUS = {"epoch": "0" * 16}
@@ -124,6 +125,18 @@ class ConnectionTests(AsyncHubTests):
             hub = self.client(server.url)
             await hub.swarm().status()
             self.assertTrue(await hub.revoke_token("ab"))
+
+    async def test_closing_ends_a_wait_on_uvloop(self) -> None:
+        async def wait_and_close(url):
+            async with AsyncHub(url) as client:
+                await client.swarm().status()
+                claim = asyncio.create_task(client.swarm().join("w").claim(wait_ms=600_000))
+                pool = await client._runtime.transport._pool()
+                await until(lambda: not any(pool.idle.values()))
+            return await asyncio.gather(claim, return_exceptions=True)
+
+        [outcome] = await asyncio.to_thread(uvloop.run, wait_and_close(f"http://127.0.0.1:{self.hub.port}"))
+        self.assertIsInstance(outcome, WaitEnded)
 
     async def test_a_client_can_be_pickled(self) -> None:
         await self.alice.state.set("k", 1)

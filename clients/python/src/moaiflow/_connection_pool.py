@@ -87,6 +87,9 @@ class _Connection(asyncio.Protocol):
         self._progress.set()
 
     def connection_lost(self, error: Exception | None) -> None:
+        # Otherwise Python 3.10 warns of an unclosed TLS transport.
+        if not self.transport.is_closing():
+            self.transport.close()
         self._pool.connections.discard(self)
         self._pool.idle.get(self.endpoint, {}).pop(self, None)
         error = self._error or error

@@ -206,9 +206,9 @@ class _Exchange:
         self._may_reuse = False
         sock = self._socket.get_extra_info("socket")
         if sock is not None:
-            # Unlike `write_eof`, this also works below TLS.
-            with contextlib.suppress(OSError):
-                sock.shutdown(socket.SHUT_WR)
+            # Unlike `write_eof`, this also works below TLS. uvloop allows it only on a duplicate.
+            with contextlib.suppress(OSError), sock.dup() as duplicate:
+                duplicate.shutdown(socket.SHUT_WR)
         delay = 0 if self._is_stream else _EXIT_TIMEOUT
         timer = self._pool.loop.call_later(delay, self._abort, ConnectionAbortedError("the wait was interrupted"))
         self._resources.callback(timer.cancel)
