@@ -188,12 +188,14 @@ bench-retention: setup ## measure disk and memory use over 500,000 tasks, with r
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=clients/python/src python3 -B Tools/bench-retention .build/release/moai-flow
 
-.PHONY: bench-redis
-bench-redis: setup ## compare the task queue with Redis Streams
+.PHONY: bench-queues
+bench-queues: setup ## compare the Python worker with BullMQ, and the LangGraph checkpointer with PostgresSaver
 	@Tools/python.sh
-	@command -v wrk >/dev/null && command -v redis-server >/dev/null || Tools/apt-install.sh wrk redis-server
+	@.build-python/bin/python -m pip install --quiet --requirement Tools/peers/requirements.txt
+	@command -v redis-server >/dev/null && ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || \
+	  Tools/apt-install.sh redis-server postgresql
 	@Tools/build --configuration release --product moai-flow
-	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/peers/redis .build/release/moai-flow
+	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/peers/queues .build/release/moai-flow
 
 .PHONY: runner-chaos
 runner-chaos: build ## land 50 tasks with real git while runners are killed 100 times (RUNNER_SEED=1)
