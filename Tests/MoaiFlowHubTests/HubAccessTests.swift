@@ -63,7 +63,7 @@ struct HubAccessTests {
         #expect(try (code(nil) == "unauthorized") == (needs != "none"), place)
         #expect(try (code(observer) == "forbidden") == (needs == "write" || needs == "administer"), place)
         let answer = try code(agent)
-        #expect((answer == "forbidden") == (needs == "administer"), place)
+        #expect((answer == "forbidden") == (needs == "administer" || concrete.hasSuffix("/answer")), place)
         // Of others than itself a token for an agent may not say anything either.
         let isPrivate = concrete.contains("/agents/") && needs == "write" || concrete.hasSuffix("/inbox")
         #expect((answer == "not_yours") == isPrivate, place)
