@@ -25,8 +25,10 @@ FRAMED = [
     b"HTTP/1.1 304 Same\r\nContent-Length: 9\r\n\r\n",
     b"HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n",
     b"HTTP/1.1 503 No\r\nconnection: Close\r\ncontent-length:1 \r\n\r\n\n",
-    b"HTTP/1.1 200 OK\r\nContent-Length: 1\r\nTransfer-Encoding: Chunked\r\n\r\n"
-    b"A;a=b\r\n01234\r\n789\r\n1\r\nz\r\n0\r\nTrailer: 1\r\n\r\n",
+    (
+        b"HTTP/1.1 200 OK\r\nContent-Length: 1\r\nTransfer-Encoding: Chunked\r\n\r\n"
+        b"A;a=b\r\n01234\r\n789\r\n1\r\nz\r\n0\r\nTrailer: 1\r\n\r\n"
+    ),
 ]
 
 
