@@ -141,12 +141,12 @@ class RunnerScenarios:
     @pytest.mark.slow
     def test_a_message_reaches_the_running_agent(self):
         one = self.start_task()
-        call = self.shell_call("sleep 3; echo 'x = 2' > src/a.py")
+        call = self.shell_call("echo 'x = 2' > src/a.py; flock src sleep 3")
         one.respond(call)
         self.machine.moai("runs", "send", "1", "Please use tabs")
         self.assertTrue("Please use tabs" in one.request().text)
         # Codex delivers the message while the command runs, and a command that outlives the turn causes another turn.
-        self.shell(one, "until grep -q 2 src/a.py; do sleep 0.1; done")
+        self.shell(one, "flock src true")
         self.shell(one, "echo 'x = 3' > src/a.py")
         one.end_turn()
         self.finish()
