@@ -154,7 +154,7 @@ package struct PlanMatching {
     for (name, task) in tasks
     where (takesFinished || !task.record.state.isSettled) && !indexed.contains(name) && !taken.contains(name) {
       var free = candidates[name, default: []].filter { names[$0] == nil }
-      // A repeated title is told apart by the other tasks, which were added in the order of the file.
+      // A repeated title is identified by the other tasks, which were added in the order of the file.
       let hints: [(Int) -> Bool] = [
         { [items, tasksByName] in tasksByName[items[$0].formerNames.last ?? ""] == nil }, { $0 > previous },
         { [items] in items[$0].fields["payload"] == task.specification.payload },

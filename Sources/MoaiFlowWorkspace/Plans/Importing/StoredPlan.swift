@@ -6,7 +6,7 @@ package struct StoredPlan: Sendable {
   package let name: String
   /// Oldest first.
   package private(set) var tasks: [TaskStatus] = []
-  /// Nil for a new plan, and for one that release 0.3.0 imported.
+  /// Nil for a new plan, and for a plan that release 0.3.0 imported.
   private(set) var index: PlanIndex?
   package private(set) var context: PlanContext?
 
