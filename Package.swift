@@ -44,7 +44,7 @@ let package = Package(
     .target(name: "MoaiCRDT", swiftSettings: features),
     .target(
       name: "MoaiFlow",
-      dependencies: ["MoaiCRDT", .product(name: "HeapModule", package: "swift-collections")],
+      dependencies: ["CMoaiSystem", "MoaiCRDT", .product(name: "HeapModule", package: "swift-collections")],
       swiftSettings: features),
     .target(
       name: "MoaiFlowCluster",
@@ -93,19 +93,21 @@ let package = Package(
     .plugin(name: "EmbedDashboard", capability: .buildTool()),
     .target(
       name: "MoaiFlowTesting",
-      dependencies: ["MoaiCRDT", "MoaiFlow", .product(name: "HeapModule", package: "swift-collections")],
+      dependencies: [
+        "CMoaiSystem", "MoaiCRDT", "MoaiFlow", .product(name: "HeapModule", package: "swift-collections"),
+      ],
       swiftSettings: features),
     .target(name: "MoaiFlowSetup", dependencies: ["MoaiCRDT", "MoaiFlow"], swiftSettings: features),
     .target(
       name: "MoaiFlowWorkspace",
       dependencies: [
-        "MoaiCRDT", "MoaiFlow", "MoaiFlowSetup", .product(name: "Crypto", package: "swift-crypto"),
+        "CMoaiSystem", "MoaiCRDT", "MoaiFlow", "MoaiFlowSetup", .product(name: "Crypto", package: "swift-crypto"),
         .product(name: "Yams", package: "Yams"),
       ],
       swiftSettings: features),
-    .target(name: "CProcessControl"),
+    .target(name: "CMoaiSystem"),
     .target(
-      name: "MoaiFlowRunner", dependencies: ["CProcessControl", "MoaiCRDT", "MoaiFlow", "MoaiFlowWorkspace"],
+      name: "MoaiFlowRunner", dependencies: ["CMoaiSystem", "MoaiCRDT", "MoaiFlow", "MoaiFlowWorkspace"],
       swiftSettings: features),
     .executableTarget(
       name: "moai-flow",

@@ -1,4 +1,4 @@
-import CProcessControl
+import CMoaiSystem
 import Foundation
 import MoaiFlow
 package import MoaiFlowWorkspace
@@ -43,7 +43,7 @@ package struct Supervisor {
   }
 
   private func run() throws(WorkspaceError) -> CommandEnding {
-    moai_become_subreaper()
+    _ = moai_become_subreaper()
     // With its own name, the supervisor survives a user who kills all `moai-flow` processes, and can clean up.
     moai_set_process_name("moai-supervisor")
     for number in [SIGTERM, SIGINT, SIGHUP] {

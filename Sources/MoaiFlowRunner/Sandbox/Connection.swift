@@ -1,4 +1,4 @@
-import CProcessControl
+import CMoaiSystem
 import Foundation
 
 /// A blocking socket, which closes when it is released. A read, a write or a connection attempt waits at most 30 s.

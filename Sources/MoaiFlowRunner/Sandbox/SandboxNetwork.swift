@@ -1,4 +1,4 @@
-import CProcessControl
+import CMoaiSystem
 import Foundation
 import MoaiFlow
 import MoaiFlowWorkspace

@@ -1,3 +1,4 @@
+import CMoaiSystem
 import Foundation
 import MoaiFlow
 
@@ -17,11 +18,8 @@ package final class TrackedFolder: Sendable {
 
   /// A path that leads to the folder wherever it is now. It is valid in this process only.
   ///
-  /// On systems without `/proc` it is the original path.
-  package var stablePath: String {
-    let path = "/proc/self/fd/\(descriptor)"
-    return FileKind.isLink(path) ? path : originalPath
-  }
+  /// Do not store it: on macOS, it changes when the folder moves.
+  package var stablePath: String { String(systemPath: { moai_descriptor_path(descriptor, $0) }) ?? originalPath }
 
   /// The folder's current absolute path. Nil if the folder was deleted.
   package var currentPath: String? { FileKind.real(stablePath).flatMap { isAt($0) ? $0 : nil } }

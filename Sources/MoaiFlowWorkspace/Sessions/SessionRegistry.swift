@@ -22,9 +22,18 @@ package struct SessionRegistry: Sendable {
   private static let bindingLifetime = Duration.seconds(30 * 86_400)
   private static let processKeyPrefix = "process-"
 
-  package let folder: String
+  private let swarm: SwarmName
+  private let dataFolder: @Sendable () -> String
 
-  package init(of swarm: SwarmName, in dataFolder: String) { folder = "\(dataFolder)/sessions/\(swarm)" }
+  package var folder: String { "\(dataFolder())/sessions/\(swarm)" }
+
+  package init(of swarm: SwarmName, in dataFolder: String) { self.init(of: swarm) { dataFolder } }
+
+  /// - Parameter dataFolder: returns the current path of a data folder that may move.
+  package init(of swarm: SwarmName, following dataFolder: @escaping @Sendable () -> String) {
+    self.swarm = swarm
+    self.dataFolder = dataFolder
+  }
 
   // MARK: Servers
 

@@ -54,13 +54,8 @@ struct StopCommand: AsyncParsableCommand {
   private static func lockHolder(of folder: String) -> pid_t? {
     let lock = FolderLock.path(in: folder)
     guard let note = SmallFile.text(lock)?.split(separator: " "), note.count > 1, let process = pid_t(note[1]),
-      process > 0, let path = FileKind.real(lock)
+      SystemProcess(process)?.hasOpenFile(lock) == true
     else { return nil }
-    #if os(Linux)
-      let descriptors = (try? FileManager.default.contentsOfDirectory(atPath: "/proc/\(process)/fd")) ?? []
-      return descriptors.contains { FileKind.real("/proc/\(process)/fd/\($0)") == path } ? process : nil
-    #else
-      return FileStamp(path) != nil && kill(process, 0) == 0 ? process : nil
-    #endif
+    return process
   }
 }

@@ -69,7 +69,8 @@ struct MCPCommand: AsyncParsableCommand {
     guard hasName || input.first != nil else { return }
     let naming = AgentNaming(
       chosenName: name, clientName: input.clientName, root: target.projectRoot, swarm: swarm, isRemote: folder == nil,
-      registry: try folder.map { SessionRegistry(of: swarm.name, in: $0.stablePath) } ?? target.sessionRegistry())
+      registry: try folder.map { hub in SessionRegistry(of: swarm.name) { hub.stablePath } } ?? target.sessionRegistry()
+    )
     let subscriptions = MCPSubscriptions()
     let settings = settings(naming, think: think, place: folder?.path, subscriptions)
     let slot = ServerAgentSlot(settings)

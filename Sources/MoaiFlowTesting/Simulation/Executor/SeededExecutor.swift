@@ -1,3 +1,4 @@
+import CMoaiSystem
 import Synchronization
 
 #if THREAD_SANITIZER
@@ -59,7 +60,7 @@ package enum SeededExecutor {
     guard let run = dlsym(library, "swift_job_run") else { throw .unavailable("swift_job_run") }
     JobQueue.shared.contents.withLock {
       $0.runJob = UInt(bitPattern: run)
-      $0.thread = UInt(pthread_self())
+      $0.thread = moai_thread_id()
     }
     try hook("swift_task_enqueueGlobal_hook", enqueue)
     try hook("swift_task_enqueueGlobalWithDelay_hook", enqueueWithDelay)
@@ -107,12 +108,12 @@ package enum SeededExecutor {
   private typealias EnqueueWithDeadline = @convention(c) (Int64, Int64, Int64, Int64, Int32, UInt, UInt) -> Void
 
   private static let enqueue: Enqueue = { job, _ in
-    let thread = UInt(pthread_self())
+    let thread = moai_thread_id()
     JobQueue.shared.contents.withLock { $0.append(job, from: thread) }
   }
 
   private static let enqueueWithDelay: EnqueueWithDelay = { _, job, _ in
-    let thread = UInt(pthread_self())
+    let thread = moai_thread_id()
     JobQueue.shared.contents.withLock { contents in
       contents.escape = "a task slept on a real clock"
       contents.append(job, from: thread)
@@ -120,7 +121,7 @@ package enum SeededExecutor {
   }
 
   private static let enqueueWithDeadline: EnqueueWithDeadline = { _, _, _, _, _, job, _ in
-    let thread = UInt(pthread_self())
+    let thread = moai_thread_id()
     JobQueue.shared.contents.withLock { contents in
       contents.escape = "a task slept on a real clock"
       contents.append(job, from: thread)

@@ -1,4 +1,4 @@
-#include "CProcessControl.h"
+#include "CMoaiSystem.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,0 +1,58 @@
+// The calls that differ between Linux and macOS. Only plain types appear here, so Swift needs no conditionals.
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/// The size of every buffer that receives a path.
+#define MOAI_PATH_SIZE 4096
+
+/// Fills at most 256 bytes from the system's random generator.
+bool moai_random_bytes(void *bytes, size_t count);
+
+/// A nonzero number that no other running thread of this process has.
+uintptr_t moai_thread_id(void);
+
+/// Gets a path at which this process now finds an open file, even if the file has moved.
+bool moai_descriptor_path(int descriptor, char *path);
+
+/// Makes orphaned descendants children of this process instead of children of init. Fails on macOS.
+bool moai_become_subreaper(void);
+
+/// Sets the name that `ps` shows. Does nothing on macOS.
+void moai_set_process_name(const char *name);
+
+typedef struct {
+  int32_t parent;
+  int32_t session;
+  /// In the system's own unit.
+  int64_t start;
+  bool is_zombie;
+  bool has_terminal;
+} moai_process;
+
+/// Returns the number of process IDs that were written.
+size_t moai_list_processes(int32_t *ids, size_t capacity);
+
+bool moai_read_process(int32_t id, moai_process *process);
+
+/// Gets a process's working folder, without symbolic links.
+bool moai_process_folder(int32_t id, char *path);
+
+/// Whether a process started with `NAME=value` in its environment.
+bool moai_process_has_variable(int32_t id, const char *entry);
+
+/// Whether a process has a file open. The path must have no symbolic links.
+bool moai_process_has_file(int32_t id, const char *path);
+
+// The sandbox's relay, which forks. Swift cannot.
+
+/// Returns a Unix socket that listens at the path or is connected to it, or -1.
+int moai_unix_socket(const char *path, int listens);
+
+/// Copies bytes between two sockets until both directions have ended, or either socket fails.
+void moai_pump(int client, int server);
+
+/// Starts a process that forwards a loopback port to a Unix socket. Returns 0 once the port accepts connections.
+int moai_relay_port(int port, const char *path);
