@@ -93,7 +93,7 @@ struct CommandRunner: Sendable {
     let ending = CommandEnding((try? process.readLine(timeout: .seconds(1))) ?? "")
     if ending == nil {
       process.stop()
-      ProcessTable.killProcesses(with: CommandRunner.markVariable, equalTo: slot.mark)
+      Descendants.killAbandoned(in: slot, mark: slot.mark)
     }
     try stop.throwIfRaised()
     if isStopping, step == nil { throw Superseded() }

@@ -6,9 +6,9 @@ import Synchronization
 
 /// The process that runs one agent, check, setup or hook command for a runner, and kills everything that it leaves behind.
 ///
-/// Coding agents start shell commands in new sessions, so killing a process group would miss them. The supervisor is a child
-/// subreaper: every process that the command starts remains its descendant. It kills them all when the command exits, when
-/// the timeout passes, when it receives SIGTERM, and when the runner dies. It then prints a ``CommandEnding``.
+/// Coding agents start shell commands in new sessions, so killing a process group would miss them. The supervisor kills all
+/// ``Descendants`` when the command exits, when the timeout passes, when it receives SIGTERM, and when the runner dies. It
+/// then prints a ``CommandEnding``.
 ///
 /// It inherits the slot's lock, so no other runner can use the slot while any of these processes exists.
 package struct Supervisor {
@@ -22,7 +22,7 @@ package struct Supervisor {
   let folder: String
   let inputFile: String
   let logFile: String
-  /// Has one secret on each line. The secrets in the environment are redacted too.
+  /// A file in the slot with one secret on each line. The secrets in the environment are redacted too.
   let secretsFile: String
   let timeout: Duration
   let command: [String]
@@ -43,7 +43,8 @@ package struct Supervisor {
   }
 
   private func run() throws(WorkspaceError) -> CommandEnding {
-    _ = moai_become_subreaper()
+    // Tests turn the subreaper off, because macOS has none.
+    let isSubreaper = ProcessInfo.processInfo.environment["MOAI_FLOW_SUBREAPER"] != "off" && moai_become_subreaper()
     // With its own name, the supervisor survives a user who kills all `moai-flow` processes, and can clean up.
     moai_set_process_name("moai-supervisor")
     for number in [SIGTERM, SIGINT, SIGHUP] {
@@ -58,8 +59,10 @@ package struct Supervisor {
     options.isDetached = true
     options.environment["PWD"] = folder
     let child = try ChildProcess(command, options)
-    let ending = watch(child, &log)
-    killDescendants(of: child)
+    var descendants = Descendants(of: child.id, in: PathName.folder(of: secretsFile), hasSubreaper: isSubreaper)
+    let ending = watch(child, &log) { if isSubreaper { reapOrphans(sparing: child) } else { descendants.track() } }
+    // A subreaper without children has no descendants.
+    if isSubreaper { descendants.killAll(while: reapChildren) } else { descendants.killAll() }
     // The pipe holds a bounded amount. More can only come from a process that could not be killed.
     for _ in 0..<64 {
       guard let rest = child.readAvailable(waiting: .zero), !rest.isEmpty else { break }
@@ -69,7 +72,7 @@ package struct Supervisor {
     return ending
   }
 
-  private func watch(_ child: ChildProcess, _ log: inout BoundedLog) -> CommandEnding {
+  private func watch(_ child: ChildProcess, _ log: inout BoundedLog, periodically: () -> Void) -> CommandEnding {
     let start = SuspendingClock.now
     var nextDiskCheck = start
     var stopping: (reason: CommandEnding, deadline: SuspendingClock.Instant)?
@@ -84,7 +87,7 @@ package struct Supervisor {
       if now >= nextDiskCheck {
         nextDiskCheck = now + .milliseconds(200)
         if PrivateFiles.freeSpace(at: folder) ?? .max < RunnerLimits.freeSpace { return .diskFull }
-        reapOrphans(sparing: child)
+        periodically()
       }
       if let stopping {
         if now >= stopping.deadline { return stopping.reason }
@@ -107,18 +110,11 @@ package struct Supervisor {
     #endif
   }
 
-  private func killDescendants(of child: ChildProcess) {
-    kill(-child.id, SIGKILL)
-    // A process may never die if it is in uninterruptible sleep or has become root.
-    let deadline = ContinuousClock.now + .seconds(10)
-    while ContinuousClock.now < deadline {
-      var reaped: pid_t
-      repeat { reaped = waitpid(-1, nil, WNOHANG) } while reaped > 0
-      // A subreaper without children has no descendants.
-      if reaped < 0, errno == ECHILD { return }
-      for process in ProcessTable.descendants(of: getpid()) { kill(process, SIGKILL) }
-      usleep(2_000)
-    }
+  /// Returns whether a child still runs.
+  private func reapChildren() -> Bool {
+    var reaped: pid_t
+    repeat { reaped = waitpid(-1, nil, WNOHANG) } while reaped > 0
+    return reaped == 0 || errno != ECHILD
   }
 }
 

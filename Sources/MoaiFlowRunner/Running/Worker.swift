@@ -75,7 +75,7 @@ final class Worker: Sendable {
     guard let owner = slot.owner else { return }
     let folder = WorkFolder(in: slot, of: project)
     _ = try? await onThread {
-      ProcessTable.killProcesses(with: CommandRunner.markVariable, equalTo: owner.mark)
+      Descendants.killAbandoned(in: slot, mark: owner.mark)
       try folder.saveLeftovers()
     }
     if let status = try? await HeartbeatMonitor(connection: connection).status(of: owner.agent.description) {

@@ -24,7 +24,9 @@ package struct SlotFolder: Sendable {
     let name = project.filter { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") }.prefix(32)
     var hash = StableHash()
     hash.combine(bytes: Array(common.utf8))
-    path = "\(state)/moai-flow/runner/\(name)-\(String(hash.finalize() >> 32, radix: 16))"
+    let folder = "\(state)/moai-flow/runner/\(name)-\(String(hash.finalize() >> 32, radix: 16))"
+    // Clients and the system report real paths. On macOS, `/tmp` and `/var` are symbolic links.
+    path = ProjectFile.resolve(folder) ?? folder
   }
 
   package var logFolder: String { PathName.of("logs", in: path) }
