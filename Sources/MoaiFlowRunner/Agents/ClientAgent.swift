@@ -21,14 +21,13 @@ struct ClientAgent: AgentDriver {
     if let sandbox = commands.sandbox { try login?.grant(&commands.grants, in: sandbox, checkout: turn.folder) }
     var exchange = Exchange(
       dialogue: dialogue(for: localized(turn, login: login, sandbox: commands.sandbox), in: commands.environment),
-      pipes: try MessagePipes(in: commands.slot),
+      pipes: try MessagePipes(),
       cap: turn.cap, stall: settings.stall, log: commands.log, takesMessages: turn.takesMessages)
     var ending: TurnEnding
     do {
       let command = settings.wrapping(exchange.dialogue.command)
       let result = try commands.run(
-        command, in: turn.folder, as: "agent", inputFile: exchange.pipes.inputPath,
-        outputFile: exchange.pipes.outputPath, timeout: turn.timeout
+        command, in: turn.folder, as: "agent", pipes: exchange.pipes.clientEnds, timeout: turn.timeout
       ) { exchange.step() }
       exchange.drain()
       ending = exchange.ending ?? .failed(result.failure?.summary ?? "exited without a result")

@@ -54,7 +54,7 @@ struct CommandRunner: Sendable {
   /// - Throws: ``AttemptAborted`` if the attempt was stopped or the disk is full.
   func run(
     _ command: [String], in folder: String, as purpose: String, inputFile: String = "/dev/null",
-    outputFile: String? = nil, timeout: Duration? = nil, step: (() -> Bool)? = nil
+    pipes: MessagePipes.Ends? = nil, timeout: Duration? = nil, step: (() -> Bool)? = nil
   ) throws -> Result {
     try stop.throwIfRaised()
     try PrivateFiles.write(secrets.joined(separator: "\n").utf8, to: slot.path("secrets"))
@@ -68,16 +68,18 @@ struct CommandRunner: Sendable {
       launch?.network.close()
       references?.restore(after: folder)
     }
-    // Standard error stays with the supervisor's log.
-    let command =
-      (outputFile.map { ["/bin/sh", "-c", "exec \"$@\" >\"$0\"", $0] } ?? []) + (launch?.command ?? command)
+    // The shell reports a missing client with status 127.
+    let command = (pipes == nil ? [] : ["/bin/sh", "-c", "exec \"$@\"", "sh"]) + (launch?.command ?? command)
     let supervisor = Supervisor(
-      parent: getpid(), folder: folder, inputFile: inputFile, logFile: log, secretsFile: slot.path("secrets"),
+      parent: getpid(), folder: folder, inputFile: pipes == nil ? inputFile : Supervisor.pipedInput, logFile: log,
+      secretsFile: slot.path("secrets"),
       timeout: timeout, command: command)
     var options = ChildProcess.Options(output: .captured, errors: .appended(toFile: log))
     options.environment = launch?.environment ?? environment
     options.isDetached = true
-    options.inheritedDescriptor = slot.lockDescriptor
+    options.descriptors[3] = slot.lockDescriptor
+    options.descriptors[Supervisor.pipes.input] = pipes?.input
+    options.descriptors[Supervisor.pipes.output] = pipes?.output
     let process = try ChildProcess([CurrentProgram.launchPath] + supervisor.arguments, options)
     stop.attach(process)
     defer { stop.attach(nil) }

@@ -3,40 +3,39 @@ import MoaiCRDT
 import MoaiFlow
 import MoaiFlowWorkspace
 
-/// The standard input and output of a supervised client, as two named pipes. No operation blocks beyond its limit.
+/// The standard input and output of a supervised client. No operation blocks beyond its limit.
 ///
-/// Both pipes are opened for reading and writing. Opening them then never waits for the client, and writing never raises
-/// SIGPIPE.
+/// The runner keeps the client's ends open too, so writing never raises SIGPIPE. Named pipes would not do, because macOS
+/// does not report their end to a client that polls.
 struct MessagePipes: ~Copyable {
-  let inputPath: String
-  let outputPath: String
+  struct Ends {
+    let input: CInt
+    let output: CInt
+  }
+
+  let clientEnds: Ends
   private var input: CInt?
   private let output: CInt
   private var unsent: [UInt8] = []
   /// The beginning of a line. Nil while the rest of a line that is too long is skipped.
   private var partial: [UInt8]? = []
 
-  init(in slot: Slot) throws(WorkspaceError) {
-    let paths = (input: slot.path("agent-input"), output: slot.path("agent-output"))
-    let input = try MessagePipes.create(paths.input)
-    let output: CInt
-    do { output = try MessagePipes.create(paths.output) } catch {
-      close(input)
+  init() throws(WorkspaceError) {
+    let toClient = try ChildProcess.makePipe(for: "the agent")
+    let fromClient: (read: CInt, write: CInt)
+    do { fromClient = try ChildProcess.makePipe(for: "the agent") } catch {
+      for end in [toClient.read, toClient.write] { close(end) }
       throw error
     }
-    (inputPath, outputPath, self.input, self.output) = (paths.input, paths.output, input, output)
+    for end in [toClient.write, fromClient.read] { _ = fcntl(end, F_SETFL, O_NONBLOCK) }
+    clientEnds = Ends(input: toClient.read, output: fromClient.write)
+    input = toClient.write
+    output = fromClient.read
   }
 
   deinit {
     if let input { close(input) }
-    close(output)
-  }
-
-  private static func create(_ path: String) throws(WorkspaceError) -> CInt {
-    unlink(path)
-    let descriptor = mkfifo(path, 0o600) == 0 ? open(path, O_RDWR | O_NONBLOCK | O_CLOEXEC) : -1
-    guard descriptor >= 0 else { throw WorkspaceError("cannot create the pipe \(path)", code: errno) }
-    return descriptor
+    for end in [output, clientEnds.input, clientEnds.output] { close(end) }
   }
 
   var isOpen: Bool { input != nil }

@@ -14,6 +14,9 @@ import Synchronization
 package struct Supervisor {
   /// The hidden first argument of `moai-flow` that selects the supervisor.
   package static let commandName = "supervise-command"
+  /// With this as its input file, a command uses ``pipes``, and only its standard error goes to the log.
+  static let pipedInput = "-"
+  static let pipes = MessagePipes.Ends(input: 4, output: 5)
 
   private static let isAskedToStop = Atomic(false)
 
@@ -55,7 +58,11 @@ package struct Supervisor {
     var log = try BoundedLog(
       path: logFile, redactor: Redactor(environment: ProcessInfo.processInfo.environment, secrets: secrets))
     var options = ChildProcess.Options(output: .captured, errors: .captured)
-    options.inputFile = inputFile
+    if inputFile == Supervisor.pipedInput {
+      options.descriptors = [STDIN_FILENO: Supervisor.pipes.input, STDOUT_FILENO: Supervisor.pipes.output]
+    } else {
+      options.inputFile = inputFile
+    }
     options.isDetached = true
     options.environment["PWD"] = folder
     let child = try ChildProcess(command, options)

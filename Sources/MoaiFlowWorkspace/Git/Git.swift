@@ -57,7 +57,8 @@ package struct Git: Sendable {
     // Reading the status must not take the index lock from an agent's own git command.
     options.environment["GIT_OPTIONAL_LOCKS"] = "0"
     options.environment["PATH"] = environment["PATH"] ?? "/usr/bin:/bin"
-    (options.inheritedDescriptor, options.isDetached) = (lockDescriptor, lockDescriptor != nil)
+    options.descriptors[3] = lockDescriptor
+    options.isDetached = lockDescriptor != nil
     let scratch = scratchFolder.map { PathName.of("git-\(UInt64.random(in: 0...UInt64.max))", in: $0) }
     defer { if let scratch { for suffix in [".in", ".err"] { unlink(scratch + suffix) } } }
     if let scratch { options.errors = .appended(toFile: scratch + ".err") }

@@ -24,8 +24,9 @@ package final class ChildProcess: Sendable {
     package var input: [UInt8] = []
     /// A file to use as standard input instead of ``input``.
     package var inputFile: String?
-    /// A descriptor that the child receives as number 3. Pass a locked file to keep it locked until the child exits.
-    package var inheritedDescriptor: CInt?
+    /// Descriptors of this process, by the numbers from 0 to 9 that they get in the child. They override the standard
+    /// streams. Pass a locked file to keep it locked until the child exits.
+    package var descriptors: [CInt: CInt] = [:]
     package var output = Output.discarded
     package var errors = Output.discarded
     /// Starts the child in a new session, so that signals to the parent's terminal or process group do not reach it.
@@ -93,6 +94,11 @@ package final class ChildProcess: Sendable {
     let output = try child.readToEnd(timeout: timeout)
     guard let status = child.wait(timeout: deadline - .now) else { throw child.timedOut }
     return (status, output)
+  }
+
+  /// Creates a pipe that a child inherits only through ``Options/descriptors``.
+  package static func makePipe(for name: String) throws(WorkspaceError) -> (read: CInt, write: CInt) {
+    try spawning.withLock { _ throws(WorkspaceError) in try ChildStreams.makePipe(for: name) }
   }
 
   // MARK: Supervising

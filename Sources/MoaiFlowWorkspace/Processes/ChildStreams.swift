@@ -18,6 +18,12 @@ struct ChildStreams {
     try openInput(options, for: name)
     try open(options.output, as: STDOUT_FILENO, for: name)
     try open(options.errors, as: STDERR_FILENO, for: name)
+    for (number, descriptor) in options.descriptors {
+      // The original may have a number that another descriptor takes in the child.
+      let copy = fcntl(descriptor, F_DUPFD_CLOEXEC, 10)
+      guard copy >= 0 else { throw WorkspaceError("cannot run \(name)", code: errno) }
+      if let replaced = childEnds.updateValue(copy, forKey: number) { close(replaced) }
+    }
   }
 
   private mutating func openInput(_ options: ChildProcess.Options, for name: String) throws(WorkspaceError) {
@@ -72,9 +78,11 @@ struct ChildStreams {
       posix_spawn_file_actions_destroy(&actions)
       posix_spawnattr_destroy(&attributes)
     }
-    for (number, descriptor) in childEnds { posix_spawn_file_actions_adddup2(&actions, descriptor, number) }
     for descriptor in ChildStreams.inheritableDescriptors() { posix_spawn_file_actions_addclose(&actions, descriptor) }
-    if let descriptor = options.inheritedDescriptor { posix_spawn_file_actions_adddup2(&actions, descriptor, 3) }
+    // The standard streams come first, because their descriptors may have numbers below 10.
+    for (number, descriptor) in childEnds.sorted(by: <) {
+      posix_spawn_file_actions_adddup2(&actions, descriptor, number)
+    }
 
     var (none, all) = (sigset_t(), sigset_t())
     sigemptyset(&none)
@@ -99,7 +107,7 @@ struct ChildStreams {
     return names.compactMap { CInt($0) }.filter { $0 > STDERR_FILENO && fcntl($0, F_GETFD) == 0 }
   }
 
-  private static func makePipe(for name: String) throws(WorkspaceError) -> (read: CInt, write: CInt) {
+  static func makePipe(for name: String) throws(WorkspaceError) -> (read: CInt, write: CInt) {
     var ends: [CInt] = [0, 0]
     guard pipe(&ends) == 0 else { throw WorkspaceError("cannot run \(name)", code: errno) }
     for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
