@@ -45,7 +45,7 @@ package struct RunnerProject: Sendable {
     sandbox =
       settings.isSandboxed ? try Sandbox(repository, settings: settings, slots: slots, submodules: submodules) : nil
     references = settings.isSandboxed ? nil : try CheckoutReferences(repository, settings: settings, slots: slots)
-    protected = ProtectedFiles(check: settings.check, patterns: settings.protected)
+    protected = ProtectedFiles(check: settings.check, patterns: settings.protected, ignoresCase: template.ignoresCase)
     redactor = Redactor(environment: repository.environment, secrets: copied.values)
 
     let target = target

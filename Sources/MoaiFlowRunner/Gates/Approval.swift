@@ -6,7 +6,9 @@ struct Approval: Sendable {
   let taskCheck: String?
 
   func protectedChanges(of candidate: Candidate) -> [FileChange] {
-    let named = taskCheck.map { ProtectedFiles(check: $0, patterns: []) }
+    let named = taskCheck.map {
+      ProtectedFiles(check: $0, patterns: [], ignoresCase: attempt.project.template.ignoresCase)
+    }
     let hasFewerTests = attempt.project.settings.protectsTests && candidate.tests.hasFallen
     return candidate.changes.filter { change in
       let isWeakened = candidate.tests.weakenedFiles.contains(change.path)

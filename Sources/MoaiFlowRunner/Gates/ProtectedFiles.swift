@@ -9,26 +9,33 @@ package struct ProtectedFiles: Sendable {
     "npm": ["package.json"], "pnpm": ["package.json"], "yarn": ["package.json"],
   ]
 
-  private let patterns: [FilePattern]
+  private var patterns: [FilePattern]
   /// The words of the check as paths. Most of them name no file, which is harmless.
   private var paths: Set<String> = [OptionsFile.name, CopiedFiles.listName]
   private var globs: [FilePattern] = []
+  private let ignoresCase: Bool
 
-  package init(check: String, patterns: [FilePattern]) {
+  package init(check: String, patterns: [FilePattern], ignoresCase: Bool = false) {
     self.patterns = patterns
+    self.ignoresCase = ignoresCase
     scan(check, in: [""], depth: 0)
     // The scanner skips input redirections and words with variables, such as `< test.sh` and `"$PWD/test.sh"`.
     for piece in check.split(whereSeparator: { $0.isWhitespace || "'\"`<>|&;()".contains($0) }) {
       let name = piece.hasPrefix("$") || piece.hasPrefix("/") ? piece.drop { $0 != "/" }.dropFirst() : piece
       if let path = ProtectedFiles.path(String(name), in: "") { paths.insert(path) }
     }
+    guard ignoresCase else { return }
+    paths = Set(paths.map { $0.lowercased() })
+    self.patterns = patterns.map(\.lowercased)
+    globs = globs.map(\.lowercased)
   }
 
   /// Under a folder or a wildcard that the check names, such as `tests/`, only deletions are protected.
   package func covers(_ change: FileChange) -> Bool {
-    if paths.contains(change.path) || patterns.contains(where: { $0.matches(change.path) }) { return true }
+    let path = ignoresCase ? change.path.lowercased() : change.path
+    if paths.contains(path) || patterns.contains(where: { $0.matches(path) }) { return true }
     guard change.new == nil else { return false }
-    return globs.contains { $0.matches(change.path) } || paths.contains { change.path.utf8.starts(with: "\($0)/".utf8) }
+    return globs.contains { $0.matches(path) } || paths.contains { path.utf8.starts(with: "\($0)/".utf8) }
   }
 
   /// - Parameter folders: all folders in which the script may be running.

@@ -133,6 +133,7 @@ struct Checkout: Sendable {
   private func restore(_ tree: ObjectID, deleting cleaning: Cleaning) throws(WorkspaceError) {
     try repair()
     try requireSuccess(try git.output(["read-tree", "--reset", "-u", tree], allowing: 0...128))
+    if project.template.ignoresCase { try CaseRenames(in: self).undo() }
     if let command = cleaning.command { try git.run(command) }
     try project.submodules.populate(self, at: tree, cleaning: cleaning.command, isSandboxed: project.sandbox != nil)
   }

@@ -17,6 +17,7 @@ struct WorkSnapshot {
   /// Stores all tracked files, all untracked files that are not ignored, and ignored files that the agent staged.
   func writeTree() throws(WorkspaceError) -> ObjectID {
     try checkout.repair()
+    if folder.project.template.ignoresCase { try CaseRenames(in: checkout).stage() }
     let git = checkout.git
     let listing = ["ls-files", "-z", "--cached", "--ignored", "--exclude-standard"]
     // Paths stay bytes, because file names need not be UTF-8.

@@ -27,16 +27,18 @@ package struct ReservedFiles: Sendable {
   }
 
   /// The session's own reservation that covers a file, other than an edit reservation.
-  package func ownReservation(of file: ProjectFile) -> Reservation? { own.first { $0.covers(file) } }
+  package func ownReservation(of file: ProjectFile) -> Reservation? { own.first(coveringAnyOf: file.spellings) }
 
   package func conflict(over file: ProjectFile) -> Conflict? {
     // A session may edit a file that it holds, even if it shares the file or another session has just edited it.
     guard ownReservation(of: file) == nil else { return nil }
-    if let reservation = others.first(where: { $0.covers(file) }) {
+    if let reservation = others.first(coveringAnyOf: file.spellings) {
       return Conflict(file: file, reservation: reservation, isEdit: false)
     }
     let name = EditReservation.name(of: file)
-    guard let reservation = others.first(where: { $0.request.names.contains(name) }) else { return nil }
+    let folded = LetterCase.isIgnored(in: file.root) ? name.lowercased() : nil
+    func isSame(_ other: String) -> Bool { folded == nil ? other == name : other.lowercased() == folded }
+    guard let reservation = others.first(where: { $0.request.names.contains(where: isSame) }) else { return nil }
     return Conflict(file: file, reservation: reservation, isEdit: true)
   }
 
@@ -94,6 +96,13 @@ package struct ReservedFiles: Sendable {
   }
 }
 
-extension Reservation {
-  fileprivate func covers(_ file: ProjectFile) -> Bool { request.files.contains { $0.matches(file.name) } }
+extension ProjectFile {
+  /// If the disk ignores letter case, ``PatternResolver`` also reserves a new file under its lowercase name.
+  fileprivate var spellings: [String] { LetterCase.isIgnored(in: root) ? [name, name.lowercased()] : [name] }
+}
+
+extension [Reservation] {
+  fileprivate func first(coveringAnyOf names: [String]) -> Reservation? {
+    first { $0.request.files.contains { names.contains(where: $0.matches) } }
+  }
 }

@@ -57,7 +57,12 @@ package struct PatternResolver: Sendable {
       // A leading slash keeps `*.md` from matching in every folder.
       let needsAnchor =
         joined.hasPrefix("!") || !joined.dropLast().contains("/") && joined.contains { "*?[\\".contains($0) }
-      return try FilePattern.expanding(needsAnchor ? "/" + joined : joined)
+      let patterns = try FilePattern.expanding(needsAnchor ? "/" + joined : joined)
+      guard let root, FileStamp(PathName.joining(root, name)) == nil, LetterCase.isIgnored(in: root) else {
+        return patterns
+      }
+      // The disk has no spelling for a new file yet. All spellings conflict over the lowercase one.
+      return patterns + patterns.map(\.lowercased)
     }
     guard let root, literalCount > 0, !text.hasPrefix("!") else { return try FilePattern.expanding(text) }
 
