@@ -45,9 +45,7 @@ extension OptionsFile {
         .budget,
         options[.price] != nil || agents.allSatisfy { $0.hasPrefix("claude") || $0 == "me" } ? "20" : "10M tokens")
     }
-    #if os(Linux)
-      propose(.sandbox, true)
-    #endif
+    if Bubblewrap.isSupported(in: repository.environment) { propose(.sandbox, true) }
     propose(.protectTests, true)
     return options
   }

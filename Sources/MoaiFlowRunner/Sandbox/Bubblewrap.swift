@@ -8,11 +8,19 @@ package enum Bubblewrap {
     "--unshare-all", "--unshare-user", "--die-with-parent", "--cap-drop", "ALL", "--proc", "/proc", "--dev", "/dev",
   ]
 
+  /// False on macOS, where the clients use the system's `sandbox-exec` instead.
+  package static func isSupported(in environment: [String: String]) -> Bool {
+    ProgramPath(environment).find("sandbox-exec") == nil
+  }
+
   /// Returns the program's path after a trial start.
   package static func find(in environment: [String: String], alternative: String = "--no-sandbox")
     throws(WorkspaceError) -> String
   {
     let otherwise = "To run without this protection, pass \(alternative)"
+    guard isSupported(in: environment) else {
+      throw WorkspaceError(.usage, "--sandbox needs bubblewrap, which exists only on Linux. \(otherwise)")
+    }
     guard let path = ProgramPath(environment).find("bwrap") else {
       throw WorkspaceError(
         .usage,

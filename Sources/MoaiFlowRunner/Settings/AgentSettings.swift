@@ -55,7 +55,8 @@ package struct AgentSettings: Sendable {
       throw WorkspaceError(.usage, "'\(choice.name)' is not on your PATH; install \(choice) and log in to it")
     }
     // A client whose sandbox cannot start would spend money without running any command.
-    if permissions != .all, wrapper == nil, !isSandboxed, ProgramPath(environment).find("bwrap") != nil,
+    if permissions != .all, wrapper == nil, !isSandboxed, Bubblewrap.isSupported(in: environment),
+      ProgramPath(environment).find("bwrap") != nil,
       choices.contains(where: { $0.kind == .codex || $0.kind == .claude && hasClaudeSandbox(in: environment) })
     {
       _ = try Bubblewrap.find(in: environment, alternative: "--permissions all")
@@ -71,13 +72,16 @@ package struct AgentSettings: Sendable {
     wrapper.map { ["/bin/sh", "-c", "\($0) \"$@\"", "sh"] + command } ?? command
   }
 
-  /// Claude Code's sandbox needs two programs, and cannot start inside most other sandboxes.
+  /// Claude Code's sandbox needs two programs on Linux, and cannot start inside most other sandboxes.
   func hasClaudeSandbox(in environment: [String: String]) -> Bool {
-    wrapper == nil && !isSandboxed && ["bwrap", "socat"].allSatisfy { ProgramPath(environment).find($0) != nil }
+    guard wrapper == nil, !isSandboxed else { return false }
+    return !Bubblewrap.isSupported(in: environment)
+      || ["bwrap", "socat"].allSatisfy { ProgramPath(environment).find($0) != nil }
   }
 
   /// One sentence that says what an agent is allowed to do.
   package func permissionText(of choice: AgentChoice, in environment: [String: String]) -> String {
+    let remedy = Bubblewrap.isSupported(in: environment) ? "use --sandbox" : "run in a container or a virtual machine"
     let place: String
     if isSandboxed {
       place = "in the runner's sandbox, as does the check"
@@ -85,9 +89,9 @@ package struct AgentSettings: Sendable {
       place = "inside \(ShellWord.quoted(wrapper))"
     } else if permissions != .all, choice.kind == .codex || choice.kind == .claude && hasClaudeSandbox(in: environment)
     {
-      place = "in its own sandbox, but the check does not (to change that, use --sandbox)"
+      place = "in its own sandbox, but the check does not (to change that, \(remedy))"
     } else {
-      place = "without a sandbox, so they can reach everything that you can (to limit that, use --sandbox)"
+      place = "without a sandbox, so they can reach everything that you can (to limit that, \(remedy))"
     }
     let name = choice.description.prefix(1).uppercased() + choice.description.dropFirst()
     switch permissions {

@@ -24,6 +24,15 @@ struct FirstRun {
     for line in try settings(proposal).agents.billingTexts(in: ProcessInfo.processInfo.environment) {
       Terminal.note(line)
     }
+    if !Bubblewrap.isSupported(in: ProcessInfo.processInfo.environment) {
+      Terminal.note(
+        "This system has no --sandbox. The setup, the check and commit hooks run the agent's code with access to all "
+          + "your files, credentials and network.")
+      let agents = try settings(proposal).agents
+      for choice in agents.choices {
+        Terminal.note(agents.permissionText(of: choice, in: ProcessInfo.processInfo.environment))
+      }
+    }
     return proposal
   }
 
