@@ -23,6 +23,9 @@ static void load(void) {
   }
   if (!library) library = dlopen("libnats.so", RTLD_NOW | RTLD_LOCAL);
   if (!library) library = dlopen("libnats.dylib", RTLD_NOW | RTLD_LOCAL);
+  // macOS does not search Homebrew's folders.
+  if (!library) library = dlopen("/opt/homebrew/lib/libnats.dylib", RTLD_NOW | RTLD_LOCAL);
+  if (!library) library = dlopen("/usr/local/lib/libnats.dylib", RTLD_NOW | RTLD_LOCAL);
   if (!library) {
     failure = "libnats is not installed; on Debian and Ubuntu, run 'apt install libnats-dev'";
     return;

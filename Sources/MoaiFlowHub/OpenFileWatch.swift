@@ -34,11 +34,12 @@ package enum OpenFileLimit {
     return getrlimit(resource, &limit) == 0 ? UInt64(limit.rlim_cur) : 0
   }
 
-  /// Raises the soft limit to the hard limit, up to 65,536. The usual soft limit is only 1,024.
-  package static func raise() {
+  /// Raises the soft limit as far toward `count` as the hard limit allows. It is usually 1,024 on Linux and 256 on macOS.
+  package static func raise(to count: Int = 65_536) {
     var limit = rlimit()
     guard getrlimit(resource, &limit) == 0 else { return }
-    limit.rlim_cur = max(limit.rlim_cur, min(limit.rlim_max, 65_536))
-    _ = setrlimit(resource, &limit)
+    limit.rlim_cur = max(limit.rlim_cur, min(limit.rlim_max, rlim_t(count)))
+    // macOS can reject more than its OPEN_MAX, whatever the hard limit is.
+    if setrlimit(resource, &limit) != 0, count > 10_240 { raise(to: 10_240) }
   }
 }

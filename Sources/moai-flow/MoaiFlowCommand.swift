@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import MoaiFlow
+import MoaiFlowHub
 import MoaiFlowRunner
 
 /// The command line. Each subcommand stands in a file of its own; a failure of any of them ends here, as one line on
@@ -78,6 +79,7 @@ struct MoaiFlowCommand: AsyncParsableCommand {
       if CommandLine.arguments.dropFirst().first == SandboxRelay.commandName {
         try SandboxRelay.main(Array(CommandLine.arguments.dropFirst(2)))
       }
+      OpenFileLimit.raise(to: 1_024)
       try requireReadableArguments()
       try requireKnownTopic()
       var command = try parseArguments()

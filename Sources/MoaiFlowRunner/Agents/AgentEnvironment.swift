@@ -8,6 +8,7 @@ enum AgentEnvironment {
     "GOROOT", "CC", "CXX", "DISABLE_TELEMETRY", "DISABLE_AUTOUPDATER", "DISABLE_ERROR_REPORTING", "DO_NOT_TRACK", "CI",
     "NO_COLOR", "FORCE_COLOR", "CFLAGS", "CXXFLAGS", "LDFLAGS", "RUSTFLAGS", "RUSTUP_TOOLCHAIN", "GOFLAGS",
     "GOTOOLCHAIN", "CGO_ENABLED", "PYENV_VERSION", "PYTHONDONTWRITEBYTECODE", "PIP_CERT", "GIT_SSL_CAINFO",
+    "DEVELOPER_DIR", "SDKROOT", "TOOLCHAINS", "MACOSX_DEPLOYMENT_TARGET",
   ]
   /// These name package registries. They pass unless they contain a password.
   static let registries = [
