@@ -43,6 +43,10 @@ package struct AgentChoice: Equatable, Sendable, CustomStringConvertible {
     }
   }
 
+  var namesCodexProfile: Bool {
+    kind == .codex && ShellWord.words(of: text).contains { $0.hasPrefix("-p") || $0.hasPrefix("--profile") }
+  }
+
   /// Agents with the same key use the same account, so they share its usage limit.
   var accountKey: String { kind == .claude || kind == .codex ? kind.rawValue : text }
 

@@ -41,6 +41,10 @@ package struct AgentSettings: Sendable {
       (budget?.value != 0 && taskBudget?.value != 0, "a budget must be more than zero"),
       (wrapper?.allSatisfy(\.isWhitespace) != true, "--wrap cannot be empty"),
       (
+        !allChoices.contains(where: \.namesCodexProfile),
+        "Codex's app server does not support --profile; pass the profile's settings instead, as in --with 'codex -c model=NAME'"
+      ),
+      (
         !units.contains(.dollars) || price != nil || !allChoices.contains { $0.kind == .codex },
         "Codex reports tokens, but no cost; give a budget such as '5M tokens', or your model's prices with --price"
       ),
