@@ -104,6 +104,20 @@ extension ClaudeDialogue {
   }
 
   @Test(
+    "A resumed turn costs the same whether or not Claude Code restarts its totals", arguments: [(5.0, 200), (7.5, 300)])
+  func restartedTotals(dollars: Double, tokens: Int) throws {
+    var resumed = turn
+    resumed.conversation = Conversation(id: "s", totals: Usage(microdollars: 2_500_000, tokens: 100))
+    var claude = try claude(resumed)
+    try claude.receive(
+      lines: """
+        {"type": "assistant", "message": {"id": "a", "usage": {"input_tokens": 200}}}
+        {"type": "result", "total_cost_usd": \(dollars), "modelUsage": {"m": {"inputTokens": \(tokens)}}}
+        """)
+    #expect(claude.state.usage == Usage(microdollars: 5_000_000, tokens: 200))
+  }
+
+  @Test(
     "Claude Code's endings are classified by is_error and terminal_reason",
     arguments: [
       ("billing_error", "api_error", "needsUser"), ("server_error", "api_error", "unavailable"),

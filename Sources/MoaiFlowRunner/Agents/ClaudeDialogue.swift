@@ -159,7 +159,7 @@ package struct ClaudeDialogue: Dialogue {
     let totals = Usage(
       microdollars: message.at("total_cost_usd").number.flatMap(Amount.microdollars),
       tokens: counts.reduce(0) { min($0 + $1, Amount.largest) })
-    let usage = totals.since(earlierTotals)
+    let usage = includesEarlierTurns(totals) ? totals.since(earlierTotals) : totals
     state.usage = Usage(microdollars: usage.microdollars, tokens: max(usage.tokens ?? 0, state.usage.tokens ?? 0))
     state.conversation?.totals = totals
     state.reply = message.at("result").string
@@ -178,6 +178,12 @@ package struct ClaudeDialogue: Dialogue {
       let details = message.at("errors").contentText
       state.ending = .failed("ended with an error: \(details.isEmpty ? reason : details)")
     }
+  }
+
+  /// Older clients restart their totals on a resume. Their totals then have little beyond the calls of this process.
+  private func includesEarlierTurns(_ totals: Usage) -> Bool {
+    let seen = calls.values.reduce(0) { min($0 + $1.input + $1.output, Amount.largest) }
+    return (totals.tokens ?? 0) - seen >= (earlierTotals.tokens ?? 0) / 2
   }
 
   /// Waits for the subagents, starts a follow-up turn or ends the dialogue.
