@@ -20,6 +20,7 @@ struct WorkFolder: Sendable {
   /// Prepares the folder for a new attempt that starts at `record.base`.
   func open(_ record: WorkRecord, with commands: CommandRunner) throws {
     precondition(self.record == nil, "the folder has unsaved work")
+    SlotRefs(slot: slot, project: project).keep([.base: record.base])
     try checkout.reset(to: record.base, head: record.base, deleting: .unignored)
     if let failure = try checkout.setUp(record.base, with: commands) {
       throw AttemptAborted(outcome: .halted(failure.text(about: "the agent")))
@@ -37,6 +38,9 @@ struct WorkFolder: Sendable {
   /// Replaces the saved work with its merge. The agent sees its changes as staged, and conflicts as unmerged.
   func update(to merge: Merge) throws {
     guard var record else { throw WorkspaceError(.system, "\(recordFile) was deleted") }
+    // The agent's index refers to the merged files, which no commit has yet.
+    let merged = try checkout.git.run(["commit-tree", "--no-gpg-sign", "-m", "Merge", "-p", merge.tip, merge.tree])
+    SlotRefs(slot: slot, project: project).keep([.base: merged])
     try checkout.reset(to: merge.tree, head: merge.tip, deleting: .nothing)
     record.base = merge.tip
     try PrivateFiles.write(record.bytes, to: recordFile)

@@ -77,6 +77,7 @@ final class Worker: Sendable {
     _ = try? await onThread {
       Descendants.killAbandoned(in: slot, mark: owner.mark)
       try folder.saveLeftovers()
+      SlotRefs(slot: slot, project: project).deleteAll()
     }
     if let status = try? await HeartbeatMonitor(connection: connection).status(of: owner.agent.description) {
       let tasks = TaskAllocator(connection: connection, agent: owner.agent)
