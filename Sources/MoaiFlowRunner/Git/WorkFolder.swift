@@ -6,6 +6,9 @@ import MoaiFlowWorkspace
 ///
 /// While the folder may contain unsaved work, the slot has a ``WorkRecord``. A reset is refused until the record is closed.
 struct WorkFolder: Sendable {
+  /// An agent creates `FILE.moai-keep` instead of running `git add FILE`, which Codex's sandbox and `--permissions edit` deny.
+  static let keepSuffix = ".moai-keep"
+
   let checkout: Checkout
   let slot: Slot
   let project: RunnerProject
@@ -63,6 +66,7 @@ struct WorkFolder: Sendable {
     do {
       guard let record else { throw WorkspaceError(.system, "\(recordFile) is damaged") }
       try project.submodules.requireUnchanged(in: checkout)
+      for path in merge?.conflicts ?? [] { stageIfKept(path) }
       let snapshot = WorkSnapshot(folder: self, record: record)
       let tree = try snapshot.writeTree()
       let commit = try snapshot.store(tree, note: note)
@@ -85,6 +89,12 @@ struct WorkFolder: Sendable {
 
   /// Declares that the folder has no unsaved work.
   func close() { unlink(recordFile) }
+
+  private func stageIfKept(_ path: String) {
+    let request = PathName.of(path + WorkFolder.keepSuffix, in: checkout.folder)
+    guard PrivateFiles.isInside(request, of: checkout.folder), unlink(request) == 0 else { return }
+    _ = try? checkout.innerGit.run(["update-index", "--add", "--remove", "--", path])
+  }
 
   /// Conflicts without markers, such as in binary files, count as resolved once the agent changes or stages the file.
   private func unresolvedFiles(of merge: Merge, in tree: ObjectID) throws(WorkspaceError) -> [String] {

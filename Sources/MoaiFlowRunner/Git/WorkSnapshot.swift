@@ -58,7 +58,7 @@ struct WorkSnapshot {
 
   /// Git lists a nested repository as one folder. Moving its `.git` away makes its files ordinary ones.
   private func changedPaths() throws(WorkspaceError) -> [ArraySlice<UInt8>] {
-    let caches = folder.project.settings.cached.map { "--exclude=\($0)" }
+    let caches = (folder.project.settings.cached + ["*" + WorkFolder.keepSuffix]).map { "--exclude=\($0)" }
     for _ in 0..<WorkSnapshot.nestingLimit {
       let output = try checkout.git.output(["ls-files", "-z", "--modified", "--others", "--exclude-standard"] + caches)
       let nested = output.fields.filter { $0.hasSuffix("/") && !record.setupOutput.contains($0) }

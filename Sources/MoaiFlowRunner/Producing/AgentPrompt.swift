@@ -221,7 +221,9 @@ struct AgentPrompt: Sendable {
 
         Your changes are in the folder, merged with the changes that landed in the meantime. Keep the intent of both. \
         Remove the conflict markers from these files. A binary file has only the landed version, and \
-        'git checkout --theirs FILE' restores yours. To keep a file without markers as it is, run 'git add FILE'.
+        'git checkout --theirs FILE' restores yours. To keep a file without markers as it is, run 'git add FILE'. \
+        If you cannot write to .git, run 'git cat-file --filters :3:FILE > FILE' to restore yours, or create an empty \
+        FILE\(WorkFolder.keepSuffix) to keep the file.
 
         \(AgentPrompt.indented(files.prefix(100).joined(separator: "\n")))\(errors)
         """
