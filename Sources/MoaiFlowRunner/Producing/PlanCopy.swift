@@ -74,14 +74,14 @@ package struct PlanCopy: Sendable {
       case let new = String(decoding: TextDecoder.text(of: bytes, beginsWithASCII: false), as: UTF8.self), new != old
     else { return nil }
     let stored = try await state.request { _ in try await StoredPlan(name, in: state.reader) }
-    func lists(_ text: String) -> Bool {
-      // The user may be in the middle of an edit, so a file with an error counts if it still has the title.
-      guard let document = try? PlanDocument.parse(text, at: path, structure: manifest.structure, order: .parallel)
-      else {
-        return text.filter(\.isLetter).contains(task.specification.label.filter(\.isLetter))
-      }
+    func lists(_ text: String) throws -> Bool {
+      let document = try PlanDocument.parse(text, at: path, structure: manifest.structure, order: .parallel)
       return PlanMatching(document, to: stored).openTasks.contains { $0.id == task.id }
     }
-    return !lists(new) && lists(old) ? path : nil
+    guard (try? lists(old)) == true else { return nil }
+    do { return try lists(new) ? nil : path } catch {
+      throw AttemptAborted(
+        outcome: .halted("\(path) has changed and cannot be read (\(error)); correct it, and run it again"))
+    }
   }
 }
