@@ -77,7 +77,7 @@ __all__ = [
     "Written", "ballot",
 ]
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 
 
 # types.py: Static types for requests and responses. At run time, the values are plain dicts and strings.

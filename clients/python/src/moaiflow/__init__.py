@@ -62,7 +62,7 @@ __all__ = [
     "Unreachable", "WaitEnded", "Work", "Written", "ballot",
 ]
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 
 # Tracebacks and pickles use the public names, as they do with the single file.
 for _class in (
