@@ -17,7 +17,8 @@ command -v git-lfs >/dev/null 2>&1 || missing="$missing git-lfs"
 command -v ssh-keygen >/dev/null 2>&1 || missing="$missing openssh-client"
 command -v ps >/dev/null 2>&1 || missing="$missing procps"
 PATH=$PATH:/usr/sbin:/sbin command -v ip >/dev/null 2>&1 || missing="$missing iproute2"
-find /usr/lib /usr/local/lib -name 'libnats.so*' 2>/dev/null | grep -q . || missing="$missing libnats-dev"
+find /usr/lib /usr/local/lib /opt/homebrew/lib -name 'libnats.so*' -o -name 'libnats*.dylib' 2>/dev/null | grep -q . ||
+  missing="$missing libnats-dev"
 # One by one, because some systems do not have all.
 for package in $missing; do
   Tools/apt-install.sh "$package" >/dev/null 2>&1 </dev/null ||

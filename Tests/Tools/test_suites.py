@@ -93,6 +93,14 @@ def test_a_suite_that_hangs_is_stopped(run):
     assert "hang did not finish within" in result.stdout
 
 
+@pytest.mark.parametrize(
+    ("arguments", "status"),
+    [("60 true", 0), ("60 sh -c 'exit 3'", 3), ("60 sh -c 'kill -9 $$'", 137), ("0.1 sleep 600", 124)],
+)
+def test_the_time_limit_reports_how_the_command_ended(run, arguments, status):
+    assert run(f"python3 Tools/suites/time_limit.py {arguments}").returncode == status
+
+
 def in_areas(language):
     rule = f"print: ; @echo $(foreach area,$(AREAS),$({language}.$(area)))"
     command = ["make", "--silent", "--file", "Makefile", "--file", "-", "print"]

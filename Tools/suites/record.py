@@ -25,7 +25,8 @@ GRACE = 10
 def stop(process: subprocess.Popen[bytes]) -> None:
     """Ends what is left of the suite's process group."""
     for number in (signal.SIGINT, signal.SIGKILL):
-        with contextlib.suppress(ProcessLookupError, subprocess.TimeoutExpired):
+        # macOS reports a group that has only zombies with PermissionError.
+        with contextlib.suppress(ProcessLookupError, PermissionError, subprocess.TimeoutExpired):
             os.killpg(process.pid, number)
             process.wait(GRACE)
 
