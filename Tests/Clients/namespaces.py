@@ -4,6 +4,7 @@ import ctypes
 import os
 import shutil
 import subprocess
+import sys
 import unittest
 from collections.abc import Callable
 from typing import TypeVar
@@ -17,6 +18,8 @@ class Namespace:
     """A network with nothing but its own 127.0.0.1. It ends with the last process and connection in it."""
 
     def __init__(self) -> None:
+        if sys.platform != "linux":
+            raise unittest.SkipTest("SKIPPED: network namespaces need Linux")
         if not shutil.which("ip"):
             raise unittest.SkipTest("SKIPPED: there is no 'ip'; the package iproute2 has it")
         before = Namespace.of_this_thread()

@@ -27,7 +27,7 @@ class DepartureTests(ServerTests):
 
     def server(self, agent: str) -> int:
         """The process that speaks for an agent."""
-        listing = subprocess.run(["ps", "-eww", "-o", "pid,args"], capture_output=True, text=True, check=True).stdout
+        listing = subprocess.run(["ps", "-Aww", "-o", "pid,args"], capture_output=True, text=True, check=True).stdout
         words = f"mcp --data {self.data} --agent {agent}"
         return next(int(line.split()[0]) for line in listing.splitlines() if line.endswith(words))
 

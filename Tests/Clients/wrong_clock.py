@@ -22,8 +22,8 @@ def place(pid: int | str) -> int:
 
 def set_wrong(pid: int, seconds: int) -> None:
     """Puts the clock of a child process ahead, or behind; 0 puts it right."""
-    if platform.machine() != "x86_64":
-        raise unittest.SkipTest("SKIPPED: this needs a processor of the kind x86-64")
+    if (platform.system(), platform.machine()) != ("Linux", "x86_64"):
+        raise unittest.SkipTest("SKIPPED: changing a program's clock needs Linux on x86-64")
     function = ctypes.CDLL("linux-vdso.so.1")["__vdso_clock_gettime"]
     offset = ctypes.cast(function, ctypes.c_void_p).value - place("self")
     instructions = (

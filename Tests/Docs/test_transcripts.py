@@ -211,10 +211,11 @@ def descendants() -> set[int]:
 @contextlib.contextmanager
 def ending_new_processes() -> Iterator[None]:
     """Ends every process started inside the block, including a hub that detached itself."""
-    if sys.platform == "linux":
-        set_child_subreaper = 36  # Orphans become children of this process instead of init.
-        if ctypes.CDLL(None).prctl(set_child_subreaper, *map(ctypes.c_ulong, (1, 0, 0, 0))) != 0:
-            raise OSError("cannot adopt orphaned processes")
+    if sys.platform != "linux":
+        raise unittest.SkipTest("ending the processes that an example leaves behind needs Linux")
+    set_child_subreaper = 36  # Orphans become children of this process instead of init.
+    if ctypes.CDLL(None).prctl(set_child_subreaper, *map(ctypes.c_ulong, (1, 0, 0, 0))) != 0:
+        raise OSError("cannot adopt orphaned processes")
     before, ended = descendants(), set()
     try:
         yield
@@ -495,7 +496,6 @@ class RunnerTests(unittest.TestCase):
         self.assertEqual(self.faults(*lines, heading="<!-- transcript: terminal -->"), [])
         self.assertEqual(len(self.faults(*lines)), 1)
 
-    @unittest.skipUnless(sys.platform == "linux", "needs /proc")
     def test_detached_processes_are_ended(self) -> None:
         with tempfile.NamedTemporaryFile("r") as pid:
             start = f"$ (setsid sh -c 'echo $$ >{pid.name}; echo up; exec sleep 300' &) &"

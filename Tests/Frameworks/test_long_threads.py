@@ -1,7 +1,7 @@
 """The storage and the requests that a thread needs as it grows."""
 
 import json
-import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -130,7 +130,7 @@ class RequestTests(HubTestCase):
 @pytest.mark.slow
 class FootprintTests(HubTests):
     def memory(self):
-        return 1_024 * int(re.search(r"VmRSS:\s*(\d+)", Path(f"/proc/{self.hub.process.pid}/status").read_text())[1])
+        return 1_024 * int(subprocess.check_output(["ps", "-o", "rss=", "-p", str(self.hub.process.pid)]))
 
     def test_a_chat_of_1000_turns_takes_less_than_40_megabytes(self):
         graph = chat(SwarmSaver(self.alice))

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -99,8 +100,8 @@ class TypeScript(Scenarios, unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         found = subprocess.run([ROOT / "Tools" / "node.sh"], stdout=subprocess.PIPE, text=True, check=False)
-        if found.returncode:
-            raise unittest.SkipTest("SKIPPED: there is no Node 20 or later")
+        if found.returncode or not shutil.which("tsc"):
+            raise unittest.SkipTest("SKIPPED: the TypeScript client needs Node 20 or later and tsc")
         subprocess.run([ROOT / "Tools" / "typescript", "build"], check=True)
         cls.command = [f"{found.stdout.strip()}/node", str(HERE / "drivers" / "typescript.mjs")]
 

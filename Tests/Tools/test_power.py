@@ -41,6 +41,7 @@ class PowerTests(unittest.TestCase):
         with self.assertRaisesRegex(SystemExit, f"port {port} is not ready after 0 s: .*refused"):
             await_servers([port], 0)
 
+    @unittest.skipUnless(sys.platform == "linux", "make power needs Linux")
     def test_what_the_virtual_machine_does_not_see_is_named(self) -> None:
         """as a clone in a folder that it has for itself"""
         self.assertEqual(shared("/usr/share/../bin/none"), Path("/usr/bin/none"))
