@@ -21,10 +21,10 @@ jobs:
     steps:
       - name: Install build tools
         run: apt-get update && apt-get install --yes make python3 python3-venv zlib1g-dev
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 22
       - name: Check that the tag matches the version
@@ -36,7 +36,7 @@ jobs:
       - name: Compute checksums
         working-directory: dist
         run: sha256sum -- * >SHA256SUMS
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: dist
@@ -49,7 +49,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: packages
           path: dist
