@@ -15,7 +15,7 @@ CASES ?= 100000
 SEED ?= 1
 # Simulated runs: how many, by how many processes; or one seed, and perhaps some of its steps.
 SEEDS ?= 100000
-JOBS ?= $(shell nproc 2>/dev/null || echo 2)
+JOBS ?= $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 STEPS ?=
 # Rounds of `make crash`.
 ROUNDS ?= 100
@@ -115,7 +115,7 @@ lint-other: test-tools
 lint-python:
 	@Tools/python.sh
 	.build-python/bin/ruff check
-	.build-python/bin/mypy
+	.build-python/bin/mypy --platform linux
 
 .PHONY: api
 api: build ## check that the public Swift API is compatible with every release, and covers every route
@@ -133,6 +133,10 @@ api-list: setup ## print the public symbols of the libraries
 rules: ## check that a test cites each implemented rule of docs/internals/Semantics.md
 	@Tools/rules --self-check
 	@Tools/rules
+
+.PHONY: macos-link
+macos-link: ## compile and link the C targets for macOS, with Zig from PyPI
+	@Tools/macos-link
 
 .PHONY: model
 model: setup ## compare the resolver with its Python model: all small cases and CASES random ones

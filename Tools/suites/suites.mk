@@ -46,8 +46,8 @@ SLOW_SUITES := $(call suites,python,slow,$(AREAS))
 # The stages of `make test`. The Swift tests keep all cores busy, so they run alone. AREAS lists the slowest first.
 FIRST_TIER := 'build test-tools lint-swift' swift-tests '$(call quick-suites,$(AREAS)) lint-python lint-other'
 # The parts that `make test-all` adds, one at a time.
-SECOND_TIER := rules swift-thorough $(SLOW_SUITES) test-clients runner-chaos docs model crash simulate bugs power \
-  sanitize fuzz dist
+SECOND_TIER := rules macos-link swift-thorough $(SLOW_SUITES) test-clients runner-chaos docs model crash simulate \
+  bugs power sanitize fuzz dist
 # Alone, `make fuzz` and `make simulate` search for hours.
 SHORTER_SEARCHES = FUZZ_SECONDS=$${FUZZ_SECONDS:-10} SEEDS=$${SEEDS:-5000}
 
