@@ -47,7 +47,9 @@ class PlanFiles(RunnerTest):
         plan = self.plan("one")
         self.assertIn("1 to add", self.run_tasks(AGENT, plan, "--dry-run"))
         self.assertFalse((self.project / ".git/moai-flow").exists())
-        self.moai(self.project, "tasks", "plan", plan)
+        notes = self.attempt(self.project, "moai-flow", "tasks", "plan", plan).errors
+        self.assertIn("created a swarm for this repository", notes)
+        self.assertNotIn("uses the per-user swarm", notes)
         self.assertIn("1 unchanged", self.run_tasks(AGENT, plan))
 
     @pytest.mark.slow

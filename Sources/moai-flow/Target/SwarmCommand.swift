@@ -21,6 +21,8 @@ enum FolderUse {
   case makesSwarms
   /// Writes something new. It makes the folder with the swarm `default`; another one has to be there.
   case writes
+  /// Like `writes`, but may create a swarm for the repository, so the command itself says which swarm it uses.
+  case importsPlan
   /// Finds something that is there, to show, change or remove it.
   case finds
   /// The same, but never by a hub.
@@ -36,8 +38,8 @@ extension SwarmCommand {
     case .reports: return
     case .makesSwarms: return target.noteOwnFolder()
     case .opens: return try target.requireSwarms(in: try target.folder())
-    case .writes:
-      target.noteOwnFolder()
+    case .writes, .importsPlan:
+      if folderUse == .writes { target.noteOwnFolder() }
       if try target.swarmName() == .default {
         guard try target.hubURL() == nil else { return }
         let folder = DataFolder(path: try target.namedFolder())

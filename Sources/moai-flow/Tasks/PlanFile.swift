@@ -90,6 +90,12 @@ struct PlanFile {
     guard let agent else { return try await target.readingSwarm { try await changes(in: $0, of: target) } }
     let repository = try? ProjectRepository(project: target.project)
     if needsSwarm, let repository { try RunnerHub.createProjectSwarm(target, in: repository) }
+    if !isForRun {
+      if needsSwarm {
+        Terminal.note("created a swarm for this repository; commands here no longer use the per-user swarm")
+      }
+      target.noteOwnFolder()
+    }
     let slots = repository.flatMap { try? SlotFolder(for: $0) }
     // After a coding agent's import, the runner asks the user to pass the file.
     let checks = mayHaveChecks && (isForRun || !TargetOptions.isInAgentShell) ? slots.map(TaskChecks.init) : nil

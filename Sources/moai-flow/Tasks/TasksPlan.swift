@@ -30,7 +30,7 @@ struct TasksPlan: SwarmCommand {
         gh issue list --json number,title,body,labels | moai-flow tasks plan -
       """)
 
-  var folderUse: FolderUse { options.dryRun || options.tick ? .reports : .writes }
+  var folderUse: FolderUse { options.dryRun || options.tick ? .reports : .importsPlan }
 
   @Argument(help: "The plan file, - for standard input, or a JSON array of tasks.", completion: .file())
   var plan: String
