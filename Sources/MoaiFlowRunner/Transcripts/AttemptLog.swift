@@ -121,6 +121,7 @@ final class AttemptLog: Sendable {
       record.phase = phase
       record.outcome = redactor.redact(outcome)
       record.commit = commit
+      if commit != nil { record.savedAs = nil }
       record.endedAt = RunnerState.now
       record.queuedAt = nil
     }
