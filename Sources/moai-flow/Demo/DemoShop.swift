@@ -41,7 +41,7 @@ struct DemoShop {
       "PATH": ProcessInfo.processInfo.environment["PATH"] ?? "/usr/bin:/bin", "HOME": folder, "DEMO": folder,
       "GIT_CONFIG_NOSYSTEM": "1", "MOAI_FLOW_HUB": hub,
     ]
-    environment["LD_LIBRARY_PATH"] = ProcessInfo.processInfo.environment["LD_LIBRARY_PATH"]
+    for name in ["LD_LIBRARY_PATH", "DEVELOPER_DIR"] { environment[name] = ProcessInfo.processInfo.environment[name] }
     git = Git(in: folder + "/shop", environment: environment)
     try FileManager.default.createDirectory(atPath: folder + "/shop/scripts", withIntermediateDirectories: true)
     for (path, text) in DemoShop.files { SmallFile.replace("\(folder)/shop/\(path)", with: Array(text.utf8)) }
