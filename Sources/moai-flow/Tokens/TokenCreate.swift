@@ -18,6 +18,8 @@ struct TokenCreate: AsyncParsableCommand {
       'host' can write as the agents that it runs, and the journal records both the host and the agent. An 'admin' can \
       do everything. Use --for to limit the token to one swarm.
 
+      An 'agent' token cannot answer questions for a person or change a budget.
+
       Example:
         export MOAI_FLOW_TOKEN=$(moai-flow token create \\
           --role agent --as worker-1 --for research)
