@@ -150,12 +150,16 @@ class Session:
 
 
 class WorkspaceTest(unittest.TestCase):
+    # Tests that end all their processes themselves need no subreaper, and also run on macOS.
+    adopts_orphans = True
+
     def setUp(self) -> None:
-        if sys.platform != "linux":
-            self.skipTest("the tests in repositories need Linux")
-        # A hub outlives the server that started it. This keeps it a descendant, so that the test can end it.
-        ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-        self.addCleanup(ctypes.CDLL(None).prctl, PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
+        if self.adopts_orphans:
+            if sys.platform != "linux":
+                self.skipTest("the tests in repositories need Linux")
+            # A hub outlives the server that started it. This keeps it a descendant, so that the test can end it.
+            ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+            self.addCleanup(ctypes.CDLL(None).prctl, PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
         scratch = tempfile.TemporaryDirectory()
         self.addCleanup(scratch.cleanup)
         self.addCleanup(self.end_processes, set(descendants()))

@@ -18,6 +18,8 @@ TARGET = "moai/landed"
 WRITE_FILE = 'echo "$MOAI_FLOW_TASK_TITLE" > "$MOAI_FLOW_TASK_TITLE.txt"'
 # Records the turn in the file `turns`, and its prompt in `prompt-TITLE`.
 NOTE_TURN = 'echo "$MOAI_FLOW_TASK_TITLE" >> "$T/turns"; cat > "$T/prompt-$MOAI_FLOW_TASK_TITLE"\n'
+# Under nohup, the runner would inherit an ignored SIGHUP. Only GNU env has this option.
+DEFAULT_HANGUP = ["env", "--default-signal=HUP"] if sys.platform == "linux" else []
 # Shell functions for agents and checks. $T is a folder that they share with the test.
 HELPERS = """
 await() { for _ in $(seq 600); do [ -e "$T/$1" ] && return; sleep 0.05; done; exit 9; }
@@ -26,10 +28,8 @@ first() { mkdir "$T/$1" 2>/dev/null; }
 
 
 def is_alive(process):
-    try:
-        return Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except OSError:
-        return False
+    state = subprocess.run(["ps", "-o", "stat=", "-p", str(process)], capture_output=True, text=True, check=False)
+    return state.stdout.strip()[:1] not in ("", "Z")
 
 
 class RunnerTest(WorkspaceTest):
@@ -111,8 +111,7 @@ class RunnerTest(WorkspaceTest):
         log = self.root / f"runner-{len(list(self.root.glob('runner-*')))}.log"
         with log.open("w") as output:
             runner = subprocess.Popen(
-                # Under nohup, the runner would inherit an ignored SIGHUP.
-                ["env", "--default-signal=HUP", *self.arguments(command, options, check)],
+                [*DEFAULT_HANGUP, *self.arguments(command, options, check)],
                 cwd=folder or self.project,
                 env=self.environment,
                 stdin=subprocess.DEVNULL,

@@ -1,4 +1,4 @@
-"""The clean-up of a command's processes, also without a subreaper, as on macOS."""
+"""The clean-up of a command's processes without a subreaper, as on macOS."""
 
 import os
 import shlex
@@ -17,7 +17,7 @@ output = pathlib.Path(os.environ["T"], kind)
 record = pathlib.Path.cwd().parent / "processes"
 parent = os.getpid()
 if child := os.fork():
-    for _ in range(600 if kind == "sighting" and "MOAI_FLOW_SUBREAPER" in os.environ else 0):
+    for _ in range(600 if kind == "sighting" else 0):
         if record.exists() and str(child) in record.read_text().split()[::2]:
             break
         time.sleep(0.05)
@@ -30,12 +30,16 @@ while os.getppid() == parent:
 script = f"import os, time; os.symlink('{os.getpid()} {os.getppid()}', '{output}.ids'); os.mkdir('{output}')"
 os.execve(sys.executable, [sys.executable, "-ISc", script + "; time.sleep(120)"], os.environ if kind == "mark" else {})
 """
-KINDS = ("sighting", "session", "mark", "folder")
+KINDS = ("sighting", "session", "mark")
 
 
 class Descendants(RunnerTest):
+    adopts_orphans = False
+
     def setUp(self):
         super().setUp()
+        self.addCleanup(self.hub.wait)
+        self.addCleanup(self.hub.kill)
         self.environment["MOAI_FLOW_SUBREAPER"] = "off"
         write(self.shared / "leave.py", LEAVE)
         self.add("one", "--attempts", "1")
@@ -54,14 +58,19 @@ class Descendants(RunnerTest):
 
     def test_each_kind_of_orphan_is_killed(self):
         self.run_tasks(self.leave(*KINDS) + 'echo $PPID > "$T/supervisor"\n' + WRITE_FILE)
-        adopter = self.ids("folder")[1]
-        self.assertNotEqual([str(adopter)], self.lines("supervisor"))
-        # Unlike macOS, a Linux desktop has a subreaper above the tests, so an orphan's parent is not process 1.
-        self.assertLessEqual(set(self.survivors(*KINDS)), set() if adopter == 1 else {"folder"})
+        self.assertNotEqual(self.ids("mark")[1], int(self.lines("supervisor")[0]))
+        self.assertEqual(self.survivors(*KINDS), [])
+
+    def test_an_orphan_in_the_clone_is_killed(self):
+        self.run_tasks(self.leave("folder") + WRITE_FILE)
+        survivors = self.survivors("folder")
+        if self.ids("folder")[1] != 1:
+            self.skipTest("a subreaper above the tests adopts orphans, so this machine cannot imitate macOS")
+        self.assertEqual(survivors, [])
 
     def test_the_runner_cleans_up_after_a_killed_supervisor(self):
-        self.run_tasks(self.leave(*KINDS[:3]) + "kill -9 $PPID; sleep 120", status=1)
-        self.assertEqual(self.survivors(*KINDS[:3]), [])
+        self.run_tasks(self.leave(*KINDS) + "kill -9 $PPID; sleep 120", status=1)
+        self.assertEqual(self.survivors(*KINDS), [])
 
     def test_the_next_run_cleans_up_after_both_were_killed(self):
         runner = self.start_runner(self.leave("sighting") + 'echo $PPID > "$T/supervisor"; touch "$T/busy"; sleep 120')
