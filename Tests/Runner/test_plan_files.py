@@ -41,6 +41,15 @@ class PlanFiles(RunnerTest):
         self.run_tasks(AGENT, plan)
         self.assertEqual(self.lines("turns"), ["one", "two"])
 
+    def test_a_plan_that_no_longer_parses_stops_the_run(self):
+        plan = self.plan("one", "drop")
+        self.moai(self.project, "tasks", "plan", plan)
+        (self.root / "PLAN.md").write_text("# Later\n\nDo one, but not drop.\n")
+        self.assertIn("has changed and cannot be read", self.run_tasks(AGENT, status=1))
+        self.assertEqual(self.lines("turns"), [])
+        self.run_tasks(AGENT, self.plan("one"))
+        self.assertEqual(self.lines("turns"), ["one"])
+
     @pytest.mark.slow
     def test_import_and_run_share_a_swarm_before_init(self):
         del self.environment["MOAI_FLOW_HUB"]

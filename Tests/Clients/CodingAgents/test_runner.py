@@ -139,6 +139,33 @@ class RunnerScenarios:
         self.assertGreater(costs["Three"], 0)
 
     @pytest.mark.slow
+    def test_a_resumed_turn_adds_its_whole_cost(self):
+        one = self.start_task("--permissions", "all")
+        for text, tokens in (("BROKEN", 20_000), ("x = 2", 40_000)):
+            call = self.shell_call(f"echo '{text}' > src/a.py")
+            call.output_tokens = tokens
+            one.result(one.respond(call))
+            one.end_turn()
+        self.finish()
+        run = self.runs()[0]
+        self.assertTrue(60_000 <= run["tokens"] < 75_000, run)
+        # Output costs $20 to $25 for a million tokens, depending on the client.
+        self.assertTrue(1.2 <= run["dollars"] < 1.6, run)
+
+    @pytest.mark.slow
+    def test_binary_conflicts_are_resolved_inside_the_clients_sandbox(self):
+        one = self.start_task()
+        self.shell(one, r"printf 'mine\0' | tee kept > restored")
+        self.machine.shell(r"printf 'landed\0' | tee kept > restored; git add kept restored; git commit -qm Add")
+        self.machine.run("git", "branch", "-f", "moai/landed")
+        one.end_turn()
+        self.assertTrue("FILE.moai-keep" in one.request().text)
+        self.shell(one, "touch kept.moai-keep; git cat-file --filters :3:restored > restored")
+        one.end_turn()
+        self.finish()
+        self.assertEqual([self.landed("kept"), self.landed("restored")], ["landed\0", "mine\0"])
+
+    @pytest.mark.slow
     def test_a_message_reaches_the_running_agent(self):
         one = self.start_task()
         call = self.shell_call("echo 'x = 2' > src/a.py; flock src sleep 3")
