@@ -23,12 +23,13 @@ if child := os.fork():
         time.sleep(0.05)
     os._exit(0)
 os.setpgid(0, 0) if kind == "session" else os.setsid()
-if kind != "folder":
+if kind not in ("folder", "editor"):
     os.chdir("/")
 while os.getppid() == parent:
     time.sleep(0.001)
 script = f"import os, time; os.symlink('{os.getpid()} {os.getppid()}', '{output}.ids'); os.mkdir('{output}')"
-os.execve(sys.executable, [sys.executable, "-ISc", script + "; time.sleep(120)"], os.environ if kind == "mark" else {})
+variables = os.environ if kind in ("mark", "editor") else {}
+os.execve(sys.executable, [sys.executable, "-ISc", script + "; time.sleep(120)"], variables)
 """
 KINDS = ("sighting", "session", "mark")
 
@@ -87,7 +88,11 @@ class Descendants(RunnerTest):
     def test_a_command_of_the_user_in_the_clone_survives(self):
         runner = self.start_runner('pwd > "$T/clone"; touch "$T/busy"; await go; ' + WRITE_FILE)
         self.wait_for("busy")
+        editor = [sys.executable, self.shared / "leave.py", "editor"]
+        subprocess.run(editor, cwd=self.lines("clone")[0], env=self.environment, check=True)
+        self.wait_for("editor")
         with subprocess.Popen(["cat"], cwd=self.lines("clone")[0], stdin=subprocess.PIPE) as visitor:
             (self.shared / "go").touch()
             self.finish(runner)
         self.assertEqual(visitor.returncode, 0)
+        self.assertEqual(self.survivors("editor"), ["editor"])

@@ -99,8 +99,9 @@ struct Descendants {
   private func isStray(_ process: SystemProcess) -> Bool {
     guard process.start >= supervisor?.start ?? 0 else { return false }
     if let mark, process.hasVariable(CommandRunner.markVariable, equalTo: mark) { return true }
-    // A user's shell in the clone has a parent and a terminal.
+    // A user's shell in the clone has a parent and a terminal. An editor or tmux server has HOME, but not the mark.
     return searchesFolder && process.parent == 1 && !process.hasTerminal
       && process.workingFolder.flatMap { PathName.relative($0, to: slot) } != nil
+      && !process.hasVariable("HOME", equalTo: ProcessInfo.processInfo.environment["HOME"] ?? "")
   }
 }
