@@ -20,6 +20,11 @@ class LetterCase(RunnerTest):
         self.assertEqual(self.files(), [".gitignore", "A.txt", "Src/One.py", "Src/new.py", "Src/two.py", "b.txt"])
         self.assertEqual(self.show("Src/One.py"), "3")
 
+    def test_a_tracked_but_ignored_file_moves_with_its_folder(self):
+        self.commit_files({".gitignore": "two.py\n"})
+        self.run_tasks("mv src Src")
+        self.assertEqual(self.files(), [".gitignore", "Src/one.py", "Src/two.py", "a.txt", "b.txt"])
+
     def test_another_spelling_of_a_protected_file_needs_approval(self):
         runner = self.start_runner("touch Conftest.py", "--protect", "conftest.py")
         self.answer(self.question(), "no")

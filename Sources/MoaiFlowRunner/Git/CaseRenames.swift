@@ -36,6 +36,12 @@ struct CaseRenames {
     }
   }
 
+  /// Nil if the path has not been renamed.
+  func pathOnDisk(of path: ArraySlice<UInt8>) -> ArraySlice<UInt8>? {
+    let tracked = "/" + String(decoding: path, as: UTF8.self)
+    return spellings[tracked].flatMap { $0 == tracked ? nil : ArraySlice($0.utf8.dropFirst()) }
+  }
+
   /// Gives the index the names on disk.
   func stage() throws(WorkspaceError) {
     var removals: [String] = []

@@ -23,7 +23,7 @@ struct CloneTemplate: Sendable {
   /// Git attributes for merges, with the lowest precedence: the union rules and the user's global attributes.
   let attributes: String
   let signs: Bool
-  /// Whether the project's disk treats `A` and `a` as one name, as on macOS.
+  /// Whether the disk of the project or of its clones treats `A` and `a` as one name, as on macOS.
   let ignoresCase: Bool
   /// The commands of filters and merge drivers, by their settings.
   private var drivers: [String: String] = [:]
@@ -39,7 +39,10 @@ struct CloneTemplate: Sendable {
     }
     isSandboxed = settings.isSandboxed
     signs = try git.output(["config", "--bool", "commit.gpgSign"], allowing: 0...1).text == "true"
-    ignoresCase = try git.output(["config", "--bool", "core.ignoreCase"], allowing: 0...1).text == "true"
+    let slots = try SlotFolder(for: repository).path
+    ignoresCase =
+      try git.output(["config", "--bool", "core.ignoreCase"], allowing: 0...1).text == "true"
+      || LetterCase.isIgnored(in: slots)
     for entry in configuration {
       // Git LFS runs no code from a checkout, and needs the project's storage.
       guard let match = entry.wholeMatch(of: /(?s)((?:filter|merge)\.[^\n]+\.(?:clean|smudge|process|driver))\n(.+)/)

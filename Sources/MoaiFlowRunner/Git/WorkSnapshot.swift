@@ -17,12 +17,16 @@ struct WorkSnapshot {
   /// Stores all tracked files, all untracked files that are not ignored, and ignored files that the agent staged.
   func writeTree() throws(WorkspaceError) -> ObjectID {
     try checkout.repair()
-    if folder.project.template.ignoresCase { try CaseRenames(in: checkout).stage() }
+    let renames = folder.project.template.ignoresCase ? try CaseRenames(in: checkout) : nil
+    try renames?.stage()
     let git = checkout.git
     let listing = ["ls-files", "-z", "--cached", "--ignored", "--exclude-standard"]
     // Paths stay bytes, because file names need not be UTF-8.
     let trackedButIgnored = Set(try git.output(listing).bytes.split(separator: 0))
-    let staged = (try? checkout.innerGit.output(listing)).map { Set($0.bytes.split(separator: 0)) } ?? trackedButIgnored
+    let staged =
+      (try? checkout.innerGit.output(listing)).map {
+        Set($0.bytes.split(separator: 0).map { renames?.pathOnDisk(of: $0) ?? $0 })
+      } ?? trackedButIgnored
     // The agent ignored these files and removed them from its index.
     let untracked = trackedButIgnored.subtracting(staged)
     var (removed, added, size) = ([UInt8](untracked.map { $0 + [0] }.joined()), [UInt8](), 0)

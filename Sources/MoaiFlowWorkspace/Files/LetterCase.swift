@@ -1,8 +1,8 @@
 package import MoaiFlow
 
-enum LetterCase {
+package enum LetterCase {
   /// Whether a folder's disk treats `A.swift` and `a.swift` as one file.
-  static func isIgnored(in folder: String) -> Bool {
+  package static func isIgnored(in folder: String) -> Bool {
     for path in PathName.ancestry(of: folder) {
       guard let name = PathName.components(of: path).last, name.contains(where: \.isCased) else { continue }
       let other = name.contains(where: \.isUppercase) ? name.lowercased() : name.uppercased()
