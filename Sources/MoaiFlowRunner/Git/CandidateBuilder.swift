@@ -36,7 +36,7 @@ struct CandidateBuilder: Sendable {
     case .rejected(let fixed, let failure): return .rejectedByHook(fixed, failure)
     case .committed(let commit): candidate = Candidate(commit: commit, merge: merge)
     }
-    SlotRefs(slot: slot, project: project).keep([.work: work, .candidate: candidate.commit])
+    SlotRefs(slot: slot, project: project).keep(candidate.commit, as: .candidate)
     candidate.changes = try stage.git.changes(from: tip, to: candidate.commit)
     candidate.tests = try stage.git.testChanges(in: candidate.changes)
     return candidate.changes.isEmpty ? .empty : .candidate(candidate)

@@ -9,7 +9,7 @@ struct SlotRefs {
   let slot: Slot
   let project: RunnerProject
 
-  func keep(_ commits: [Role: ObjectID]) { apply(commits.map { "update \(name(of: $0)) \($1)\n" }) }
+  func keep(_ commit: ObjectID, as role: Role) { apply(["update \(name(of: role)) \(commit)\n"]) }
 
   func deleteAll() { apply(Role.allCases.map { "delete \(name(of: $0))\n" }) }
 

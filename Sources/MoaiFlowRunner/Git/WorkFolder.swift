@@ -23,7 +23,7 @@ struct WorkFolder: Sendable {
   /// Prepares the folder for a new attempt that starts at `record.base`.
   func open(_ record: WorkRecord, with commands: CommandRunner) throws {
     precondition(self.record == nil, "the folder has unsaved work")
-    SlotRefs(slot: slot, project: project).keep([.base: record.base])
+    SlotRefs(slot: slot, project: project).keep(record.base, as: .base)
     try checkout.reset(to: record.base, head: record.base, deleting: .unignored)
     if let failure = try checkout.setUp(record.base, with: commands) {
       throw AttemptAborted(outcome: .halted(failure.text(about: "the agent")))
@@ -43,7 +43,7 @@ struct WorkFolder: Sendable {
     guard var record else { throw WorkspaceError(.system, "\(recordFile) was deleted") }
     // The agent's index refers to the merged files, which no commit has yet.
     let merged = try checkout.git.run(["commit-tree", "--no-gpg-sign", "-m", "Merge", "-p", merge.tip, merge.tree])
-    SlotRefs(slot: slot, project: project).keep([.base: merged])
+    SlotRefs(slot: slot, project: project).keep(merged, as: .base)
     try checkout.reset(to: merge.tree, head: merge.tip, deleting: .nothing)
     record.base = merge.tip
     try PrivateFiles.write(record.bytes, to: recordFile)
@@ -70,6 +70,7 @@ struct WorkFolder: Sendable {
       let snapshot = WorkSnapshot(folder: self, record: record)
       let tree = try snapshot.writeTree()
       let commit = try snapshot.store(tree, note: note)
+      SlotRefs(slot: slot, project: project).keep(commit, as: .work)
       var work = Work(commit: commit, unresolved: try merge.map { try unresolvedFiles(of: $0, in: tree) } ?? [])
       work.hasChanges = try checkout.git.tree(of: record.base) != tree
       work.tree = tree
