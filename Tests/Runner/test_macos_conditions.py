@@ -56,6 +56,13 @@ class System(RunnerTest):
         self.assertRegex(self.lines("start")[0], r'"enabled":true.* /sdk$')
         self.assertIn("exists only on Linux", self.run_tasks(WRITE_FILE, "--sandbox", status=2))
 
+    def test_an_editable_install_in_the_users_library_is_redirected(self):
+        self.commit_files({"src/shop.py": ""})
+        write(self.home / "Library/Python/3.13/lib/python/site-packages/shop.pth", f"{self.project}/src\n")
+        self.add("one")
+        self.run_tasks(check='[ "$PYTHONPATH" = "$PWD/src" ]')
+        self.assertEqual(len(self.landed()), 1)
+
     def test_a_client_has_ordinary_pipes(self):
         self.add("one")
         self.run_tasks(self.acp("write('streams', [os.readlink(f'/proc/self/fd/{n}')[:5] for n in (0, 1)])"))

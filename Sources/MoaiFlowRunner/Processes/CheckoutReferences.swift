@@ -36,7 +36,9 @@ struct CheckoutReferences: Sendable {
         return program.contains("/shims/")
           ? PrivateFiles.names(in: "\(prefix)/versions").map { "\(prefix)/versions/\($0)" } : [prefix]
       }
-    for prefix in Set(prefixes).sorted() {
+    // On macOS, `pip install --user` has a prefix for each Python version.
+    let library = "\(environment["HOME"] ?? "")/Library/Python"
+    for prefix in Set(prefixes + PrivateFiles.names(in: library).map { "\(library)/\($0)" }).sorted() {
       for version in PrivateFiles.names(in: "\(prefix)/lib") where version.hasPrefix("py") {
         for name in ["site-packages", "dist-packages"] { scan("\(prefix)/lib/\(version)/\(name)") }
       }
