@@ -30,7 +30,7 @@ struct LibraryTests {
         }
       }
     }
-    #expect(own == ["MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite"])
+    #expect(own == ["CMoaiSystem", "MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite"])
     #expect(foreign == ["GRDB", "HeapModule"])
   }
 
