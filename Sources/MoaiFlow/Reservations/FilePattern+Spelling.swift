@@ -23,7 +23,7 @@ extension FilePattern {
       // `[...all]` is always a name. As a class it would conflict with any other name that shares a letter.
       let isName = pattern.description.contains("[...")
       let readings =
-        (isName ? [] : [pattern]) + (literal == pattern.description ? [] : [try FilePattern(stored: literal)])
+        (isName ? [] : [pattern]) + (literal == pattern.description ? [] : [try FilePattern(literal)])
       for reading in readings.isEmpty ? [pattern] : readings where !patterns.contains(reading) {
         patterns.append(reading)
       }
@@ -103,6 +103,12 @@ extension FilePattern {
     text.utf8.count <= byteLimit && firstBraceGroup(in: Array(text.unicodeScalars)) != nil
   }
 
+  /// Whether a combining character hides the leading slash or the first wildcard from the stored syntax.
+  static func hasHiddenSyntax(_ text: String) -> Bool {
+    let wildcard = text.first { $0.utf8.contains(where: "*?[\\".utf8.contains) }
+    return wildcard?.isASCII == false || text.utf8.first == UInt8(ascii: "/") && text.first != "/"
+  }
+
   static func refusal(_ problem: String) -> NameError { NameError(kind: "file pattern", problem: problem) }
 
   /// A list such as `*.{ts,tsx}` that was split at its comma leaves two patterns that cover nothing.
@@ -145,11 +151,23 @@ extension FilePattern {
       ("digit", "0-9"), ("lower", "a-z"), ("upper", "A-Z"), ("alpha", "a-zA-Z"), ("alnum", "a-zA-Z0-9"),
       ("xdigit", "0-9a-fA-F"), ("space", " "), ("blank", " "),
     ]
-    let replaced = classes.reduce(segment) { $0.replacing("[:\($1.0):]", with: $1.1) }
-    guard !replaced.contains(":]") else {
-      throw refusal("has a character class that is not supported; list the characters, as in [0-9]")
+    var rest = Array(segment.utf8)[...]
+    var replaced: [UInt8] = []
+    while let first = rest.first {
+      guard rest.starts(with: "[:".utf8), rest.prefix(16).contains(":]".utf8) else {
+        // An escaped bracket starts no class.
+        let length = first == UInt8(ascii: "\\") ? 2 : 1
+        replaced += rest.prefix(length)
+        rest = rest.dropFirst(length)
+        continue
+      }
+      guard let (name, members) = classes.first(where: { rest.starts(with: "[:\($0.0):]".utf8) }) else {
+        throw refusal("has a character class that is not supported; list the characters, as in [0-9]")
+      }
+      replaced += members.utf8
+      rest = rest.dropFirst("[:\(name):]".utf8.count)
     }
-    return replaced
+    return String(decoding: replaced, as: UTF8.self)
   }
 
   /// Escapes the opening brackets of a pattern, unless all of them are clearly character classes.

@@ -31,7 +31,14 @@ public struct FilePattern: Sendable, Hashable, CustomStringConvertible {
     guard !FilePattern.hasBraceGroup(text) else {
       throw FilePattern.refusal("lists alternatives in braces; use FilePattern.expanding(_:), or give each of them")
     }
-    try self.init(stored: try FilePattern.normalized(text))
+    // A hub normalizes a client's pattern again, which must not change it.
+    let normal = try FilePattern.normalized(try FilePattern.normalized(text))
+    guard try FilePattern.normalized(normal) == normal, !FilePattern.hasBraceGroup(normal),
+      !FilePattern.hasHiddenSyntax(normal)
+    else {
+      throw FilePattern.refusal("is ambiguous; name its folder instead")
+    }
+    try self.init(stored: normal)
   }
 
   /// A pattern as an entry has it. By its text was decided what it excludes, also where that has several slashes, and replays need the same

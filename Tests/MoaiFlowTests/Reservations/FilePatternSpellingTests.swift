@@ -8,6 +8,7 @@ import Testing
       ("src/**/*.{ts,tsx}", "src/a/b.tsx", "src/a/b.js"), ("src/{a,{b,c}}.ts", "src/c.ts", "src/d.ts"),
       ("app/[id]/**", "app/[id]/page.tsx", "app/[slug]/page.tsx"), ("./src//a.ts", "src/a.ts", "a.ts"),
       (#"src\api\user.ts"#, "src/api/user.ts", "src/user.ts"), ("v[[:digit:]].txt", "v1.txt", "va.txt"),
+      (#"/v\[:digit:].txt"#, "v[:digit:].txt", "v1.txt"),
       ("a/**/**", "a/x", "b/x"), ("notes.md  ", "notes.md", "notes"),
       ("pages/[...all].vue", "pages/[...all].vue", "pages/a.vue"),
     ])
@@ -19,7 +20,10 @@ import Testing
 
   @Test(
     "§9.8 a pattern that cannot be understood is refused",
-    arguments: [#"C:\src\a.ts"#, "v[[:nothing:]]", "../a", "*.{ts", "tsx}", "", String(repeating: "{a,b}", count: 40)])
+    arguments: [
+      #"C:\src\a.ts"#, "v[[:nothing:]]", "../a", "c:[id]", "/\u{301}a", "*.{ts", "tsx}", "",
+      String(repeating: "{a,b}", count: 40),
+    ])
   func refusals(text: String) {
     #expect(throws: NameError.self) { try FilePattern.expanding(text) }
   }
