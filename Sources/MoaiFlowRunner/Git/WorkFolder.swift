@@ -42,7 +42,9 @@ struct WorkFolder: Sendable {
   func update(to merge: Merge) throws {
     guard var record else { throw WorkspaceError(.system, "\(recordFile) was deleted") }
     // The agent's index refers to the merged files, which no commit has yet.
-    let merged = try checkout.git.run(["commit-tree", "--no-gpg-sign", "-m", "Merge", "-p", merge.tip, merge.tree])
+    let merged = try checkout.git.run([
+      "commit-tree", "--no-gpg-sign", "-m", "Merge", "-p", merge.tip, "\(merge.tree)^{tree}",
+    ])
     SlotRefs(slot: slot, project: project).keep(merged, as: .base)
     try checkout.reset(to: merge.tree, head: merge.tip, deleting: .nothing)
     record.base = merge.tip
