@@ -12,7 +12,9 @@ public enum NATSStore {
 
   /// Connects to the servers; the streams are made where they are missing.
   ///
-  /// - Parameter warn: is told what an operator should mend, such as clocks that are apart; at once, and each minute while it is so.
+  /// - Parameters:
+  ///   - options: the servers and their credentials.
+  ///   - warn: receives warnings for the operator, such as clock skew, at once and then each minute while they apply.
   /// - Throws: `.failed` with the reason, for example where libnats is not installed or no server answers.
   public static func open(
     _ options: NATSOptions, warn: @escaping @Sendable (String) -> Void = { _ in }

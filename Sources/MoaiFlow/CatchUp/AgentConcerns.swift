@@ -40,7 +40,10 @@ extension AgentPresence {
   /// Waits for whatever concerns the agent: a task that it can do, mail, a vote, a decision, an end of a task, an answer of a person, something that it
   /// wanted to reserve, a peer that has gone, or a key that begins as `key`.
   ///
-  /// - Parameter since: the cursor of the last answer; nil: what the agent has not acknowledged yet counts.
+  /// - Parameters:
+  ///   - since: the cursor of the last response, or nil for everything that the agent has not acknowledged.
+  ///   - key: the prefix of the keys to watch.
+  ///   - limit: the longest time to wait.
   public func concerns(
     since: Cursor? = nil, key: String? = nil, waiting limit: Duration = .zero
   ) async throws(SwarmError) -> AgentConcerns {

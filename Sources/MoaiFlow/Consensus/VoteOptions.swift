@@ -73,8 +73,11 @@ extension ConsensusManager {
   /// Votes with a reason, or for one of the proposal's ``ProposalSpecification/options``.
   ///
   /// - Parameters:
+  ///   - choice: the vote.
   ///   - option: required for a vote `for` a proposal that has options.
   ///   - reason: at most 1,000 bytes. Other agents and people can read it.
+  ///   - proposal: the proposal to vote on.
+  ///   - id: makes a retry safe, because a command with the same ID is applied once.
   /// - Returns: the decision, if this vote brought it.
   @discardableResult
   public func vote(

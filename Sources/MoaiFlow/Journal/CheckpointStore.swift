@@ -3,7 +3,7 @@ public protocol CheckpointStore: Sendable {
   /// Saves a checkpoint by its difference from the newest one, as one atomic and durable step.
   ///
   /// Records are removed, then upserted, by (table, id); all others stay. `revision` must not be less than the newest
-  /// checkpoint's, nor greater than ``head()``; at the newest one's own revision it replaces that one. The checkpoint that
+  /// checkpoint's, nor greater than ``EntryLog/head()``; at the newest one's own revision it replaces that one. The checkpoint that
   /// was the newest goes, unless it is the floor or the update `keepsPrevious`. At most three are kept.
   /// Costs what the update holds, however many records there are.
   ///

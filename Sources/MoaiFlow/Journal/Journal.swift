@@ -43,7 +43,7 @@ public struct DamagedEntry: Sendable, Hashable {
   }
 }
 
-/// What ``Journal/append(_:)`` made durable: entries `firstRevision ..< firstRevision + count`.
+/// What ``EntryLog/append(_:)`` made durable: entries `firstRevision ..< firstRevision + count`.
 public struct Appended: Sendable, Hashable {
   public let firstRevision: Revision
   public let count: Int

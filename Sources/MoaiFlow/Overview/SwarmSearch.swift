@@ -39,6 +39,7 @@ extension SwarmConnection {
   /// Finds the records that contain all words of a query, ignoring case. It reads every record.
   ///
   /// - Parameters:
+  ///   - query: words that are separated by spaces.
   ///   - limit: the most matches of each kind, at most 1,000.
   ///   - includingMessages: whether to search the last 1,000 entries that sent messages. A hub only does so for an admin.
   public func search(

@@ -44,7 +44,11 @@ public struct QuestionDesk: Sendable {
 
   /// Asks, and goes on; or waits for the answer.
   ///
-  /// - Parameter writes: what is written with an answer, by its choice: in the asker's name, and in the same entry.
+  /// - Parameters:
+  ///   - question: the question to ask.
+  ///   - writes: the writes for each choice. They are made in the asker's name, in the same entry as the answer.
+  ///   - limit: the longest time to wait for the answer.
+  ///   - id: makes a retry safe, because a command with the same ID is applied once.
   @discardableResult
   public func ask(
     _ question: Question, onAnswer writes: [String: [WriteRequest]] = [:], waiting limit: Duration = .zero,

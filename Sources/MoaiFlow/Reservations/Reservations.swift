@@ -6,9 +6,12 @@ public struct ReservationReader: Sendable {
 
   public init(connection: any SwarmConnection) { self.connection = connection }
 
-  /// A page of the reservations, oldest first; `limit` at most 1,000.
+  /// A page of the reservations, oldest first.
   ///
-  /// - Parameter file: only those that cover this file, by its path from the top of the project.
+  /// - Parameters:
+  ///   - file: a path from the project root. Only reservations that cover it are listed.
+  ///   - after: the ID of the last reservation on the previous page.
+  ///   - limit: the size of the page, at most 1,000.
   public func list(
     covering file: String? = nil, after: TaskID? = nil, limit: Int = 100
   ) async throws(SwarmError) -> ReservationPage {

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// A swarm embedded in this process: a pure ``SwarmMachine`` on one journal, with the tasks and clocks that it needs.
+/// A swarm embedded in this process: a pure `SwarmMachine` on one journal, with the tasks and clocks that it needs.
 ///
 /// Writes use group commit. A loop appends the queued commands as one batch, applies them in order and replies. No
 /// caller gets a reply before its entry is durable and applied. Reads never wait for writes.

@@ -19,7 +19,9 @@ public struct TaskPlan: Sendable, Hashable {
 
   public init() {}
 
-  /// - Parameter needs: places that earlier calls have returned.
+  /// - Parameters:
+  ///   - specification: the task to add.
+  ///   - needs: places that earlier calls have returned.
   /// - Returns: the place of the task in the plan.
   @discardableResult
   public mutating func add(_ specification: TaskSpecification, after needs: [Int] = []) -> Int {

@@ -65,7 +65,10 @@ extension TaskTable {
 extension TaskAllocator {
   /// Adds a note to a task that is not completed. The task keeps its last ten notes, and each claim includes them.
   ///
-  /// - Parameter text: 1 to 2,000 bytes.
+  /// - Parameters:
+  ///   - text: 1 to 2,000 bytes.
+  ///   - task: the task that gets the note.
+  ///   - id: makes a retry safe, because a command with the same ID is applied once.
   public func addNote(_ text: String, to task: TaskID, id: CommandID? = nil) async throws(SwarmError) {
     _ = try await move(.note(task, text: text), id)
   }
@@ -83,6 +86,7 @@ extension TaskAllocator {
   /// - Parameters:
   ///   - time: only tasks that ended by this time are removed, in milliseconds since 1970.
   ///   - dryRun: if true, the tasks are only counted.
+  ///   - id: makes a retry safe, because a command with the same ID is applied once.
   @discardableResult
   public func prune(endedBy time: Int64, dryRun: Bool = false, id: CommandID? = nil) async throws(SwarmError) -> Int {
     try await prune(endedBy: time, includingDead: false, dryRun: dryRun, id: id)
