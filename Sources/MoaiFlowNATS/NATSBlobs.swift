@@ -250,7 +250,7 @@ final class NATSBlobs: BlobStore {
     let info = try await api("STREAM.INFO.\(stream)", [:])
     guard NATSQuorum.isConfirmed(by: info) else {
       connection.note(isServed: false)
-      throw .unreachable("the NATS stream \(stream) has no leader that a majority of the servers can reach")
+      throw .unreachable("the NATS stream \(stream) has no leader; a majority of the servers must be running")
     }
     return info
   }
