@@ -67,10 +67,6 @@ extension FilePattern {
   /// Rewrites the spellings that have exactly one meaning.
   static func normalized(_ text: String) throws(NameError) -> String {
     var scalars = Array(text.unicodeScalars)
-    if scalars.count > 2, scalars[0].isASCII, scalars[0].properties.isAlphabetic, scalars[1] == ":", scalars[2] == "\\"
-    {
-      throw refusal("must be relative to the project root, without a drive letter")
-    }
     while scalars.last == " ", scalars.dropLast().last != "\\" { scalars.removeLast() }
     // A backslash before an ordinary character escapes nothing, so it separates folders.
     var separators: [Int] = []
@@ -80,6 +76,12 @@ extension FilePattern {
         separators.append(index)
       }
       index += scalars[index] == "\\" ? 2 : 1
+    }
+    // In `c:\[id]`, the backslash escapes a bracket.
+    if let letter = scalars.first, letter.isASCII, letter.properties.isAlphabetic,
+      scalars.dropFirst().starts(with: [":", "\\"]), !separators.isEmpty || scalars.dropFirst(3).first != "["
+    {
+      throw refusal("must be relative to the project root, without a drive letter")
     }
     if !separators.isEmpty, !scalars.contains("/") { separators = scalars.indices.filter { scalars[$0] == "\\" } }
     for index in separators { scalars[index] = "/" }
@@ -101,12 +103,6 @@ extension FilePattern {
 
   static func hasBraceGroup(_ text: String) -> Bool {
     text.utf8.count <= byteLimit && firstBraceGroup(in: Array(text.unicodeScalars)) != nil
-  }
-
-  /// Whether a combining character hides the leading slash or the first wildcard from the stored syntax.
-  static func hasHiddenSyntax(_ text: String) -> Bool {
-    let wildcard = text.first { $0.utf8.contains(where: "*?[\\".utf8.contains) }
-    return wildcard?.isASCII == false || text.utf8.first == UInt8(ascii: "/") && text.first != "/"
   }
 
   static func refusal(_ problem: String) -> NameError { NameError(kind: "file pattern", problem: problem) }
@@ -154,7 +150,8 @@ extension FilePattern {
     var rest = Array(segment.utf8)[...]
     var replaced: [UInt8] = []
     while let first = rest.first {
-      guard rest.starts(with: "[:".utf8), rest.prefix(16).contains(":]".utf8) else {
+      let word = rest.dropFirst(2).prefix(16).prefix { Character(Unicode.Scalar($0)).isLetter }
+      guard rest.starts(with: "[:".utf8), !word.isEmpty, rest[word.endIndex...].starts(with: ":]".utf8) else {
         // An escaped bracket starts no class.
         let length = first == UInt8(ascii: "\\") ? 2 : 1
         replaced += rest.prefix(length)

@@ -31,14 +31,11 @@ public struct FilePattern: Sendable, Hashable, CustomStringConvertible {
     guard !FilePattern.hasBraceGroup(text) else {
       throw FilePattern.refusal("lists alternatives in braces; use FilePattern.expanding(_:), or give each of them")
     }
-    // A hub normalizes a client's pattern again, which must not change it.
-    let normal = try FilePattern.normalized(try FilePattern.normalized(text))
-    guard try FilePattern.normalized(normal) == normal, !FilePattern.hasBraceGroup(normal),
-      !FilePattern.hasHiddenSyntax(normal)
-    else {
-      throw FilePattern.refusal("is ambiguous; name its folder instead")
+    try self.init(stored: try FilePattern.normalized(text))
+    guard !hasHiddenSyntax else {
+      throw FilePattern.refusal(
+        "has a combining character next to its leading slash or first wildcard; name its folder instead")
     }
-    try self.init(stored: normal)
   }
 
   /// A pattern as an entry has it. By its text was decided what it excludes, also where that has several slashes, and replays need the same
@@ -105,6 +102,14 @@ public struct FilePattern: Sendable, Hashable, CustomStringConvertible {
     return (isPlain || other.isPath) && matches(String(other.text.string.unicodeScalars.drop { $0 == "/" }))
   }
 
+  /// Whether a combining character makes the automaton read the leading slash or a wildcard as part of a name.
+  private var hasHiddenSyntax: Bool {
+    let bytes = text.string.utf8
+    let wildcards = bytes.contains(UInt8(ascii: "]")) ? "*?\\[" : "*?\\"
+    return automaton.beginning.utf8.contains(where: wildcards.utf8.contains)
+      || bytes.first == UInt8(ascii: "/") && text.string.first != "/"
+  }
+
   /// Whether it stands for one file or folder.
   private var isPath: Bool { FilePattern.isPath(text.string) }
 
@@ -157,7 +162,7 @@ private struct PathAutomaton: Sendable {
   private var places = [Place()]
   private var ends: Set<Int> = []
   /// What every path begins with, up to the first sign that may be one of several; empty if it may begin in any folder.
-  private var beginning = ""
+  private(set) var beginning = ""
   /// Of a pattern that names one path, or one folder.
   private var path: String?
 

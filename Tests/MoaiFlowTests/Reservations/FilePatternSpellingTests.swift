@@ -8,7 +8,8 @@ import Testing
       ("src/**/*.{ts,tsx}", "src/a/b.tsx", "src/a/b.js"), ("src/{a,{b,c}}.ts", "src/c.ts", "src/d.ts"),
       ("app/[id]/**", "app/[id]/page.tsx", "app/[slug]/page.tsx"), ("./src//a.ts", "src/a.ts", "a.ts"),
       (#"src\api\user.ts"#, "src/api/user.ts", "src/user.ts"), ("v[[:digit:]].txt", "v1.txt", "va.txt"),
-      (#"/v\[:digit:].txt"#, "v[:digit:].txt", "v1.txt"),
+      (#"/v\[:digit:].txt"#, "v[:digit:].txt", "v1.txt"), ("v[:[:digit:]]", "v:", "va"),
+      ("c:[id]", "c:[id]", "c:x"), ("*\u{301}*", "e\u{301}.md", "e.md"),
       ("a/**/**", "a/x", "b/x"), ("notes.md  ", "notes.md", "notes"),
       ("pages/[...all].vue", "pages/[...all].vue", "pages/a.vue"),
     ])
@@ -21,7 +22,7 @@ import Testing
   @Test(
     "§9.8 a pattern that cannot be understood is refused",
     arguments: [
-      #"C:\src\a.ts"#, "v[[:nothing:]]", "../a", "c:[id]", "/\u{301}a", "*.{ts", "tsx}", "",
+      #"C:\src\a.ts"#, "v[[:nothing:]]", "../a", #"C:\[id]\a.ts"#, "/\u{301}a", "a/*\u{301}", "*.{ts", "tsx}", "",
       String(repeating: "{a,b}", count: 40),
     ])
   func refusals(text: String) {
