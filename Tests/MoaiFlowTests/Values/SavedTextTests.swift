@@ -30,6 +30,17 @@ import Testing
     }
   }
 
+  @Test(
+    "a leading line feed is returned at once, and does not decide the encoding",
+    arguments: [TextEncoding.utf8, .utf16LittleEndian, .utf32LittleEndian], ["", "{}"])
+  func leadingLineFeed(encoding: TextEncoding, rest: String) {
+    var decoder = TextDecoder()
+    let pieces = Self.save("\n" + rest, as: encoding, hasMark: false).map { decoder.decode([$0]) }
+    let end = decoder.finish()
+    #expect(pieces.first == [0x0A])
+    #expect(Array(pieces.dropFirst().joined()) + end == Array(rest.utf8))
+  }
+
   @Test("the pieces in which a text comes make no difference", arguments: 0..<20)
   func piecesMakeNoDifference(seed: UInt64) {
     var random = SplitMix64(seed: seed)

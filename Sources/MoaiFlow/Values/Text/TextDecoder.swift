@@ -13,6 +13,8 @@ package struct TextDecoder: Sendable {
   package private(set) var hadMark = false
   /// What needs more bytes to be read.
   private var rest: [UInt8] = []
+  /// Whether a leading line feed was returned before the encoding was known.
+  private var returnedLineFeed = false
 
   package init(beginsWithASCII: Bool = true) {
     self.beginsWithASCII = beginsWithASCII
@@ -53,7 +55,10 @@ package struct TextDecoder: Sendable {
   private mutating func begin(_ bytes: [UInt8], isAll: Bool) -> [UInt8] {
     guard isAll || TextDecoder.isTelling(bytes) else {
       rest = bytes
-      return []
+      // This byte starts a line feed in every possible encoding, and the sender may wait for a response to the line.
+      guard bytes.first == 0x0A, !returnedLineFeed else { return [] }
+      returnedLineFeed = true
+      return [0x0A]
     }
     if let marked = TextEncoding(markOf: bytes[...]) {
       encoding = marked
@@ -63,13 +68,13 @@ package struct TextDecoder: Sendable {
     }
     let found = beginsWithASCII ? TextEncoding(zerosOf: bytes[...]) : .utf8
     encoding = found
-    return found == .utf8 ? bytes : transcode(bytes[...], from: found)
+    let text = found == .utf8 ? bytes : transcode(bytes[...], from: found)
+    return returnedLineFeed ? Array(text.dropFirst()) : text
   }
 
-  /// Whether more bytes would say nothing else about the encoding. An empty line does, too: somebody may wait for its
-  /// answer before he sends more.
+  /// Whether more bytes would say nothing else about the encoding.
   private static func isTelling(_ bytes: [UInt8]) -> Bool {
-    if bytes.count >= 4 || bytes == [0x0A] { return true }
+    if bytes.count >= 4 { return true }
     let marks = TextEncoding.allCases.map(\.mark)
     return bytes.count >= 2 && !bytes.contains(0)
       && !marks.contains { $0.starts(with: bytes) || bytes.starts(with: $0) }
