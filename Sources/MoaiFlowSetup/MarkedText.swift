@@ -14,7 +14,8 @@ package struct MarkedText: SetupText {
       throw SetupProblem("is not valid UTF-8: \(fault), at \(TextPlace(of: fault.offset, in: bytes))")
     }
     self.bytes = bytes
-    guard let start = MarkedText.line(MarkedText.first, in: bytes, from: 0) else {
+    let firstLine = bytes.starts(with: TextMark.bytes) ? TextMark.bytes.count : 0
+    guard let start = MarkedText.line(MarkedText.first, in: bytes, from: firstLine) else {
       marked = nil
       return
     }

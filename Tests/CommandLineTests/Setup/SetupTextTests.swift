@@ -206,7 +206,7 @@ import Testing
 
   @Test(
     "lines between marks go in at the end and come out, byte for byte",
-    arguments: ["", "# Rules\n", "# Rules", "\u{FEFF}# Rules\r\n\r\nBe kind.\r\n", "a\n\n\n"])
+    arguments: ["", "\u{FEFF}", "# Rules\n", "# Rules", "\u{FEFF}# Rules\r\n\r\nBe kind.\r\n", "a\n\n\n"])
   func lines(text: String) throws {
     let part = SetupPart(place: .lines, value: "## Others\n\n* one")
     let before = Array(text.utf8)
