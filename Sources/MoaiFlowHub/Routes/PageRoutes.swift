@@ -48,11 +48,11 @@ extension Route {
   static let pageRoutes: [Route] = [
     Route(
       .get, "/", "Get the dashboard", needs: .none, query: ["swarm"],
-      answers: ResponseSchema(types: ["text/html"], isTagged: true)
+      answers: ResponseSchema(statuses: [200, 304], types: ["text/html"], isTagged: true)
     ) { _, _ in PageFile.response(PageFile.index) },
     Route(
       .get, "/page/{file}", "Get a static file of the dashboard", needs: .none,
-      answers: ResponseSchema(types: ["text/javascript", "text/css"], isTagged: true)
+      answers: ResponseSchema(statuses: [200, 304], types: ["text/javascript", "text/css"], isTagged: true)
     ) { request, _ in
       let name = try request.segment("file")
       guard let file = PageFile.all[name] else {
