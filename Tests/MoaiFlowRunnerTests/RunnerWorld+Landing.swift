@@ -74,7 +74,7 @@ extension RunnerWorld {
   }
 
   private mutating func judge(_ candidate: Candidate, at gate: MoaiFlowRunner.Gate, for runner: Runner)
-    throws(Violation) -> Verdict
+    throws(Violation) -> MoaiFlowRunner.Verdict
   {
     let edit = candidate.changes.isEmpty ? nil : ownEdit(of: candidate.commit)
     switch gate {
@@ -93,9 +93,9 @@ extension RunnerWorld {
   }
 
   /// A check can fail by chance, but not twice in a row.
-  private mutating func check(_ isCorrect: Bool) throws(Violation) -> Verdict {
+  private mutating func check(_ isCorrect: Bool) throws(Violation) -> MoaiFlowRunner.Verdict {
     var isFlaky = isFaulty && chance(15)
-    let verdict = Verdict.ofCheck(retries: bug == .noRerun ? 0 : 1) {
+    let verdict = MoaiFlowRunner.Verdict.ofCheck(retries: bug == .noRerun ? 0 : 1) {
       exchange(&isFlaky, with: false) || !isCorrect ? CommandFailure(summary: "failed", log: "") : nil
     }
     if case .flaky = verdict { flakeCount += 1 }
