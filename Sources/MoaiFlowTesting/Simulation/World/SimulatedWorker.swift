@@ -265,7 +265,7 @@ final class SimulatedWorker: Sendable {
       to: workload.chance(30) ? .everyone : .agent(AgentID(simulated: workload.pick(Workload.workers))),
       .int(Int64(workload.below(1_000))),
       replyTo: !known.isEmpty && workload.chance(30) ? workload.pick(known) : nil,
-      replyWithinMilliseconds: workload.chance(30) ? Int64(1 + workload.below(2_000)) : nil)
+      replyWithinMilliseconds: workload.chance(30) ? workload.pick([1, 500, 2_000, 60_000, 3_600_000]) : nil)
   }
 
   func sendMail(_ dice: SplitMix64) async {
