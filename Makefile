@@ -211,10 +211,13 @@ bench: setup ## run the benchmarks of docs/Performance.md, or only SUITE=journal
 	@Tools/build --configuration release --product moai-flow-dev
 	.build/release/moai-flow-dev bench $(SUITE)
 
+# Reports go to files, because the tests discard the standard error of the hubs that they start.
 .PHONY: sanitize
 sanitize: setup test-tools ## run the Swift tests under the thread sanitizer
 	@Tools/build --build-tests --sanitize=thread -Xswiftc -DTHREAD_SANITIZER -debug-info-format dwarf --scratch-path .build-tsan
-	TSAN_OPTIONS=halt_on_error=1 BUILD_FOLDER=.build-tsan Tools/swift-tests
+	@rm -f .build-tsan/race.*
+	TSAN_OPTIONS="halt_on_error=1 log_path='$(CURDIR)/.build-tsan/race'" BUILD_FOLDER=.build-tsan Tools/swift-tests; \
+	  status=$$?; ! grep -s '' .build-tsan/race.* && exit $$status
 
 .PHONY: test-clients
 test-clients: build ## test a hub with the latest MCP SDKs, LangGraph and schemathesis from PyPI
