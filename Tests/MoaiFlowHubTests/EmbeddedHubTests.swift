@@ -14,6 +14,8 @@ struct EmbeddedHubTests {
   init() throws {
     var configuration = HubConfiguration()
     configuration.port = 0
+    // This hub shares its threads with all other tests.
+    configuration.shutdownLimit = .seconds(120)
     hub = try Hub(store: store, configuration: configuration, logger: Logger(label: "test"))
   }
 

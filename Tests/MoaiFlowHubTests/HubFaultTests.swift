@@ -26,11 +26,14 @@ struct HubFaultTests {
 
   @Test("a long answer reaches a client that reads it late, on a connection that stays")
   func slowReader() throws {
-    let hub = try HubProcess(MoaiFlowProcess(try TemporaryFolder()), ["--idle-timeout-ms", "500"])
+    // On a busy machine, the short timeout would cut off these uploads.
+    let writer = try HubProcess()
     let value = String(repeating: "x", count: 500_000)
     for number in 0..<40 {
-      #expect(try hub("PUT", "state/k\(number)", #"{"value": "\#(value)", "agent_id": "a"}"#).status == 201)
+      #expect(try writer("PUT", "state/k\(number)", #"{"value": "\#(value)", "agent_id": "a"}"#).status == 201)
     }
+    writer.stopAtOnce()
+    let hub = try HubProcess(writer.moai, ["--idle-timeout-ms", "500"])
     let connection = try HubConnection(port: hub.port)
     let path = "/v1/swarms/default/changes?max_bytes=16777216"
     try connection.send("GET \(path) HTTP/1.1\r\nHost: 127.0.0.1:\(hub.port)\r\n\r\n")

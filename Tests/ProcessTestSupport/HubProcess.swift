@@ -169,11 +169,22 @@ struct HubAddress: Sendable {
   }
 }
 
-/// The hub closed a connection before it had answered, or said nothing for a minute.
-struct ConnectionLost: Error {}
+/// The hub closed a connection before it had answered, or a read timed out.
+struct ConnectionLost: Error {
+  let operation: String
+  let lastError = errno
 
-/// A TCP connection to a hub. Reads give up after a minute.
+  init(operation: String = #function) { self.operation = operation }
+}
+
+/// A TCP connection to a hub.
 final class HubConnection {
+  #if THREAD_SANITIZER
+    private static let readTimeoutSeconds = 600
+  #else
+    private static let readTimeoutSeconds = 60
+  #endif
+
   private let socket: Int32
 
   init(port: Int) throws {
@@ -182,7 +193,7 @@ final class HubConnection {
     #else
       socket = Darwin.socket(AF_INET, SOCK_STREAM, 0)
     #endif
-    var limit = timeval(tv_sec: 60, tv_usec: 0)
+    var limit = timeval(tv_sec: HubConnection.readTimeoutSeconds, tv_usec: 0)
     setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
     var address = sockaddr_in()
     address.sin_family = sa_family_t(AF_INET)
