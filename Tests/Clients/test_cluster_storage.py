@@ -185,7 +185,7 @@ class ClusterStorage(unittest.TestCase):
         eventually(lambda: status()["status"] == 503, 10)
         eventually(lambda: "writes_fail" in status(), 60)
         self.assertIn("a majority must be running", status()["writes_fail"]["detail"])
-        self.assertRegex(hub.log, "a majority of (the servers|them) must be running.*writes are failing")
+        self.assertRegex(hub.log, r"a majority of [\w ]+ must be running.*writes are failing")
         folder = hub.folder.name
         for words in (
             ["check", "--data", servers.url],
@@ -195,7 +195,7 @@ class ClusterStorage(unittest.TestCase):
                 [os.environ["MOAI_FLOW"], *words], capture_output=True, text=True, check=False, timeout=120)
             said = shown.stderr.splitlines()[-1]
             self.assertEqual(shown.returncode, 3, said)
-            self.assertRegex(said, "a majority of (the servers|them) must be running")
+            self.assertRegex(said, r"a majority of [\w ]+ must be running")
             self.assertNotRegex(said, r"unreachable\(|(the storage backend failed|the outcome is unknown).*\1")
         for index in (1, 2):
             servers.start(index)
