@@ -134,8 +134,9 @@ class WorkOnPageTests(PageTestCase):
         self.sees("Live updates paused")
         self.browser.execute_script("""
             const real = fetch;
+            let gate;
             window.fetch = async (path, options) => {
-              await new Promise((resolve) => { window.go = resolve; });
+              await (gate ??= new Promise((resolve) => { window.go = resolve; }));
               window.fetch = real;
               return real(path, options);
             };""")
