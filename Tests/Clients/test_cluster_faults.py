@@ -32,8 +32,8 @@ class ClusterFaults(unittest.TestCase):
         self.hubs.append(hub)
         return hub
 
-    def swarm(self, hub: RealHub):
-        client = Hub(f"http://127.0.0.1:{hub.port}", patience=60)
+    def swarm(self, hub: RealHub, patience: float = 60):
+        client = Hub(f"http://127.0.0.1:{hub.port}", patience=patience)
         self.addCleanup(client.close)
         return client.swarm()
 
@@ -132,7 +132,9 @@ class ClusterFaults(unittest.TestCase):
             self.addCleanup(wire.close)
         far = self.hub("nats://" + ",".join(f"127.0.0.1:{wire.port}" for wire in wires))
         near = self.hub(self.servers.url)
-        ann, there = self.swarm(near).join("ann"), self.swarm(far)
+        ann = self.swarm(near).join("ann")
+        # The far hub responds with 503 until it has caught up.
+        there = self.swarm(far, patience=150)
         begun = time.monotonic()
         for number in range(80):
             ann.state.set(f"k{number % 10}", f"{number}" + "x" * 100_000)
