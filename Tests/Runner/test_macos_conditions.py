@@ -1,13 +1,20 @@
 """Conditions of macOS that Linux can imitate: a disk that ignores letter case, linked folders and no bubblewrap."""
 
 import json
+import shutil
 
 import pytest
 from runner import WRITE_FILE, RunnerTest
 from workspace import write
 
 
-class LetterCase(RunnerTest):
+class ImitatedSystem(RunnerTest):
+    def install(self, name, script):
+        write(self.program.parent / name, f"#!/bin/sh\n{script}\n")
+        (self.program.parent / name).chmod(0o755)
+
+
+class LetterCase(ImitatedSystem):
     def setUp(self):
         super().setUp()
         self.commit_files({"src/one.py": "1\n", "src/two.py": "2\n", ".gitignore": "*.pyc\n"})
@@ -25,6 +32,17 @@ class LetterCase(RunnerTest):
         self.run_tasks("mv src Src")
         self.assertEqual(self.files(), [".gitignore", "Src/one.py", "Src/two.py", "a.txt", "b.txt"])
 
+    def test_the_check_sees_the_spelling_of_the_commit(self):
+        # On such a disk, git reuses an existing name that differs only in case.
+        self.install("git", f"""
+            {shutil.which("git")} "$@" || exit
+            case "$*" in *"read-tree --reset -u"*)
+                cd "$GIT_WORK_TREE" && [ -d src ] || exit 0
+                mv src Src && mv Src/one.py Src/One.py && echo "$PWD" >> {self.shared}/renamed
+            esac""")
+        self.run_tasks(check=f'grep -qx "$PWD" {self.shared}/renamed && test -f src/one.py && test ! -e Src')
+        self.assertEqual(self.files(), [".gitignore", "a.txt", "b.txt", "one.txt", "src/one.py", "src/two.py"])
+
     def test_another_spelling_of_a_protected_file_needs_approval(self):
         runner = self.start_runner("touch Conftest.py", "--protect", "conftest.py")
         self.answer(self.question(), "no")
@@ -40,11 +58,7 @@ class LetterCase(RunnerTest):
         self.assertEqual([status("guard", name) != 0 for name in ("nEw.swift", "Free.swift")], [True, False])
 
 
-class System(RunnerTest):
-    def install(self, name, script):
-        write(self.program.parent / name, f"#!/bin/sh\n{script}\n")
-        (self.program.parent / name).chmod(0o755)
-
+class System(ImitatedSystem):
     def test_the_first_run_keeps_the_clients_sandbox(self):
         self.install("sandbox-exec", "exit 1")
         self.install("bwrap", "exit 1")
