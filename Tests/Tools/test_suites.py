@@ -101,6 +101,23 @@ def test_the_time_limit_reports_how_the_command_ended(run, arguments, status):
     assert run(f"python3 Tools/suites/time_limit.py {arguments}").returncode == status
 
 
+@pytest.mark.parametrize(
+    ("ending", "status"),
+    [
+        ("echo '✔ Test run with 1 test passed'", 0),
+        ("echo '✘ Test run with 1 test failed'; exit 1", 1),
+        ("echo '✔ Test run with 1 test passed'; exit 66", 1),
+        ("exit 0", 1),
+    ],
+)
+def test_the_result_of_the_swift_tests_is_read_after_a_truncated_line(run, tmp_path, ending, status):
+    program = tmp_path / ".build/debug/moai-flowPackageTests.xctest"
+    program.parent.mkdir(parents=True)
+    program.write_text(f"#!/bin/sh\necho '◇ Test case passing 1 argument'\n{ending}\n")
+    program.chmod(0o755)
+    assert run("Tools/swift-tests").returncode == status
+
+
 def in_areas(language):
     rule = f"print: ; @echo $(foreach area,$(AREAS),$({language}.$(area)))"
     command = ["make", "--silent", "--file", "Makefile", "--file", "-", "print"]
