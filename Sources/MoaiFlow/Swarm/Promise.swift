@@ -30,7 +30,11 @@ final class Promise<Value: Sendable>: Sendable {
   /// Asked for once.
   var value: Value {
     get async {
-      await withUnsafeContinuation { continuation in
+      #if THREAD_SANITIZER
+        // The sanitizer misses a resume that comes before the task suspends, but it sees the producer's lock.
+        defer { state.withLock { _ in } }
+      #endif
+      return await withUnsafeContinuation { continuation in
         let value = state.withLock { state -> Value? in
           if case .kept(let value) = state { return value }
           state = .awaited(continuation)

@@ -31,7 +31,11 @@ final class HandoffSlot<Item: Sendable>: Sendable {
 
   /// Waits for the next item. Returns nil after ``end()``.
   func next() async -> Item? {
-    await withUnsafeContinuation { taker in
+    #if THREAD_SANITIZER
+      // The sanitizer misses a resume that comes before the task suspends, but it sees the producer's lock.
+      defer { state.withLock { _ in } }
+    #endif
+    return await withUnsafeContinuation { taker in
       let (mustWait, item) = state.withLock { state -> (Bool, Item?) in
         let item = state.item.take()
         let mustWait = item == nil && !state.isOver
