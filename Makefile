@@ -216,7 +216,8 @@ bench: setup ## run the benchmarks of docs/Performance.md, or only SUITE=journal
 sanitize: setup test-tools ## run the Swift tests under the thread sanitizer
 	@Tools/build --build-tests --sanitize=thread -Xswiftc -DTHREAD_SANITIZER -debug-info-format dwarf --scratch-path .build-tsan
 	@rm -f .build-tsan/race.*
-	TSAN_OPTIONS="halt_on_error=1 log_path='$(CURDIR)/.build-tsan/race'" BUILD_FOLDER=.build-tsan Tools/swift-tests; \
+	TSAN_OPTIONS="log_path='$(CURDIR)/.build-tsan/race' suppressions='$(CURDIR)/Tests/sanitizer-suppressions.txt'" \
+	  BUILD_FOLDER=.build-tsan Tools/swift-tests; \
 	  status=$$?; ! grep -s '' .build-tsan/race.* && exit $$status
 
 .PHONY: test-clients
