@@ -142,7 +142,7 @@ struct HubAnswerTests {
   /// Without what says how an agent is right now, and that the answer is a repeat.
   private func comparable(_ answer: HubAddress.Answer) throws -> StateValue {
     guard case .object(let object) = try answer.json() else { return .null }
-    let passing = ["repeated", "silence_ms", "last_seen", "health", "stuck"]
+    let passing = ["repeated", "silence_ms", "last_seen", "health", "stuck", "suspicion"]
     return .object(StateObject(ascending: object.fields.filter { !passing.contains($0.name.string) }))
   }
 }
