@@ -150,7 +150,7 @@ simulate: setup ## simulate faults for SEEDS seeds with HUBS=1 or 2, or replay S
 	  --seed $(SEED) --trace $(if $(STEPS),--steps $(STEPS)),--seeds $(SEEDS) --jobs $(JOBS))
 
 .PHONY: bugs
-bugs: setup ## plant known bugs, one at a time, and count the seeds that the simulator needs to find each
+bugs: setup ## plant known bugs, one at a time, and check that the simulator finds each
 	@Tools/plant-bugs --self-check
 	@Tools/plant-bugs
 
