@@ -1,4 +1,4 @@
-"""Extreme values of `if_revision` in a request that changes a task."""
+"""Negative values of `if_revision` in a request that changes a task."""
 
 import contextlib
 import http.client
