@@ -36,11 +36,11 @@ extension AgentCommand {
     case .unregister: head(2)
     case .fail(_, let incarnation, let lastSign):
       head(3)
-      writer.varint(UInt64(incarnation))
+      writer.varint(UInt64(bitPattern: incarnation))
       writer.optional(lastSign)
     case .recover(_, let incarnation):
       head(4)
-      writer.varint(UInt64(incarnation))
+      writer.varint(UInt64(bitPattern: incarnation))
     case .acknowledge(_, let position):
       head(5)
       position.encode(into: &writer)

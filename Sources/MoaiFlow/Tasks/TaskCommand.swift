@@ -66,7 +66,10 @@ extension TaskCommand {
   /// Refuses what nobody may ask, naming the field. Writes are the planner's to check.
   func check() throws(SwarmError) {
     switch self {
-    case .create(let specification), .change(_, let specification, _): try specification.check()
+    case .create(let specification): try specification.check()
+    case .change(_, let specification, let revision):
+      guard revision >= 0 else { throw .invalid(field: "/if_revision", "must be 0 or more, not \(revision)") }
+      try specification.check()
     case .plan(let plan): try plan.check()
     case .claim(let count, let lease):
       guard TaskCommand.claimRange ~= count else {
@@ -166,7 +169,8 @@ extension TaskCommand {
       writer.byte(13)
       writer.task(task)
       specification.encode(into: &writer)
-      writer.varint(UInt64(since))
+      // A request is hashed before it is checked, so a negative revision must not trap.
+      writer.varint(UInt64(bitPattern: since))
     case .note(let task, let text):
       writer.byte(14)
       writer.task(task)

@@ -144,7 +144,7 @@ extension Route {
       return .json(
         try await tasks.change(
           try await request.task(in: swarm), fields: fields.removing("agent_id").removing("if_revision"),
-          since: try body.optionalInteger("if_revision", in: 0...Int64.max), id: try request.commandID(of: author.agent)
+          since: try body.optionalInteger("if_revision"), id: try request.commandID(of: author.agent)
         ).json)
     },
     Route(

@@ -77,6 +77,18 @@ import Testing
     for swarm in try await reopened() { #expect(try await swarm.tasks.id(of: "tests") == new) }
   }
 
+  @Test("a request with a negative revision is refused")
+  func negativeRevisions() async throws {
+    func refusal(of body: Request.Body) async -> SwarmError? {
+      await swarmError { _ = try await swarm.perform(Request(author: kim.agent, body: body)) }
+    }
+    let change = TaskCommand.change(try await add("tests"), TaskSpecification(payload: 1), since: -1)
+    let expected = SwarmError.invalid(field: "/if_revision", "must be 0 or more, not -1")
+    #expect(await refusal(of: .task(change, writes: [])) == expected)
+    #expect(await refusal(of: .agent(.fail(kim.agent, incarnation: -1, lastSign: nil))) != nil)
+    #expect(await refusal(of: .agent(.recover(kim.agent, incarnation: -1))) != nil)
+  }
+
   @Test("§9.16 a claim has the last notes and the results of the dependencies")
   func handOver() async throws {
     let (small, large) = (try await add("small"), try await add("large"))
