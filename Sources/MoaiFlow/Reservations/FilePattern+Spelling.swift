@@ -66,6 +66,7 @@ extension FilePattern {
 
   /// Rewrites the spellings that have exactly one meaning.
   static func normalized(_ text: String) throws(NameError) -> String {
+    guard !startsWithDrive(text) else { throw refusal("must be relative to the project root, without a drive letter") }
     var scalars = Array(text.unicodeScalars)
     while scalars.last == " ", scalars.dropLast().last != "\\" { scalars.removeLast() }
     // A backslash before an ordinary character escapes nothing, so it separates folders.
@@ -76,12 +77,6 @@ extension FilePattern {
         separators.append(index)
       }
       index += scalars[index] == "\\" ? 2 : 1
-    }
-    // In `c:\[id]`, the backslash escapes a bracket.
-    if let letter = scalars.first, letter.isASCII, letter.properties.isAlphabetic,
-      scalars.dropFirst().starts(with: [":", "\\"]), !separators.isEmpty || scalars.dropFirst(3).first != "["
-    {
-      throw refusal("must be relative to the project root, without a drive letter")
     }
     if !separators.isEmpty, !scalars.contains("/") { separators = scalars.indices.filter { scalars[$0] == "\\" } }
     for index in separators { scalars[index] = "/" }
@@ -95,10 +90,15 @@ extension FilePattern {
     // `a/**/` covers the folders below `a`, but not its own files.
     if isFolder, segments.count > 1, segments.last == "**" { segments[segments.count - 1] = "*" }
     let isAnchored =
-      scalars.first == "/"
+      scalars.first == "/" || startsWithDrive(segments.first ?? "")
       || scalars.starts(with: "./".unicodeScalars) && segments.count == 1
         && segments[0].contains { "*?[\\".contains($0) }
     return (isAnchored ? "/" : "") + segments.joined(separator: "/") + (isFolder ? "/" : "")
+  }
+
+  private static func startsWithDrive(_ text: String) -> Bool {
+    guard let letter = text.unicodeScalars.first, letter.isASCII, letter.properties.isAlphabetic else { return false }
+    return text.unicodeScalars.dropFirst().starts(with: [":", "\\"])
   }
 
   static func hasBraceGroup(_ text: String) -> Bool {
@@ -186,6 +186,10 @@ extension FilePattern {
       escaped.append(contentsOf: scalars[index..<min(index + length, scalars.count)])
       index += length
     }
-    return mayBeName ? String(escaped) : pattern
+    guard mayBeName else { return pattern }
+    let name = String(escaped)
+    guard startsWithDrive(name) else { return name }
+    // Escaping made `c:[id]` look like a drive. The prefix avoids that, and matches the same files.
+    return (escaped.dropLast().contains("/") ? "/" : "**/") + name
   }
 }
