@@ -41,9 +41,20 @@ package struct MarkedText: SetupText {
   }
 
   package func removing(_ place: SetupPlace, made: Int) throws(SetupProblem) -> [UInt8] {
-    guard let marked else { return bytes }
-    let end = bytes[marked.upperBound...].firstIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? bytes.count
-    return Array(bytes[..<MarkedText.gap(before: marked.lowerBound, end: end, in: bytes)] + bytes[end...])
+    // A file can have several sections, for example after a merge.
+    var sections = marked.map { [$0] } ?? []
+    while let previous = sections.last,
+      let start = MarkedText.line(MarkedText.first, in: bytes, from: previous.upperBound),
+      let end = MarkedText.line(MarkedText.last, in: bytes, from: start.upperBound)
+    {
+      sections.append(start.lowerBound..<end.upperBound)
+    }
+    var rest = bytes
+    for section in sections.reversed() {
+      let end = rest[section.upperBound...].firstIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? rest.count
+      rest.removeSubrange(MarkedText.gap(before: section.lowerBound, end: end, in: rest)..<end)
+    }
+    return rest
   }
 
   /// The first line from a place on that begins so, without its end.

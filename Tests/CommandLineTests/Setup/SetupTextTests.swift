@@ -219,4 +219,12 @@ import Testing
     let left = String(decoding: try part.place.removing(insertion, from: edited), as: UTF8.self)
     #expect(left.hasSuffix("more\n") && !left.contains("Others") && !left.contains("moai-flow"))
   }
+
+  @Test("a section that occurs twice is removed twice", arguments: ["\u{FEFF}", "# Rules\n"])
+  func repeatedSection(text: String) throws {
+    let part = SetupPart(place: .lines, value: "## Others")
+    let once = try MarkedText(Array(text.utf8)).insertion(of: part).applied(to: Array(text.utf8))
+    let second = try MarkedText(once).insertion(of: part)
+    #expect(try part.place.removing(second, from: second.applied(to: once)) == Array(text.utf8))
+  }
 }
