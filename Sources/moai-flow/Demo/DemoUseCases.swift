@@ -56,9 +56,11 @@ struct DemoUseCases {
 
   private func agentThatWasAway(_ swarm: HubSwarm, _ stage: DemoStage, _ ledger: DemoLedger) async throws {
     stage.scene("Delta sync: an agent reconnects and fetches only what changed")
+    let busy = try swarm.join(as: "busy")
+    // A delta saves only what did not change, and the timed scenes write very little on a slow machine.
+    try await busy.state.set("demo/archive", to: .array((1...300).map { StateValue("finished-task-\($0)") }))
     var mirror = StateMirror()
     let copied = try await catchUp(&mirror, in: swarm)
-    let busy = try swarm.join(as: "busy")
     for round in 1...50 {
       try await busy.state.increment("demo/served")
       try await busy.state.put(.int(Int64(round)), field: "round", in: "demo/limits")
