@@ -13,6 +13,7 @@ final class NATSBlobs: BlobStore {
   private static let headerRoom = 1_024
   /// An election takes up to ten seconds.
   private static let election = Duration.seconds(15)
+  private static let quorumHint = "a majority of the servers must be running and able to reach each other"
 
   private let connection: NATSConnection
   /// Servers that keep a new stream.
@@ -192,8 +193,7 @@ final class NATSBlobs: BlobStore {
       case .isUnderWay, .unanswered:
         // Nobody has taken it, so it may be sent again. A stream that was just made has no leader yet.
         guard ContinuousClock.now - begun < Self.election, !Task.isCancelled, !connection.isClosed else {
-          throw .unreachable(
-            "the NATS stream of swarm records has no leader; a majority of the servers must be running")
+          throw .unreachable("the NATS stream of swarm records has no leader; \(Self.quorumHint)")
         }
         await pause(milliseconds: 50)
       case .unknown(let what): throw .unreachable(what)
@@ -250,7 +250,7 @@ final class NATSBlobs: BlobStore {
     let info = try await api("STREAM.INFO.\(stream)", [:])
     guard NATSQuorum.isConfirmed(by: info) else {
       connection.note(isServed: false)
-      throw .unreachable("the NATS stream \(stream) has no leader; a majority of the servers must be running")
+      throw .unreachable("the NATS stream \(stream) has no leader; \(Self.quorumHint)")
     }
     return info
   }
@@ -439,7 +439,7 @@ final class NATSBlobs: BlobStore {
         case 10037, 10059: throw .absent
         // No leader, or the server begins.
         case 10008, 10009, 10063:
-          reason = "\(text); a majority of the servers must be running and able to reach each other"
+          reason = "\(text); \(Self.quorumHint)"
         // Too few servers for all replicas: it may not have heard of the others yet.
         case 10005 where ContinuousClock.now - begun < .seconds(5):
           (reason, isServed) = (text, true)
@@ -447,8 +447,7 @@ final class NATSBlobs: BlobStore {
         default: throw .refused(text)
         }
       } else if answers?.first?.status == "503" {
-        reason =
-          "JetStream is not enabled for this account, or has no leader; a majority of the servers must be running"
+        reason = "JetStream is not enabled for this account, or has no leader; \(Self.quorumHint)"
       }
       if !isServed { connection.note(isServed: false) }
       guard !Task.isCancelled, !connection.isClosed else { break }
