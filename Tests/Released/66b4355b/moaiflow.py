@@ -1,0 +1,6062 @@
+# The sync MoaiFlow client as one file, which you can copy into your project.
+# Generated from clients/python/src/moaiflow by Tools/generate-python. Do not edit.
+# mypy: warn-return-any=False
+"""The Python client for a MoaiFlow hub: shared state, tasks and votes for swarms of agents.
+
+    from moaiflow import Hub
+
+    swarm = Hub("http://127.0.0.1:8420").swarm()
+    alice = swarm.join("alice")
+    alice.state.increment("requests", 3)
+    alice.add_task({"url": "https://example.org"}, priority="high")
+    alice.work(lambda task: len(task.payload["url"]), until_empty=True)
+
+    for batch in swarm.state.follow():      # the current state, then each change
+        print(batch.changes)
+
+`Hub` blocks. `AsyncHub` has the same methods for asyncio, and is not part of the single file. Both need only the
+standard library.
+
+Every write carries an idempotency key. If a response is lost, the client retries and the hub applies the write once.
+While the hub is down or busy, or a proxy responds in its place, the client retries with backoff for `patience` seconds
+and then raises the last error. A stream resumes automatically. Once it has been open, it retries for as long as you
+read it.
+
+You can share a client between threads, and with processes that you fork or pass it to. Each gets its own connections.
+The client ignores HTTP_PROXY and HTTPS_PROXY, because a hub is usually on the local network.
+"""
+
+from __future__ import annotations
+
+import base64
+import builtins
+import collections
+import contextlib
+import contextvars
+import dataclasses
+import datetime
+import email.utils
+import enum
+import functools
+import hashlib
+import http.client
+import importlib
+import inspect
+import io
+import itertools
+import json
+import logging
+import math
+import os
+import queue
+import random
+import re
+import secrets
+import select
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+import traceback
+import types
+import urllib.parse
+import uuid
+import zlib
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import (
+    Any, Generic, IO, Literal, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
+
+__all__ = [
+    "Answer", "Batch", "Change", "Discarded", "Draft", "EditRejected", "Hub", "HubError", "Lease", "LeaseLost",
+    "Member", "Memory", "MemoryReader", "NotTheHub", "Reading", "Resolution", "State", "StateReader", "StateVersion",
+    "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Unreachable", "WaitEnded", "Work",
+    "Written", "ballot",
+]
+
+__version__ = "0.4.0"
+
+
+# types.py: Static types for requests and responses. At run time, the values are plain dicts and strings.
+
+CRDTType = Literal["counter", "set", "map", "register"]
+KeyStrategy = Literal["lww", "vector"]
+Strategy = Literal["lww", "vector", "crdt"]
+Vote = Literal["for", "against", "abstain"]
+Priority = Literal["critical", "high", "medium", "low", "background"]
+TaskState = Literal["waiting", "ready", "leased", "completed", "dead", "cancelled", "blocked"]
+Health = Literal["healthy", "degraded", "critical", "failed"]
+Role = Literal["observer", "agent", "host", "admin"]
+
+
+class _OperationBase(TypedDict):
+    op: Literal["increment", "add", "remove", "put", "remove_field", "assign"]
+
+
+class Operation(_OperationBase, total=False):
+    by: int
+    element: Any
+    field: str
+    value: Any
+
+
+class _WriteBase(TypedDict):
+    state_key: str
+
+
+class Write(_WriteBase, total=False):
+    base: int | str
+    crdt_type: CRDTType
+    delete: bool
+    if_revision: int | str
+    ops: list[Operation]
+    replace: bool
+    share: int
+    strategy: KeyStrategy
+    value: Any
+
+
+class _NewTaskBase(TypedDict):
+    payload: Any
+
+
+class NewTask(_NewTaskBase, total=False):
+    approval: str
+    assigned_to: str
+    deadline: str | datetime.datetime | None
+    depends_on: Sequence[str | int] | None
+    files: list[str]
+    max_attempts: int
+    name: str
+    not_before: str | datetime.datetime | None
+    plan: str
+    priority: Priority
+    required_capabilities: list[str]
+    title: str
+    trace_context: dict[str, Any]
+
+
+class TaskChanges(TypedDict, total=False):
+    agent_id: str
+    approval: str | None
+    assigned_to: str | None
+    deadline: str | datetime.datetime | None
+    depends_on: Sequence[str | int] | None
+    files: list[str] | None
+    if_revision: int
+    max_attempts: int | None
+    name: str | None
+    not_before: str | datetime.datetime | None
+    payload: Any
+    plan: str | None
+    priority: Priority | None
+    required_capabilities: list[str] | None
+    title: str | None
+    trace_context: dict[str, Any] | None
+
+
+class _NewMessageBase(TypedDict):
+    body: Any
+    to: str
+
+
+class NewMessage(_NewMessageBase, total=False):
+    reply_to: str
+    reply_within_ms: int
+    routed: bool
+
+
+class _CompletionBase(TypedDict):
+    token: str
+
+
+class Completion(_CompletionBase, total=False):
+    messages: list[NewMessage]
+    result: Any
+    writes: list[Write]
+
+
+class ProposalSubject(TypedDict):
+    revision: int | str
+    state_key: str
+
+
+class Limits(TypedDict, total=False):
+    finished_task_bytes: int
+    finished_task_ms: int
+    finished_tasks: int
+    replica_idle_ms: int
+    retire_after_ms: int
+    siblings: int
+    task_aging_ms: int
+    value_bytes: int
+
+
+class _PolicyBase(TypedDict):
+    pattern: str
+
+
+class Policy(_PolicyBase, total=False):
+    crdt_type: CRDTType
+    max: int
+    min: int
+    retention: dict[str, Any]
+    strategy: KeyStrategy
+    writers: list[str]
+
+
+class Retention(TypedDict, total=False):
+    history_entries: int
+    history_ms: int
+
+
+class Settings(TypedDict, total=False):
+    limits: Limits
+    policies: list[Policy]
+    retention: Retention
+    topology: Literal["mesh", "star", "ring", "hierarchical", "adaptive"] | dict[str, Any]
+
+
+class Overwritten(TypedDict):
+    agent_id: str
+    revision: int
+
+
+class KeyOutcome(TypedDict):
+    changed: bool
+    overwrote: list[Overwritten]
+    revision: int
+    state_key: str
+    version: int
+
+
+class _BatchOutcomeBase(TypedDict):
+    cursor: str
+    keys: list[KeyOutcome]
+    revision: int
+
+
+class BatchOutcome(_BatchOutcomeBase, total=False):
+    repeated: bool
+
+
+class _KeyReadingBase(TypedDict):
+    agent_id: str
+    crdt_type: CRDTType
+    cursor: str
+    revision: int
+    state_key: str
+    strategy: KeyStrategy
+    timestamp: str
+    value: Any
+    version: int
+
+
+class KeyReading(_KeyReadingBase, total=False):
+    logical: int
+    siblings: Any
+
+
+class _KeyEventBase(TypedDict):
+    agent_id: str
+    crdt_type: CRDTType
+    revision: int
+    timestamp: str
+    version: int
+
+
+class KeyEvent(_KeyEventBase, total=False):
+    created: bool
+    deleted: bool
+    delta: dict[str, Any]
+    logical: int
+    rewind: dict[str, Any]
+    via: str
+
+
+class KeyHistory(TypedDict):
+    changes: list[KeyEvent]
+    horizon: int
+    next: str | None
+    revision: int
+    state_key: str
+
+
+class _ExplainedPartBase(TypedDict):
+    lost: list[dict[str, Any]]
+    lost_count: int
+    survived: list[dict[str, Any]]
+
+
+class ExplainedPart(_ExplainedPartBase, total=False):
+    element: Any
+    field: str
+    shown: dict[str, Any]
+
+
+class ExplainedShare(TypedDict):
+    agent_id: str
+    entries: int
+    last: list[dict[str, Any]]
+    share: int
+
+
+class _ExplanationBase(TypedDict):
+    crdt_type: CRDTType
+    deletions: int
+    horizon: int
+    part_count: int
+    parts: list[ExplainedPart]
+    share_count: int
+    shares: list[ExplainedShare]
+    state_key: str
+
+
+class Explanation(_ExplanationBase, total=False):
+    created: dict[str, Any]
+    cursor: str
+    deleted: dict[str, Any]
+    reading: KeyReading
+    revision: int
+    version: int
+
+
+class _RewoundKeyBase(TypedDict):
+    crdt_type: CRDTType
+    entries: int
+    state_key: str
+
+
+class RewoundKey(_RewoundKeyBase, total=False):
+    after: Any
+    before: Any
+    deleted: bool
+    delta: dict[str, Any]
+
+
+class RewindReport(TypedDict):
+    blocked: list[dict[str, Any]]
+    changes: list[RewoundKey]
+    dependent_count: int
+    dependents: list[dict[str, Any]]
+    entries: int
+    planned_at: int
+    revision: int | None
+    unchanged: list[str]
+
+
+class _ContributionBase(TypedDict):
+    agent_id: str
+    fate: Literal["merged", "already_there", "without_base", "refused", "failed"]
+
+
+class Contribution(_ContributionBase, total=False):
+    ops: list[dict[str, Any]]
+    reason: str
+    revision: int
+    value: Any
+
+
+class MissingAgent(TypedDict):
+    agent_id: str
+    reason: str
+
+
+class SyncReport(TypedDict):
+    asked: int
+    conflicts: list[Contribution]
+    contributions: list[Contribution]
+    discarded: list[Overwritten]
+    duration_ms: int
+    missing: list[MissingAgent]
+    quorum: int
+    responders: list[str]
+    result: KeyReading | None
+    revision: int
+    state_key: str
+
+
+class _ResolvedVersionBase(TypedDict):
+    agent_id: str
+    state_key: str
+    timestamp: str
+    value: Any
+    version: int
+
+
+class ResolvedVersion(_ResolvedVersionBase, total=False):
+    crdt_state: dict[str, Any]
+    crdt_type: CRDTType
+    logical: int
+    metadata: dict[str, Any]
+    siblings: list[dict[str, Any]]
+    vector_clock: dict[str, Any]
+
+
+class NamespaceStatistics(TypedDict):
+    namespace: str
+    persistent_bytes: int
+    persistent_entries: int
+    volatile_bytes: int
+    volatile_entries: int
+
+
+class Failure(TypedDict):
+    agent_id: str | None
+    attempt: int
+    reason: str
+    time: str
+
+
+class Note(TypedDict):
+    agent_id: str
+    text: str
+    time: str
+
+
+class TaskLease(TypedDict):
+    agent_id: str
+    expires_at: str
+    lease_ms: int
+    token: str
+
+
+class _TaskBase(TypedDict):
+    agent_id: str
+    attempt: int
+    created_at: str
+    depends_on: list[str]
+    failures: list[Failure]
+    id: str
+    lease: TaskLease | None
+    max_attempts: int
+    payload: Any
+    priority: Priority
+    required_capabilities: list[str]
+    revision: int
+    state: TaskState
+
+
+class Task(_TaskBase, total=False):
+    approval: str
+    assigned_to: str
+    completed_by: str
+    deadline: str
+    end_revision: int
+    ended_at: str
+    files: list[str]
+    name: str
+    not_before: str
+    notes: list[Note]
+    number: int
+    plan: str
+    ready_at: str
+    result: Any
+    retry_at: str
+    title: str
+    trace_context: dict[str, Any]
+
+
+class _DependencyBase(TypedDict):
+    id: str
+    title: str
+
+
+class Dependency(_DependencyBase, total=False):
+    number: int
+    result: Any
+    result_preview: str
+
+
+class _TaskSummaryBase(TypedDict):
+    id: str
+    state: TaskState
+    title: str
+
+
+class TaskSummary(_TaskSummaryBase, total=False):
+    agent_id: str
+    number: int
+    reason: str
+
+
+class _TaskOutcomeBase(TypedDict):
+    id: str
+    revision: int
+    state: TaskState
+
+
+class TaskOutcome(_TaskOutcomeBase, total=False):
+    keys: list[KeyOutcome]
+
+
+class Renewal(TypedDict):
+    expires_at: str
+    id: str
+    revision: int
+    state: TaskState
+
+
+class _CompletionErrorBase(TypedDict):
+    code: str
+    detail: str
+    status: int
+
+
+class CompletionError(_CompletionErrorBase, total=False):
+    accepted_to: int
+    after: int
+    agent_id: str
+    asked: str
+    base: int
+    current: int
+    decision: str
+    expired: bool
+    field: str
+    head: int
+    held: str
+    holds: str
+    horizon: int
+    left: dict[str, Any]
+    limit: int
+    max: int
+    members: int
+    min: int
+    n: int
+    needed: int
+    owner: str
+    proposal: str
+    purpose: str
+    question_id: str
+    replica: str
+    reserved: dict[str, Any]
+    revision: int
+    since: str
+    state: str
+    state_key: str
+    sum: int
+    task_id: str
+    to: str
+    token: str
+    until: str | None
+    what: str
+    why: str
+
+
+class _CompletionOutcomeBase(TypedDict):
+    id: str
+
+
+class CompletionOutcome(_CompletionOutcomeBase, total=False):
+    error: CompletionError
+    keys: list[KeyOutcome]
+    revision: int
+    state: Literal["completed"]
+
+
+class _TaskEventBase(TypedDict):
+    agent_id: str
+    attempt: int
+    revision: int
+    state: TaskState
+    time: str
+
+
+class TaskEvent(_TaskEventBase, total=False):
+    holder: str
+
+
+class TaskHistory(TypedDict):
+    events: list[TaskEvent]
+    horizon: int
+    next: str | None
+    revision: int
+
+
+class _OutlookBase(TypedDict):
+    blocked: int
+    completed: int
+    dead: int
+    detail: str
+    held: int
+    holdings: list[dict[str, Any]]
+    ready: int
+    reasons: dict[str, Any]
+    waiting: int
+
+
+class Outlook(_OutlookBase, total=False):
+    absent_assignee: str
+    file_holder: str
+
+
+class _ReservationBase(TypedDict):
+    agent_id: str
+    expires_at: str | None
+    files: list[str]
+    names: list[str]
+    purpose: str
+    shared: bool
+    since: str
+    token: str
+
+
+class Reservation(_ReservationBase, total=False):
+    ends_with: str
+    lease: str
+    lease_ms: int
+    scope: list[str]
+
+
+_MessageBase = TypedDict("_MessageBase", {"body": Any, "delivery": int, "from": str, "id": str, "sent_at": str})
+
+
+class Message(_MessageBase, total=False):
+    hidden_until: str
+    path: list[str]
+    reply_to: str
+
+
+class _QuestionBase(TypedDict):
+    agent_id: str
+    answer: str | None
+    asked_at: str
+    deadline: str
+    id: str
+    on_answer: dict[str, Any]
+    question: str
+    revision: int
+    state: Literal["open", "answered", "expired", "withdrawn"]
+    timeout_ms: int
+
+
+class Question(_QuestionBase, total=False):
+    answered_by: str
+    applied: bool
+    choices: list[str]
+    default: str
+    ended_at: str
+    person: str
+    reason: str
+    role: str
+
+
+class _CastVoteBase(TypedDict):
+    agent_id: str
+    revision: int
+    vote: Vote
+
+
+class CastVote(_CastVoteBase, total=False):
+    option: str
+    reason: str
+    signature: str
+
+
+class _ProposalBase(TypedDict):
+    abstentions: int
+    agent_id: str
+    algorithm: str
+    body: Any
+    deadline: str
+    decision: Literal["approved", "rejected", "timeout"] | None
+    electorate: list[dict[str, Any]]
+    id: str
+    missing: int
+    on_approval: list[dict[str, Any]]
+    opened_at: str
+    participants: int
+    revision: int
+    timeout_ms: int
+    votes: list[CastVote]
+    votes_against: int
+    votes_for: int
+
+
+class Proposal(_ProposalBase, total=False):
+    about: ProposalSubject
+    applied: bool
+    decided_at: str
+    decided_revision: int
+    equivocations: list[dict[str, Any]]
+    f: int
+    fallback: Strategy
+    keys: list[KeyOutcome]
+    late_voters: bool
+    option_votes: list[int]
+    options: list[str]
+    participation: str | list[int]
+    reason: str
+    threshold: str | list[int]
+    winner: str
+
+
+class _ProposalSummaryBase(TypedDict):
+    abstentions: int
+    agent_id: str
+    algorithm: str
+    body: Any
+    deadline: str
+    decision: Literal["approved", "rejected", "timeout"] | None
+    id: str
+    missing: int
+    on_approval: list[dict[str, Any]]
+    opened_at: str
+    participants: int
+    revision: int
+    timeout_ms: int
+    votes_against: int
+    votes_for: int
+
+
+class ProposalSummary(_ProposalSummaryBase, total=False):
+    about: ProposalSubject
+    applied: bool
+    decided_at: str
+    decided_revision: int
+    f: int
+    fallback: Strategy
+    keys: list[KeyOutcome]
+    late_voters: bool
+    option_votes: list[int]
+    options: list[str]
+    participation: str | list[int]
+    reason: str
+    threshold: str | list[int]
+    winner: str
+
+
+class _TallyBase(TypedDict):
+    abstentions: int
+    decision: Literal["approved", "rejected", "timeout"] | None
+    id: str
+    missing: int
+    revision: int
+    votes_against: int
+    votes_for: int
+
+
+class Tally(_TallyBase, total=False):
+    applied: bool
+    equivocated: bool
+    keys: list[KeyOutcome]
+    reason: str
+
+
+class _AgentStatusBase(TypedDict):
+    agent_id: str
+    capabilities: list[str]
+    capacity: int | None
+    health: Health
+    heartbeat_interval_ms: int
+    incarnation: int
+    last_seen: str | None
+    leases: list[dict[str, Any]]
+    metadata: dict[str, Any]
+    registered_at: str
+    revision: int
+    silence_ms: int | None
+    stuck: bool
+    suspicion: float
+    weight: int
+
+
+class AgentStatus(_AgentStatusBase, total=False):
+    busy_for_ms: int
+    failed_at: str
+    failed_revision: int
+    last_sign: str | None
+    progress: Any
+    public_key: str
+    status: Any
+
+
+class AgentHistory(TypedDict):
+    events: list[dict[str, Any]]
+    horizon: int
+    next: str | None
+    revision: int
+
+
+class Notice(TypedDict):
+    messages: int
+    tasks: int
+    votes: int
+
+
+class _CatchUpBase(TypedDict):
+    cursor: str
+    items: list[dict[str, Any]]
+    more: bool
+
+
+class CatchUp(_CatchUpBase, total=False):
+    incomplete: bool
+
+
+class _ConcernsBase(TypedDict):
+    cursor: str
+    kinds: list[
+        Literal["task", "message", "vote_wanted", "decision", "outcome", "answer", "reservation", "agent", "state"]]
+    waiting: Notice
+
+
+class Concerns(_ConcernsBase, total=False):
+    events: list[dict[str, Any]]
+    lost_leases: int
+
+
+class TaskCounts(TypedDict):
+    blocked: int
+    cancelled: int
+    completed: int
+    dead: int
+    leased: int
+    ready: int
+    waiting: int
+
+
+class _PlanProgressBase(TypedDict):
+    cancelled: int
+    completed: int
+    failed: int
+    name: str
+    total: int
+
+
+class PlanProgress(_PlanProgressBase, total=False):
+    finished_at: str
+
+
+class Overview(TypedDict):
+    blocked: list[dict[str, Any]]
+    counts: TaskCounts
+    failed: list[TaskSummary]
+    next: list[TaskSummary]
+    open_questions: int
+    plans: list[PlanProgress]
+    questions: list[Question]
+    revision: int
+    stuck: int
+    working: list[TaskSummary]
+
+
+class _SearchMatchBase(TypedDict):
+    excerpt: str
+    id: str
+    kind: Literal["task", "question", "proposal", "message", "key"]
+    title: str
+
+
+class SearchMatch(_SearchMatchBase, total=False):
+    agent_id: str
+    number: int
+
+
+class SearchResults(TypedDict):
+    more: bool
+    results: list[SearchMatch]
+
+
+class _LogEntryBase(TypedDict):
+    agent_id: str
+    appended_at: str
+    became: str
+    command_id: str
+    outcome: dict[str, Any]
+    revision: int
+    summary: str
+
+
+class LogEntry(_LogEntryBase, total=False):
+    agent: dict[str, Any]
+    consensus: dict[str, Any]
+    journal: dict[str, Any]
+    message: dict[str, Any]
+    question: dict[str, Any]
+    replica: dict[str, Any]
+    reservation: dict[str, Any]
+    rewind: dict[str, Any]
+    settings: dict[str, Any]
+    task: dict[str, Any]
+    via: str
+    writes: list[dict[str, Any]]
+
+
+class _ReplicaStatusBase(TypedDict):
+    accepted_to: int
+    agent_id: str
+    announced_to: int
+    closed: bool
+    hash: str
+    last_seen: str
+    more_refused: int
+    recent: list[dict[str, Any]]
+    refused: list[dict[str, Any]]
+    replica: str
+    rights: dict[str, Any]
+
+
+class ReplicaStatus(_ReplicaStatusBase, total=False):
+    only_announced: bool
+
+
+class _TopologyBase(TypedDict):
+    agents: list[dict[str, Any]]
+    link_count: int
+    next: str | None
+    revision: int
+    shape: Literal["mesh", "star", "ring", "hierarchical"]
+    topology: dict[str, Any]
+
+
+class Topology(_TopologyBase, total=False):
+    path: list[str]
+
+
+class _SwarmStatusBase(TypedDict):
+    chain: str
+    checkpoint: int
+    cursor: str
+    epoch: str
+    horizon: int
+    keys: int
+    limits: Limits
+    policies: list[Policy]
+    revision: int
+    swarm: str
+
+
+class SwarmStatus(_SwarmStatusBase, total=False):
+    hubs: list[dict[str, Any]]
+    retention: Retention
+    topology: dict[str, Any]
+
+
+class _TokenBase(TypedDict):
+    created_at: str
+    id: str
+    role: Role
+
+
+class Token(_TokenBase, total=False):
+    agent: str
+    covers: str
+    expires_at: str
+    note: str
+    requests_per_s: int
+    swarm: str
+
+
+class _CreatedTokenBase(TypedDict):
+    created_at: str
+    id: str
+    role: Role
+    token: str
+
+
+class CreatedToken(_CreatedTokenBase, total=False):
+    agent: str
+    covers: str
+    expires_at: str
+    note: str
+    requests_per_s: int
+    swarm: str
+
+
+# _models.py: The values that the clients return and accept.
+
+if TYPE_CHECKING:
+    # Defaults need Python 3.13. Type checkers know this module even if it is not installed.
+    import typing_extensions
+
+    _Payload_co = typing_extensions.TypeVar("_Payload_co", covariant=True, default=Any)
+else:
+    _Payload_co = TypeVar("_Payload_co", covariant=True)
+
+JSON = Any
+# A task's id, its number, its name, or "PLAN/NAME".
+_TaskRef = str | int
+# The name, id and data of a server-sent event.
+_Event = tuple[str, str | None, dict[str, JSON]]
+_ConsistencyLevel = Literal["session", "linearizable", "stale"]
+# The default of an argument for which None is a value.
+_OMITTED: Any = object()
+
+
+def _clocks() -> tuple[float, float]:
+    """Both clocks, because the monotonic clock stops while the machine sleeps and the wall clock can be set."""
+    return time.monotonic(), time.time()
+
+
+@dataclass(frozen=True)
+class Reading:
+    """A key's value and metadata."""
+
+    key: str
+    value: JSON
+    type: CRDTType
+    strategy: KeyStrategy
+    version: int
+    revision: int
+    # The swarm's position at the time of the read. Pass it as `base` to a write.
+    cursor: str
+    timestamp: str
+    agent: str
+    siblings: JSON = None
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> Reading:
+        return Reading(
+            body["state_key"], body["value"], body["crdt_type"], body["strategy"], body["version"], body["revision"],
+            body["cursor"], body["timestamp"], body["agent_id"], body.get("siblings"))
+
+
+@dataclass(frozen=True)
+class Written:
+    """The result of a write: the key's new state, and the writes that it overwrote."""
+
+    key: str
+    revision: int
+    version: int
+    cursor: str
+    # None if the key is absent.
+    reading: Reading | None
+    overwrote: list[Overwritten]
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> Written:
+        reading = Reading._from_json(body) if body.get("crdt_type") else None
+        return Written(
+            body["state_key"], body["revision"], body["version"], body["cursor"], reading, body.get("overwrote", []))
+
+
+@dataclass(frozen=True)
+class Change:
+    """A change to one key. Apply `ops` to your copy if they are present, or else replace it with `value`."""
+
+    key: str
+    revision: int
+    agent: str
+    timestamp: str
+    type: CRDTType
+    deleted: bool = False
+    ops: list[Operation] | None = None
+    value: JSON = None
+
+    @staticmethod
+    def _from_json(change: dict[str, JSON]) -> Change:
+        delta = change.get("delta", {})
+        return Change(
+            change["state_key"], change["revision"], change["agent_id"], change["timestamp"], change["crdt_type"],
+            change.get("deleted", False), delta.get("ops"), change.get("value", delta.get("replace")))
+
+
+@dataclass(frozen=True)
+class Batch:
+    """The changes of one journal entry, or the changes that a reader missed."""
+
+    changes: list[Change]
+    # The reader's position after this batch. None on all pages of a catch-up except the last.
+    cursor: str | None
+    # Whether the batch is the complete state, which replaces the reader's copy.
+    snapshot: bool = False
+    # The entry's author. None for missed changes.
+    agent: str | None = None
+
+
+@dataclass(frozen=True)
+class Lease(Generic[_Payload_co]):
+    """A claimed task, which the agent holds until the lease ends.
+
+    `Lease[T]` declares the type of the payload for type checkers. The payload is always plain JSON.
+    """
+
+    # The task's id.
+    id: str
+    # JSON fields are left out of the hash, because they can contain lists and objects.
+    payload: _Payload_co = field(hash=False)
+    priority: Priority
+    # Starts at 1.
+    attempt: int
+    # Proves the lease. It is valid only for the agent that claimed the task.
+    token: str
+    # By the hub's clock.
+    expires_at: str
+    lease_ms: int
+    title: str | None = None
+    # The files that are reserved with the lease.
+    files: tuple[str, ...] = ()
+    # The agent, reason and time of the previous attempt's failure.
+    last_failure: Failure | None = field(default=None, hash=False)
+    # The local clocks when the claim was sent. The lease lasts at least `lease_ms` from then.
+    _requested_at: tuple[float, float] = field(default=(-math.inf, -math.inf), repr=False, compare=False)
+    # The short id that people see. None for a task of an earlier release, until the next task is added.
+    number: int | None = None
+    # Notes from earlier holders and from people, oldest first: `agent_id`, `text` and `time`.
+    notes: tuple[Note, ...] = field(default=(), hash=False)
+    # The tasks that it depends on: `id`, `number`, `title`, and `result` or, above 2,000 bytes, `result_preview`.
+    # Only claims fill it in.
+    dependencies: tuple[Dependency, ...] = field(default=(), hash=False)
+    # The producer's W3C `traceparent` and `tracestate`.
+    trace_context: dict[str, str] | None = field(default=None, hash=False, repr=False)
+
+    @staticmethod
+    def _from_json(task: Mapping[str, JSON], requested_at: tuple[float, float] = (-math.inf, -math.inf)) -> Lease:
+        lease = task["lease"]
+        return Lease(
+            task["id"], task["payload"], task["priority"], task["attempt"], lease["token"], lease["expires_at"],
+            lease["lease_ms"], task.get("title"), tuple(task.get("files", ())), task.get("last_failure"), requested_at,
+            task.get("number"), tuple(task.get("notes", ())), tuple(task.get("dependencies", ())),
+            task.get("trace_context"))
+
+
+@dataclass(frozen=True)
+class Answer:
+    """An agent's copy of a key, for a full sync: its operations since `base`, its value, or nothing new.
+
+    Any `value` that you pass is sent, including None, unless you also pass `ops` or `has_value=False`.
+    """
+
+    base: str | int | None = None
+    ops: list[Operation] | None = None
+    value: JSON = _OMITTED
+    # None if no value was passed. Unlike False, that lets `dataclasses.replace` add a value.
+    has_value: bool | None = _OMITTED
+
+    def __post_init__(self) -> None:
+        is_passed = self.value is not _OMITTED
+        if not is_passed:
+            object.__setattr__(self, "value", None)
+        if self.has_value is _OMITTED or (self.has_value is None and self.value is not None):
+            object.__setattr__(self, "has_value", True if is_passed else None)
+
+
+# _values.py: Converts common Python types to values that JSON has.
+
+def _to_json(value: Any) -> JSON:
+    """Converts one object that the JSON encoder does not know. The encoder then visits the result."""
+    if isinstance(value, datetime.datetime) and value.utcoffset() is None:
+        raise TypeError(f"the datetime {value} has no time zone; add one, as datetime.now(timezone.utc) does")
+    if isinstance(value, (datetime.date, datetime.time)):
+        return value.isoformat()
+    if isinstance(value, uuid.UUID):
+        return str(value)
+    if isinstance(value, enum.Enum):
+        return _with_json_keys(value.value)
+    if dataclasses.is_dataclass(type(value)):
+        return {each.name: _with_json_keys(getattr(value, each.name)) for each in dataclasses.fields(value)}
+    if _is_pydantic_model(value):
+        # By default, a model accepts only the aliases when it is validated again.
+        if hasattr(value, "model_dump"):
+            return value.model_dump(mode="json", by_alias=True, round_trip=True)
+        return json.loads(value.json(by_alias=True))
+    raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable")
+
+
+def _with_json_keys(value: Any) -> Any:
+    """Converts the keys of nested dicts, which the JSON encoder does not pass to `_to_json`."""
+    if isinstance(value, (list, tuple)):
+        return [_with_json_keys(item) for item in value]
+    if not isinstance(value, dict):
+        return value
+    converted = {}
+    for key, item in value.items():
+        name = _to_json(key) if isinstance(key, (datetime.date, datetime.time, uuid.UUID, enum.Enum)) else key
+        if name in converted:
+            raise ValueError(f"two keys of a dict both become {name!r} in JSON; remove one")
+        converted[name] = _with_json_keys(item)
+    return converted
+
+
+def _is_pydantic_model(value: object) -> bool:
+    """Does not import pydantic. A program that has a model has imported it already."""
+    modules = [sys.modules.get(name) for name in ("pydantic.main", "pydantic.v1.main")]
+    return any(isinstance(value, getattr(module, "BaseModel", ())) for module in modules)
+
+
+# _encoding.py: Encodes the parts of a request: its path, query, idempotency key and body.
+
+_ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_to_json)
+
+
+def ballot(swarm: str, proposal: Mapping[str, JSON], agent: str, vote: Vote) -> bytes:
+    """Returns the bytes that an agent signs to vote. They bind the vote to this proposal and its content."""
+    content = _canonical_json({"body": proposal["body"], "on_approval": proposal["on_approval"]})
+    return _canonical_json({
+        "agent_id": agent, "hash": hashlib.sha256(content).hexdigest(), "proposal": proposal["id"], "swarm": swarm,
+        "vote": vote,
+    })
+
+
+def _encode_json(value: JSON) -> bytes:
+    """Encodes a value. If that fails, the error shows the text before the invalid part, to help locate it."""
+    try:
+        with contextlib.suppress(TypeError):
+            return _ENCODER.encode(value).encode()
+        # Converting the keys copies the value, which few values need.
+        value = _with_json_keys(value)
+        return _ENCODER.encode(value).encode()
+    except RecursionError:
+        raise ValueError("cannot send a value that is circular or nested too deeply as JSON") from None
+    except (TypeError, ValueError) as error:
+        before = b""
+        with contextlib.suppress(TypeError, ValueError):
+            for part in _ENCODER.iterencode(value):
+                before = (before + part.encode())[-60:]
+        kind = TypeError if isinstance(error, TypeError) else ValueError
+        raise kind(
+            f"{error} (after …{before.decode(errors='ignore')}); send times and bytes as strings, and NaN as None"
+        ) from error
+
+
+def _canonical_json(value: JSON) -> bytes:
+    """Encodes a value with fields in byte order, no spaces and the shortest form of each number."""
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":"), sort_keys=True, allow_nan=False).encode()
+
+
+def _without_none(**fields: JSON) -> dict[str, JSON]:
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def _quote(segment: str) -> str:
+    try:
+        return urllib.parse.quote(segment, safe="")
+    except TypeError:
+        raise TypeError(f"a key, name or id must be a string, not {segment!r}") from None
+
+
+def _task_path(task: _TaskRef) -> str:
+    return "/tasks/" + _quote(str(task) if isinstance(task, int) else task)
+
+
+def _query_string(items: dict[str, Any] | None) -> str:
+    present = {name: value for name, value in (items or {}).items() if value not in (None, "")}
+    return "?" + urllib.parse.urlencode(present) if present else ""
+
+
+def _query_flag(value: bool | None) -> str | None:
+    return None if value is None else "true" if value else "false"
+
+
+def _idempotency_key(id: str | None = None) -> str:
+    """Returns the Idempotency-Key header for a command's id, or a random key if there is no id.
+
+    An id is hashed if a header cannot carry it unchanged. Headers allow few characters, lose spaces at both ends, and
+    are parsed as quoted strings if they start with a quote.
+    """
+    if id is None or id == "":
+        return uuid.uuid4().hex
+    if not isinstance(id, str):
+        raise TypeError(f"an id must be a string, not {id!r}")
+    if id.isascii() and id.isprintable() and id == id.strip() and id[0] != '"' and len(id) <= 256:
+        return id
+    return "sha256-" + hashlib.sha256(id.encode(errors="surrogatepass")).hexdigest()
+
+
+def _timestamp(moment: str | datetime.datetime | None) -> str | None:
+    """Formats a time as RFC 3339. Also accepts the output of `str(datetime)`."""
+    if isinstance(moment, str):
+        with contextlib.suppress(ValueError):
+            parsed = datetime.datetime.fromisoformat(moment)
+            return moment if parsed.tzinfo is None else parsed.isoformat(timespec="milliseconds")
+        return moment
+    if moment is not None and getattr(moment, "tzinfo", None) is None:
+        # The tests of earlier releases match this wording.
+        raise ValueError(f"{moment} must say its time zone, as datetime.now(timezone.utc) does")
+    return None if moment is None else moment.isoformat(timespec="milliseconds")
+
+
+def _with_timestamps(task: Mapping[str, Any]) -> dict[str, JSON]:
+    return dict(task) | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}
+
+
+# _endpoint.py: Validates the addresses of hubs and access tokens.
+
+_DEFAULT_URL = "http://127.0.0.1:8420"
+# Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
+# drop it after a few minutes without any notice.
+_MAX_IDLE = 60.0
+# With several hubs: the seconds of silence after which a hub is probed, and the seconds that it has to respond.
+_PROBE_AFTER = 1.5
+_PROBE_TIMEOUT = 2.0
+
+
+class _Endpoint:
+    """The address of one hub. A URL with parts that the client would ignore is rejected."""
+
+    def __init__(self, url: str, hub_id: str | None = None) -> None:
+        # For a folder's hub, the id that makes any other hub at this address reject the request.
+        self.hub_id = hub_id
+        url = url.strip()
+        # Error messages must not reveal a password or token.
+        redacted, has_user = re.subn(r"^(\w+://)?[^/]*@", r"\1…@", url)
+        redacted, has_query = re.subn(r"[?#].*", "?…", redacted, flags=re.DOTALL)
+        try:
+            parts = urllib.parse.urlsplit(url)
+            port = parts.port
+        except ValueError:
+            parts, port = urllib.parse.urlsplit(""), 0
+        if has_user:
+            raise ValueError(f"{redacted!r} cannot have a user or password; pass a token instead: Hub(url, token=…)")
+        if has_query:
+            raise ValueError(f"{redacted!r} cannot have a query or fragment; remove everything after the path")
+        if parts.scheme not in ("http", "https") or not parts.hostname or port == 0:
+            raise ValueError(f"{redacted!r} is not the URL of a hub; it must have the form http://127.0.0.1:8420")
+        self.url = url.rstrip("/")
+        self.scheme = parts.scheme
+        self.host = parts.hostname
+        self.port = port or (443 if parts.scheme == "https" else 80)
+        self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
+        self._ready_at = -math.inf
+
+    @functools.cached_property
+    def authority(self) -> str:
+        """The value of the Host header."""
+        host = f"[{self.host.partition('%')[0]}]" if ":" in self.host else self.host.encode("idna").decode()
+        return host if self.port == (443 if self.scheme == "https" else 80) else f"{host}:{self.port}"
+
+    @property
+    def was_just_ready(self) -> bool:
+        """Whether the hub passed a probe so recently that another is not needed."""
+        return time.monotonic() - self._ready_at < _PROBE_AFTER / 3
+
+    def record_probe(self, status: int) -> bool:
+        """Returns whether a status from /readyz means ready. A proxy that does not forward the path counts as ready."""
+        if 502 <= status <= 504:
+            return False
+        self._ready_at = time.monotonic()
+        return True
+
+
+def _parse_endpoints(urls: str) -> list[_Endpoint]:
+    return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
+
+
+def _default_endpoints() -> list[_Endpoint]:
+    try:
+        return _parse_endpoints(os.environ.get("MOAI_FLOW_HUB", "").strip() or _DEFAULT_URL)
+    except ValueError as error:
+        raise ValueError(f"MOAI_FLOW_HUB is invalid: {error}") from None
+
+
+def _clean_token(token: str | None) -> str | None:
+    """Strips the line break and byte-order mark that a token has when it is read from a file."""
+    token = (token or "").strip("\ufeff \t\r\n")
+    if not (token.isascii() and token.isprintable()) or " " in token:
+        raise ValueError("the token contains invalid characters; use the output of 'moai-flow token create'")
+    return token or None
+
+
+# _errors.py: The exceptions that the clients raise, and the logger for errors that they handle.
+
+_log = logging.getLogger("moaiflow")
+
+# The hub's limit for the reason of a task's failure.
+_MAX_REASON_BYTES = 1024
+# The hub's limit for the delay before a retry.
+_MAX_RETRY_DELAY_MS = 366 * 86_400_000
+
+
+class HubError(Exception):
+    """The hub rejected a request. The attributes come from its problem details (RFC 9457)."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        self.status = status
+        # A stable error code for programs to check.
+        self.code: str = problem.get("code", "unknown")
+        self.detail: str = problem.get("detail", "")
+        # A JSON Pointer to the invalid field.
+        self.field: str | None = problem.get("field")
+        self.problem = problem
+        # The request's method and URL.
+        self.request = request
+        # Whether an earlier attempt of this request may have been applied.
+        self._was_retried = False
+        location = f"{self.field}: " if self.field and self.field not in self.detail else ""
+        super().__init__(f"{status} {self.code}: {location}{self.detail}" + (f" ({request})" if request else ""))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # By default, unpickling passes only the message to __init__. That fails, and breaks a process pool.
+        return type(self), (self.status, self.problem, self.request)
+
+
+class LeaseLost(HubError):
+    """The lease expired, its agent failed, or its task ended. The hub rejects all further requests with its token."""
+
+
+class TaskExpired(HubError):
+    """The task finished, and the hub has since removed it with its result."""
+
+
+class TaskNotCompleted(Exception):
+    """The task has no result, because it is dead, cancelled or unfinished. `task` has its state and its failures."""
+
+    def __init__(self, task: Task) -> None:
+        super().__init__(task)
+        self.task = task
+
+    def __str__(self) -> str:
+        state = self.task["state"]
+        failures = self.task["failures"]
+        cause = f" (last failure: {failures[-1]['reason']})" if failures else ""
+        advice = "requeue it to run it again" if state in ("dead", "cancelled") else "pass wait_ms to wait longer"
+        return f"task {self.task['id']} has no result because it is {state}{cause}; {advice}"
+
+
+class EditRejected(Exception):
+    """The hub rejected an edit of a synchronized copy, so the copy no longer shows it."""
+
+    def __init__(self, code: str, detail: str, operations: list[Operation]) -> None:
+        super().__init__(code, detail, operations)
+        self.code = code
+        self.detail = detail
+        self.operations = operations
+        # Up to 100 later edits that were also rejected since the previous flush.
+        self.others: list[EditRejected] = []
+
+    def __str__(self) -> str:
+        return f"{self.code}: {self.detail}" + (f" (and {len(self.others)} more)" if self.others else "")
+
+
+class NotTheHub(HubError):
+    """Something else responded at the hub's address, such as a redirect, a login page or another server.
+
+    If the request was a write, check whether it was applied. A hub behind that server may have received it.
+    """
+
+
+class Unreachable(Exception):
+    """The retries ran out. A write may or may not have been applied, and is safe to repeat with the same `id`."""
+
+
+class TaskFailure(Exception):
+    """Raise this from a handler or a `working` block to control whether and when the task is retried.
+
+    With `retry=False`, the task becomes dead at once. `after_ms` replaces the worker's backoff for this attempt.
+    """
+
+    def __init__(self, reason: str, *, retry: bool = True, after_ms: float | None = None) -> None:
+        super().__init__(reason)
+        self.retry = bool(retry)
+        self.after_ms: int | None = None
+        if after_ms is not None and not math.isnan(after_ms):
+            # A computed delay can be fractional or out of range, which the hub would reject.
+            self.after_ms = math.ceil(max(0, min(after_ms, _MAX_RETRY_DELAY_MS)))
+
+
+class WaitEnded(BaseException):
+    """`end_waits` interrupted the call. This is not an `Exception`, so it also ends loops that ignore all errors."""
+
+    # Whether an attempt of the interrupted request may have been applied.
+    _may_be_applied = True
+
+
+def _is_transient(error: HubError | Unreachable) -> bool:
+    """Whether the same request may succeed later. Only the hub itself can reject a request for good."""
+    return isinstance(error, (NotTheHub, Unreachable)) or error.status in (408, 429) or error.status >= 500
+
+
+def _failure_reason(error: BaseException) -> str:
+    """Describes an exception within the hub's limit for the reason of a failure."""
+    message = str(error).strip() if isinstance(error, TaskFailure) else ""
+    reason = message or "".join(traceback.format_exception_only(error)).strip()
+    return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")
+
+
+# _folder.py: Finds the `moai-flow` binary, and finds or starts the hub of a data folder.
+
+# Seconds for `moai-flow open`, which itself waits 20 s for a hub to start.
+_OPEN_TIMEOUT = 60.0
+# One lock per process and folder, because a fork can copy a lock that another thread holds.
+_FOLDER_LOCKS: dict[tuple[int, str], threading.RLock] = {}
+
+
+def _find_binary() -> str:
+    if named := os.environ.get("MOAI_FLOW"):
+        found = shutil.which(named)
+        problem = f"MOAI_FLOW is {named!r}, which is not an executable file; correct or unset it"
+    else:
+        found = _wheel_binary() or shutil.which("moai-flow")
+        problem = "cannot find the moai-flow binary; install it on your PATH, or set MOAI_FLOW to its path"
+    if found is None:
+        raise FileNotFoundError(problem)
+    return os.path.abspath(found)
+
+
+def _wheel_binary() -> str | None:
+    """The platform wheel's binary, which is not on the PATH unless its virtual environment is activated."""
+    from importlib import metadata  # This import is slow, and few programs need it.
+
+    with contextlib.suppress(metadata.PackageNotFoundError):
+        for file in metadata.files("moaiflow") or []:
+            if file.name == "moai-flow":
+                return shutil.which(str(file.locate()))
+    return None
+
+
+class _FolderHub:
+    """The hub of a data folder. Creating this object finds or starts the hub, and blocks until it is ready."""
+
+    def __init__(self, folder: str | os.PathLike[str], token: str | None) -> None:
+        if not os.fspath(folder):
+            raise ValueError("the data folder cannot be empty; name a folder")
+        self._path = os.path.realpath(os.path.expanduser(folder))
+        self._token = token
+        self._binary = _find_binary()
+        self._checked_at = -math.inf
+        self.endpoint = self._open()
+
+    def refresh(self, failed: _Endpoint, failed_at: float) -> None:
+        """Updates `endpoint` after a failed request. Concurrent callers share one check."""
+        with _FOLDER_LOCKS.setdefault((os.getpid(), self._path), threading.RLock()):
+            # A background request must not bring a deleted folder back.
+            if self.endpoint is not failed or self._checked_at > failed_at or not os.path.isdir(self._path):
+                return
+            try:
+                found = self._open()
+                if (found.url, found.hub_id) != (failed.url, failed.hub_id):
+                    self.endpoint = found
+            except Unreachable as error:
+                _log.warning("%s", error)
+            self._checked_at = time.monotonic()
+
+    def _open(self) -> _Endpoint:
+        ignored = ("MOAI_FLOW_HUB", "MOAI_FLOW_SWARM")
+        environment = {name: value for name, value in os.environ.items() if name not in ignored}
+        if self._token:
+            environment["MOAI_FLOW_TOKEN"] = self._token
+        try:
+            subprocess.run(
+                [self._binary, "open", "--print", "--json", "--data", self._path], env=environment, check=True,
+                stdin=subprocess.DEVNULL, capture_output=True, errors="replace", timeout=_OPEN_TIMEOUT)
+            # Unlike the command's output, this file also has the hub's id.
+            with open(os.path.join(self._path, "hub.json"), encoding="utf-8") as file:
+                note = json.load(file)
+            return _Endpoint(note["url"], note["id"])
+        except subprocess.CalledProcessError as error:
+            cause = (error.stderr or error.stdout).strip() or error
+            raise Unreachable(f"cannot open the hub of {self._path}: {cause}") from None
+        except (OSError, ValueError, KeyError, subprocess.TimeoutExpired) as error:
+            raise Unreachable(f"cannot open the hub of {self._path}: {error}") from error
+
+
+# _versions.py: The inputs and results of conflict resolution.
+
+@dataclass(frozen=True)
+class StateVersion:
+    """One agent's version of a key, for `Hub.resolve` and `Hub.conflicts`."""
+
+    key: str
+    value: JSON
+    agent: str
+    version: int
+    # Needs a time zone. The hub compares milliseconds.
+    timestamp: datetime.datetime
+    # The number of each agent's writes that this version has seen.
+    vector_clock: dict[str, int] | None = None
+    # Without a type, the `crdt` strategy infers it from the values.
+    crdt_type: CRDTType | None = None
+    # Orders versions with the same timestamp.
+    logical: int | None = field(default=None, repr=False)
+    metadata: dict[str, JSON] | None = field(default=None, repr=False)
+    # In a result, each agent's contribution. A later merge needs it unchanged.
+    crdt_state: JSON = field(default=None, repr=False)
+
+    @staticmethod
+    def _from_json(key: str, body: Mapping[str, JSON]) -> StateVersion:
+        # Python 3.10 does not parse "Z".
+        timestamp = datetime.datetime.fromisoformat(body["timestamp"].replace("Z", "+00:00"))
+        return StateVersion(
+            key, body["value"], body["agent_id"], body["version"], timestamp, body.get("vector_clock"),
+            body.get("crdt_type"), body.get("logical"), body.get("metadata"), body.get("crdt_state"))
+
+
+@dataclass(frozen=True)
+class Discarded:
+    """A version that lost a conflict, and the rule that decided it, such as `timestamp`."""
+
+    agent: str
+    version: int
+    rule: str
+
+
+@dataclass(frozen=True)
+class Resolution:
+    """The result of `Hub.resolve`. To merge more versions later, include `version` in the input, unchanged."""
+
+    value: JSON
+    version: StateVersion
+    # The concurrent versions that the `vector` strategy keeps beside the value.
+    siblings: list[StateVersion]
+    discarded: list[Discarded]
+
+    @staticmethod
+    def _from_json(body: ResolvedVersion) -> Resolution:
+        key = body["state_key"]
+        siblings = [StateVersion._from_json(key, sibling) for sibling in body.get("siblings", [])]
+        losers = body.get("metadata", {}).get("discarded", [])
+        discarded = [Discarded(loser["agent_id"], loser["version"], loser["rule"]) for loser in losers]
+        return Resolution(body["value"], StateVersion._from_json(key, body), siblings, discarded)
+
+
+def _version_fields(version: StateVersion | Mapping[str, JSON]) -> dict[str, JSON]:
+    """A version with the field names of the HTTP API."""
+    if isinstance(version, StateVersion):
+        fields = _without_none(**vars(version)) | {"value": version.value}
+    elif isinstance(version, Mapping):
+        fields = dict(version)
+    else:
+        raise TypeError(f"a version must be a StateVersion or a dict, such as a result's `version`, not {version!r}")
+    for name, wire_name in [("key", "state_key"), ("agent", "agent_id")]:
+        if name in fields and wire_name not in fields:
+            fields[wire_name] = fields.pop(name)
+    if isinstance(fields.get("timestamp"), datetime.datetime):
+        fields["timestamp"] = _timestamp(fields["timestamp"])
+    return fields
+
+
+# _undelivered.py: Keeps the messages of cancelled `receive` calls, because the hub has no way to take a delivery back.
+
+# The swarm, the agent, and the `reply_to` of the call.
+_Mailbox = tuple[str, str, str | None]
+
+
+class _Undelivered:
+    """Messages that the hub has delivered but no caller has seen. Each is dropped when the hub would redeliver it."""
+
+    def __init__(self) -> None:
+        self._messages: list[tuple[_Mailbox, float, Message]] = []
+
+    def keep(self, mailbox: _Mailbox, messages: list[Message], seconds: float) -> None:
+        self._messages += [(mailbox, time.monotonic() + seconds, message) for message in messages]
+
+    def take(self, mailbox: _Mailbox, limit: int) -> list[Message]:
+        if not self._messages:
+            return []
+        taken: list[Message] = []
+        entries, self._messages = self._messages, []
+        for owner, expires_at, message in entries:
+            if expires_at <= time.monotonic():
+                continue
+            if owner == mailbox and len(taken) < limit:
+                taken.append(message)
+            else:
+                self._messages.append((owner, expires_at, message))
+        return taken
+
+
+# _waits.py: Tracks the calls that wait for an event at the hub, so that they can be interrupted.
+
+# Milliseconds that one request waits at the hub, which allows up to 60,000. A higher value saves requests. A lower
+# value gives fewer tasks to claims whose client has died.
+_MAX_WAIT_MS = 20_000
+# Seconds that an interrupted call or an exiting program waits for an unresponsive hub.
+_EXIT_TIMEOUT = 1.0
+
+
+class _Waits:
+    """A group of waiting calls that end together. Ending a group also ends the groups that have it as their parent.
+
+    It uses no lock, because a signal handler can call `end` at any point, and a process can fork at any point.
+    """
+
+    def __init__(self, parent: _Waits | None = None) -> None:
+        self._groups: list[_Waits] = [] if parent is None else [parent, *parent._groups]
+        self._is_ended = False
+        # The callback that interrupts each wait, with the id of the process that waits.
+        self._interrupts: dict[object, tuple[int, Callable[[], object]]] = {}
+
+    @property
+    def is_ended(self) -> bool:
+        return self._is_ended or any(group._is_ended for group in self._groups)
+
+    def end(self) -> None:
+        self._is_ended = True
+        for process, interrupt in list(self._interrupts.values()):
+            if process == os.getpid():
+                interrupt()
+
+    def check(self) -> None:
+        if self.is_ended:
+            raise WaitEnded("the client was closed, or end_waits was called") from None
+
+    @contextlib.contextmanager
+    def on_end(self, interrupt: Callable[[], object]) -> Iterator[None]:
+        """Calls `interrupt` if the group ends before or during the block, from any thread and possibly repeatedly."""
+        key = object()
+        for group in (self, *self._groups):
+            group._interrupts[key] = os.getpid(), interrupt
+        try:
+            if self.is_ended:
+                interrupt()
+            yield
+        finally:
+            for group in (self, *self._groups):
+                del group._interrupts[key]
+
+
+class _LongPoll:
+    """Splits a wait of any length into requests that the hub accepts."""
+
+    def __init__(self, wait_ms: float, waits: _Waits) -> None:
+        self._deadline = time.monotonic() + wait_ms / 1000
+        self._waits = waits
+
+    @property
+    def is_over(self) -> bool:
+        return time.monotonic() >= self._deadline
+
+    def next_wait_ms(self) -> int:
+        """The wait of the next request. Raises WaitEnded if there is time left but the group has ended."""
+        remaining = (self._deadline - time.monotonic()) * 1000
+        if remaining > 0:
+            self._waits.check()
+        return round(max(0, min(remaining, _MAX_WAIT_MS)))
+
+
+# _signals.py: Cooperates with the program's signal handlers.
+
+# The callbacks of the running workers with their process ids, and the handlers to restore after the last has returned.
+_stop_callbacks: list[tuple[int, Callable[[], None]]] = []
+_replaced_handlers: dict[int, Any] = {}
+
+
+def _is_from_signal_handler(error: BaseException) -> bool:
+    """Whether a signal handler raised the error. The client must not retry after it, even if it is a TimeoutError."""
+    handlers = {_code_of(signal.getsignal(number)) for number in signal.valid_signals()}
+    return any(frame.f_code in handlers for frame, _ in traceback.walk_tb(error.__traceback__))
+
+
+def _is_interrupt(error: BaseException) -> bool:
+    """Whether a signal caused a SystemExit or KeyboardInterrupt, as opposed to the code that was running."""
+    if threading.current_thread() is not threading.main_thread():
+        return False
+    # The default handler for Ctrl-C leaves no frame in the traceback.
+    is_default = signal.getsignal(signal.SIGINT) is signal.default_int_handler
+    return (is_default and isinstance(error, KeyboardInterrupt)) or _is_from_signal_handler(error)
+
+
+def _code_of(handler: object) -> types.CodeType | None:
+    """The code that runs when a function, method, partial or callable object is called."""
+    while isinstance(handler, functools.partial):
+        handler = handler.func
+    function = handler if hasattr(handler, "__code__") or not callable(handler) else type(handler).__call__
+    return getattr(function, "__code__", None)
+
+
+@contextlib.contextmanager
+def _on_stop_signal(callback: Callable[[], None]) -> Iterator[None]:
+    """Calls `callback` on SIGINT and SIGTERM during the block. Handlers that the program installed stay in place.
+
+    Does nothing outside the main thread, which alone can set handlers.
+    """
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    entry = os.getpid(), callback
+    _stop_callbacks.append(entry)
+    for number in (signal.SIGINT, signal.SIGTERM):
+        handler = signal.getsignal(number)
+        is_from_asyncio_run = getattr(getattr(handler, "func", None), "__module__", None) == "asyncio.runners"
+        if handler in (signal.SIG_DFL, signal.default_int_handler) or is_from_asyncio_run:
+            _replaced_handlers[number] = signal.signal(number, _handle_stop_signal)
+    try:
+        yield
+    finally:
+        _stop_callbacks.remove(entry)
+        if not _stop_callbacks:
+            _restore_handlers()
+
+
+def _handle_stop_signal(number: int, _frame: object) -> None:
+    callbacks = [callback for process, callback in _stop_callbacks if process == os.getpid()]
+    for callback in callbacks:
+        callback()
+    if not callbacks:
+        # A forked child inherits this handler but not the workers, so the signal must have its usual effect.
+        _restore_handlers()
+        signal.raise_signal(number)
+
+
+def _restore_handlers() -> None:
+    while _replaced_handlers:
+        number, handler = _replaced_handlers.popitem()
+        if signal.getsignal(number) is _handle_stop_signal:
+            signal.signal(number, handler)
+
+
+# _retry.py: Decides when a failed request is retried, at which hub, and which error the caller gets in the end.
+
+# The errors that a transport raises when a connection or a response is broken.
+_TRANSPORT_ERRORS = (OSError, http.client.HTTPException)
+# OpenSSL's reasons for an invalid certificate, or for a server that does not speak TLS.
+_PERMANENT_TLS_ERRORS = {
+    "CERTIFICATE_VERIFY_FAILED", "HTTP_REQUEST", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE",
+    "WRONG_VERSION_NUMBER",
+}
+
+
+class _AttemptFailed(Exception):
+    """One attempt got no usable response."""
+
+    def __init__(
+        self, error: Exception, *, retry_after: float | None = None, had_no_effect: bool = False,
+        is_permanent: bool = False,
+    ) -> None:
+        if _is_from_signal_handler(error):
+            raise error
+        message = str(error) or type(error).__name__
+        if isinstance(error, http.client.IncompleteRead):
+            message = "the response is truncated"
+        elif isinstance(error, http.client.BadStatusLine) and not isinstance(error, ConnectionError):
+            message = f"the response is not HTTP: {_excerpt(message)}"
+        super().__init__(message)
+        self.error = error
+        # The seconds that the server asked the client to wait.
+        self.retry_after = retry_after
+        # The hub certainly did not apply the request.
+        self.had_no_effect = had_no_effect
+        # The hub may have applied the request.
+        is_reported = isinstance(error, HubError) and error.code not in ("not_the_hub", "outcome_unknown")
+        self.is_ambiguous = not (had_no_effect or is_reported)
+        # Retrying will not help until the configuration is fixed.
+        self.is_permanent = is_permanent
+
+    @staticmethod
+    def to_connect(error: Exception) -> _AttemptFailed:
+        is_permanent = getattr(error, "reason", None) in _PERMANENT_TLS_ERRORS
+        return _AttemptFailed(error, had_no_effect=True, is_permanent=is_permanent)
+
+    def final_error(
+        self, method: str, endpoint: _Endpoint, path: str, *, patience: float, timeout: float, is_ambiguous: bool
+    ) -> Exception:
+        """The error to raise if this was the last attempt. `is_ambiguous` covers the earlier attempts too."""
+        error = self.error
+        if isinstance(error, HubError):
+            # The hub's response to this attempt says nothing about earlier ones.
+            is_complete = error.code == "outcome_unknown" or not is_ambiguous
+            if self.is_permanent or (is_complete and not isinstance(error, NotTheHub)):
+                return error
+        parts = [f"{error.status} {error.detail}" if isinstance(error, HubError) else str(self)]
+        if patience:
+            parts.append(f"tried for {patience:.0f} s")
+        if is_ambiguous:
+            parts.append("the write may have been applied, so check before you repeat it")
+        if self.is_permanent:
+            parts.append("check that the certificate is valid for this host, and use https:// only with a TLS proxy")
+        elif isinstance(error, TimeoutError) and not self.had_no_effect:
+            parts.append(f"to wait longer than {timeout:g} s for a response, pass timeout= to the client")
+        elif not isinstance(error, HubError) or isinstance(error, NotTheHub):
+            parts.append("check that 'moai-flow serve' is running at that address")
+            if _might_expect_proxy(endpoint.host):
+                parts.append("the client ignores HTTP_PROXY and HTTPS_PROXY")
+        return Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
+
+
+class _Backoff:
+    """Exponential backoff with jitter, so that clients do not all retry at once.
+
+    It lasts for `patience` seconds from the first failure. Time spent waiting at a healthy hub does not count.
+    """
+
+    def __init__(self, patience: float) -> None:
+        self._patience = patience
+        self._deadline: float | None = None
+        self._delay = 0.05
+        self._failures = 0
+        # The time until which each hub has asked not to be retried.
+        self._not_before: dict[_Endpoint, float] = {}
+
+    @property
+    def has_started(self) -> bool:
+        return self._deadline is not None
+
+    def next_delay(self, at_least: float = 0.0, *, is_endless: bool = False) -> float | None:
+        """The seconds to sleep, or None if the time is up. The last delay ends at the deadline."""
+        now = time.monotonic()
+        if self._deadline is None:
+            self._deadline = now + self._patience
+        remaining = math.inf if is_endless else self._deadline - now
+        if remaining <= 0:
+            return None
+        delay = max(self._delay * random.uniform(0.5, 1.5), at_least * random.uniform(1.0, 1.25))
+        self._delay = min(self._delay * 2, 2.0)
+        return min(delay, remaining)
+
+    def next_attempt(
+        self, endpoints: list[_Endpoint], failed: _Endpoint, retry_after: float | None, *, is_endless: bool
+    ) -> tuple[_Endpoint, float] | None:
+        """The hub to try next and the delay before that. None if the time is up and every hub has been tried."""
+        now = time.monotonic()
+        self._failures += 1
+        self._not_before[failed] = now + (retry_after or 0.0)
+        start = endpoints.index(failed) + 1
+        candidates = endpoints[start:] + endpoints[:start]
+        # One hub's Retry-After does not apply to the others.
+        delays = [max(0.0, self._not_before.get(endpoint, now) - now) for endpoint in candidates]
+        delay = self.next_delay(min(delays), is_endless=is_endless or self._failures < len(endpoints))
+        return None if delay is None else (candidates[delays.index(min(delays))], delay)
+
+
+def _cleanup_limits(error: BaseException) -> dict[str, float]:
+    """The time limits for releasing a lease or lock after `error`.
+
+    They are short if the program is exiting, the call was cancelled, or the hub is already known to be unreachable.
+    """
+    can_wait = isinstance(error, Exception) and not isinstance(error, Unreachable)
+    return {} if can_wait else {"patience": _EXIT_TIMEOUT, "timeout": _EXIT_TIMEOUT}
+
+
+def _renewal_limits(interval: float, timeout: float) -> dict[str, float]:
+    """The time limits for a heartbeat or renewal, so that a late response does not delay the next one."""
+    return {"patience": interval / 2, "timeout": min(timeout, max(interval, 1.0))}
+
+
+def _excerpt(text: str) -> str:
+    """A page's title or first words, for an error message."""
+    title = re.search(r"<title[^>]*>(.*?)</title", text[:65_536], re.IGNORECASE | re.DOTALL)
+    words = " ".join((title[1] if title else text[:200]).split())
+    words = "".join(character for character in words if character.isprintable())
+    return f'"{words[:80]}"' if words else "without content"
+
+
+def _might_expect_proxy(host: str) -> bool:
+    is_configured = any(name.lower() in ("http_proxy", "https_proxy", "all_proxy") for name in os.environ)
+    return is_configured and host not in ("localhost", "::1") and not host.startswith("127.")
+
+
+# _responses.py: Decodes responses, and tells the hub's own responses from those of proxies and other servers.
+
+# The longest Retry-After that the client honours, in seconds. A server that asks for an hour is usually back sooner.
+_MAX_RETRY_AFTER = 10.0
+# The client does not ask for compression, but some proxies compress anyway.
+_COMPRESSED_ENCODINGS = ("gzip", "x-gzip", "deflate")
+
+
+@dataclass
+class _Head:
+    """The status and headers of a response."""
+
+    status: int
+    # Looks up a header, ignoring case.
+    header: Callable[[str], str | None]
+
+    @property
+    def content_type(self) -> str:
+        return (self.header("Content-Type") or "").partition(";")[0].strip().lower()
+
+    @property
+    def encoding(self) -> str:
+        return (self.header("Content-Encoding") or "").strip().lower()
+
+    @property
+    def is_decodable(self) -> bool:
+        return self.encoding in ("", "identity", *_COMPRESSED_ENCODINGS)
+
+    def decompressor(self) -> Callable[[bytes], bytes]:
+        """Returns a function that decompresses the consecutive chunks of the body."""
+        if self.encoding not in _COMPRESSED_ENCODINGS:
+            return bytes
+        stream = zlib.decompressobj(wbits=32 + zlib.MAX_WBITS)
+
+        def decompress(chunk: bytes) -> bytes:
+            try:
+                return stream.decompress(chunk)
+            except zlib.error as error:
+                raise http.client.HTTPException(f"the response is truncated or corrupt: {error}") from error
+
+        return decompress
+
+
+@dataclass
+class _Response:
+    """A complete response."""
+
+    head: _Head
+    # A JSON object, or a description of any other body.
+    content: dict[str, JSON] | str
+
+    @staticmethod
+    def decode(head: _Head, body: bytes, *, expects_json: bool = True) -> _Response:
+        """Raises HTTPException if the response is truncated."""
+        body = head.decompressor()(body)
+        if expects_json:
+            try:
+                content = json.loads(body)
+                if isinstance(content, dict):
+                    return _Response(head, content)
+            except (ValueError, RecursionError) as error:
+                is_empty_error = head.status >= 300 and not body
+                if head.content_type.endswith("json") and head.is_decodable and not is_empty_error:
+                    # Servers send complete JSON, so the rest was lost in transit.
+                    raise http.client.HTTPException(f"the response is truncated: {error}") from error
+        if not body and head.status < 300 and not (head.header("Content-Length") or head.header("Transfer-Encoding")):
+            # If a connection closes within the headers, http.client treats them as complete.
+            raise http.client.HTTPException("the response's headers are truncated")
+        summary = _excerpt(body.decode(errors="replace")) if head.is_decodable else f"compressed with {head.encoding}"
+        return _Response(head, f"{head.content_type or 'a body'} {summary}")
+
+    def result(self, method: str, url: str, path: str, has: str | None) -> dict[str, JSON]:
+        """Returns the body if it is a hub's and reports success. `has` names a field that such a body contains."""
+        if isinstance(self.content, dict) and 200 <= self.head.status < 300 and (has is None or has in self.content):
+            return self.content
+        raise self.error(method, url, path)
+
+    def error(self, method: str, url: str, path: str) -> HubError | _AttemptFailed:
+        """Returns HubError if the hub rejected the request for good, and _AttemptFailed for any other response."""
+        status, content = self.head.status, self.content
+        request = f"{method} {url}{path}"
+        retry_after = None
+        if status >= 400:
+            retry_after = _parse_retry_after(self.head.header("Retry-After"), self.head.header("Date"))
+        if isinstance(content, dict):
+            if status >= 400 and isinstance(content.get("code"), str) and isinstance(content.get("detail"), str):
+                code = content["code"]
+                error = _error_class(content)(status, content, request)
+                if code == "misdirected":
+                    # Another hub now has the port of a folder's hub.
+                    return _AttemptFailed(error, had_no_effect=True, is_permanent=True)
+                if status in (408, 429, 503) and code != "not_reached":
+                    had_no_effect = code in ("busy", "not_ready", "rate_limited", "shutting_down")
+                    return _AttemptFailed(error, retry_after=retry_after, had_no_effect=had_no_effect)
+                return error
+            content = "JSON that has " + (", ".join(map(str, list(content)[:5])) or "no fields")
+        # 511 asks for a login to the network. 501 and 505 mean that the server will never handle the request.
+        is_outage = status in (408, 425, 429) or (status >= 500 and status not in (501, 505, 511))
+        problem = {"code": "not_the_hub", "detail": self._advice(content, url, path, is_outage)}
+        return _AttemptFailed(
+            NotTheHub(status, problem, request), retry_after=retry_after, had_no_effect=status in (429, 503),
+            is_permanent=not is_outage)
+
+    def _advice(self, content: str, url: str, path: str, is_outage: bool) -> str:
+        """Says what responded in place of the hub, and what to do about it."""
+        server, target = self.head.header("Server"), self.head.header("Location")
+        if 300 <= self.head.status < 400 and target:
+            with contextlib.suppress(ValueError):  # The header may not be a URL.
+                target = urllib.parse.urljoin(url + path, target)
+            if target.endswith(path):
+                return f"redirected to {target}; use Hub({target.removesuffix(path)!r}) to connect there"
+            return f"redirected to {target}; give the client the address of the hub itself"
+        content += f" from {server}" if server else ""
+        if is_outage:
+            return f"{content}: the hub behind this proxy is unavailable"
+        return f"expected a hub, but got {content}; check that {url} leads to 'moai-flow serve'"
+
+
+class _EventParser:
+    """Parses server-sent events (WHATWG HTML, section 9.2)."""
+
+    def __init__(self) -> None:
+        self._name = "message"
+        self._id: str | None = None
+        self._data: list[str] = []
+        self._partial_line: list[bytes] = []
+
+    def feed(self, chunk: bytes) -> Iterator[_Event]:
+        """Yields the events that the chunk completes."""
+        *lines, rest = chunk.split(b"\n")
+        if lines:
+            lines[0] = b"".join([*self._partial_line, lines[0]])
+            self._partial_line = []
+        self._partial_line.append(rest)
+        for line in lines:
+            name, _, value = line.decode(errors="replace").rstrip("\r").partition(":")
+            value = value.removeprefix(" ")
+            if name == "event":
+                self._name = value
+            elif name == "id":
+                self._id = value
+            elif name == "data":
+                self._data.append(value)
+            elif not line.rstrip(b"\r"):
+                try:
+                    content = json.loads("\n".join(self._data)) if self._data else None
+                except ValueError as error:
+                    raise _AttemptFailed(http.client.HTTPException(f"an event is not JSON: {error}")) from error
+                if isinstance(content, dict):
+                    yield self._name, self._id, content
+                self._name, self._id, self._data = "message", None, []
+
+
+def _error_class(problem: dict[str, JSON]) -> type[HubError]:
+    if problem["code"] == "unknown_task" and problem.get("expired"):
+        return TaskExpired
+    return LeaseLost if problem["code"] == "lease_lost" else HubError
+
+
+def _parse_retry_after(retry_after: str | None, date: str | None) -> float | None:
+    """Converts Retry-After to seconds (RFC 9110, section 10.2.3). A date in it is relative to the server's clock."""
+    if retry_after is None:
+        return None
+    try:
+        seconds = float(retry_after)
+    except ValueError:
+        try:
+            seconds = _parse_http_date(retry_after) - (_parse_http_date(date) if date else time.time())
+        except (TypeError, ValueError, OverflowError):
+            return None
+    return None if math.isnan(seconds) else min(max(seconds, 0.0), _MAX_RETRY_AFTER)
+
+
+def _parse_http_date(date: str) -> float:
+    """Accepts all three HTTP date formats. They are in UTC, although one of them has no time zone."""
+    return email.utils.parsedate_to_datetime(date).replace(tzinfo=datetime.timezone.utc).timestamp()
+
+
+# _sync/transport.py: Sends single HTTP requests with http.client. Each thread of each process has its own connection.
+
+class _Transport:
+    """The connections of one client. With `can_fail_over`, a silent hub is probed, so that a frozen one is noticed."""
+
+    def __init__(self, *, can_fail_over: bool) -> None:
+        self._can_fail_over = can_fail_over
+        self._local = threading.local()
+
+    @property
+    def staleness(self) -> float | None:
+        return getattr(self._local, "staleness", None)
+
+    @staleness.setter
+    def staleness(self, seconds: float | None) -> None:
+        self._local.staleness = seconds
+
+    def request(
+        self, endpoint: _Endpoint, method: str, path: str, data: bytes | None, headers: dict[str, str], *,
+        timeout: float, connect_timeout: float, waits: _Waits | None, reuse: bool,
+    ) -> tuple[_Head, bytes]:
+        """Sends a request and reads the response. `timeout` limits the hub's silence, and `waits` can interrupt it."""
+        if not reuse:
+            self.close()
+        connection = self._take_idle(endpoint, timeout) or self._connect(endpoint, timeout, connect_timeout)
+        is_reusable = False
+        try:
+            try:
+                connection.request(method, endpoint.prefix + path, data, headers)
+                is_sent = True
+            except (BrokenPipeError, ConnectionResetError):
+                # A server that rejects a large body may close before it has all of it. Its response says why.
+                if data is None:
+                    raise
+                is_sent = False
+            with waits.on_end(functools.partial(_half_close, connection.sock)) if waits else contextlib.nullcontext():
+                response = connection.getresponse()
+                body = response.read()
+            is_reusable = is_sent and not response.will_close and not (waits and waits.is_ended)
+            return _Head(response.status, response.getheader), body
+        finally:
+            # Any exception can leave part of a response unread, which the next request would take for its own.
+            if is_reusable:
+                # A signal handler may have made a request in the meantime, and left its connection here.
+                self.close()
+                self._local.process, self._local.idle_since = os.getpid(), _clocks()
+                self._local.endpoint, self._local.connection = endpoint, connection
+            else:
+                connection.close()
+
+    def open(
+        self, endpoint: _Endpoint, method: str, path: str, headers: dict[str, str], *, timeout: float,
+        connect_timeout: float, waits: _Waits,
+    ) -> _Download:
+        """Sends a request on a new connection, and returns when the response's headers have arrived."""
+        connection = self._connect(endpoint, timeout, connect_timeout)
+        # The connection drops its reference to the socket if the response is its last.
+        sock = connection.sock
+        with contextlib.ExitStack() as resources:
+            resources.callback(connection.close)
+            resources.enter_context(waits.on_end(functools.partial(_shut_down, sock, socket.SHUT_RDWR)))
+            connection.request(method, endpoint.prefix + path, headers=headers)
+            response = resources.enter_context(connection.getresponse())
+            return _Download(response, sock, resources.pop_all())
+
+    def close(self) -> None:
+        """Closes this thread's connection."""
+        connection = getattr(self._local, "connection", None)
+        self._local.connection = None
+        if connection is not None:
+            connection.close()
+
+    def _connect(self, endpoint: _Endpoint, timeout: float, connect_timeout: float) -> http.client.HTTPConnection:
+        connection = _new_connection(endpoint, connect_timeout)
+        connection.response_class = _FinalResponse
+        try:
+            connection.connect()
+            connection.sock.settimeout(timeout)
+            if self._can_fail_over:
+                _Watchdog(connection.sock, functools.partial(_probe, endpoint)).attach(connection)
+        except OSError as error:
+            connection.close()
+            raise _AttemptFailed.to_connect(error) from error
+        return connection
+
+    def _take_idle(self, endpoint: _Endpoint, timeout: float) -> http.client.HTTPConnection | None:
+        """Returns this thread's connection if it can be reused."""
+        connection: http.client.HTTPConnection | None = getattr(self._local, "connection", None)
+        self._local.connection = None
+        if connection is None:
+            return None
+        # A connection that was inherited by a fork belongs to the parent. Closing it here does not affect the parent.
+        is_own = self._local.process == os.getpid() and self._local.endpoint is endpoint
+        idle = max(now - then for now, then in zip(_clocks(), self._local.idle_since, strict=True))
+        if is_own and connection.sock is not None and idle < _MAX_IDLE and _is_quiet(connection.sock):
+            connection.sock.settimeout(timeout)
+            return connection
+        connection.close()
+        return None
+
+
+class _Download:
+    """A response whose body is read as it arrives."""
+
+    def __init__(self, response: http.client.HTTPResponse, sock: socket.socket, resources: contextlib.ExitStack):
+        self.head = _Head(response.status, response.getheader)
+        self._response = response
+        self._sock = sock
+        self._resources = resources
+
+    def read(self, timeout: float) -> bytes:
+        """Returns the next chunk, or no bytes at the end."""
+        if not self._response.isclosed():
+            self._sock.settimeout(timeout)
+        chunk = self._response.read1(65_536)
+        if not chunk and self._response.length:
+            raise http.client.IncompleteRead(b"", self._response.length)
+        return chunk
+
+    def close(self) -> None:
+        self._resources.close()
+
+
+class _FinalResponse(http.client.HTTPResponse):
+    """Skips interim responses, such as a proxy's 103 Early Hints (RFC 9110, section 15.2). The base skips only 100."""
+
+    def _read_status(self) -> tuple[str, int, str]:
+        while True:
+            version, status, reason = super()._read_status()  # type: ignore[misc]
+            if not 101 < status < 200:
+                return version, status, reason
+            http.client.parse_headers(self.fp)
+
+
+class _Watchdog:
+    """Ends the wait for a hub that is frozen or not ready, so that the client can fail over.
+
+    A timeout cannot tell such a hub from a long wait or a slow request. So reads and writes are cut into short waits,
+    with a probe between them. The socket's own timeout still limits the total silence.
+    """
+
+    def __init__(self, sock: socket.socket, is_ready: Callable[[], bool]) -> None:
+        self._sock = sock
+        self._is_ready = is_ready
+
+    def attach(self, connection: http.client.HTTPConnection) -> None:
+        def respond(sock: socket.socket, *arguments: Any, **options: Any) -> _FinalResponse:
+            response = _FinalResponse(sock, *arguments, **options)
+            response.fp = io.BufferedReader(_WatchedReader(response.fp, self))
+            return response
+
+        connection.response_class = respond  # type: ignore[assignment]
+        connection.send = self.send  # type: ignore[assignment,method-assign]
+
+    def send(self, data: bytes) -> None:
+        rest = memoryview(data)
+        while rest:
+            rest = rest[self._watch(functools.partial(self._sock.send, rest)):]
+
+    def receive(self, buffer: Any) -> int:
+        return self._watch(functools.partial(self._sock.recv_into, buffer))
+
+    def _watch(self, transfer: Callable[[], int]) -> int:
+        timeout = self._sock.gettimeout()
+        deadline = time.monotonic() + (math.inf if timeout is None else timeout)
+        try:
+            while True:
+                self._sock.settimeout(max(0.001, min(_PROBE_AFTER, deadline - time.monotonic())))
+                try:
+                    return transfer()
+                except TimeoutError as error:
+                    if _is_from_signal_handler(error) or time.monotonic() >= deadline:
+                        raise
+                if not self._is_ready():
+                    raise ConnectionAbortedError("the hub stopped responding, or is not ready")
+        finally:
+            with contextlib.suppress(OSError):
+                self._sock.settimeout(timeout)
+
+
+class _WatchedReader(io.RawIOBase):
+    """Reads a response through a watchdog. It owns the response's original file, which keeps the socket open."""
+
+    def __init__(self, file: IO[bytes], watchdog: _Watchdog) -> None:
+        self._file = file
+        self._watchdog = watchdog
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        return self._watchdog.receive(buffer)
+
+    def close(self) -> None:
+        self._file.close()
+        super().close()
+
+
+def _new_connection(endpoint: _Endpoint, timeout: float) -> http.client.HTTPConnection:
+    kind = http.client.HTTPSConnection if endpoint.scheme == "https" else http.client.HTTPConnection
+    return kind(endpoint.host, endpoint.port, timeout=timeout)
+
+
+def _probe(endpoint: _Endpoint) -> bool:
+    """Whether a hub reports in time that it is ready."""
+    if endpoint.was_just_ready:
+        return True
+    with contextlib.closing(_new_connection(endpoint, _PROBE_TIMEOUT)) as connection:
+        try:
+            connection.request("GET", endpoint.prefix + "/readyz")
+            return endpoint.record_probe(connection.getresponse().status)
+        except _TRANSPORT_ERRORS as error:
+            if _is_from_signal_handler(error):
+                raise
+            return False
+
+
+def _half_close(sock: socket.socket) -> None:
+    """Makes the hub end a wait and respond with its outcome. Shuts the socket down if no response arrives in time."""
+    _shut_down(sock, socket.SHUT_WR)
+    timer = threading.Timer(_EXIT_TIMEOUT, _shut_down, [sock, socket.SHUT_RDWR])
+    timer.daemon = True
+    timer.start()
+
+
+def _shut_down(sock: socket.socket, how: int) -> None:
+    """Shuts a socket down below any TLS layer. Only the thread that uses the socket may close it."""
+    with contextlib.suppress(OSError):  # The connection has already ended.
+        socket.socket.shutdown(sock, how)
+
+
+def _is_quiet(sock: socket.socket) -> bool:
+    """Whether an idle connection has received nothing: neither a close nor a stray response."""
+    if sock.fileno() < 0 or getattr(sock, "pending", int)():
+        return False
+    if hasattr(select, "poll"):
+        poll = select.poll()
+        poll.register(sock, select.POLLIN)
+        return not poll.poll(0)
+    return not select.select([sock], [], [], 0)[0]
+
+
+# _sync/concurrency.py: The thread versions of the primitives in which the clients differ. `_async/concurrency.py` has
+# the same interface.
+
+_T = TypeVar("_T")
+
+
+class _Runtime:
+    """A client's state that belongs to one process: its connections, waits and background threads."""
+
+    def __init__(self, *, can_fail_over: bool) -> None:
+        self.transport = _Transport(can_fail_over=can_fail_over)
+        self.waits = _Waits()
+        self.undelivered = _Undelivered()
+        self.copies: set[SynchronizedCopy[Any]] = set()
+        # In a background thread, `stopped` is the event that ends its retries.
+        self._local = threading.local()
+
+    def close(self) -> None:
+        self.transport.close()
+
+    def sleep(self, seconds: float, waits: _Waits | None = None) -> bool:
+        """Sleeps between attempts, and returns whether to continue. Raises WaitEnded as soon as `waits` ends."""
+        if waits is not None:
+            inbox = _Inbox()
+            with waits.on_end(inbox.wake):
+                inbox.wait(seconds)
+            waits.check()
+        elif stopped := getattr(self._local, "stopped", None):
+            return not stopped.wait(seconds)
+        else:
+            time.sleep(seconds)
+        return True
+
+    @staticmethod
+    def run_blocking(function: Callable[[], _T]) -> _T:
+        return function()
+
+    @staticmethod
+    def call_if_sync(function: Callable[[], object]) -> None:
+        function()
+
+    def acquire(self, attempt: Callable[[_Waits], _T], undo: Callable[[_T], object]) -> _T:
+        """Runs a call that takes something from the hub. A thread cannot be cancelled, so `undo` is not needed."""
+        return attempt(self.waits)
+
+    def finish(self, cleanup: Callable[[], _T]) -> _T:
+        return cleanup()
+
+    @contextlib.contextmanager
+    def repeating(self, name: str, delay: float, step: Callable[[], float | None]) -> Iterator[None]:
+        """Calls `step` in the background during the block. It returns the seconds until its next call, or None.
+
+        The end of the block interrupts the thread's sleeps and retries, and waits only briefly for a request in flight.
+        A process that is forked within the block has no such thread.
+        """
+        stopped = threading.Event()
+        process = os.getpid()
+
+        def run() -> None:
+            next_delay: float | None = delay
+            while next_delay is not None and not stopped.wait(next_delay):
+                try:
+                    next_delay = step()
+                except Exception as error:  # noqa: BLE001, because a lease or an agent depends on this loop
+                    _log.warning("%s continues after %r", name, error)
+                    next_delay = 1.0
+
+        thread = self.start_thread(name, run, stopped)
+        try:
+            yield
+        finally:
+            # The thread may have held the event's lock at the time of a fork.
+            if os.getpid() == process:
+                stopped.set()
+                thread.join(_EXIT_TIMEOUT)
+
+    def background(
+        self, name: str, function: Callable[[], None], at_shutdown: Callable[[], None] | None = None
+    ) -> Callable[[], object]:
+        """Starts `function`, and returns a function that stops its retries.
+
+        The thread keeps running during the program's exit handlers, so `at_shutdown` is not needed.
+        """
+        stopped = threading.Event()
+        self.start_thread(name, function, stopped)
+        return stopped.set
+
+    @staticmethod
+    def watchdog(
+        member: object, lease_ms: int, holdings: Callable[[], tuple[list[str], bool]]
+    ) -> contextlib.AbstractContextManager[None]:
+        """Does nothing, because handlers do not run in the worker's thread."""
+        return contextlib.nullcontext()
+
+    def start_thread(self, name: str, function: Callable[[], None], stopped: threading.Event) -> threading.Thread:
+        """Starts a daemon thread, whose requests are no longer retried once `stopped` is set."""
+        def run() -> None:
+            self._local.stopped = stopped
+            with contextlib.closing(self.transport):
+                function()
+
+        thread = threading.Thread(target=run, name=name, daemon=True)
+        thread.start()
+        return thread
+
+
+class _Inbox:
+    """Passes callbacks to the one thread that owns some state, so that it needs no locks."""
+
+    def __init__(self) -> None:
+        self._callbacks: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
+
+    def put(self, callback: Callable[[], None]) -> None:
+        self._callbacks.put(callback)
+
+    def wake(self) -> None:
+        """Ends the current or next wait. Other threads and signal handlers may call this."""
+        self.put(lambda: None)
+
+    def wait(self, timeout: float) -> None:
+        """Waits for at least one callback or the timeout, then runs all callbacks that have arrived."""
+        with contextlib.suppress(queue.Empty):
+            self._callbacks.get(timeout=timeout)()
+            while True:
+                self._callbacks.get_nowait()()
+
+
+class _Executor:
+    """Runs functions concurrently in reused threads, and reports their outcomes to an inbox.
+
+    Unlike those of ThreadPoolExecutor, the threads do not keep the program from exiting while a function is stuck.
+    """
+
+    def __init__(self, runtime: _Runtime, inbox: _Inbox) -> None:
+        self._runtime = runtime
+        self._inbox = inbox
+        # None tells a thread to exit.
+        self._jobs: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
+        self._closed = threading.Event()
+        self._threads = self._busy = 0
+
+    @staticmethod
+    def adapt(handler: Callable[[_T], Any]) -> Callable[[_T], Any]:
+        """Prepares a user's handler for this client."""
+        if inspect.iscoroutinefunction(handler):
+            raise TypeError("the handler is an async function; use AsyncHub to run it")
+        return handler
+
+    def adapt_blocking(self, handler: Callable[[_T], Any]) -> Callable[[_T], Any]:
+        """Prepares a user's handler that may block. In this client, every handler has its own thread."""
+        return self.adapt(handler)
+
+    def start(
+        self, function: Callable[[], Any], done: Callable[[Any, BaseException | None], None]
+    ) -> Callable[[], bool]:
+        """Starts `function`. The inbox later calls `done` with its result and its error.
+
+        Returns a function that tries to cancel it, and returns whether that is possible.
+        """
+        def report(result: Any, error: BaseException | None) -> None:
+            self._busy -= 1
+            done(result, error)
+
+        def run() -> None:
+            try:
+                self._inbox.put(functools.partial(report, function(), None))
+            except BaseException as error:  # noqa: BLE001, because `done` handles it
+                self._inbox.put(functools.partial(report, None, error))
+
+        self._busy += 1
+        if self._busy > self._threads:
+            self._threads += 1
+            self._runtime.start_thread(f"moaiflow-worker-{self._threads}", self._serve, self._closed)
+        self._jobs.put(functools.partial(contextvars.copy_context().run, run))
+        return lambda: False
+
+    def close(self) -> None:
+        self._closed.set()
+        for _ in range(self._threads):
+            self._jobs.put(None)
+
+    def _serve(self) -> None:
+        while job := self._jobs.get():
+            job()
+
+
+# _frozen.py: Read-only lists and dicts. They compare, print and encode like plain ones, and their copies are plain.
+
+_READ_ONLY = "the value of a synchronized copy is read-only; change draft.value inside 'with copy.edit() as draft:'"
+
+
+def _reject_change(*_arguments: object, **_options: object) -> NoReturn:
+    raise TypeError(_READ_ONLY)
+
+
+class _FrozenList(list[JSON]):
+    __slots__ = ()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return list, (list(self),)
+
+
+class _FrozenDict(dict[str, JSON]):
+    __slots__ = ()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self),)
+
+
+def _disable_mutation(container: type, *methods: str) -> None:
+    for name in ("__setitem__", "__delitem__", "clear", "pop", *methods):
+        setattr(container, name, _reject_change)
+
+
+_disable_mutation(_FrozenList, "__iadd__", "__imul__", "append", "extend", "insert", "remove", "reverse", "sort")
+_disable_mutation(_FrozenDict, "__ior__", "popitem", "setdefault", "update")
+
+
+def _freeze(value: JSON) -> JSON:
+    """Shares the parts that are frozen already."""
+    if type(value) is list:
+        return _FrozenList(map(_freeze, value))
+    if type(value) is dict:
+        return _FrozenDict({name: _freeze(item) for name, item in value.items()})
+    return value
+
+
+def _thaw(value: JSON) -> JSON:
+    if isinstance(value, list):
+        return [_thaw(item) for item in value]
+    if isinstance(value, dict):
+        return {name: _thaw(item) for name, item in value.items()}
+    return value
+
+
+# _operations.py: Turns an edited value into operations, and applies operations to a value. Only the hub merges.
+
+_MAX_VALUE_BYTES = 512 << 10
+_MAX_OPERATIONS = 9999
+_VALUE_CLASSES: dict[CRDTType, type] = {"counter": int, "set": list, "map": dict}
+
+
+def _absent_value(kind: CRDTType) -> JSON:
+    return None if kind == "register" else _VALUE_CLASSES[kind]()
+
+
+def _difference(kind: CRDTType, before: JSON, edited: object) -> list[Operation]:
+    """Raises TypeError or ValueError if the hub could not accept the edit."""
+    after = _normalize(kind, edited)
+    operations: list[Operation] = []
+    if kind == "set":
+        old = _by_json(before)
+        new = _by_json(after)
+        operations += [{"op": "remove", "element": old[text]} for text in old if text not in new]
+        operations += [{"op": "add", "element": new[text]} for text in new if text not in old]
+    elif kind == "map":
+        operations += [{"op": "remove_field", "field": name} for name in before if name not in after]
+        operations += [
+            {"op": "put", "field": name, "value": value} for name, value in after.items()
+            if name not in before or _canonical_json(before[name]) != _canonical_json(value)]
+    elif _canonical_json(before) != _canonical_json(after):
+        operations.append(
+            {"op": "increment", "by": _int64(after - before)} if kind == "counter"
+            else {"op": "assign", "value": after})
+    if len(operations) > _MAX_OPERATIONS:
+        raise ValueError(f"the edit has {len(operations)} operations, but the limit is {_MAX_OPERATIONS}; split it")
+    return operations
+
+
+def _apply(kind: CRDTType, value: JSON, operations: Sequence[Operation]) -> JSON:
+    """Returns a new value. New set elements come last, until the hub has ordered them."""
+    if not operations:
+        return value
+    if kind == "counter":
+        return value + sum(operation["by"] for operation in operations)
+    if kind == "register":
+        return operations[-1]["value"]
+    if kind == "set":
+        elements = _by_json(value)
+        for operation in operations:
+            text = _canonical_json(operation["element"])
+            if operation["op"] == "add":
+                elements[text] = operation["element"]
+            else:
+                elements.pop(text, None)
+        return list(elements.values())
+    fields = dict(value)
+    for operation in operations:
+        if operation["op"] == "put":
+            fields[operation["field"]] = operation["value"]
+        else:
+            fields.pop(operation["field"], None)
+    return {name: fields[name] for name in sorted(fields)}
+
+
+def _normalize(kind: CRDTType, edited: object) -> JSON:
+    """Returns the value as the hub would store it. The result shares nothing with the caller's objects."""
+    encoded = _encode_json(list(edited) if kind == "set" and isinstance(edited, (set, frozenset)) else edited)
+    if len(encoded) > _MAX_VALUE_BYTES:
+        raise ValueError(f"the value has {len(encoded)} bytes, but the limit is {_MAX_VALUE_BYTES}; use several keys")
+    # Adding zero turns -0.0 into 0.0.
+    value = json.loads(encoded, parse_int=_int64, parse_float=lambda text: float(text) + 0.0)
+    if kind != "register" and type(value) is not _VALUE_CLASSES[kind]:
+        raise TypeError(f"the value of a {kind} must be {_VALUE_CLASSES[kind].__name__}, not {type(edited).__name__}")
+    return value
+
+
+def _int64(number: str | int) -> int:
+    if not -(1 << 63) <= int(number) < 1 << 63:
+        raise ValueError(f"{number} does not fit into a 64-bit integer")
+    return int(number)
+
+
+def _by_json(elements: list[JSON]) -> dict[bytes, JSON]:
+    """Python considers True, 1 and 1.0 equal, but the hub does not."""
+    return {_canonical_json(element): element for element in elements}
+
+
+# _edits.py: The data of a synchronized copy: the value that the hub has confirmed, and the edits on top of it.
+
+_Value = TypeVar("_Value")
+
+_MAX_UNSENT_EDITS = 10_000
+_MAX_UPLOAD_EDITS = 100
+_MAX_UPLOAD_BYTES = 1 << 20
+_MAX_OTHER_REJECTIONS = 100
+
+
+class Draft(Generic[_Value]):
+    """The editable value within `with copy.edit() as draft`. It becomes read-only when the block ends."""
+
+    __slots__ = ("_is_open", "_value")
+
+    def __init__(self, value: _Value) -> None:
+        self._value: _Value = _thaw(value)
+        self._is_open = True
+
+    @property
+    def value(self) -> _Value:
+        return self._value
+
+    @value.setter
+    def value(self, value: _Value) -> None:
+        if not self._is_open:
+            raise AttributeError(_READ_ONLY)
+        self._value = value
+
+    def _close(self, frozen: _Value) -> None:
+        self._value = frozen
+        self._is_open = False
+
+
+@dataclass(frozen=True)
+class _Edit:
+    operations: list[Operation]
+    # The cursor at which the draft began.
+    base: str | None
+    timestamp: datetime.datetime
+
+
+@dataclass(frozen=True)
+class _Progress:
+    """A number of exchanges, and a number of edits, both counted since the copy was opened."""
+
+    exchanges: int
+    edits: int
+
+
+class _EditLog:
+    """An edit is unsent, then delivered, and then confirmed by a download that includes it. The caller locks."""
+
+    def __init__(self, key: str, kind: CRDTType) -> None:
+        self._key = key
+        self._kind: CRDTType = kind
+        self._confirmed = _freeze(_absent_value(kind))
+        self._delivered_count = 0
+        self._started_exchanges = 0
+        self._rejection: EditRejected | None = None
+        self.unsent: collections.deque[_Edit] = collections.deque()
+        # The confirmed value with all delivered and unsent edits.
+        self.shown = self._confirmed
+        self.cursor: str | None = None
+        self.progress = _Progress(0, 0)
+
+    def add(self, edit: _Edit) -> None:
+        if len(self.unsent) >= _MAX_UNSENT_EDITS:
+            raise RuntimeError(f"the copy of {self._key} has {_MAX_UNSENT_EDITS} unsent edits; call flush() first")
+        self.shown = _freeze(_apply(self._kind, self.shown, edit.operations))
+        self.unsent.append(edit)
+
+    def goal(self) -> _Progress:
+        """The progress that a new flush must wait for."""
+        return _Progress(self._started_exchanges + 1, self._delivered_count + len(self.unsent))
+
+    def has_reached(self, goal: _Progress) -> bool:
+        return self.progress.exchanges >= goal.exchanges and self.progress.edits >= goal.edits
+
+    def start_exchange(self) -> list[_Edit]:
+        """Returns the next batch to upload."""
+        self._started_exchanges += 1
+        batch: list[_Edit] = []
+        size = 0
+        for edit in itertools.islice(self.unsent, _MAX_UPLOAD_EDITS):
+            size += len(_encode_json(edit.operations))
+            if batch and size > _MAX_UPLOAD_BYTES:
+                break
+            batch.append(edit)
+        return batch
+
+    def deliver(self, rejection: EditRejected | None) -> None:
+        """Records the outcome of the oldest unsent edit, which stays in the shown value until `confirm`."""
+        self.unsent.popleft()
+        self._delivered_count += 1
+        if self._rejection is None:
+            self._rejection = rejection
+        elif rejection is not None and len(self._rejection.others) < _MAX_OTHER_REJECTIONS:
+            self._rejection.others.append(rejection)
+
+    def take_rejection(self) -> EditRejected | None:
+        rejection = self._rejection
+        self._rejection = None
+        return rejection
+
+    def confirm(self, batch: Batch) -> None:
+        """Ends an exchange. The changes must include every delivered edit, and no unsent edit."""
+        self._confirmed = _freeze(self._value_after(batch))
+        operations = [operation for edit in self.unsent for operation in edit.operations]
+        self.shown = _freeze(_apply(self._kind, self._confirmed, operations))
+        self.cursor = batch.cursor
+        self.progress = _Progress(self._started_exchanges, self._delivered_count)
+
+    def _value_after(self, batch: Batch) -> JSON:
+        value = _absent_value(self._kind) if batch.snapshot else self._confirmed
+        change = next((change for change in batch.changes if change.key == self._key), None)
+        if change is None:
+            return value
+        if change.deleted:
+            return _absent_value(self._kind)
+        if change.type != self._kind:
+            detail = f"{self._key} is a {change.type}, not a {self._kind}; open a copy with that type"
+            raise HubError(409, {"code": "type_mismatch", "detail": detail})
+        return change.value if change.ops is None else _apply(self._kind, value, change.ops)
+
+
+# _older_hubs.py: Lets a program keep working with a hub that rejects the fields which the client adds by itself.
+
+# The consequence of omitting each field.
+_AUTOMATIC_FIELDS = {
+    "scope": "locks do not exclude the same agent's other handlers",
+    "separate_files": "one worker can run tasks with the same files at once",
+    "trace_context": "traces do not reach the handlers",
+}
+
+
+def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
+    """Returns the body without the field that the hub does not know, or None if the error has another cause."""
+    name = (error.field or "").rpartition("/")[2]
+    if name not in _AUTOMATIC_FIELDS or "no such field" not in error.detail:
+        return None
+    _warn_of_older_hub(name)
+
+    def without_field(fields: dict[str, JSON]) -> dict[str, JSON]:
+        return {key: value for key, value in fields.items() if key != name}
+
+    return body | {"tasks": list(map(without_field, body["tasks"]))} if "tasks" in body else without_field(body)
+
+
+@functools.cache
+def _warn_of_older_hub(name: str) -> None:
+    _log.warning("the hub does not know the field %s, so %s; upgrade the hub", name, _AUTOMATIC_FIELDS[name])
+
+
+# _sync/agent.py: The base of the classes that make up a member's API.
+
+class _Agent:
+    """Sends requests on behalf of one agent."""
+
+    def __init__(self, swarm: Swarm, agent: str) -> None:
+        self.swarm = swarm
+        self.agent = agent
+
+    @property
+    def _agent_path(self) -> str:
+        return f"/agents/{_quote(self.agent)}"
+
+    def _post(
+        self, path: str, fields: dict[str, JSON], id: str | None = None, *, has: str | None, **options: Any
+    ) -> JSON:
+        """Sends a command with this agent's name and an idempotency key."""
+        body = {"agent_id": self.agent} | fields
+        key = _idempotency_key(id)
+        try:
+            return self.swarm._call("POST", path, body, key=key, has=has, **options)
+        except HubError as error:
+            if (reduced := _for_older_hub(body, error)) is None:
+                raise
+        return self.swarm._call("POST", path, reduced, key=key, has=has, **options)
+
+    def _post_and_wait(
+        self, path: str, fields: dict[str, JSON], id: str | None, *, wait_ms: int, waits: _Waits, has: str
+    ) -> JSON:
+        """Sends a command that waits for something that only one agent gets, such as a task.
+
+        If the wait is interrupted without a response, the hub may have granted the request. Repeating it with the same
+        idempotency key returns that grant.
+        """
+        key = _idempotency_key(id)
+        # Only a request without `wait_ms` takes the hub's fast path.
+        waiting = fields | {"wait_ms": wait_ms} if wait_ms else fields
+        try:
+            return self._post(path, waiting, key, has=has, wait_ms=wait_ms, waits=waits)
+        except WaitEnded as ended:
+            if not ended._may_be_applied:
+                raise
+            return self._post(path, fields, key, has=has, patience=_EXIT_TIMEOUT, timeout=_EXIT_TIMEOUT)
+
+
+# _sync/replicas.py: Offline replicas and full syncs.
+
+class _Replicas(_Agent):
+    """A member's calls for offline replicas and full syncs."""
+
+    def reserve(
+        self, replica: str, key: str, amount: int = 0, up: int = 0, *, id: str | None = None
+    ) -> dict[str, JSON]:
+        """Reserves part of a bounded counter's range for offline use, and returns the replica's total reservation."""
+        fields = {"replica": replica, "amount": amount, "up": up}
+        response = self._post(f"/state/{_quote(key)}/rights", fields, id, has="reserved")
+        return dict(response["reserved"])
+
+    def send_deltas(self, replica: str, deltas: list[dict[str, JSON]]) -> dict[str, JSON]:
+        """Uploads the writes of one of this agent's offline replicas. A delta that is sent twice is applied once.
+
+        `replica` is a random id of 16 hexadecimal digits. Each delta is applied atomically:
+
+            {"n": 1, "previous_hash": "0" * 16, "timestamp": "2026-01-01T00:00:00.000Z",
+             "ops": [{"state_key": "seen", "ops": [{"op": "add", "element": "x"}]}]}
+
+        In the next request, `n` is the response's `accepted_to` plus 1, and `previous_hash` is its `hash`.
+        """
+        return self._post(f"/replicas/{_quote(replica)}/deltas", {"deltas": deltas}, has="accepted_to")
+
+    def announce(self, replica: str, n: int) -> None:
+        """Reports that this agent has seen a replica's writes up to delta `n`, which the hub may not have."""
+        self._post(f"/replicas/{_quote(replica)}/announce", {"n": n}, has="announced")
+
+    def resolve_delta(self, replica: str, n: int) -> None:
+        """Removes a delta from the replica's list of rejected deltas."""
+        self._post(f"/replicas/{_quote(replica)}/resolve", {"n": n}, has="resolved")
+
+    def close_replica(self, replica: str) -> None:
+        """Closes one of this agent's offline replicas, and frees its reservations."""
+        self.swarm._call(
+            "DELETE", f"/replicas/{_quote(replica)}", query={"agent_id": self.agent}, key=_idempotency_key(),
+            has="closed")
+
+    def answer(self, handler: Callable[[str], Answer | None]) -> None:
+        """Opens this agent's session, and answers each full sync with the result of `handler(key)`.
+
+        Prefer `State.copy`, which tracks its own base, applies each sync's result and is listening once it is
+        open. With this low-level call, you must read the key again to get the result and your next base.
+
+        It returns when the swarm is deleted, the token is revoked, or the agent opens another session. If the hub
+        rejects an answer, the client logs a warning and continues.
+        """
+        handler = _Executor.adapt(handler)
+        events = self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=False)
+        with contextlib.closing(events):
+            for name, _, request in events:
+                if name != "state_request":
+                    continue
+                try:
+                    # The handler's own requests may fail too.
+                    answer = handler(request["state_key"]) or Answer()
+                    self._post(f"/sync/{request['request_id']}/responses", _answer_fields(answer), has=None)
+                except (HubError, Unreachable) as error:
+                    if not isinstance(error, HubError) or error.code != "unknown_request":
+                        _log.warning("%s's answer for %s was not accepted: %s", self.agent, request["state_key"], error)
+
+
+def _answer_fields(answer: Answer) -> dict[str, JSON]:
+    fields = _without_none(base=answer.base, ops=answer.ops)
+    if answer.ops is not None:
+        # Operations without a base count from the key's creation.
+        fields.setdefault("base", 0)
+    elif answer.has_value:
+        fields["value"] = answer.value
+    return fields
+
+
+# _sync/uploads.py: Uploads the edits of a synchronized copy as the deltas of a replica, so that the hub applies each
+# once.
+
+_REPLICA_ERRORS = ("unknown_replica", "replica_closed", "out_of_order", "replica_forked", "too_many_refused")
+# The statuses for a body that the hub does not read, for example because a value is nested too deeply.
+_UNREADABLE = (400, 413, 422)
+
+
+class _Uploader:
+    """Calls `delivered` once for each edit, in order, with its rejection or None."""
+
+    def __init__(
+        self, swarm: Swarm, agent: str, key: str, delivered: Callable[[EditRejected | None], None]
+    ) -> None:
+        self._member = _Replicas(swarm, agent)
+        self._key = key
+        self._delivered = delivered
+        # The edits whose outcome is unknown.
+        self._batch: list[_Edit] = []
+        # The replica and number of each rejected delta that the hub still keeps.
+        self._unresolved: list[tuple[str, int]] = []
+        # The writes of the previous replica. An edit may remove what they added, although its base is older.
+        self._seen: dict[str, int] = {}
+        self._start_replica()
+
+    def upload(self, batch: list[_Edit]) -> None:
+        """Returns once no edit is in doubt. After a failure, it ignores `batch` and resends the previous one."""
+        self._resolve_rejections()
+        self._batch = self._batch or batch
+        count = len(self._batch)
+        while self._batch:
+            try:
+                response = self._member.send_deltas(self._replica, self._deltas(count))
+            except HubError as error:
+                if error.code in _REPLICA_ERRORS:
+                    self._recover(error)
+                elif _is_transient(error) or error.status not in _UNREADABLE:
+                    raise
+                elif count > 1:
+                    # Single deltas show which edit is at fault.
+                    count = 1
+                else:
+                    self._delivered(EditRejected(error.code, error.detail, self._batch.pop(0).operations))
+            else:
+                refused = {each["n"]: each for each in response["refused"]}
+                self._advance(response["accepted_to"], response["hash"], refused)
+        self._resolve_rejections()
+
+    def close(self) -> None:
+        """Tries only briefly, because the hub also closes an idle replica by itself."""
+        if self._accepted_to:
+            with contextlib.suppress(HubError, Unreachable):
+                self._member.swarm._call(
+                    "DELETE", f"/replicas/{self._replica}", query={"agent_id": self._member.agent}, has="closed",
+                    patience=0, timeout=5 * _EXIT_TIMEOUT)
+
+    def _start_replica(self) -> None:
+        self._replica = secrets.token_hex(8)
+        self._accepted_to = 0
+        self._hash = "0" * 16
+
+    def _deltas(self, count: int) -> list[dict[str, JSON]]:
+        deltas: list[dict[str, JSON]] = []
+        number = self._accepted_to + 1
+        for edit in self._batch[:count]:
+            writes = [{"state_key": self._key, "ops": edit.operations}]
+            timestamp = _timestamp(edit.timestamp)
+            deltas.append({"n": number, "timestamp": timestamp, "base": edit.base, "seen": self._seen, "ops": writes})
+            number += 1 + len(edit.operations)
+        deltas[0]["previous_hash"] = self._hash
+        return deltas
+
+    def _advance(self, accepted_to: int, hash: str, refused: dict[int, dict[str, JSON]]) -> None:
+        self._hash = hash
+        while self._batch and self._accepted_to < accepted_to:
+            operations = self._batch.pop(0).operations
+            number = self._accepted_to + 1
+            self._accepted_to = number + len(operations)
+            if refusal := refused.get(number):
+                self._unresolved.append((self._replica, number))
+            self._delivered(EditRejected(refusal["code"], refusal["detail"], operations) if refusal else None)
+
+    def _recover(self, error: HubError) -> None:
+        """Finds out which edits the hub has, and starts a new replica unless this one can continue."""
+        status = self._member.swarm.replica(self._replica)
+        if status is not None and status["accepted_to"] > self._accepted_to:
+            refused = {each["delta"]["n"]: each for each in status["refused"]}
+            # The hub lists the remaining rejections only after these are resolved, so a later round handles them.
+            if status["more_refused"]:
+                last = refused[max(refused)]["delta"]
+                self._advance(last["last"], last["hash"], refused)
+                self._resolve_rejections()
+            else:
+                self._advance(status["accepted_to"], status["hash"], refused)
+        elif status is None and not self._accepted_to:
+            # Another new replica would be rejected too.
+            raise error
+        else:
+            if status is not None and status["accepted_to"]:
+                self._seen = {self._replica: status["accepted_to"]}
+            self._start_replica()
+
+    def _resolve_rejections(self) -> None:
+        while self._unresolved:
+            try:
+                self._member.resolve_delta(*self._unresolved[-1])
+            except HubError as error:
+                if error.code not in ("not_found", *_REPLICA_ERRORS):
+                    raise
+            self._unresolved.pop()
+
+
+# _sync/copies.py: A local copy of one key, which stays synchronized in the background. One loop runs exchanges. Each
+# uploads edits, then downloads changes. The event stream only wakes that loop.
+
+_MAX_SYNC_REQUESTS = 1000
+_DRAFT_TIMEOUT = 30
+
+
+class _CopyPhase(enum.Enum):
+    CONNECTING = enum.auto()
+    OPEN = enum.auto()
+    CLOSING = enum.auto()
+    CLOSED = enum.auto()
+
+
+class SynchronizedCopy(Generic[_Value]):
+    """A local copy of one key, which follows its changes and takes part in full syncs. Get it from `State.copy`.
+
+    Each edit counts exactly once, even across disconnects and hub restarts. Any thread can read and edit the copy.
+    After a permanent error, such as a deleted swarm, `value`, `edit` and `flush` raise that error.
+    """
+
+    def __init__(self, swarm: Swarm, agent: str, key: str, type: CRDTType) -> None:
+        if type not in get_args(CRDTType):
+            raise ValueError(f"the type must be counter, set, map or register, not {type!r}")
+        if swarm.hub._consistency.level == "stale":
+            raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
+        self.key = key
+        self.type: CRDTType = type
+        self._swarm = swarm
+        self._agent = agent
+        self._runtime = swarm.hub._runtime
+        self._process = os.getpid()
+        # Guards the edits and the phase. It is never held during a request.
+        self._lock = threading.RLock()
+        # Held for a whole `edit` block, so that each thread starts from the edits of the others.
+        self._draft_lock = threading.RLock()
+        self._edits = _EditLog(key, type)
+        self._phase = _CopyPhase.CONNECTING
+        self._error: Exception | None = None
+        self._uploader = _Uploader(swarm, agent, key, self._delivered)
+        self._sync_requests: collections.deque[tuple[str, _Progress]] = collections.deque()
+        self._is_exchange_due = False
+        self._inbox = _Inbox()
+        self._waiters: set[_Inbox] = set()
+        # Independent of `end_waits`, after which a program must still be able to deliver its edits.
+        self._waits = _Waits()
+        self._resources = contextlib.ExitStack()
+
+    def __enter__(self) -> SynchronizedCopy[_Value]:
+        return self
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        if error is None:
+            self.close()
+        else:
+            self._close_and_log()
+
+    if not TYPE_CHECKING:
+        # Type checkers would take this method, or a setter, as permission to assign.
+        def __setattr__(self, name, value):
+            if name == "value":
+                raise AttributeError(_READ_ONLY)
+            super().__setattr__(name, value)
+
+    @property
+    def value(self) -> _Value:
+        """The latest known value with your own edits, without a request. It is read-only, so use `edit`."""
+        self._check_error()
+        value: _Value = self._edits.shown
+        return value
+
+    @contextlib.contextmanager
+    def edit(self) -> Iterator[Draft[_Value]]:
+        """Lets you change `draft.value` in a plain `with` block. The difference is sent in the background.
+
+        An exception discards the draft. So does an invalid value, for which the end of the block raises TypeError or
+        ValueError. With 10,000 unsent edits, it raises RuntimeError. Threads edit one at a time, so keep the block
+        short.
+        """
+        self._check_open()
+        if not self._draft_lock.acquire(timeout=_DRAFT_TIMEOUT):
+            raise TimeoutError(f"another thread has been editing {self.key} for {_DRAFT_TIMEOUT} s; keep edits short")
+        try:
+            yield from self._draft()
+        finally:
+            self._draft_lock.release()
+
+    def _draft(self) -> Iterator[Draft[_Value]]:
+        with self._lock:
+            before = self._edits.shown
+            base = self._edits.cursor
+        draft = Draft(before)
+        try:
+            yield draft
+            if operations := _difference(self.type, before, draft.value):
+                with self._lock:
+                    self._check_open()
+                    self._edits.add(_Edit(operations, base, datetime.datetime.now(datetime.timezone.utc)))
+                self._request_exchange()
+        finally:
+            draft._close(self._edits.shown)
+
+    def flush(self) -> None:
+        """Waits until the hub has all earlier edits, and `value` has all changes from before this call.
+
+        Raises:
+            EditRejected: The hub has rejected an edit since the previous flush.
+            Unreachable: There was no progress for the client's `patience`. The copy keeps its edits and retries.
+        """
+        self._check_open()
+        self._synchronize(self._patience)
+        self._raise_rejection()
+
+    def close(self) -> None:
+        """Flushes and stops the copy. Raises if edits were rejected or could not be delivered."""
+        self._close(self._patience)
+
+    # Opening and closing
+
+    @property
+    def _patience(self) -> float:
+        # A client that does not retry still needs time for one attempt.
+        return self._swarm.hub.patience or self._swarm.hub.timeout
+
+    def _open(self) -> None:
+        # Unlike atexit, this also runs when a multiprocessing child ends. The import is slow.
+        from multiprocessing.util import Finalize
+
+        name = f"moaiflow-{self._agent}-copy"
+        self._runtime.copies.add(self)
+        self._resources.callback(self._runtime.copies.discard, self)
+        self._resources.callback(Finalize(None, self._at_exit, exitpriority=0).cancel)
+        try:
+            exchanges = functools.partial(self._repeat, self._exchange_when_due)
+            self._resources.callback(self._runtime.background(name, exchanges, self._close_and_log))
+            self._resources.callback(self._runtime.background(name, functools.partial(self._repeat, self._listen)))
+            # The stream's first event starts the first exchange.
+            self._wait_for(_Progress(exchanges=1, edits=0), self._swarm.hub.patience + self._swarm.hub.timeout)
+        except BaseException:
+            self._stop()
+            raise
+
+    def _close(self, patience: float) -> None:
+        if os.getpid() != self._process:
+            return
+        with self._lock:
+            if self._phase is _CopyPhase.CLOSED:
+                return
+            self._phase = _CopyPhase.CLOSING
+        try:
+            self._deliver_edits(patience)
+            self._uploader.close()
+        finally:
+            self._stop()
+        self._raise_rejection()
+
+    def _deliver_edits(self, patience: float) -> None:
+        """Flushes. If the hub has all edits, an outage is neither worth a long wait nor an error."""
+        try:
+            self._synchronize(patience if self._edits.unsent else min(patience, _EXIT_TIMEOUT))
+        except Exception:
+            if self._edits.unsent:
+                raise
+
+    def _close_and_log(self) -> None:
+        # Rejected and undelivered edits have been logged already.
+        with contextlib.suppress(Exception):
+            self.close()
+
+    def _at_exit(self) -> None:
+        self._runtime.call_if_sync(functools.partial(_close_copies, list(self._runtime.copies), should_raise=False))
+        self._stop()
+
+    def _stop(self) -> None:
+        with self._lock:
+            if self._phase is _CopyPhase.CLOSED:
+                return
+            self._phase = _CopyPhase.CLOSED
+        if count := len(self._edits.unsent):
+            _log.error("the copy of %s has closed with %d edits that may not have reached the hub", self.key, count)
+        self._end_background()
+        self._resources.close()
+
+    def _end_background(self) -> None:
+        self._waits.end()
+        self._inbox.wake()
+        self._wake_waiters()
+
+    def _check_error(self) -> None:
+        if os.getpid() != self._process:
+            raise RuntimeError(f"the copy of {self.key} belongs to the parent process; open another one")
+        if self._error is not None:
+            raise self._error.with_traceback(None)
+
+    def _check_open(self) -> None:
+        self._check_error()
+        if self._phase is not _CopyPhase.OPEN:
+            raise RuntimeError(f"the copy of {self.key} is closed; open another one")
+
+    # Flushing
+
+    def _synchronize(self, patience: float) -> None:
+        with self._lock:
+            goal = self._edits.goal()
+        self._request_exchange()
+        self._wait_for(goal, patience)
+
+    def _wait_for(self, goal: _Progress, patience: float) -> None:
+        inbox = _Inbox()
+        self._waiters.add(inbox)
+        try:
+            confirmed = self._edits.progress.edits
+            deadline = time.monotonic() + patience
+            while not self._edits.has_reached(goal):
+                if self._waits.is_ended:
+                    self._check_open()
+                if self._edits.progress.edits > confirmed:
+                    confirmed = self._edits.progress.edits
+                    deadline = time.monotonic() + patience
+                if (remaining := deadline - time.monotonic()) <= 0:
+                    raise Unreachable(
+                        f"could not synchronize {self.key} within {patience:g} s, and {len(self._edits.unsent)} edits "
+                        f"are undelivered; check that the hub at {self._swarm.hub._endpoint.url} is running")
+                inbox.wait(min(remaining, 60.0))
+        finally:
+            self._waiters.discard(inbox)
+
+    def _wake_waiters(self) -> None:
+        for inbox in list(self._waiters):
+            inbox.wake()
+
+    def _raise_rejection(self) -> None:
+        with self._lock:
+            if rejection := self._edits.take_rejection():
+                raise rejection
+
+    # Background work
+
+    def _repeat(self, step: Callable[[], None]) -> None:
+        """Runs `step` until the copy is closed or has a permanent error."""
+        backoff = _Backoff(0)
+        with contextlib.suppress(WaitEnded):
+            while not self._waits.is_ended:
+                try:
+                    step()
+                    backoff = _Backoff(0)
+                except Exception as error:  # noqa: BLE001, because the copy's methods raise it
+                    self._waits.check()
+                    is_transient = isinstance(error, (HubError, Unreachable)) and _is_transient(error)
+                    if not is_transient or self._edits.cursor is None:
+                        self._fail(error)
+                        return
+                    if not backoff.has_started:
+                        _log.warning("the copy of %s cannot synchronize (%s); retrying", self.key, error)
+                    self._swarm.hub._back_off(backoff, self._waits, is_endless=True)
+
+    def _fail(self, error: Exception) -> None:
+        if self._edits.cursor is not None:
+            _log.warning("the copy of %s has stopped: %s", self.key, error)
+        self._error = error
+        self._end_background()
+
+    def _listen(self) -> None:
+        route = f"{self._swarm._path}/state/{_quote(self.key)}/events"
+        events = self._swarm.hub._events(route, {"agent_id": self._agent}, resumes=False, waits=self._waits)
+        with contextlib.closing(events):
+            for name, _, data in events:
+                with self._lock:
+                    if self._phase is _CopyPhase.CONNECTING:
+                        self._phase = _CopyPhase.OPEN
+                    if name == "state_request" and len(self._sync_requests) < _MAX_SYNC_REQUESTS:
+                        self._sync_requests.append((data["request_id"], self._edits.goal()))
+                self._request_exchange()
+        raise HubError(404, {"code": "unknown_swarm", "detail": f"the swarm {self._swarm.name} was deleted"})
+
+    def _request_exchange(self) -> None:
+        if not self._is_exchange_due:
+            self._is_exchange_due = True
+            self._inbox.wake()
+
+    def _exchange_when_due(self) -> None:
+        if not (self._is_exchange_due or self._edits.unsent):
+            self._inbox.wait(60.0)
+            return
+        # Drop the wake-ups that this exchange serves.
+        self._inbox.wait(0)
+        self._is_exchange_due = False
+        try:
+            self._exchange()
+            self._answer_syncs()
+        except BaseException:
+            self._is_exchange_due = True
+            raise
+
+    def _exchange(self) -> None:
+        with self._lock:
+            batch = self._edits.start_exchange()
+        self._uploader.upload(batch)
+        changes = self._download()
+        with self._lock:
+            self._edits.confirm(changes)
+        self._wake_waiters()
+
+    def _delivered(self, rejection: EditRejected | None) -> None:
+        if rejection is not None:
+            _log.warning("the hub rejected an edit of %s: %s", self.key, rejection)
+        with self._lock:
+            self._edits.deliver(rejection)
+
+    def _download(self) -> Batch:
+        try:
+            # A set comes whole, because the hub defines its order.
+            return self._swarm.state.changes(self._edits.cursor, self.key, whole=self.type == "set")
+        except HubError as error:
+            if error.code != "future_revision":
+                raise
+        # The hub's data folder was replaced by an older copy.
+        return dataclasses.replace(self._swarm.state.changes(None, self.key, whole=True), snapshot=True)
+
+    def _answer_syncs(self) -> None:
+        while self._sync_requests and self._edits.has_reached(self._sync_requests[0][1]):
+            path = f"/sync/{_quote(self._sync_requests[0][0])}/responses"
+            body = {"agent_id": self._agent, "base": self._edits.cursor}
+            try:
+                self._swarm._call("POST", path, body, key=_idempotency_key())
+            except HubError as error:
+                if _is_transient(error):
+                    raise
+                if error.code != "unknown_request":
+                    _log.warning("%s's answer for %s was not accepted: %s", self._agent, self.key, error)
+            self._sync_requests.popleft()
+
+
+def _close_copies(copies: list[SynchronizedCopy[Any]], *, should_raise: bool = True) -> None:
+    """Closes all copies of a client, and raises the first error. It waits only once for a hub that is down."""
+    errors: list[Exception] = []
+    for copy in copies:
+        is_down = any(isinstance(error, Unreachable) for error in errors)
+        try:
+            copy._close(0 if is_down else copy._patience)
+        except Exception as error:  # noqa: BLE001, because it is raised below
+            errors.append(error)
+    if errors and should_raise:
+        raise errors[0]
+
+
+# _consistency.py: Session consistency: in a cluster, a client reads its own writes on whichever hub it reaches.
+
+_SWARM_PATH = re.compile(r"/v1/swarms/([^/?]+)")
+_CURSOR = re.compile(r"([0-9a-f]{16})-([0-9]{1,19})")
+# One lock per process, because a fork can copy a lock that another thread holds.
+_POSITION_LOCKS: dict[int, threading.RLock] = {}
+
+
+class _Consistency:
+    """Remembers the latest position that a client has seen in each swarm."""
+
+    def __init__(self, level: str) -> None:
+        if level not in ("session", "linearizable", "stale"):
+            raise ValueError(f"consistency must be session, linearizable or stale, not {level!r}")
+        self.level = level
+        # The epoch and revision for each swarm. Only hubs in a cluster report positions.
+        self.positions: dict[str, tuple[str, int]] = {}
+
+    def headers(self, method: str, path: str) -> dict[str, str]:
+        """The headers that make a hub wait until it has everything that this client has seen."""
+        headers = {}
+        if method == "GET" and self.level != "session":
+            headers["Moai-Consistency"] = self.level
+        if self.positions and (swarm := _SWARM_PATH.match(path)) and (seen := self.positions.get(swarm[1])):
+            headers["Moai-Cursor"] = f"{seen[0]}-{seen[1]}"
+        return headers
+
+    def record(self, path: str, cursor: str | None) -> None:
+        if cursor is None or not (swarm := _SWARM_PATH.match(path)) or not (parts := _CURSOR.fullmatch(cursor)):
+            return
+        epoch, revision = parts[1], int(parts[2])
+        with _POSITION_LOCKS.setdefault(os.getpid(), threading.RLock()):
+            known = self.positions.get(swarm[1])
+            # Another epoch means that the swarm has been replaced.
+            if known is None or known[0] != epoch or known[1] < revision:
+                self.positions[swarm[1]] = (epoch, revision)
+
+
+# _sync/client.py: Sends requests with retries and failover.
+
+_PAGE_SIZE = 1000
+# The most bytes that are read of a response that was expected to be a stream, but is not.
+_MAX_ERROR_BYTES = 1 << 20
+
+
+class _Client:
+    """The configuration of a client, and the request methods on which its API is built."""
+
+    def __init__(
+        self, url: str | None = None, *, token: str | None = None, timeout: float = 30.0,
+        patience: float = 30.0, consistency: _ConsistencyLevel = "session",
+    ) -> None:
+        self._consistency = _Consistency(consistency)
+        self._endpoints = _default_endpoints() if url is None else _parse_endpoints(url)
+        # The hub that gets the next request.
+        self._endpoint = self._endpoints[0]
+        self._folder: _FolderHub | None = None
+        self._token = _clean_token(token)
+        # Seconds that a hub may be silent, in addition to a request's `wait_ms`.
+        self.timeout = timeout
+        # Seconds for which a request is retried, counted from its first failure.
+        self.patience = patience
+        self._runtime = _Runtime(can_fail_over=len(self._endpoints) > 1)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {name: value for name, value in vars(self).items() if name != "_runtime"}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        self._runtime = _Runtime(can_fail_over=len(self._endpoints) > 1)
+
+    def _call(
+        self, method: str, path: str, body: JSON = None, *, query: dict[str, Any] | None = None,
+        key: str | None = None, timeout: float | None = None, patience: float | None = None, wait_ms: int = 0,
+        waits: _Waits | None = None, is_read_only: bool = False, has: str | None = None,
+    ) -> JSON:
+        """Sends a request, and retries it until the hub responds.
+
+        `body` is a value, or bytes that are already encoded. `has` names a field that a hub's response contains.
+        `wait_ms` is the time that the request asks the hub to wait, and `waits` is the group that can interrupt it.
+
+        A POST is retried if it has an idempotency `key` or is read-only. Any other POST is retried only if it certainly
+        had no effect, so it uses a new connection instead of an idle one that the hub may be about to close.
+        """
+        path += _query_string(query)
+        headers = {}
+        data = None
+        if body is not None:
+            data = body if isinstance(body, bytes) else _encode_json(body)
+            headers["Content-Type"] = "application/json"
+        if key is not None:
+            headers["Idempotency-Key"] = key
+        is_idempotent = is_read_only or key is not None or method != "POST"
+        is_write = method != "GET" and not is_read_only
+        waits = (waits or self._runtime.waits) if wait_ms else None
+        timeout = (timeout or self.timeout) + wait_ms / 1000
+        patience = self.patience if patience is None else patience
+        backoff = _Backoff(patience)
+        may_be_applied = is_ambiguous = False
+        while True:
+            endpoint = self._endpoint
+            try:
+                return self._attempt(
+                    endpoint, method, path, data, headers, timeout=timeout, waits=waits, reuse=is_idempotent, has=has)
+            except _AttemptFailed as failure:
+                may_be_applied = may_be_applied or not failure.had_no_effect
+                is_ambiguous = is_ambiguous or (is_write and failure.is_ambiguous)
+                is_final = self._is_permanent(failure) or not (is_idempotent or failure.had_no_effect)
+                try:
+                    if waits:
+                        waits.check()
+                    should_retry = not is_final and self._fail_over(endpoint, failure, backoff, waits)
+                except WaitEnded as ended:
+                    ended._may_be_applied = may_be_applied
+                    raise
+                if not should_retry:
+                    raise failure.final_error(
+                        method, endpoint, path, patience=0.0 if is_final else patience, timeout=self.timeout,
+                        is_ambiguous=is_ambiguous) from failure.error
+            except HubError as error:
+                error._was_retried = may_be_applied
+                raise
+
+    def _pages(
+        self, path: str, name: str, query: dict[str, Any] | None = None, limit: int | None = None
+    ) -> Generator[JSON, None, None]:
+        """Yields the items of a paginated list, which each page has in its field `name`."""
+        query = dict(query or {})
+        remaining = math.inf if limit is None else limit
+        while remaining > 0:
+            page = self._call("GET", path, query=query | {"limit": int(min(remaining, _PAGE_SIZE))}, has=name)
+            for item in page[name]:
+                yield item
+            remaining -= len(page[name])
+            query["after"] = page["next"]
+            if page["next"] is None:
+                return
+
+    def _long_poll(self, wait_ms: float) -> _LongPoll:
+        return _LongPoll(wait_ms, self._runtime.waits)
+
+    def _fail_over(
+        self, failed: _Endpoint, failure: _AttemptFailed, backoff: _Backoff, waits: _Waits | None, *,
+        is_endless: bool = False,
+    ) -> bool:
+        """Sleeps after a failed attempt and switches to the next hub. Returns False if there is no time left."""
+        if self._folder is not None:
+            return self._reopen(self._folder, failed, failure, backoff, waits, is_endless=is_endless)
+        attempt = backoff.next_attempt(self._endpoints, failed, failure.retry_after, is_endless=is_endless)
+        if attempt is None or not self._runtime.sleep(attempt[1], waits):
+            return False
+        # A concurrent call may have switched already.
+        if self._endpoint is failed:
+            self._endpoint = attempt[0]
+        return True
+
+    def _reopen(
+        self, folder: _FolderHub, failed: _Endpoint, failure: _AttemptFailed, backoff: _Backoff, waits: _Waits | None,
+        *, is_endless: bool,
+    ) -> bool:
+        """Finds or starts the folder's hub after a failed attempt. Returns False if there is no time left."""
+        # Even a client that never retries gets one attempt at a new hub.
+        delay = backoff.next_delay(failure.retry_after or 0.0, is_endless=is_endless or not backoff.has_started)
+        if delay is None or not self._runtime.sleep(delay, waits):
+            return False
+        error = failure.error
+        if not isinstance(error, HubError) or error.code in ("misdirected", "not_the_hub"):
+            self._runtime.run_blocking(functools.partial(folder.refresh, failed, time.monotonic()))
+        self._endpoint = folder.endpoint
+        return True
+
+    def _is_permanent(self, failure: _AttemptFailed) -> bool:
+        """Another server at the address is a configuration error, unless a folder's hub has moved away from there."""
+        return failure.is_permanent and self._folder is None
+
+    def _final_error(self, method: str, endpoint: _Endpoint, path: str, failure: _AttemptFailed) -> Exception:
+        return failure.final_error(
+            method, endpoint, path, patience=self.patience, timeout=self.timeout, is_ambiguous=False)
+
+    def _attempt(
+        self, endpoint: _Endpoint, method: str, path: str, data: bytes | None, headers: dict[str, str], *,
+        timeout: float, has: str | None, waits: _Waits | None = None, reuse: bool = True,
+    ) -> dict[str, JSON]:
+        """Sends a request once. Raises HubError if the hub rejects it, and _AttemptFailed for any other failure."""
+        try:
+            response = self._exchange(method, path, data, headers, endpoint, timeout, waits, reuse)
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+        return response.result(method, endpoint.url, path, has)
+
+    def _exchange(
+        self, method: str, path: str, data: bytes | None, headers: dict[str, str], endpoint: _Endpoint, timeout: float,
+        waits: _Waits | None, reuse: bool,
+    ) -> _Response:
+        head, body = self._runtime.transport.request(
+            endpoint, method, path, data, headers | self._common_headers(endpoint, method, path), timeout=timeout,
+            connect_timeout=self._connect_timeout(timeout), waits=waits, reuse=reuse)
+        response = _Response.decode(head, body)
+        self._record(path, head)
+        return response
+
+    def _download(
+        self, endpoint: _Endpoint, method: str, path: str, content_type: str, headers: dict[str, str], timeout: float,
+        waits: _Waits | None = None,
+    ) -> _Download:
+        """Sends a request once, and returns a response of `content_type` that the caller must read and close."""
+        try:
+            download = self._runtime.transport.open(
+                endpoint, method, path, headers | self._common_headers(endpoint, method, path), timeout=timeout,
+                connect_timeout=self._connect_timeout(timeout), waits=waits or self._runtime.waits)
+            head = download.head
+            self._record(path, head)
+            if head.status == 200 and head.content_type == content_type and head.is_decodable:
+                return download
+            body = b""
+            with contextlib.closing(download):
+                while len(body) < _MAX_ERROR_BYTES and (chunk := download.read(timeout)):
+                    body += chunk
+            # Only the expected content type counts as success, so JSON is accepted only as an error.
+            response = _Response.decode(head, body, expects_json=head.status >= 300)
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+        raise response.error(method, endpoint.url, path)
+
+    def _connect_timeout(self, timeout: float) -> float:
+        return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
+
+    def _common_headers(self, endpoint: _Endpoint, method: str, path: str) -> dict[str, str]:
+        headers = self._consistency.headers(method, path)
+        if endpoint.hub_id:
+            headers["Moai-Hub"] = endpoint.hub_id
+        if self._token:
+            headers["Authorization"] = f"Bearer {self._token}"
+        return headers
+
+    def _record(self, path: str, head: _Head) -> None:
+        stale_ms = head.header("Moai-Stale") or ""
+        self._runtime.transport.staleness = int(stale_ms) / 1000 if stale_ms.isdecimal() else None
+        self._consistency.record(path, head.header("Moai-Cursor"))
+
+
+# _sync/streams.py: Reads long responses: event streams that resume after a failure, and backups.
+
+# Seconds that a stream may be silent. The hub sends a keep-alive every 15 s.
+_MAX_STREAM_SILENCE = 45.0
+# Seconds that the hub may take to make a backup. It sends nothing until the copy is complete.
+_BACKUP_TIMEOUT = 600.0
+
+
+class _StreamingClient(_Client):
+    """A client that can also read streams."""
+
+    def _events(
+        self, route: str, query: dict[str, Any], *, resumes: bool, since: str | None = None,
+        waits: _Waits | None = None,
+    ) -> Generator[_Event, None, None]:
+        """Yields the events of a stream, and reconnects after failures. If `resumes`, it continues after the last id.
+
+        A stream that never opens fails after `patience`. Once it has been open, it waits for its hub without a limit.
+        If another server responds, or a hub that lags behind, it waits for `patience`.
+
+        Missed changes that span several events are fetched as pages instead. Each page has a position to resume from,
+        whereas a stream that broke between two such events would repeat the first.
+        """
+        waits = waits or self._runtime.waits
+        last_id = since
+        path = route + _query_string(query)
+        was_open = is_down = was_permanent = is_paging = False
+        backoff = _Backoff(self.patience)
+        while True:
+            waits.check()
+            opened_at = math.inf
+            endpoint = self._endpoint
+            try:
+                if is_paging:
+                    page_query = query | {"limit": _PAGE_SIZE} | ({} if last_id is None else {"since": last_id})
+                    page = self._attempt(
+                        endpoint, "GET", route + _query_string(page_query), None, {}, timeout=self.timeout,
+                        has="changes")
+                    is_down, is_paging, backoff = False, page["more"], _Backoff(self.patience)
+                    last_id = page["next"] if is_paging else page["cursor"]
+                    yield "snapshot" if page["snapshot"] else "change", page.get("cursor"), page
+                    continue
+                headers = {"Accept": "text/event-stream"}
+                if last_id is not None and resumes:
+                    headers["Last-Event-ID"] = last_id
+                download = self._download(
+                    endpoint, "GET", path, "text/event-stream", headers, self.timeout, waits)
+                process, opened_at = os.getpid(), time.monotonic()
+                was_open, is_down = True, False
+                with contextlib.closing(_BodyReader(download, self.timeout)) as reader:
+                    # After a fork, the parent keeps this connection and the child opens its own.
+                    while os.getpid() == process:
+                        name, event_id, data = reader.next_event()
+                        # Many events may be buffered, and the caller may be slow to process them.
+                        waits.check()
+                        if name == "end":
+                            if _is_last_event(data, endpoint.url + route):
+                                return
+                            break
+                        backoff = _Backoff(self.patience)
+                        is_paging = name in ("change", "snapshot") and event_id is None
+                        if is_paging:
+                            break
+                        last_id = event_id or last_id
+                        if self._consistency.positions:
+                            self._consistency.record(path, event_id)
+                        yield name, event_id, data
+                if not is_paging:
+                    self._back_off(backoff, waits)
+            except _AttemptFailed as failure:
+                waits.check()
+                if self._is_permanent(failure) and not was_open:
+                    raise self._final_error("GET", endpoint, path, failure) from failure.error
+                if not is_down:
+                    is_down = True
+                    _log.warning("%s is unreachable (%s); retrying", endpoint.url, failure)
+                # A stream that stayed open this long was healthy, even if it had no events.
+                if time.monotonic() - opened_at > self.patience or failure.is_permanent != was_permanent:
+                    backoff = _Backoff(self.patience)
+                was_permanent = failure.is_permanent
+                is_endless = was_open and not failure.is_permanent
+                if not self._fail_over(endpoint, failure, backoff, waits, is_endless=is_endless):
+                    raise self._final_error("GET", endpoint, path, failure) from failure.error
+            except HubError as error:
+                if was_open and error.code == "unknown_swarm":
+                    return
+                if was_open and (error.code == "future_revision" or error.field == "/since"):
+                    # This hub has not yet caught up with the previous one.
+                    if not was_permanent:
+                        backoff, was_permanent = _Backoff(self.patience), True
+                    if self._back_off(backoff, waits):
+                        continue
+                # A server error may be temporary, but a rejection is final.
+                if not was_open or error.status < 500:
+                    raise
+                _log.warning("%s; retrying", error)
+                self._back_off(backoff, waits, is_endless=True)
+
+    def _back_off(self, backoff: _Backoff, waits: _Waits, *, is_endless: bool = False) -> bool:
+        """Sleeps before reconnecting to the same hub. Returns False if there is no time left."""
+        delay = backoff.next_delay(is_endless=is_endless)
+        return delay is not None and self._runtime.sleep(delay, waits)
+
+    def _download_backup(self, file: IO[bytes]) -> int:
+        """Writes a complete backup to `file`, and returns its size."""
+        path, timeout = "/v1/backup", max(self.timeout, _BACKUP_TIMEOUT)
+        backoff = _Backoff(self.patience)
+        while True:
+            self._runtime.waits.check()
+            endpoint = self._endpoint
+            try:
+                download = self._download(endpoint, "POST", path, "application/vnd.sqlite3", {}, timeout)
+                with contextlib.closing(_BodyReader(download, timeout)) as reader:
+                    while (chunk := reader.next_chunk()) is not None:
+                        file.write(chunk)
+                return self._runtime.run_blocking(functools.partial(_finish_backup, file))
+            except _AttemptFailed as failure:
+                self._runtime.waits.check()
+                is_final = self._is_permanent(failure)
+                if is_final or not self._fail_over(endpoint, failure, backoff, self._runtime.waits):
+                    raise self._final_error("POST", endpoint, path, failure) from failure.error
+                file.seek(0)
+                file.truncate()
+
+
+class _BodyReader:
+    """Reads a body as decompressed chunks or as events. Raises _AttemptFailed if the connection breaks."""
+
+    def __init__(self, download: _Download, timeout: float) -> None:
+        self._download = download
+        self._timeout = max(timeout, _MAX_STREAM_SILENCE)
+        self._decompress = download.head.decompressor()
+        self._parser = _EventParser()
+        self._parsed = self._parser.feed(b"")
+
+    def next_chunk(self) -> bytes | None:
+        """Returns None at the end of the body."""
+        try:
+            chunk = self._download.read(self._timeout)
+            return self._decompress(chunk) if chunk else None
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+
+    def next_event(self) -> _Event:
+        while (event := next(self._parsed, None)) is None:
+            chunk = self.next_chunk()
+            if chunk is None:
+                raise _AttemptFailed(http.client.HTTPException("the stream ended unexpectedly"))
+            self._parsed = self._parser.feed(chunk)
+        return event
+
+    def close(self) -> None:
+        self._download.close()
+
+
+def _is_last_event(end: dict[str, Any], url: str) -> bool:
+    """Whether an `end` event means that the client must not reconnect."""
+    # A revoked session may have been replaced by a newer one, which a reconnect would replace in turn. Other streams
+    # reconnect, so that the hub reports what is wrong with the token.
+    if end.get("reason") == "revoked" and re.search(r"/agents/[^/]+/events$", url):
+        cause = "" if end.get("replaced") else "its token was revoked or has expired, or "
+        _log.warning("%s has ended: %sanother session replaced it", url, cause)
+        return True
+    return end.get("reason") == "deleted"
+
+
+def _finish_backup(file: IO[bytes]) -> int:
+    """Syncs a backup to disk, and checks its size against its header (SQLite's file format, section 1.3)."""
+    file.flush()
+    os.fsync(file.fileno())
+    size = file.seek(0, os.SEEK_END)
+    file.seek(0)
+    header = file.read(100)
+    page_size = int.from_bytes(header[16:18], "big")
+    pages = int.from_bytes(header[28:32], "big")
+    if header[:16] != b"SQLite format 3\0" or size != pages * (65_536 if page_size == 1 else page_size):
+        raise _AttemptFailed(http.client.HTTPException(f"the backup is truncated after {size} bytes"))
+    return size
+
+
+# _task_retries.py: Decides when a task is retried after its handler has failed.
+
+# Seconds by which the hub's clock may fall behind the worker's during a retry delay.
+_CLOCK_MARGIN = 0.25
+
+
+def _check_duration(name: str, milliseconds: float, minimum: int = 0) -> float:
+    if not isinstance(milliseconds, (int, float)) or not milliseconds >= minimum:
+        raise ValueError(f"{name} must be a number of milliseconds, at least {minimum}, not {milliseconds!r}")
+    return milliseconds
+
+
+def _failure_fields(error: BaseException, backoff_ms: int = 0) -> dict[str, JSON]:
+    """The arguments of `fail` for an exception."""
+    failure = error if isinstance(error, TaskFailure) else TaskFailure("")
+    after_ms = backoff_ms if failure.after_ms is None else failure.after_ms
+    return {"reason": _failure_reason(error), "retry": failure.retry, "after_ms": after_ms if failure.retry else 0}
+
+
+class _TaskRetries:
+    """A worker's backoff, and the retries that it waits for before it considers the queue empty."""
+
+    def __init__(self, delay_ms: float, max_delay_ms: float) -> None:
+        self._delay_ms = _check_duration("retry_delay_ms", delay_ms)
+        self._max_delay_ms = min(_check_duration("max_retry_delay_ms", max_delay_ms), _MAX_RETRY_DELAY_MS)
+        # When each task is ready again at the latest, by task id, in the order of the failures.
+        self._due_at: dict[str, float] = {}
+
+    def backoff_ms(self, attempt: int, jitter: float) -> int:
+        """The delay after an attempt. It doubles each time, and a `jitter` from 0 to 1 takes off up to half."""
+        delay_ms = min(self._delay_ms * 2.0 ** min(attempt - 1, 64), self._max_delay_ms)
+        return math.ceil(delay_ms * (1 - jitter / 2))
+
+    def expect(self, task: str, after_ms: int, now: float) -> None:
+        """Records a retry, unless the handler postponed it beyond the longest backoff."""
+        self._drop_overdue(now)
+        if after_ms <= self._max_delay_ms:
+            self._due_at[task] = now + after_ms / 1000 + _CLOCK_MARGIN
+
+    def claimed(self, task: str) -> None:
+        self._due_at.pop(task, None)
+
+    def are_pending(self, now: float) -> bool:
+        self._drop_overdue(now)
+        return bool(self._due_at)
+
+    def _drop_overdue(self, now: float) -> None:
+        while (oldest := next(iter(self._due_at), None)) is not None and self._due_at[oldest] <= now:
+            del self._due_at[oldest]
+
+
+# _scopes.py: Tells the handlers and `locked` blocks of one agent apart, so that their reservations exclude each other.
+# Two reservations of one agent conflict unless one scope is a prefix of the other.
+
+_MAX_SCOPE_DEPTH = 32
+
+
+@dataclass(frozen=True)
+class _Scope:
+    """The place in a program from which a reservation is requested."""
+
+    # The lease token of the running handler, if there is one.
+    handler: tuple[str, ...] = ()
+    # One element for each enclosing `locked` block.
+    blocks: tuple[str, ...] = ()
+
+    @staticmethod
+    def current() -> _Scope:
+        return _CURRENT_SCOPE.get(_Scope())
+
+    @property
+    def elements(self) -> tuple[str, ...]:
+        return self.handler + self.blocks
+
+    def nested(self, id: str | None) -> _Scope:
+        """The scope of a new block. It is random, except that a repeated `id` must send the same request."""
+        if len(self.elements) >= _MAX_SCOPE_DEPTH:
+            return self
+        element = hashlib.sha256(_idempotency_key(id).encode()).hexdigest()[:16]
+        return _Scope(self.handler, (*self.blocks, element))
+
+    @contextlib.contextmanager
+    def entered(self) -> Iterator[None]:
+        token = _CURRENT_SCOPE.set(self)
+        try:
+            yield
+        finally:
+            with contextlib.suppress(ValueError):  # The block ends in another task or thread.
+                _CURRENT_SCOPE.reset(token)
+
+
+_CURRENT_SCOPE: contextvars.ContextVar[_Scope] = contextvars.ContextVar("moaiflow_scope")
+
+
+# _sync/locks.py: Reservations: advisory locks on files and names.
+
+# How long a call without `wait_ms` waits for another handler or block of the same agent.
+_OWN_LOCK_WAIT_MS = 300_000
+
+
+class _Locks(_Agent):
+    """A member's calls for reservations."""
+
+    def lock(
+        self, *files: str, names: list[str] | None = None, shared: bool = False, purpose: str = "",
+        lease_ms: int | None = None, lease: str | None = None, wait_ms: int | None = None, id: str | None = None,
+    ) -> Reservation:
+        """Reserves all of `files` (patterns as in `.gitignore`) and `names`, or none of them.
+
+        It waits up to `wait_ms` if another agent holds one. It then raises a `HubError` with the code `reserved`, which
+        names the holder and its purpose. A cancelled call reserves nothing.
+
+        In a worker's handler, it also excludes this agent's other handlers. Without `wait_ms`, it waits for them for
+        up to five minutes.
+
+        `token` in the result proves the reservation, and can be the `lease` of a write. The reservation ends after
+        `lease_ms`, or with the task whose token is `lease`, or else when this agent leaves or fails.
+        """
+        fields = _without_none(
+            files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
+        return self._lock(fields, _Scope.current().handler, wait_ms, id)
+
+    def renew_lock(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> str:
+        """Extends a reservation to `lease_ms` from now, and returns its new end. `locked` does this for you."""
+        response = self._post("/reservations/renew", {"token": token, "lease_ms": lease_ms}, id, has="expires_at")
+        return str(response["expires_at"])
+
+    def unlock(self, token: str, *, force: bool = False, id: str | None = None) -> None:
+        """Releases a reservation. With `force`, a person can release another agent's reservation."""
+        self._post("/reservations/release", _without_none(token=token, force=force or None), id, has="released")
+
+    @contextlib.contextmanager
+    def locked(
+        self, *files: str, names: list[str] | None = None, shared: bool = False, purpose: str = "",
+        lease_ms: int = 60_000, lease: str | None = None, wait_ms: int | None = None, id: str | None = None,
+    ) -> Iterator[Reservation]:
+        """Holds and renews a reservation for the duration of a block. Takes the arguments of `lock`.
+
+        Concurrent blocks exclude each other, even those of one agent, and nested blocks do not. Without `wait_ms`, a
+        block waits up to five minutes for this agent's other blocks, and does not wait for other agents.
+
+        If the reservation was lost, the end of the block raises a `HubError` with the code `reservation_lost`. A
+        process that is forked within the block does not release it.
+        """
+        runtime = self.swarm.hub._runtime
+        scope = _Scope.current().nested(id)
+        fields = _without_none(
+            files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
+        reservation = self._lock(fields, scope.elements, wait_ms, id)
+        token = reservation["token"]
+        interval = lease_ms / 3000
+        process = os.getpid()
+
+        def renew() -> float | None:
+            try:
+                self._post(
+                    "/reservations/renew", {"token": token, "lease_ms": lease_ms}, None, has="expires_at",
+                    **_renewal_limits(interval, self.swarm.hub.timeout))
+            except (HubError, Unreachable) as error:
+                return min(1.0, interval / 4) if _is_transient(error) else None
+            return interval
+
+        def release_after(error: BaseException) -> None:
+            with contextlib.suppress(HubError, Unreachable):
+                self._post(
+                    "/reservations/release", {"token": token}, None, has="released", **_cleanup_limits(error))
+
+        with runtime.repeating(f"moaiflow-{self.agent}-lock", interval, renew):
+            try:
+                with scope.entered():
+                    yield reservation
+            except BaseException as error:
+                if os.getpid() == process:
+                    runtime.finish(functools.partial(release_after, error))
+                raise
+        if os.getpid() == process:
+            runtime.finish(functools.partial(self.unlock, token))
+
+    def _lock(
+        self, fields: dict[str, JSON], scope: tuple[str, ...], wait_ms: int | None, id: str | None
+    ) -> Reservation:
+        fields = fields | _without_none(scope=scope or None)
+
+        def request(waits: _Waits, limit_ms: int) -> Reservation:
+            poll = _LongPoll(limit_ms, waits)
+            while True:
+                try:
+                    return self._post_and_wait(
+                        "/reservations", fields, id, wait_ms=poll.next_wait_ms(), waits=waits, has="token")
+                except HubError as error:
+                    if error.code != "reserved" or poll.is_over:
+                        raise
+
+        def attempt(waits: _Waits) -> Reservation:
+            try:
+                return request(waits, wait_ms or 0)
+            except HubError as error:
+                if wait_ms is not None or error.code != "reserved" or error.problem.get("agent_id") != self.agent:
+                    raise
+            return request(waits, _OWN_LOCK_WAIT_MS)
+
+        return self.swarm.hub._runtime.acquire(attempt, lambda reservation: self.unlock(reservation["token"]))
+
+
+# _sync/mail.py: Messages between agents, and questions to people.
+
+class _Mail(_Agent):
+    """A member's calls for messages and questions.
+
+    A message stays in the mailbox until it is acknowledged. It is delivered at most five times.
+    """
+
+    def send(
+        self, to: str, body: JSON, *, reply_to: str | None = None, reply_within_ms: int | None = None,
+        routed: bool | None = None, id: str | None = None,
+    ) -> str:
+        """Sends a message and returns its id. `to` is an agent, or `*` for all other registered agents.
+
+        A reply that arrives within `reply_within_ms` is kept for `receive(reply_to=…)`, as in `request`. A `routed`
+        message follows the topology's links, avoids failed agents, and records its `path`.
+        """
+        fields = _without_none(to=to, reply_to=reply_to, reply_within_ms=reply_within_ms, routed=routed)
+        sent = self._post("/messages", fields | {"body": body}, id, has="id")
+        return str(sent["id"])
+
+    def receive(
+        self, max: int = 10, *, wait_ms: int = 0, visibility_ms: int = 30_000, reply_to: str | None = None,
+        id: str | None = None,
+    ) -> list[Message]:
+        """Receives the oldest messages and hides them for `visibility_ms`. Waits up to `wait_ms` if there are none.
+
+        Each has an `id`, `from`, `body`, `sent_at`, `delivery` (starting at 1) and, if it is a reply, `reply_to`.
+        Acknowledge each message after you have processed it. `reply_to` selects the replies to one message.
+
+        If a call is cancelled just as the hub delivers messages, this client's next `receive` returns them. Other
+        clients get them after `visibility_ms`.
+        """
+        mailbox = self.swarm.name, self.agent, reply_to
+        undelivered = self.swarm.hub._runtime.undelivered
+        if id is None and (kept := undelivered.take(mailbox, max)):
+            return kept
+        fields = _without_none(max=max, visibility_ms=visibility_ms, reply_to=reply_to)
+
+        def attempt(waits: _Waits) -> list[Message]:
+            poll = _LongPoll(wait_ms, waits)
+            while True:
+                # Retries share an idempotency key, so they get the messages of a lost response.
+                response = self._post_and_wait(
+                    f"{self._agent_path}/inbox/receive", fields, id, wait_ms=poll.next_wait_ms(), waits=waits,
+                    has="messages")
+                if response["messages"] or poll.is_over:
+                    return list(response["messages"])
+
+        def undo(messages: list[Message]) -> None:
+            undelivered.keep(mailbox, messages, visibility_ms / 1000)
+
+        return self.swarm.hub._runtime.acquire(attempt, undo)
+
+    def acknowledge(self, *ids: str, id: str | None = None) -> int:
+        """Removes processed messages from the mailbox, and returns how many of them were still there."""
+        if not ids:
+            return 0
+        response = self._post(f"{self._agent_path}/inbox/ack", {"ids": list(ids)}, id, has="acknowledged")
+        return int(response["acknowledged"])
+
+    def reply(self, message: Message, body: JSON, *, id: str | None = None) -> str:
+        """Replies to a message, and returns the reply's id."""
+        return self.send(message["from"], body, reply_to=message["id"], id=id)
+
+    def request(self, to: str, body: JSON, *, within_ms: int) -> Message | None:
+        """Sends a message and returns its reply, which no other `receive` gets.
+
+        Returns None if no reply arrives in time. A later reply is delivered as an ordinary message.
+        """
+        sent = self.send(to, body, reply_within_ms=within_ms)
+        replies = self.receive(1, wait_ms=within_ms, reply_to=sent)
+        if not replies:
+            return None
+        self.acknowledge(replies[0]["id"])
+        return replies[0]
+
+    def inbox(self, *, dead: bool = False, limit: int | None = None) -> Generator[Message, None, None]:
+        """Yields messages without receiving them. `dead` selects those that were never acknowledged in five tries."""
+        return self.swarm._pages(f"{self._agent_path}/inbox", "messages", {"dead": "true" if dead else None}, limit)
+
+    def ask_person(
+        self, question: str, *, choices: list[str] | None = None, default: str | None = None,
+        person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
+        on_answer: dict[str, list[Write]] | None = None, wait_ms: int = 0, id: str | None = None,
+    ) -> Question:
+        """Asks a person, waits up to `wait_ms` for the `answer`, and returns the question.
+
+        Without `choices`, any answer is allowed. `default` applies if there is no answer within `timeout_ms`, which
+        defaults to one day. `on_answer` maps a choice to the writes that are applied atomically with that answer.
+        """
+        fields = _without_none(
+            question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
+            on_answer=on_answer)
+        asked: Question = self._post("/questions", fields, id, has="state")
+        if wait_ms <= 0 or asked["state"] != "open":
+            return asked
+        return self.swarm.question(str(asked["id"]), wait_ms=wait_ms)
+
+    def answer_question(self, question: str, answer: str, *, id: str | None = None) -> Question:
+        """Answers a question, as a person."""
+        return self._post(f"/questions/{_quote(question)}/answer", {"answer": answer}, id, has="state")
+
+    def withdraw_question(self, question: str, *, id: str | None = None) -> None:
+        """Withdraws one of this agent's questions."""
+        self._post(f"/questions/{_quote(question)}/withdraw", {}, id, has="state")
+
+
+# _sync/memory.py: Reads and writes named values in namespaces.
+
+class MemoryReader:
+    """Reads named values in namespaces. Get it from `Swarm.memory`."""
+
+    def __init__(self, swarm: Swarm) -> None:
+        self._swarm = swarm
+
+    def retrieve(self, namespace: str, key: str, default: JSON = None) -> JSON:
+        """Returns a value, or `default` if it is absent."""
+        entry = self._swarm._find(f"/memory/{_quote(namespace)}/{_quote(key)}", "unknown_key", has="value")
+        return default if entry is None else entry["value"]
+
+    def list(self, namespace: str, pattern: str = "*") -> Generator[tuple[str, JSON], None, None]:
+        """Yields the keys that match `pattern`, with their values."""
+        for entry in self._swarm._pages(f"/memory/{_quote(namespace)}", "entries", {"pattern": pattern}):
+            yield entry["key"], entry["value"]
+
+    def statistics(self) -> builtins.list[NamespaceStatistics]:
+        """Returns the namespaces with their sizes."""
+        response = self._swarm._call("GET", "/memory", has="namespaces")
+        return list(response["namespaces"])
+
+
+class Memory(MemoryReader):
+    """Reads and writes named values in namespaces as an agent. Get it from `Member.memory`."""
+
+    def __init__(self, swarm: Swarm, agent: str) -> None:
+        super().__init__(swarm)
+        self.agent = agent
+
+    def store(
+        self, namespace: str, key: str, value: JSON, *, persistent: bool = True, id: str | None = None
+    ) -> None:
+        """Stores a value."""
+        self._swarm._call(
+            "PUT", f"/memory/{_quote(namespace)}/{_quote(key)}", {"value": value, "agent_id": self.agent},
+            query={"persistent": _query_flag(bool(persistent))}, key=_idempotency_key(id), has="namespace")
+
+    def delete(self, namespace: str, key: str, *, id: str | None = None) -> bool:
+        """Deletes a value. Returns False if it was absent. After a lost response, an absent value counts as deleted."""
+        try:
+            self._swarm._call(
+                "DELETE", f"/memory/{_quote(namespace)}/{_quote(key)}", query={"agent_id": self.agent},
+                key=_idempotency_key(id), has="deleted")
+        except HubError as error:
+            if error.code == "unknown_key":
+                return error._was_retried
+            raise
+        return True
+
+    def clear(self, namespace: str) -> int:
+        """Deletes all values in a namespace, and returns their number.
+
+        After a lost response, the namespace is cleared again, and the result counts only the values added in between.
+        """
+        response = self._swarm._call(
+            "DELETE", f"/memory/{_quote(namespace)}", query={"agent_id": self.agent}, has="deleted")
+        return int(response["deleted"])
+
+
+# _sync/presence.py: An agent's registration, heartbeats and notifications.
+
+class _Presence(_Agent):
+    """A member's calls for registration, heartbeats and notifications."""
+
+    def register(
+        self, *, capabilities: list[str] | None = None, weight: int | None = None, capacity: int | None = None,
+        heartbeat_interval_ms: int | None = None, public_key: str | None = None,
+        metadata: dict[str, JSON] | None = None,
+    ) -> int:
+        """Registers this agent, and returns its new incarnation number. Omitted fields keep their previous values."""
+        profile = _without_none(
+            capabilities=capabilities, weight=weight, capacity=capacity, heartbeat_interval_ms=heartbeat_interval_ms,
+            public_key=public_key, metadata=metadata)
+        agent = self.swarm._call("PUT", self._agent_path, profile, key=_idempotency_key(), has="incarnation")
+        return int(agent["incarnation"])
+
+    def unregister(self) -> None:
+        """Leaves the swarm."""
+        self.swarm._call("DELETE", self._agent_path, key=_idempotency_key(), has="unregistered")
+
+    def heartbeat(
+        self, *, busy_for_ms: int | None = None, progress: JSON = None, status: JSON = None,
+    ) -> AgentStatus:
+        """Sends a heartbeat, and returns the agent's health. Every other request also counts as a heartbeat.
+
+        `busy_for_ms` pauses failure detection during a long call. `progress` is any value that changes with the work.
+        """
+        return self._heartbeat(_without_none(busy_for_ms=busy_for_ms, progress=progress, status=status))
+
+    @contextlib.contextmanager
+    def alive(
+        self, *, capabilities: list[str] | None = None, weight: int | None = None, capacity: int | None = None,
+        heartbeat_interval_ms: int | None = None, public_key: str | None = None,
+        metadata: dict[str, JSON] | None = None,
+    ) -> Iterator[int]:
+        """Registers this agent, and sends heartbeats in the background until the block ends.
+
+        It takes the arguments of `register`, and yields the incarnation number. The agent stays registered after the
+        block. If it is removed from the swarm during the block, or a backup is restored, the client logs a warning. The
+        agent then gets no tasks until it registers again.
+        """
+        incarnation = self.register(
+            capabilities=capabilities, weight=weight, capacity=capacity, heartbeat_interval_ms=heartbeat_interval_ms,
+            public_key=public_key, metadata=metadata)
+        interval = 5.0
+
+        def beat() -> float | None:
+            nonlocal interval
+            try:
+                health = self._heartbeat({}, **_renewal_limits(interval, self.swarm.hub.timeout))
+                interval = float(health["heartbeat_interval_ms"]) / 3000
+            except HubError as error:
+                if error.code == "unknown_agent":
+                    _log.warning("%s is no longer registered, so its heartbeats have stopped", self.agent)
+                    return None
+                return min(5.0, interval)
+            except Unreachable:
+                return min(1.0, interval)
+            return interval
+
+        # The first heartbeat is sent at once, because its response contains the interval.
+        with self.swarm.hub._runtime.repeating(f"moaiflow-{self.agent}", 0.0, beat):
+            yield incarnation
+
+    def catch_up(self, *, ack: str | None = None, max_bytes: int | None = None) -> CatchUp:
+        """Returns this agent's unacknowledged notifications, the most urgent first.
+
+        The result has the `items`, whether there are `more`, and a `cursor`. Pass the cursor as `ack` once you have
+        processed the items. Until then, they are returned again, even after a restart.
+        """
+        body = _without_none(ack=ack, max_bytes=max_bytes)
+        return self.swarm._call("POST", f"{self._agent_path}/catch-up", body, key=_idempotency_key(), has="items")
+
+    def notice(self) -> Notice:
+        """Returns the numbers of `messages`, `votes` and `tasks` that are waiting for this agent."""
+        return self.swarm._call("GET", f"{self._agent_path}/notice", has="messages")
+
+    def wait(
+        self, *, since: str | None = None, key: str | None = None, wait_ms: int = 60_000, events: bool = False
+    ) -> Concerns:
+        """Waits for a notification for this agent, or for a change to a key that starts with `key`.
+
+        `kinds` in the result says what happened, and is empty after a timeout. Pass the result's `cursor` as `since` to
+        get only newer notifications. With `events`, the result also lists the events, as `catch_up` does.
+        """
+        query = {"since": since, "key": key, "include": "events" if events else None}
+        return self.swarm._poll(f"{self._agent_path}/concerns", wait_ms, "kinds", bool, query)
+
+    def session(self, since: str | None = None) -> Generator[_Event, None, None]:
+        """Opens this agent's session, and yields the name, id and data of each event.
+
+        `agent` reports that an agent registered, left, failed or recovered, and `health` reports its health. `message`
+        is a message, which stays in the mailbox. `lease` reports a lost task. `vote_wanted` is a proposal that needs
+        this agent's vote, and `decision` is its outcome. `progress` only marks the start of the session.
+
+        To resume after an event that has an id, pass that id as `since`.
+        """
+        return self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=True, since=since)
+
+    def _heartbeat(self, body: dict[str, JSON], **limits: float) -> AgentStatus:
+        return self.swarm._call(
+            "POST", f"{self._agent_path}/heartbeat", body, key=_idempotency_key(), has="heartbeat_interval_ms",
+            **limits)
+
+
+# _sync/state.py: Reads and writes the shared state.
+
+class StateReader:
+    """Reads the shared state. Get it from `Swarm.state`."""
+
+    def __init__(self, swarm: Swarm) -> None:
+        self._swarm = swarm
+
+    def read(
+        self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None
+    ) -> Reading | None:
+        """Returns a key's value and metadata, now or `at` a revision. Returns None if the key is absent.
+
+        With `at_least`, it first waits up to `wait_ms` for the swarm to reach that revision.
+        """
+        poll = self._swarm.hub._long_poll(wait_ms or 0)
+        while True:
+            wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
+            query = {"at": at, "at_least": at_least, "wait_ms": wait}
+            try:
+                return Reading._from_json(self._swarm._call(
+                    "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
+            except HubError as error:
+                if error.code == "unknown_key":
+                    return None
+                if error.code != "not_reached" or poll.is_over:
+                    raise
+
+    def value(self, key: str, default: JSON = None) -> JSON:
+        """Returns a key's value, or `default` if the key is absent."""
+        reading = self.read(key)
+        return default if reading is None else reading.value
+
+    def keys(self, prefix: str = "") -> Generator[str, None, None]:
+        """Yields the keys that start with `prefix`, in byte order."""
+        for item in self._swarm._pages("/state", "keys", {"prefix": prefix}):
+            yield item["state_key"]
+
+    def items(self, prefix: str = "") -> Generator[tuple[str, JSON], None, None]:
+        """Yields the keys that start with `prefix` with their values, in byte order."""
+        for item in self._swarm._pages("/state", "keys", {"prefix": prefix, "include": "value"}):
+            yield item["state_key"], item["value"]
+
+    def changes(self, since: str | int | None = None, prefix: str = "", *, whole: bool = False) -> Batch:
+        """Returns each key that changed since a cursor once, in the order of its last change.
+
+        With `whole`, the changes have values instead of operations.
+        """
+        changes: dict[str, Change] = {}
+        snapshot_start: int | None = None
+        while True:
+            query = {"since": since, "prefix": prefix, "limit": _PAGE_SIZE, "as": "value" if whole else None}
+            page = self._swarm._call("GET", "/changes", query=query, has="changes")
+            # If history is pruned between two pages, the hub starts a new snapshot.
+            start = page.get("began", 0) if page["snapshot"] else None
+            if start != snapshot_start:
+                changes, snapshot_start = {}, start
+            for change in map(Change._from_json, page["changes"]):
+                # A key that changes between two pages appears again, as a whole value or as deleted.
+                changes.pop(change.key, None)
+                changes[change.key] = change
+            if not page["more"]:
+                return Batch(list(changes.values()), page["cursor"], page["snapshot"])
+            since = page["next"]
+
+    def follow(self, since: str | int | None = None, prefix: str = "") -> Generator[Batch, None, None]:
+        """Yields the changes since a cursor, then each new change. Ends when the swarm is deleted."""
+        if since == "head":
+            # Resolve the position now, so that a reconnect before the first event misses nothing.
+            status = self._swarm.status()
+            since = status["cursor"]
+        snapshot: dict[str, Change] = {}
+        snapshot_start: int | None = None
+        events = self._swarm.hub._events(
+            f"{self._swarm._path}/changes", {"since": since, "prefix": prefix}, resumes=True)
+        with contextlib.closing(events):
+            for name, _, data in events:
+                if name not in ("change", "snapshot"):
+                    continue
+                changes = [Change._from_json(change) for change in data["changes"]]
+                if name == "snapshot":
+                    # Hold a snapshot back until it is complete. If history is pruned, the hub starts a new one.
+                    if data.get("began") != snapshot_start:
+                        snapshot, snapshot_start = {}, data.get("began")
+                    snapshot |= {change.key: change for change in changes}
+                    if data.get("cursor") is None:
+                        continue
+                    changes, snapshot = list(snapshot.values()), {}
+                yield Batch(changes, data.get("cursor"), name == "snapshot", data.get("agent_id"))
+
+    def history(self, key: str, limit: int = 50, before: str | int | None = None) -> KeyHistory:
+        """Returns a page of a key's changes with their authors, newest first."""
+        query = {"limit": limit, "before": before}
+        return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+
+    def explain(self, key: str) -> Explanation:
+        """Returns the writes that make up a key's current value."""
+        return self._swarm._call("GET", f"/state/{_quote(key)}/explain", has="parts")
+
+    def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> SyncReport:
+        """Merges the edits of a key's synchronized copies, and the answers of agents with an open session."""
+        body = _without_none(timeout_ms=timeout_ms, quorum=quorum)
+        return self._swarm._call(
+            "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
+            timeout=self._swarm.hub.timeout + timeout_ms / 1000)
+
+
+class State(StateReader):
+    """Reads and writes the shared state as an agent. Get it from `Member.state`.
+
+    A write that you repeat with the same `id` is applied once. If you pass a task's token as `lease`, the write is
+    applied only while you hold the task, and otherwise raises `LeaseLost`.
+    """
+
+    def __init__(self, swarm: Swarm, agent: str) -> None:
+        super().__init__(swarm)
+        self.agent = agent
+
+    @overload
+    def copy(self, key: str, type: Literal["counter"]) -> SynchronizedCopy[int]: ...
+
+    @overload
+    def copy(self, key: str, type: Literal["set"]) -> SynchronizedCopy[list[JSON]]: ...
+
+    @overload
+    def copy(self, key: str, type: Literal["map"]) -> SynchronizedCopy[dict[str, JSON]]: ...
+
+    @overload
+    def copy(self, key: str, type: Literal["register"]) -> SynchronizedCopy[JSON]: ...
+
+    def copy(self, key: str, type: CRDTType) -> SynchronizedCopy[JSON]:
+        """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
+
+        An absent key reads as 0, [], {} or None. A key of another type raises `HubError`. Close the copy when you are
+        done, or use it as a context manager.
+        """
+        copy: SynchronizedCopy[JSON] = SynchronizedCopy(self._swarm, self.agent, key, type)
+        copy._open()
+        return copy
+
+    def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
+        """Adds to a counter."""
+        return self.perform(key, [{"op": "increment", "by": by}], lease=lease, id=id)
+
+    def add(self, key: str, element: JSON, *, lease: str | None = None, id: str | None = None) -> Written:
+        """Adds an element to a set."""
+        return self.perform(key, [{"op": "add", "element": element}], lease=lease, id=id)
+
+    def remove(
+        self, key: str, element: JSON, *, base: str | int | None = None, lease: str | None = None, id: str | None = None
+    ) -> Written:
+        """Removes an element from a set."""
+        return self.perform(key, [{"op": "remove", "element": element}], base=base, lease=lease, id=id)
+
+    def put(
+        self, key: str, name: str, value: JSON, *, base: str | int | None = None, lease: str | None = None,
+        id: str | None = None,
+    ) -> Written:
+        """Sets one field of a map."""
+        return self.perform(key, [{"op": "put", "field": name, "value": value}], base=base, lease=lease, id=id)
+
+    def remove_field(
+        self, key: str, name: str, *, base: str | int | None = None, lease: str | None = None, id: str | None = None
+    ) -> Written:
+        """Removes one field of a map."""
+        return self.perform(key, [{"op": "remove_field", "field": name}], base=base, lease=lease, id=id)
+
+    def perform(
+        self, key: str, ops: Sequence[Operation], *, base: str | int | None = None,
+        if_revision: str | int | None = None, lease: str | None = None, id: str | None = None,
+    ) -> Written:
+        """Applies several operations to one key atomically. `if_revision` works as in `set`."""
+        body = _without_none(agent_id=self.agent, ops=ops, base=base, if_revision=if_revision, lease=lease)
+        return Written._from_json(self._swarm._call(
+            "POST", f"/state/{_quote(key)}/ops", body, key=_idempotency_key(id), has="overwrote"))
+
+    def set(
+        self, key: str, value: JSON, *, type: CRDTType | None = None, strategy: KeyStrategy | None = None,
+        base: str | int | None = None, if_revision: str | int | None = None, replace: bool = False,
+        lease: str | None = None, id: str | None = None,
+    ) -> Written:
+        """Writes a whole value.
+
+        For a set or map, this adds the value's elements or fields. With `base`, it also removes those that the key had
+        at that cursor and that the value lacks.
+
+        With `if_revision`, the write succeeds only if the key is still at that `Reading.revision`. Use 0 for an absent
+        key. Do not pass a `cursor`, which counts the writes to all keys.
+        """
+        body = _without_none(
+            agent_id=self.agent, crdt_type=type, strategy=strategy, base=base, if_revision=if_revision, lease=lease)
+        body["value"] = value
+        if replace:
+            body["replace"] = True
+        return Written._from_json(self._swarm._call(
+            "PUT", f"/state/{_quote(key)}", body, key=_idempotency_key(id), has="overwrote"))
+
+    def delete(
+        self, key: str, *, base: str | int | None = None, if_revision: str | int | None = None,
+        lease: str | None = None, id: str | None = None,
+    ) -> bool:
+        """Deletes a key. Returns False if it was absent. `if_revision` works as in `set`."""
+        if lease is not None:
+            # Only a batch accepts a lease for a deletion.
+            write = _without_none(state_key=key, delete=True, base=base, if_revision=if_revision)
+            response = self.batch([cast(Write, write)], lease=lease, id=id)
+            return bool(response["keys"][0]["changed"] or response["keys"][0]["revision"] > 0)
+        query = {"agent_id": self.agent, "base": base, "if_revision": if_revision}
+        try:
+            self._swarm._call(
+                "DELETE", f"/state/{_quote(key)}", query=query, key=_idempotency_key(id), has="revision")
+        except HubError as error:
+            if error.code == "unknown_key":
+                return False
+            raise
+        return True
+
+    def batch(
+        self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
+    ) -> BatchOutcome:
+        """Applies several writes atomically."""
+        body = _without_none(agent_id=self.agent, writes=writes, lease=lease)
+        return self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
+
+    def rewind(
+        self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
+        keys: list[str] | None = None, partial: bool = False, dry_run: bool = False, id: str | None = None,
+    ) -> RewindReport:
+        """Reverts an agent's writes since a revision, or the writes of one journal entry.
+
+        Each item in `changes` has `before` and `after`. They are None for an absent key, and are omitted for a value of
+        more than 4,096 bytes.
+        """
+        body = _without_none(
+            agent_id=agent, since=since, revision=revision, keys=keys, author=self.agent, partial=partial,
+            dry_run=dry_run)
+        return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
+
+
+# _tracing.py: Carries a W3C trace context from a task's producer to its handler, if OpenTelemetry's API is installed.
+
+_MAX_TRACE_FIELD_BYTES = 512
+
+
+class _OpenTelemetry:
+    """The parts of the API that the client uses."""
+
+    def __init__(self) -> None:
+        trace = importlib.import_module("opentelemetry.trace")
+        w3c = importlib.import_module("opentelemetry.trace.propagation.tracecontext")
+        self.context = importlib.import_module("opentelemetry.context")
+        # The hub stores the W3C format, whichever propagators the program has configured.
+        self.propagator = w3c.TraceContextTextMapPropagator()
+        self.tracer = trace.get_tracer("moaiflow")
+        self.consumer = trace.SpanKind.CONSUMER
+
+
+@functools.cache
+def _open_telemetry() -> _OpenTelemetry | None:
+    try:
+        return _OpenTelemetry()
+    except ImportError:
+        return None
+
+
+def _trace_fields() -> dict[str, JSON]:
+    """The fields that link a new task to the current span."""
+    carrier: dict[str, str] = {}
+    if api := _open_telemetry():
+        api.propagator.inject(carrier)
+    context = {name: value for name, value in carrier.items() if len(value.encode()) <= _MAX_TRACE_FIELD_BYTES}
+    return {"trace_context": context} if "traceparent" in context else {}
+
+
+def _consumer_span(lease: Lease) -> contextlib.AbstractContextManager[object]:
+    """A span for one attempt. Its parent is the producer's span, or else the worker's."""
+    api = _open_telemetry()
+    if api is None:
+        return contextlib.nullcontext()
+    parent = api.propagator.extract(lease.trace_context or {}, api.context.get_current())
+    attributes = {"messaging.system": "moaiflow", "messaging.message.id": lease.id, "moaiflow.attempt": lease.attempt}
+    span: contextlib.AbstractContextManager[object] = api.tracer.start_as_current_span(
+        "process task", parent, api.consumer, attributes)
+    return span
+
+
+# _sync/tasks.py: Adds, claims and ends tasks.
+
+@dataclass(frozen=True)
+class _Claimed:
+    """The response to a claim. It has an outlook if it has no leases."""
+
+    leases: list[Lease]
+    outlook: Outlook | None
+
+    def awaits_files_of(self, agent: str) -> bool:
+        """Whether a ready task waits for files that the agent itself holds."""
+        return self.outlook is not None and self.outlook.get("file_holder") == agent
+
+
+class _Tasks(_Agent):
+    """A member's calls for tasks. A call with the token of a lease that has ended raises `LeaseLost`."""
+
+    def add_task(
+        self, payload: JSON, *, priority: Priority | None = None, required_capabilities: list[str] | None = None,
+        depends_on: Sequence[_TaskRef] | None = None, not_before: str | datetime.datetime | None = None,
+        deadline: str | datetime.datetime | None = None, max_attempts: int | None = None, id: str | None = None,
+        title: str | None = None, assigned_to: str | None = None, files: list[str] | None = None,
+        approval: str | None = None, lease_ms: int | None = None, name: str | None = None, plan: str | None = None,
+    ) -> Task:
+        """Adds a task and returns it. Other calls accept its `id`, its `number` or its `name`.
+
+        Args:
+            priority: critical, high, medium (the default), low or background.
+            depends_on: The tasks that must be completed first.
+            not_before: An RFC 3339 string, or a datetime with a time zone.
+            deadline: The time at which the task becomes dead, even if an agent holds it.
+            max_attempts: How often the task can be claimed. The default is 3.
+            assigned_to: The only agent that may claim it.
+            files: Patterns as in `.gitignore`, which are reserved for the task's holder.
+            approval: The id of a proposal that must be approved first.
+            lease_ms: Claims the task in the same step. Pass the result to `working`, or use the token in its `lease`.
+            name: A name that is unique within the task's `plan`.
+        """
+        fields = _without_none(
+            priority=priority, required_capabilities=required_capabilities, depends_on=depends_on,
+            not_before=_timestamp(not_before), deadline=_timestamp(deadline), max_attempts=max_attempts, title=title,
+            assigned_to=assigned_to, files=files, approval=approval, lease_ms=lease_ms, name=name, plan=plan)
+        fields |= _trace_fields() | {"payload": payload}
+        if lease_ms is None:
+            return self._post("/tasks", fields, id, has="id")
+        return self.swarm.hub._runtime.acquire(
+            lambda _: self._post("/tasks", fields, id, has="id"),
+            lambda task: self.release(Lease._from_json(task).token))
+
+    def add_plan(
+        self, tasks: Sequence[NewTask], *, plan: str | None = None, id: str | None = None
+    ) -> list[str]:
+        """Adds several tasks atomically, and returns their ids.
+
+        Each task has a `payload` and any arguments of `add_task`. Its `depends_on` can use the `name` of another task
+        in the list. `plan` names the group, so that `Swarm.overview` shows its progress.
+        """
+        trace = _trace_fields()
+        fields = _without_none(tasks=[trace | _with_timestamps(task) for task in tasks], plan=plan)
+        response = self._post("/tasks/plan", fields, id, has="tasks")
+        return [str(task["id"]) for task in response["tasks"]]
+
+    def change_task(
+        self, task: _TaskRef, changes: TaskChanges, *, if_revision: int | None = None, id: str | None = None
+    ) -> Task:
+        """Changes a task that no agent holds. `changes` uses the names of `add_task`, and None clears a field.
+
+        With `if_revision`, the call fails if the task has changed since that revision.
+        """
+        body = _with_timestamps(changes) | _without_none(agent_id=self.agent, if_revision=if_revision)
+        return self.swarm._call("PATCH", _task_path(task), body, key=_idempotency_key(id), has="id")
+
+    def claim(
+        self, count: int = 1, *, lease_ms: int = 60_000, wait_ms: int = 0, id: str | None = None
+    ) -> list[Lease]:
+        """Claims up to `count` tasks that this agent can do, the most urgent first.
+
+        It waits up to `wait_ms` if no task is ready, or if the agent holds as many as its registered `capacity`. A
+        cancelled call takes nothing, or releases its tasks without using an attempt.
+
+        All leases start now, so claim only as many tasks as you start at once. `lease_ms` is 100 ms to one day. A short
+        lease passes a crashed worker's tasks on sooner, but needs more renewals. The same `id` returns the same leases.
+        """
+        return self._claim(count, lease_ms, wait_ms, id)
+
+    def claims(self, *, lease_ms: int = 60_000, wait_ms: int | None = None) -> Generator[Lease, None, None]:
+        """Claims and yields one task per iteration. Ends if no task arrives within `wait_ms`, by default never."""
+        while leases := self._claim(1, lease_ms, math.inf if wait_ms is None else wait_ms, None):
+            yield leases[0]
+
+    def take(self, task: _TaskRef, *, lease_ms: int = 60_000, id: str | None = None) -> Lease:
+        """Claims a specific task, which must be ready."""
+        def attempt(_: _Waits) -> Lease:
+            requested_at = _clocks()
+            claimed = self._post(f"{_task_path(task)}/claim", {"lease_ms": lease_ms}, id, has="lease")
+            return Lease._from_json(claimed, requested_at)
+
+        return self.swarm.hub._runtime.acquire(attempt, lambda lease: self.release(lease.token))
+
+    def leases(self) -> list[Lease]:
+        """Returns this agent's leases, including those from before a restart. Reads all leased tasks to find them."""
+        tasks = self.swarm.tasks("leased")
+        return [
+            Lease._from_json(task) for task in tasks if task["lease"] and task["lease"]["agent_id"] == self.agent]
+
+    def outlook(self) -> Outlook:
+        """Explains why a claim finds nothing.
+
+        The result has a sentence in `detail`, the number of tasks in each state, the number of tasks for each of the
+        `reasons`, and in `holdings` the held tasks that others depend on.
+        """
+        return self.swarm._call("GET", f"{self._agent_path}/outlook", has="detail")
+
+    def renew(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> Renewal:
+        """Extends a lease to `lease_ms` from now. `expires_at` in the result is its new end."""
+        return self._lease_command(token, "renew", {"lease_ms": lease_ms}, id)
+
+    def complete(
+        self, token: str, result: JSON = None, *, writes: Sequence[Write] | None = None,
+        messages: Sequence[NewMessage] | None = None, id: str | None = None,
+    ) -> TaskOutcome:
+        """Completes a task, applies `writes` (as in `State.batch`) and sends `messages`, all atomically.
+
+        A repeated call with the same token has no further effect, so it is safe after `Unreachable`.
+        """
+        fields = _without_none(result=result, writes=writes, messages=messages)
+        return self._lease_command(token, "complete", fields, id)
+
+    def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
+        """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
+
+        Each item has a `token`, and optionally the `result`, `writes` and `messages` of `complete`. Items succeed or
+        fail independently. A failed item's outcome has an `error` with a `code`, such as `lease_lost`. A malformed item
+        raises `HubError`, and then no task is completed. The call is safe to repeat. It needs a hub of version 0.3.0 or
+        later.
+        """
+        if not completions:
+            return []
+        fields = {"completions": [_without_none(**completion) for completion in completions]}
+        response = self._post("/tasks/complete", fields, has="results")
+        return list(response["results"])
+
+    def fail(
+        self, token: str, reason: str, *, retry: bool = True, after_ms: int = 0, id: str | None = None
+    ) -> TaskOutcome:
+        """Reports a failed attempt, with a reason of at most 1,024 bytes.
+
+        The task is ready again after `after_ms`. It becomes dead if this was its last attempt or `retry` is False.
+        """
+        fields = _without_none(reason=reason, retry=retry, after_ms=after_ms)
+        return self._lease_command(token, "fail", fields, id)
+
+    def release(self, token: str, *, id: str | None = None) -> TaskOutcome:
+        """Returns a task to the queue without using an attempt."""
+        return self._lease_command(token, "release", {}, id)
+
+    def requeue(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
+        """Makes a dead or cancelled task ready again, with all its attempts."""
+        return self._post(f"{_task_path(task)}/requeue", {}, id, has="state")
+
+    def cancel(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
+        """Cancels a task. Its holder loses the lease."""
+        return self._post(f"{_task_path(task)}/cancel", {}, id, has="state")
+
+    def unassign(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
+        """Takes a task from its holder and clears its assignee, so that any agent can claim it. No attempt is used."""
+        return self._post(f"{_task_path(task)}/unassign", {}, id, has="state")
+
+    def add_note(self, task: _TaskRef, text: str, *, id: str | None = None) -> TaskOutcome:
+        """Adds a note of at most 2,000 bytes to a task that is not completed. A claim includes the last ten notes."""
+        return self._post(f"{_task_path(task)}/notes", {"text": text}, id, has="state")
+
+    def prune(
+        self, ended_by: str | datetime.datetime, *, dead: bool = False, dry_run: bool = False, id: str | None = None
+    ) -> int:
+        """Removes the completed and cancelled tasks that ended by a time, and returns their number.
+
+        With `dead`, it removes dead tasks too. It keeps the tasks of unfinished plans and the dependencies of
+        unfinished tasks. `dry_run` only counts. Needs the admin role.
+        """
+        fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run, dead=dead or None)
+        response = self._post("/prune", fields, id, has="tasks")
+        return int(response["tasks"])
+
+    def _claim(self, count: int, lease_ms: int, wait_ms: float, id: str | None) -> list[Lease]:
+        def attempt(waits: _Waits) -> list[Lease]:
+            poll = _LongPoll(wait_ms, waits)
+            while True:
+                claimed = self._claim_once(count, lease_ms, poll.next_wait_ms(), waits, id)
+                if claimed.leases or poll.is_over:
+                    return claimed.leases
+
+        def undo(leases: list[Lease]) -> None:
+            for lease in leases:
+                with contextlib.suppress(LeaseLost):
+                    self.release(lease.token)
+
+        return self.swarm.hub._runtime.acquire(attempt, undo)
+
+    def _claim_once(
+        self, count: int, lease_ms: int, wait_ms: int, waits: _Waits, id: str | None, *, separate_files: bool = False
+    ) -> _Claimed:
+        """Sends one claim. Its retries share an idempotency key, so they get the leases of a lost response."""
+        requested_at = _clocks()
+        fields = _without_none(count=count, lease_ms=lease_ms, separate_files=separate_files or None)
+        response = self._post_and_wait("/tasks/claim", fields, id, wait_ms=wait_ms, waits=waits, has="tasks")
+        return _Claimed([Lease._from_json(task, requested_at) for task in response["tasks"]], response.get("outlook"))
+
+    def _lease_command(
+        self, token: str, command: str, fields: dict[str, JSON], id: str | None, **limits: Any
+    ) -> JSON:
+        # A token starts with its task's id.
+        path = f"{_task_path(token.partition('.')[0])}/{command}"
+        return self._post(path, {"token": token} | fields, id, has="state", **limits)
+
+
+# _sync/votes.py: Proposals and votes.
+
+_Algorithm = Literal["quorum", "weighted", "byzantine"]
+_Threshold = Literal["simple", "supermajority", "strong", "unanimous"] | list[int]
+
+
+class _Votes(_Agent):
+    """A member's calls for proposals and votes."""
+
+    def propose(
+        self, body: JSON, *, algorithm: _Algorithm | None = None, f: int | None = None,
+        threshold: _Threshold | None = None, participation: _Threshold | None = None,
+        electorate: list[str] | None = None, timeout_ms: int | None = None, about: ProposalSubject | None = None,
+        on_approval: Sequence[Write] | None = None, fallback: Strategy | None = None, id: str | None = None,
+        options: list[str] | None = None, late_voters: bool = False,
+    ) -> Proposal:
+        """Opens a proposal and returns it. Agents vote on it by its `id`.
+
+        Args:
+            algorithm: quorum (the default), weighted, or byzantine, where votes are signed and `f` agents may lie.
+            threshold: simple (more than half of the votes for and against), supermajority, strong, unanimous, or a
+                ratio such as [3, 5].
+            participation: The share of the electorate that must vote for or against, written like `threshold`.
+            about: The key that the proposal is about, as {"state_key": …, "revision": …}.
+            on_approval: Writes as in `State.batch`. They are applied atomically with the approval, unless the key
+                in `about` has changed.
+            fallback: lww, vector or crdt. After a timeout, this strategy merges the values proposed for that key.
+            options: 2 to 16 named alternatives. The proposal is approved if one option alone reaches the threshold, and
+                `winner` then names it.
+            late_voters: Also lets agents vote that register after the proposal has opened.
+        """
+        fields = _without_none(
+            algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
+            timeout_ms=timeout_ms, about=about, on_approval=on_approval, fallback=fallback, options=options,
+            late_voters=late_voters or None)
+        return self._post("/proposals", fields | {"body": body}, id, has="decision")
+
+    def vote(
+        self, proposal: str, vote: Vote, *, sign: Callable[[bytes], bytes] | None = None, id: str | None = None,
+        option: str | None = None, reason: str | None = None,
+    ) -> Tally:
+        """Casts or changes a vote (for, against or abstain), and returns the updated tally.
+
+        If votes are signed, `sign` must make an Ed25519 signature that matches the agent's registered public key. An
+        example is `Ed25519PrivateKey.sign` from the package cryptography.
+
+        A vote for a proposal with options must name one as `option`. `reason` is a text of at most 1,000 bytes that
+        others can read. A signed vote can have neither.
+        """
+        path = f"/proposals/{_quote(proposal)}"
+        fields = _without_none(vote=vote, option=option, reason=reason)
+        if sign is not None:
+            current = self.swarm._call("GET", path, has="body")
+            fields["signature"] = base64.b64encode(sign(ballot(self.swarm.name, current, self.agent, vote))).decode()
+        return self._post(f"{path}/votes", fields, id, has="decision")
+
+
+# _sync/work.py: Renews the lease of one task and ends the task.
+
+class Work:
+    """A task in progress. `Member.working` creates it and renews its lease. It is safe for concurrent use."""
+
+    def __init__(self, member: Member, lease: Lease) -> None:
+        self.lease = lease
+        self._member = member
+        # The local clocks when the latest successful claim or renewal was sent.
+        self._confirmed_at = lease._requested_at
+        self._lost: LeaseLost | None = None
+        # Whether a request to end the task was sent. From then on, a rejected renewal is expected.
+        self._is_ending = False
+        # The process that renews the lease. Other processes can get this object by a fork or as an argument.
+        self._process = os.getpid()
+
+    @property
+    def token(self) -> str:
+        """The fencing token for writes: `alice.state.set(…, lease=work.token)`."""
+        return self.lease.token
+
+    @property
+    def lost(self) -> bool:
+        """Whether the hub has reported that the lease has ended.
+
+        While a hub is reachable, this is at most a third of the lease out of date. It sends no request, except in
+        another process than that of `working`. There, the sync client asks the hub that often, and the async client
+        relies on `check`.
+        """
+        if self._lost is None and self._process != os.getpid() and self._renewal_delay() == 0:
+            with contextlib.suppress(HubError, Unreachable):
+                _Runtime.call_if_sync(lambda: self._renew(patience=0))
+        return self._lost is not None
+
+    def check(self) -> None:
+        """Raises unless the lease is still held. Call it in long loops, and before actions that cannot be undone.
+
+        It sends a request only if the renewals have not been getting through.
+
+        Raises:
+            LeaseLost: Another agent may hold the task by now.
+            Unreachable: The state of the lease is unknown. If the hub is down, the lease resumes when it is back.
+        """
+        if self._lost is None and not self._is_confirmed():
+            self._renew()
+        if self._lost is not None:
+            raise self._lost
+
+    def complete(
+        self, result: JSON = None, *, writes: Sequence[Write] | None = None,
+        messages: Sequence[NewMessage] | None = None,
+    ) -> TaskOutcome:
+        """Completes the task. See `Member.complete`."""
+        return self._end(lambda: self._member.complete(self.token, result, writes=writes, messages=messages))
+
+    def fail(self, reason: str, *, retry: bool = True, after_ms: int = 0) -> TaskOutcome:
+        """Reports a failed attempt. See `Member.fail`."""
+        return self._end(lambda: self._member.fail(self.token, reason, retry=retry, after_ms=after_ms))
+
+    def release(self) -> TaskOutcome:
+        """Returns the task to the queue. See `Member.release`."""
+        return self._end(lambda: self._member.release(self.token))
+
+    def _end(self, request: Callable[[], TaskOutcome]) -> TaskOutcome:
+        # Renewals continue, because the response may take long.
+        self._is_ending = True
+        try:
+            return request()
+        except LeaseLost as error:
+            self._lost = error
+            raise
+        except Unreachable:
+            # The request may have been applied, so the task must not be ended in another way.
+            raise
+        except BaseException:
+            self._is_ending = False
+            raise
+
+    def _complete_after_block(self) -> None:
+        """Completes the task, unless the block ended it, or another process with the same lease completed it."""
+        if self._is_ending:
+            return
+        try:
+            self.complete()
+        except HubError as error:
+            task = self._member.swarm.task(self.lease.id) if error.code == "wrong_state" else None
+            if task is None or task["state"] != "completed":
+                raise
+
+    def _end_after(self, error: BaseException) -> None:
+        """Fails or releases the task after an exception. If that fails too, the lease is left to expire."""
+        if self._is_ending or self._lost is not None:
+            return
+        command = "fail" if isinstance(error, Exception) else "release"
+        fields = _failure_fields(error) if command == "fail" else {}
+        try:
+            self._end(
+                lambda: self._member._lease_command(self.token, command, fields, None, **_cleanup_limits(error)))
+        except (HubError, Unreachable) as failure:
+            # An interrupted request may have ended the task before its response arrived.
+            if not isinstance(failure, HubError) or failure.code not in ("lease_lost", "wrong_state"):
+                _log.warning("could not %s task %s (%s); its lease will expire", command, self.lease.id, failure)
+
+    @property
+    def _interval(self) -> float:
+        return self.lease.lease_ms / 3000
+
+    def _renewal_delay(self) -> float:
+        return max(0.0, self._confirmed_at[0] + self._interval - time.monotonic())
+
+    def _keep_alive(self) -> float | None:
+        """Renews the lease. Returns the seconds until the next renewal, or None if the lease has ended."""
+        if self._lost is not None:
+            return None
+        try:
+            self._renew(**_renewal_limits(self._interval, self._member.swarm.hub.timeout))
+            return self._renewal_delay()
+        except LeaseLost as error:
+            if not self._is_ending:
+                _log.warning("lost the lease of task %s: %s", self.lease.id, error)
+            return None
+        except (HubError, Unreachable) as error:
+            _log.debug("could not renew the lease of task %s (%s); retrying", self.lease.id, error)
+            return min(1.0, self._interval / 4)
+
+    def _renew(self, **limits: float) -> None:
+        requested_at = _clocks()
+        try:
+            self._member._lease_command(self.token, "renew", {"lease_ms": self.lease.lease_ms}, None, **limits)
+        except HubError as error:
+            if _is_transient(error):
+                raise
+            # Any other rejection, such as for a deleted task or a revoked token, also ends the lease.
+            lost = error if isinstance(error, LeaseLost) else LeaseLost(error.status, error.problem)
+            if not self._is_ending:
+                self._lost = lost
+            raise lost from None
+        self._confirmed_at = max(self._confirmed_at, requested_at)
+
+    def _is_confirmed(self) -> bool:
+        clocks = zip(_clocks(), self._confirmed_at, strict=True)
+        return all(now < confirmed + self.lease.lease_ms / 1000 for now, confirmed in clocks)
+
+
+# _sync/handlers.py: Runs a worker's handlers, and enforces their time limit.
+
+# The most handlers that run on after their time limit without occupying a slot.
+_MAX_ABANDONED = 100
+# The most seconds between two checks that count toward a time limit. A longer gap means that the worker was blocked,
+# and one handler that blocks it must not use up the time of the others.
+_MAX_CLOCK_STEP = 0.2
+
+
+@dataclass
+class _Run:
+    """One call of the handler."""
+
+    done: Callable[[bytes, BaseException | None], None]
+    # The end of the time limit, and after that the end of the time to clean up.
+    deadline: float
+    cancel: Callable[[], bool] = field(init=False)
+    has_started: bool = False
+    has_timed_out: bool = False
+
+
+class _Handlers:
+    """The running handlers of one worker."""
+
+    def __init__(
+        self, executor: _Executor, handler: Callable[[Lease], JSON], timeout_ms: int | None
+    ) -> None:
+        self._executor = executor
+        self._handler = executor.adapt_blocking(handler)
+        self._timeout_ms = math.inf if timeout_ms is None else _check_duration("timeout_ms", timeout_ms, 1)
+        # The handlers whose outcome is still open, by lease token.
+        self._runs: dict[str, _Run] = {}
+        self._abandoned = 0
+        self._process = os.getpid()
+        # The seconds that count toward time limits.
+        self._clock = 0.0
+        self._clock_read_at = time.monotonic()
+
+    @property
+    def are_running(self) -> bool:
+        return bool(self._runs)
+
+    @property
+    def have_deadlines(self) -> bool:
+        """Whether the worker must call `enforce_time_limit` about ten times per second."""
+        return self.are_running and self._timeout_ms < math.inf
+
+    @property
+    def occupied_slots(self) -> int:
+        return len(self._runs) + max(0, self._abandoned - _MAX_ABANDONED)
+
+    def start(self, lease: Lease, done: Callable[[bytes, BaseException | None], None]) -> Callable[[], bool]:
+        """Starts a handler, and later calls `done` once with the encoded completion or the error.
+
+        Returns a function that tries to cancel the handler, and returns whether that is possible.
+        """
+        run = _Run(done, self._read_clock() + self._timeout_ms / 1000)
+        self._runs[lease.token] = run
+        run.cancel = self._executor.start(
+            functools.partial(self._handle, lease, run), functools.partial(self._finished, lease))
+        return run.cancel
+
+    def enforce_time_limit(self) -> None:
+        if not self.have_deadlines:
+            return
+        now = self._read_clock()
+        for token in [token for token, run in self._runs.items() if run.has_started and run.deadline <= now]:
+            run = self._runs[token]
+            if not run.has_timed_out and run.cancel():
+                # The handler gets a moment to clean up, so that it does not overlap with the next attempt.
+                run.has_timed_out = True
+                run.deadline = now + _EXIT_TIMEOUT
+            else:
+                self._abandon(token)
+
+    def close(self) -> None:
+        self._executor.close()
+
+    def _handle(self, lease: Lease, run: _Run) -> bytes:
+        """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
+        run.has_started = True
+        try:
+            with _Scope(handler=(lease.token,)).entered(), _consumer_span(lease):
+                result = self._handler(lease)
+        except (SystemExit, KeyboardInterrupt) as error:
+            if _is_interrupt(error) or os.getpid() != self._process:
+                raise
+            # Either exception would stop an event loop.
+            raise RuntimeError(f"the handler tried to exit with {error!r}") from error
+        return _encode_json({"token": lease.token} if result is None else {"token": lease.token, "result": result})
+
+    def _finished(self, lease: Lease, completion: bytes, error: BaseException | None) -> None:
+        run = self._runs.pop(lease.token, None)
+        if run is None:
+            self._abandoned -= 1
+        else:
+            run.done(completion, self._timeout_error() if run.has_timed_out else error)
+
+    def _abandon(self, token: str) -> None:
+        self._abandoned += 1
+        if self._abandoned == _MAX_ABANDONED + 1:
+            _log.warning(
+                "%d handlers are still running after their time limit, so further ones keep their slots; add timeouts "
+                "to the calls that they make", _MAX_ABANDONED)
+        self._runs.pop(token).done(b"", self._timeout_error())
+
+    def _timeout_error(self) -> TimeoutError:
+        return TimeoutError(f"the handler exceeded its time limit of {self._timeout_ms} ms")
+
+    def _read_clock(self) -> float:
+        now = time.monotonic()
+        self._clock += min(now - self._clock_read_at, _MAX_CLOCK_STEP)
+        self._clock_read_at = now
+        return self._clock
+
+
+# _sync/reporter.py: Sends a worker's renewals and task outcomes to the hub.
+
+# The hub's limit for the tasks in one claim or batch completion.
+_MAX_BATCH_TASKS = 1000
+# The hub accepts bodies of 4 MiB, but proxies commonly accept only 1 MiB.
+_MAX_BATCH_BYTES = 1_000_000
+# The most concurrent requests for single tasks in one queue.
+_MAX_PARALLEL_REQUESTS = 16
+# Seconds between a request whose retries ran out and the next try.
+_OUTAGE_DELAY = 1.0
+
+_Done = Callable[[Any, BaseException | None], None]
+
+
+def _is_outage(error: BaseException | None) -> bool:
+    """Whether the hub is down or overloaded, as opposed to rejecting one request."""
+    return isinstance(error, Unreachable) or (isinstance(error, HubError) and error.status in (408, 429, 503))
+
+
+class _RequestQueue:
+    """Starts requests in order, with a limit on how many are in flight."""
+
+    def __init__(self, executor: _Executor) -> None:
+        self._executor = executor
+        self._queued: collections.deque[tuple[Callable[[], Any], _Done]] = collections.deque()
+        self._in_flight = 0
+
+    def add(self, request: Callable[[], Any], done: _Done) -> None:
+        self._queued.append((request, done))
+        self._start_next()
+
+    def _start_next(self) -> None:
+        if self._queued and self._in_flight < _MAX_PARALLEL_REQUESTS:
+            request, done = self._queued.popleft()
+            self._in_flight += 1
+            self._executor.start(request, functools.partial(self._finished, done))
+
+    def _finished(self, done: _Done, result: Any, error: BaseException | None) -> None:
+        self._in_flight -= 1
+        self._start_next()
+        done(result, error)
+
+
+class _Reporter:
+    """Completes, fails and releases tasks. Calls `settled` with each lease once nothing more will be sent for it.
+
+    One batch of completions is in flight at a time. The next batch holds the results that accumulated meanwhile, so a
+    single result is sent without delay. During an outage, requests are repeated until the worker exits.
+    """
+
+    def __init__(
+        self, member: Member, executor: _Executor, retries: _TaskRetries, settled: Callable[[Lease], None]
+    ) -> None:
+        self._member = member
+        self._executor = executor
+        self._retries = retries
+        self._settled = settled
+        self._singles = _RequestQueue(executor)
+        # Each lease with its encoded item for the batch request.
+        self._completions: collections.deque[tuple[Lease, bytes]] = collections.deque()
+        self._is_batch_in_flight = False
+        self._hub_has_batches = True
+
+    def complete(self, lease: Lease, item: bytes) -> None:
+        """Queues a completion for the next `flush`. `item` is the JSON object with its token and result."""
+        if self._hub_has_batches:
+            self._completions.append((lease, item))
+        else:
+            self._complete_alone(lease, item)
+
+    def fail(self, lease: Lease, error: BaseException) -> None:
+        fields = _failure_fields(error, self._retries.backoff_ms(lease.attempt, random.random()))
+        _log.warning("task %s failed on attempt %d: %s", lease.id, lease.attempt, fields["reason"], exc_info=error)
+        self._end(lease, functools.partial(self._member.fail, lease.token, **fields), fields["after_ms"])
+
+    def release(self, lease: Lease) -> None:
+        self._end(lease, functools.partial(self._member.release, lease.token))
+
+    def flush(self) -> None:
+        """Sends the queued completions, unless a batch is in flight."""
+        if self._is_batch_in_flight or not self._completions:
+            return
+        batch = [self._completions.popleft()]
+        size = len(batch[0][1])
+        while self._completions and len(batch) < _MAX_BATCH_TASKS:
+            size += len(self._completions[0][1]) + 1
+            if size > _MAX_BATCH_BYTES:
+                break
+            batch.append(self._completions.popleft())
+        items = b",".join([item for _, item in batch])
+        body = b'{"agent_id":%s,"completions":[%s]}' % (_encode_json(self._member.agent), items)
+        request = functools.partial(
+            self._member.swarm._call, "POST", "/tasks/complete", body, key=_idempotency_key(), has="results")
+        self._is_batch_in_flight = True
+        self._executor.start(functools.partial(self._persist, request), functools.partial(self._batch_sent, batch))
+
+    def _batch_sent(self, batch: list[tuple[Lease, bytes]], response: JSON, error: BaseException | None) -> None:
+        self._is_batch_in_flight = False
+        if error is None:
+            for (lease, item), outcome in zip(batch, response["results"], strict=True):
+                if "error" not in outcome:
+                    self._settled(lease)
+                elif _is_outage(rejection := HubError(outcome["error"]["status"], outcome["error"])):
+                    self._complete_alone(lease, item)
+                else:
+                    self._completion_sent(lease, None, rejection)
+            return
+        if isinstance(error, HubError) and not isinstance(error, NotTheHub) and error.status in (404, 405):
+            # Hubs before 0.3.0 do not have the route.
+            self._hub_has_batches = False
+            batch += self._completions
+            self._completions.clear()
+        # One invalid result rejects the whole batch. Sending each alone finds it.
+        for lease, item in batch:
+            self._complete_alone(lease, item)
+
+    def _complete_alone(self, lease: Lease, item: bytes) -> None:
+        def request() -> TaskOutcome:
+            return self._member.complete(**json.loads(item))
+
+        self._singles.add(functools.partial(self._persist, request), functools.partial(self._completion_sent, lease))
+
+    def _completion_sent(self, lease: Lease, _: object, error: BaseException | None) -> None:
+        if isinstance(error, HubError) and error.code in ("lease_lost", "wrong_state", "unknown_task"):
+            _log.warning("the result of task %s was discarded: %s", lease.id, error)
+        elif isinstance(error, Exception):
+            self.fail(lease, error)
+            return
+        self._settled(lease)
+
+    def _end(
+        self, lease: Lease, command: Callable[..., TaskOutcome], after_ms: int = 0
+    ) -> None:
+        def done(response: JSON, error: BaseException | None) -> None:
+            if error is None and response["state"] == "waiting":
+                self._retries.expect(lease.id, after_ms, time.monotonic())
+            if error is not None and not (isinstance(error, HubError) and error.code in ("lease_lost", "wrong_state")):
+                _log.warning("could not end task %s (%r); its lease will expire", lease.id, error)
+            self._settled(lease)
+
+        request = functools.partial(command, id=_idempotency_key())
+        self._singles.add(functools.partial(self._persist, request), done)
+
+    def _persist(self, request: Callable[[], TaskOutcome]) -> TaskOutcome:
+        while True:
+            try:
+                return request()
+            except (HubError, Unreachable) as error:
+                if not _is_outage(error) or not self._member.swarm.hub._runtime.sleep(_OUTAGE_DELAY):
+                    raise
+
+
+# _sync/worker.py: Runs a handler for each claimed task. One loop owns all state. Handlers and requests run
+# concurrently, and report their outcomes to the loop through an inbox.
+
+# Seconds between checks of the stop event, time limits and pending retries.
+_STOP_CHECK_INTERVAL = 0.1
+# Seconds after the grace period for which the worker waits for the hub to acknowledge another outcome.
+_REPORT_TIMEOUT = 5.0
+# Seconds between claims while the last tasks need files that this agent holds outside the worker.
+_SKIPPED_TASKS_DELAY = 0.25
+
+
+class _StopEvent(Protocol):
+    def is_set(self) -> bool: ...
+
+
+@dataclass
+class _HeldTask:
+    """A task from its claim until the hub has acknowledged its outcome."""
+
+    work: Work
+    # Infinite while a renewal is in flight, and after the lease has ended.
+    renew_at: float
+    # Cancels the handler. None if the worker no longer needs the handler's outcome.
+    cancel: Callable[[], bool] | None = None
+
+
+@dataclass
+class _Claim:
+    """A claim request. After an outage it is repeated unchanged, to get any leases whose response was lost."""
+
+    count: int
+    key: str
+    # Whether the worker held no tasks and expected no retries when it first sent the claim.
+    was_idle: bool
+    is_repeated: bool = False
+    # The claim's wait. None while the claim is not in flight.
+    waits: _Waits | None = None
+
+
+class _Worker:
+    """One call of `Member.work`."""
+
+    def __init__(
+        self, member: Member, handler: Callable[[Lease], JSON], *, concurrency: int, lease_ms: int,
+        until_empty: bool, stop: _StopEvent | None, grace_ms: int, retries: _TaskRetries, timeout_ms: int | None,
+    ) -> None:
+        if not callable(handler):
+            raise TypeError(f"the handler must be a function, not {handler!r}")
+        if not isinstance(concurrency, int) or concurrency < 1:
+            raise ValueError(f"concurrency must be an integer of at least 1, not {concurrency!r}")
+        self._member = member
+        self._runtime = member.swarm.hub._runtime
+        self._concurrency = concurrency
+        self._lease_ms = lease_ms
+        self._scan_interval = min(lease_ms / 12_000, 1.0)
+        self._until_empty = until_empty
+        self._stop_event = stop
+        self._grace = grace_ms / 1000
+        self._retries = retries
+
+        self._inbox = _Inbox()
+        self._handlers = _Handlers(_Executor(self._runtime, self._inbox), handler, timeout_ms)
+        self._requests = _Executor(self._runtime, self._inbox)
+        self._renewals = _RequestQueue(self._requests)
+        self._reporter = _Reporter(member, self._requests, retries, self._settled)
+
+        # The held tasks by token.
+        self._held: dict[str, _HeldTask] = {}
+        self._next_renewal_scan = 0.0
+        self._last_settled_at = -math.inf
+
+        self._claim: _Claim | None = None
+        self._claim_not_before = 0.0
+        self._has_reached_hub = False
+        self._was_queue_empty = False
+
+        self._stop_requests = 0
+        # The end of the grace period. None until the shutdown starts.
+        self._grace_ends_at: float | None = None
+        # The error that `run` raises after the shutdown.
+        self._error: BaseException | None = None
+        self._has_cancelled_handlers = False
+
+    def run(self, *, handle_signals: bool) -> None:
+        with (
+            _on_stop_signal(self._request_stop) if handle_signals else contextlib.nullcontext(),
+            self._runtime.waits.on_end(self._inbox.wake),
+            self._runtime.watchdog(self._member, self._lease_ms, self._holdings),
+            contextlib.closing(self._requests),
+            contextlib.closing(self._handlers),
+        ):
+            while True:
+                try:
+                    timeout = self._advance()
+                    if timeout is None:
+                        break
+                    self._inbox.wait(timeout)
+                except (Exception, GeneratorExit):
+                    raise
+                except BaseException as interrupt:
+                    # Cancellation and KeyboardInterrupt are raised after the shutdown, or at once the third time.
+                    if self._stop_requests >= 2:
+                        raise
+                    self._stop_requests += 1
+                    self._error = interrupt
+        if self._error is not None:
+            raise self._error
+
+    def _request_stop(self) -> None:
+        self._stop_requests += 1
+        self._inbox.wake()
+
+    def _advance(self) -> float | None:
+        """Starts everything that is due. Returns the seconds until the next call is needed, or None to exit."""
+        now = time.monotonic()
+        self._handlers.enforce_time_limit()
+        if self._is_asked_to_stop():
+            self._begin_shutdown()
+        if self._grace_ends_at is None:
+            self._claim_if_due(now)
+        elif self._continue_shutdown(now, self._grace_ends_at):
+            return None
+        self._reporter.flush()
+        if self._held and now >= self._next_renewal_scan:
+            self._renew_due_leases(now)
+        is_polling = self._stop_event is not None or self._grace_ends_at is not None or now < self._claim_not_before
+        awaits_retries = self._until_empty and self._retries.are_pending(now)
+        timeout = _STOP_CHECK_INTERVAL if is_polling or awaits_retries or self._handlers.have_deadlines else 60.0
+        return min(timeout, self._next_renewal_scan - now) if self._held else timeout
+
+    # Claiming
+
+    def _is_idle(self, now: float) -> bool:
+        return not self._held and not self._retries.are_pending(now)
+
+    def _claim_if_due(self, now: float) -> None:
+        claim = self._claim
+        if claim is not None and claim.waits is not None:
+            if self._until_empty and self._was_queue_empty and self._is_idle(now) and not claim.was_idle:
+                # The last task has ended, so replace the waiting claim with a final check.
+                claim.waits.end()
+            return
+        if now < self._claim_not_before:
+            return
+        if claim is None:
+            # Unacknowledged results do not occupy a slot, but they are limited too, in case the hub is slow.
+            free_slots = self._concurrency - self._handlers.occupied_slots
+            count = min(free_slots, 2 * self._concurrency - len(self._held), _MAX_BATCH_TASKS)
+            if count <= 0:
+                return
+            claim = self._claim = _Claim(count, _idempotency_key(), was_idle=self._is_idle(now))
+        claim.waits = _Waits(self._runtime.waits)
+        # The hub serves a claim faster if it does not ask to wait.
+        should_wait = self._was_queue_empty and not (self._until_empty and claim.was_idle)
+        self._requests.start(
+            functools.partial(self._send_claim, claim, claim.waits, should_wait),
+            functools.partial(self._claim_finished, claim))
+
+    def _send_claim(self, claim: _Claim, waits: _Waits, should_wait: bool) -> _Claimed:
+        wait_ms = _LongPoll(math.inf if should_wait else 0, waits).next_wait_ms()
+        return self._member._claim_once(
+            claim.count, self._lease_ms, wait_ms, waits, claim.key, separate_files=True)
+
+    def _claim_finished(self, claim: _Claim, claimed: _Claimed, error: BaseException | None) -> None:
+        self._claim, claim.waits = None, None
+        if error is not None:
+            self._claim_failed(claim, error)
+            return
+        self._has_reached_hub = True
+        self._was_queue_empty = not claimed.leases
+        if self._was_queue_empty and self._until_empty and claim.was_idle:
+            if claimed.awaits_files_of(self._member.agent):
+                self._claim_not_before = time.monotonic() + _SKIPPED_TASKS_DELAY
+            else:
+                self._begin_shutdown()
+        if not self._held:
+            self._next_renewal_scan = time.monotonic() + self._scan_interval
+        for lease in claimed.leases:
+            self._retries.claimed(lease.id)
+            # A lease from a repeated claim may be old, so the next scan renews it.
+            renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
+            task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
+            if self._grace_ends_at is None and not self._is_asked_to_stop():
+                task.cancel = self._handlers.start(lease, functools.partial(self._handler_finished, task))
+            else:
+                self._reporter.release(lease)
+
+    def _claim_failed(self, claim: _Claim, error: BaseException) -> None:
+        if isinstance(error, WaitEnded) or self._grace_ends_at is not None:
+            return
+        if self._has_reached_hub and isinstance(error, (HubError, Unreachable)) and _is_transient(error):
+            if not claim.is_repeated:
+                _log.warning("%s cannot claim tasks (%s); retrying", self._member.agent, error)
+            claim.is_repeated = True
+            self._claim, self._claim_not_before = claim, time.monotonic() + _OUTAGE_DELAY
+        else:
+            self._begin_shutdown(error)
+
+    # Handling
+
+    def _handler_finished(self, task: _HeldTask, completion: bytes, error: BaseException | None) -> None:
+        if task.cancel is None:
+            return
+        task.cancel, task.work._is_ending = None, True
+        lease = task.work.lease
+        if error is None:
+            self._reporter.complete(lease, completion)
+        elif isinstance(error, (SystemExit, KeyboardInterrupt)):
+            self._begin_shutdown(error)
+            self._reporter.release(lease)
+        elif not isinstance(error, Exception) and (self._grace_ends_at is not None or self._is_asked_to_stop()):
+            # The shutdown interrupted the handler.
+            self._reporter.release(lease)
+        else:
+            self._reporter.fail(lease, error)
+
+    def _settled(self, lease: Lease) -> None:
+        del self._held[lease.token]
+        self._last_settled_at = time.monotonic()
+
+    # Renewing
+
+    def _holdings(self) -> tuple[list[str], bool]:
+        """The lease tokens, and whether a claim may add more. The watchdog calls this from its own thread."""
+        return list(self._held), self._claim is not None
+
+    def _renew_due_leases(self, now: float) -> None:
+        """One periodic scan serves all leases, so a short task needs neither a timer nor a request."""
+        self._next_renewal_scan = now + self._scan_interval
+        for task in self._held.values():
+            if task.renew_at <= now:
+                task.renew_at = math.inf
+                self._renewals.add(functools.partial(self._renew, task), functools.partial(self._renewed, task))
+
+    def _renew(self, task: _HeldTask) -> float | None:
+        # The task may have ended while this request was queued.
+        return task.work._keep_alive() if task.work.token in self._held else None
+
+    def _renewed(self, task: _HeldTask, delay: float | None, error: BaseException | None) -> None:
+        if delay is not None or error is not None:
+            task.renew_at = time.monotonic() + (delay or 0.0)
+        elif task.cancel is not None:
+            # The lease is lost. The handler keeps its slot until it has ended or timed out.
+            task.cancel()
+            task.cancel = None
+            self._settled(task.work.lease)
+
+    # Shutting down
+
+    def _is_asked_to_stop(self) -> bool:
+        is_event_set = self._stop_event is not None and self._stop_event.is_set()
+        return self._stop_requests > 0 or self._runtime.waits.is_ended or is_event_set
+
+    def _begin_shutdown(self, error: BaseException | None = None) -> None:
+        self._error = self._error or error
+        if self._grace_ends_at is None:
+            self._grace_ends_at = time.monotonic() + self._grace
+            if self._claim is not None and self._claim.waits is not None:
+                self._claim.waits.end()
+
+    def _continue_shutdown(self, now: float, grace_ends_at: float) -> bool:
+        """Cancels and releases the tasks that outlast the grace period. Returns whether the worker can exit."""
+        if self._stop_requests >= 2 or not (self._held or self._handlers.are_running):
+            self._grace_ends_at = grace_ends_at = min(grace_ends_at, now)
+        if now < grace_ends_at:
+            return False
+        if not self._held and (self._claim is None or self._claim.waits is None):
+            return True
+        for task in self._held.values():
+            if task.cancel is None:
+                continue
+            # A cancelled handler gets a moment to clean up, so that it does not overlap with the task's next holder.
+            is_ending = now < grace_ends_at + _EXIT_TIMEOUT if self._has_cancelled_handlers else task.cancel()
+            if not is_ending:
+                task.cancel, task.work._is_ending = None, True
+                self._reporter.release(task.work.lease)
+        self._has_cancelled_handlers = True
+        if now < max(grace_ends_at, self._last_settled_at) + _REPORT_TIMEOUT:
+            return False
+        if self._held:
+            _log.warning("could not report %d tasks to the hub; their leases will expire", len(self._held))
+        return True
+
+
+# _sync/member.py: An agent's complete API.
+
+class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
+    """An agent in a swarm. All its writes carry its name. Get it from `Swarm.join`.
+
+    `state` reads and writes the shared state, and `memory` reads and writes named values in namespaces.
+    """
+
+    def __init__(self, swarm: Swarm, agent: str) -> None:
+        super().__init__(swarm, agent)
+        self.state = State(swarm, agent)
+        self.memory = Memory(swarm, agent)
+
+    @contextlib.contextmanager
+    def working(self, lease: Lease | Task) -> Iterator[Work]:
+        """Renews a lease in the background, after each third of its length, and ends the task when the block ends.
+
+        It accepts a `Lease`, or the result of `add_task` with `lease_ms`.
+
+        The task is completed unless the block has ended it. An exception fails the task, and is raised again.
+        KeyboardInterrupt, SystemExit and cancellation release the task without using an attempt. So put a time limit
+        such as `asyncio.timeout` inside the block. Around the block, it would retry a slow task forever.
+
+        `lost` and `check` report a lost lease. At the latest, the end of the block raises `LeaseLost`. Hub downtime
+        does not count against the lease.
+        """
+        if isinstance(lease, dict):
+            if not lease.get("lease"):
+                raise ValueError(f"task {lease.get('id')} has no lease; claim it, or add it with lease_ms")
+            lease = Lease._from_json(lease)
+        runtime = self.swarm.hub._runtime
+        work = Work(self, lease)
+        # A process that is forked within the block also leaves the block, but must not end the task.
+        process = os.getpid()
+        with runtime.repeating(f"moaiflow-{self.agent}-{lease.id}", work._renewal_delay(), work._keep_alive):
+            try:
+                yield work
+                if os.getpid() == process:
+                    runtime.finish(work._complete_after_block)
+            except BaseException as error:
+                if os.getpid() == process:
+                    runtime.finish(functools.partial(work._end_after, error))
+                raise
+
+    def work(
+        self, handler: Callable[[Lease], JSON], *, concurrency: int = 1, lease_ms: int = 60_000,
+        until_empty: bool = False, stop: _StopEvent | None = None, grace_ms: int = 30_000, handle_signals: bool = True,
+        retry_delay_ms: int = 1000, max_retry_delay_ms: int = 30_000, timeout_ms: int | None = None,
+    ) -> None:
+        """Claims tasks and runs `handler(task)` for each, at most `concurrency` at a time, until it is stopped.
+
+        The handler's return value becomes the task's result, and an exception fails the attempt. The worker renews
+        leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
+        cancelled. A sync handler runs in a thread, and continues to its end.
+
+        SIGINT, SIGTERM, `stop`, `end_waits` and cancellation start a graceful shutdown. The worker stops claiming,
+        gives running handlers `grace_ms` to finish, and releases the remaining tasks without using an attempt. A second
+        signal or cancellation skips the grace period.
+
+        Args:
+            until_empty: Returns once no handler is running and no task is ready for this agent. The worker first waits
+                for the retries of its own failed attempts, unless their delay exceeds `max_retry_delay_ms`.
+            stop: A `threading.Event` or `asyncio.Event`, which is checked ten times per second.
+            handle_signals: Pass False to leave SIGINT and SIGTERM alone. The worker never replaces a handler that
+                your program has installed.
+            retry_delay_ms: The backoff after a task's first attempt. It doubles with each attempt up to
+                `max_retry_delay_ms`, and jitter takes off up to half. Raise `TaskFailure` to override it.
+            timeout_ms: The time limit for one call of the handler. After it, the attempt fails and an async handler
+                is cancelled. A thread runs on, but no longer counts toward `concurrency`.
+
+        Raises:
+            Unreachable: The hub did not respond to the first claim.
+            HubError: The hub rejected a claim, for example because the token was revoked.
+        """
+        worker = _Worker(
+            self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,
+            grace_ms=grace_ms, retries=_TaskRetries(retry_delay_ms, max_retry_delay_ms), timeout_ms=timeout_ms)
+        worker.run(handle_signals=handle_signals)
+
+
+# _sync/swarm.py: The calls that read a swarm or change its settings.
+
+_LogKind = Literal["conflict", "message"]
+_TopologyKind = Literal["mesh", "star", "ring", "hierarchical", "adaptive"]
+
+
+class Swarm:
+    """One swarm of a hub. To write to it, `join` it as an agent.
+
+    `state` reads the shared state, and `memory` reads named values in namespaces.
+    """
+
+    def __init__(self, hub: Hub, name: str) -> None:
+        self.hub = hub
+        self.name = name
+        self._path = f"/v1/swarms/{_quote(name)}"
+        self.state = StateReader(self)
+        self.memory = MemoryReader(self)
+
+    def join(self, agent: str) -> Member:
+        """Returns a handle that acts as `agent`, without sending a request."""
+        return Member(self, agent)
+
+    def status(self) -> SwarmStatus:
+        """Returns the swarm's position and settings."""
+        return self._call("GET", "", has="epoch")
+
+    def overview(self, limit: int = 20) -> Overview:
+        """Returns what `moai-flow status` shows. Each list has at most `limit` items.
+
+        The result has the `counts` of tasks by state, the open `questions`, the `failed`, `working`, `next` and
+        `blocked` tasks, and the progress of `plans`.
+        """
+        return self._call("GET", "/overview", query={"limit": limit}, has="counts")
+
+    def search(self, query: str, limit: int = 20, *, messages: bool = True) -> SearchResults:
+        """Finds the tasks, questions, proposals, messages and keys that contain all words of `query`, ignoring case.
+
+        `results` has at most `limit` matches of each kind, and `more` says whether any were omitted. With tokens, only
+        an admin's search includes messages.
+        """
+        parameters = {"q": query, "limit": limit, "messages": None if messages else "false"}
+        return self._call("GET", "/search", query=parameters, has="results")
+
+    def log(
+        self, since: str | int | None = None, limit: int = 100, *, before: str | int | None = None,
+        agent: str | None = None, task: _TaskRef | None = None, key: str | None = None, kind: _LogKind | None = None,
+        from_time: str | datetime.datetime | None = None, until: str | datetime.datetime | None = None,
+    ) -> tuple[list[LogEntry], str | None]:
+        """Returns a page of journal entries, and the cursor of the next page or None. Needs the admin role.
+
+        Entries are oldest first. With `before`, which can be "head", they are newest first. `agent`, `task`, `key`,
+        `kind` ("conflict" or "message"), `from_time` and `until` filter them. A filtered page can be empty although
+        more pages follow.
+        """
+        query = _log_filter(agent, task, key, kind, from_time, until)
+        query |= {"since": since, "before": before, "limit": limit}
+        page = self._call("GET", "/log", query=query, has="entries")
+        return page["entries"], page["next"]
+
+    def follow_log(
+        self, since: str | int | None = None, *, agent: str | None = None, task: _TaskRef | None = None,
+        key: str | None = None, kind: _LogKind | None = None, from_time: str | datetime.datetime | None = None,
+        until: str | datetime.datetime | None = None,
+    ) -> Generator[LogEntry, None, None]:
+        """Yields the journal entries after `since`, then each new entry. Takes the same filters as `log`."""
+        query = _log_filter(agent, task, key, kind, from_time, until) | {"since": since}
+        with contextlib.closing(self.hub._events(f"{self._path}/log", query, resumes=True)) as events:
+            for name, _, data in events:
+                if name == "entry":
+                    yield cast(LogEntry, data)
+
+    def skip(
+        self, revision: int, reason: str, *, dry_run: bool = False, even_if_intact: bool = False
+    ) -> dict[str, JSON]:
+        """Skips a journal entry that cannot be read. The entry's changes are lost."""
+        body = {"revision": revision, "reason": reason, "dry_run": dry_run, "even_if_intact": even_if_intact}
+        return self._call("POST", "/skip", body, is_read_only=dry_run, has="revision")
+
+    def replicas(self) -> list[ReplicaStatus]:
+        """Returns the offline replicas that the journal knows."""
+        return [replica for replica in self._pages("/replicas", "replicas")]
+
+    def replica(self, id: str) -> ReplicaStatus | None:
+        """Returns an offline replica, or None if it is unknown."""
+        return self._find(f"/replicas/{_quote(id)}", "unknown_replica", has="replica")
+
+    def agents(self) -> list[AgentStatus]:
+        """Returns the registered agents with their health, sorted by name."""
+        return [agent for agent in self._pages("/agents", "agents")]
+
+    def agent(self, name: str) -> AgentStatus | None:
+        """Returns an agent with its health, or None if it is not registered."""
+        return self._find(f"/agents/{_quote(name)}", "unknown_agent", has="agent_id")
+
+    def agent_history(self, name: str, limit: int = 50, before: str | int | None = None) -> AgentHistory:
+        """Returns a page of an agent's journal entries, newest first. Needs the admin role."""
+        query = {"limit": limit, "before": before}
+        return self._call("GET", f"/agents/{_quote(name)}/history", query=query, has="events")
+
+    def task_history(self, id: _TaskRef, limit: int = 50, before: str | int | None = None) -> TaskHistory:
+        """Returns a page of a task's changes, newest first."""
+        query = {"limit": limit, "before": before}
+        return self._call("GET", f"{_task_path(id)}/history", query=query, has="events")
+
+    def tasks(
+        self, state: TaskState | None = None, *, after: _TaskRef | None = None, limit: int | None = None,
+        plan: str | None = None,
+    ) -> Generator[Task, None, None]:
+        """Yields at most `limit` tasks that were added after the task `after`, oldest first.
+
+        Filter by `state` (waiting, ready, leased, completed, dead, cancelled or blocked) or by `plan`, but not by both.
+        Each task appears as it was when its page was read.
+        """
+        return self._pages("/tasks", "tasks", {"state": state, "plan": plan, "after": after}, limit)
+
+    def task(self, id: _TaskRef, *, wait_ms: int = 0) -> Task | None:
+        """Returns a task, after waiting up to `wait_ms` for it to be completed, dead or cancelled.
+
+        Returns None if the task does not exist, or, with a warning, if it has expired. See also `result`.
+        """
+        try:
+            return self._poll_task(id, wait_ms)
+        except TaskExpired:
+            _log.warning("task %s has expired; raise limits.finished_task_ms to keep results longer", id)
+            return None
+        except HubError as error:
+            if error.code == "unknown_task":
+                return None
+            raise
+
+    def result(self, task: _TaskRef, *, wait_ms: int = 0) -> JSON:
+        """Returns a completed task's result, after waiting up to `wait_ms` for the task to end.
+
+        Raises:
+            TaskNotCompleted: The task is dead, cancelled or unfinished.
+            TaskExpired: The task finished and was removed.
+            HubError: With the code `unknown_task`, there is no such task.
+        """
+        found = self._poll_task(task, wait_ms)
+        if found["state"] != "completed":
+            raise TaskNotCompleted(found)
+        return found.get("result")
+
+    def blockers(self, task: _TaskRef) -> list[TaskSummary]:
+        """Returns the root causes that keep a task from ever becoming ready, such as a dead indirect dependency.
+
+        Each has an `id`, a `number`, a `title`, a `state` and possibly a `reason`. The list is empty if the task only
+        has to wait.
+        """
+        response = self._call("GET", f"{_task_path(task)}/blockers", has="tasks")
+        return list(response["tasks"])
+
+    def reservations(self, file: str | None = None) -> Generator[Reservation, None, None]:
+        """Yields all reservations, oldest first, or those that cover `file`, a path from the project's root."""
+        return self._pages("/reservations", "reservations", {"file": file})
+
+    def questions(self, *, open: bool | None = None) -> Generator[Question, None, None]:
+        """Yields the agents' questions to people, oldest first. `open` selects only the open or the closed ones."""
+        return self._pages("/questions", "questions", {"open": _query_flag(open)})
+
+    def question(self, id: str, *, wait_ms: int = 0) -> Question:
+        """Returns a question, after waiting up to `wait_ms` for its answer.
+
+        Its `state` is open, answered, expired or withdrawn.
+        """
+        return self._poll(f"/questions/{_quote(id)}", wait_ms, "state", lambda state: state != "open")
+
+    def proposals(
+        self, *, open: bool | None = None, after: str | None = None
+    ) -> Generator[ProposalSummary, None, None]:
+        """Yields the proposals without their votes, oldest first. `open` selects only the open or the decided ones."""
+        return self._pages("/proposals", "proposals", {"open": _query_flag(open), "after": after})
+
+    def proposal(self, id: str, *, wait_ms: int = 0) -> Proposal | None:
+        """Returns a proposal, after waiting up to `wait_ms` for its decision.
+
+        Its `decision` is None, approved, rejected or timeout, and `applied` says whether its writes were made. Returns
+        None if the proposal does not exist or was decided long ago.
+        """
+        try:
+            return self._poll(f"/proposals/{_quote(id)}", wait_ms, "decision", bool)
+        except HubError as error:
+            if error.code == "unknown_proposal":
+                return None
+            raise
+
+    def topology(self) -> Topology:
+        """Returns the topology's `shape`, and the `agents` with their `links` and health."""
+        found: Topology = self._call("GET", "/topology", query={"limit": _PAGE_SIZE}, has="shape")
+        while found["next"] is not None:
+            query = {"limit": _PAGE_SIZE, "after": found["next"]}
+            page = self._call("GET", "/topology", query=query, has="shape")
+            found = page | {"agents": found["agents"] + page["agents"]}
+        return found
+
+    def set_topology(self, kind: _TopologyKind, *, center: str | None = None, width: int | None = None) -> None:
+        """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
+        status = dict(self.status())
+        settings = {name: status[name] for name in status if name in ("policies", "limits", "retention", "quorum")}
+        settings["topology"] = _without_none(kind=kind, center=center, width=width)
+        self._call("PUT", "", settings, key=_idempotency_key(), has="epoch")
+
+    def path(self, sender: str, recipient: str) -> list[str] | None:
+        """Returns the route from one agent to another along the topology's links, or None if there is no route."""
+        query = {"from": sender, "to": recipient, "limit": 1}
+        response: Topology = self._call("GET", "/topology", query=query, has="shape")
+        return response.get("path")
+
+    def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
+        return self.hub._call(method, self._path + path, body, **options)
+
+    def _pages(
+        self, path: str, name: str, query: dict[str, Any] | None = None, limit: int | None = None
+    ) -> Generator[JSON, None, None]:
+        return self.hub._pages(self._path + path, name, query, limit)
+
+    def _find(self, path: str, missing_code: str, *, has: str) -> JSON:
+        """Reads a resource. Returns None if the hub responds with `missing_code`."""
+        try:
+            return self._call("GET", path, has=has)
+        except HubError as error:
+            if error.code == missing_code:
+                return None
+            raise
+
+    def _poll_task(self, task: _TaskRef, wait_ms: int) -> Task:
+        return self._poll(
+            _task_path(task), wait_ms, "state", lambda state: state in ("completed", "dead", "cancelled"))
+
+    def _poll(
+        self, path: str, wait_ms: int, name: str, is_final: Callable[[JSON], bool], query: dict[str, Any] | None = None
+    ) -> JSON:
+        """Reads a resource with long polls until its field `name` has a final value, or `wait_ms` has passed."""
+        poll = self.hub._long_poll(wait_ms)
+        while True:
+            wait = poll.next_wait_ms()
+            found = self._call("GET", path, query=(query or {}) | {"wait_ms": wait}, wait_ms=wait, has=name)
+            if is_final(found[name]) or poll.is_over:
+                return found
+
+
+def _log_filter(
+    agent: str | None, task: _TaskRef | None, key: str | None, kind: _LogKind | None,
+    from_time: str | datetime.datetime | None, until: str | datetime.datetime | None,
+) -> dict[str, Any]:
+    return {
+        "agent": agent, "task": task, "key": key, "kind": kind, "from": _timestamp(from_time),
+        "until": _timestamp(until),
+    }
+
+
+# _sync/hub.py: The entry point of the client, and the calls that do not belong to one swarm.
+
+class Hub(_StreamingClient):
+    """A client for the hub at a URL, which may have a path: `https://example.org/moai`.
+
+    The default is the environment variable MOAI_FLOW_HUB, or else `http://127.0.0.1:8420`.
+
+    For a cluster, separate the URLs with commas. If one hub does not respond, the client fails over to the next.
+
+    `timeout` is the number of seconds that a hub may be silent, in addition to a call's `wait_ms`. `patience` is the
+    number of seconds for which a failed request is retried.
+
+    `consistency` says what a read from a cluster reflects. With "session", that is everything that this client has
+    written or read, and all writes more than about 3 s old. With "linearizable", it is every acknowledged write, at the
+    cost of a write. With "stale", a hub responds even while it is cut off, and `staleness` says so.
+    """
+
+    @classmethod
+    def open(
+        cls, folder: str | os.PathLike[str], *, token: str | None = None, timeout: float = 30.0, patience: float = 30.0
+    ) -> Hub:
+        """Connects to the hub of a data folder. Creates the folder and starts the hub if necessary.
+
+        Processes that open the same folder share one hub. It exits after ten idle minutes, and the client starts it
+        again when needed. The binary is MOAI_FLOW, or else the installed wheel's, or else `moai-flow` on the PATH.
+
+        Raises:
+            FileNotFoundError: There is no binary.
+            Unreachable: The hub did not start.
+        """
+        found = _Runtime.run_blocking(functools.partial(_FolderHub, folder, _clean_token(token)))
+        hub = cls(found.endpoint.url, token=token, timeout=timeout, patience=patience)
+        hub._folder = found
+        hub._endpoint = found.endpoint
+        return hub
+
+    def __enter__(self) -> Hub:  # noqa: PYI034, because Python 3.10 has no Self
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @property
+    def staleness(self) -> float | None:
+        """The maximum age in seconds of the latest response in this thread or task, if the hub marked it as stale."""
+        return self._runtime.transport.staleness
+
+    def swarm(self, name: str = "default") -> Swarm:
+        """Returns a handle for a swarm, without sending a request."""
+        return Swarm(self, name)
+
+    def swarms(self) -> list[str]:
+        """Returns the names of all swarms."""
+        return [swarm["swarm"] for swarm in self._pages("/v1/swarms", "swarms")]
+
+    def create_swarm(self, name: str, settings: Settings | None = None) -> SwarmStatus:
+        """Creates a swarm. If it exists and you pass `settings`, they replace its settings."""
+        return self._call("PUT", f"/v1/swarms/{_quote(name)}", settings, key=_idempotency_key(), has="epoch")
+
+    def delete_swarm(self, name: str) -> None:
+        """Deletes a swarm with all its history."""
+        try:
+            self._call("DELETE", f"/v1/swarms/{_quote(name)}", key=_idempotency_key(), has="deleted")
+        except HubError as error:
+            # After a restart, the hub does not remember that an earlier attempt deleted the swarm.
+            if not (error._was_retried and error.code == "unknown_swarm"):
+                raise
+
+    def tokens(self) -> list[Token]:
+        """Returns the tokens that the caller may revoke, without their secrets. Needs the admin role."""
+        return [token for token in self._pages("/v1/tokens", "tokens")]
+
+    def create_token(
+        self, role: Role, *, swarm: str | None = None, agent: str | None = None, covers: str | None = None,
+        note: str | None = None, expires_in_ms: int | None = None, requests_per_s: int | None = None,
+    ) -> CreatedToken:
+        """Creates a token. `token` in the result is its secret, which is shown only once. Needs the admin role.
+
+        The request is not retried if its response is lost. In that case, find the token with `tokens` and revoke it.
+        """
+        body = _without_none(
+            role=role, swarm=swarm, agent=agent, covers=covers, note=note, expires_in_ms=expires_in_ms,
+            requests_per_s=requests_per_s)
+        return self._call("POST", "/v1/tokens", body, has="token")
+
+    def revoke_token(self, id: str) -> bool:
+        """Revokes a token and closes its streams. Returns False if there is no such token. Needs the admin role."""
+        try:
+            self._call("DELETE", "/v1/tokens", query={"id": id}, has="revoked")
+        except HubError as error:
+            if error.code == "unknown_token":
+                return error._was_retried
+            raise
+        return True
+
+    def backup(self, path: str | os.PathLike[str]) -> int:
+        """Saves all swarms to a new file, and returns its size in bytes. Needs the admin role.
+
+        If `path` is a folder or ends in a slash, the file is `swarms.sqlite` in it, and a hub can serve that folder.
+        An incomplete file is removed. Each attempt may take 10 minutes, however short `timeout` is.
+        """
+        path = _backup_path(os.fspath(path))
+        with _create_file(path) as file:
+            try:
+                return self._download_backup(file)
+            except BaseException:
+                file.close()
+                os.unlink(path)
+                raise
+
+    @overload
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[StateVersion], key: str | None = None
+    ) -> Resolution: ...
+
+    @overload
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[Mapping[str, JSON]], key: str | None = None
+    ) -> ResolvedVersion: ...
+
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[StateVersion | Mapping[str, JSON]], key: str | None = None
+    ) -> Resolution | ResolvedVersion:
+        """Merges versions of one key, without a swarm. `key` defaults to the first key that a version names.
+
+        Pass `StateVersion` objects to get a `Resolution`. If you pass only dicts, the result is a dict too. A dict can
+        use the field names of `StateVersion` or those of the HTTP API.
+        """
+        versions = list(versions)
+        encoded = [_version_fields(version) for version in versions]
+        if key is None:
+            key = next((version["state_key"] for version in encoded if "state_key" in version), None)
+        body = _without_none(strategy=strategy, versions=encoded, state_key=key)
+        result: ResolvedVersion = self._call("POST", "/v1/resolve", body, is_read_only=True, has="value")
+        is_typed = any(isinstance(version, StateVersion) for version in versions)
+        return Resolution._from_json(result) if is_typed else result
+
+    def conflicts(
+        self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None
+    ) -> list[str]:
+        """Returns the keys whose versions conflict."""
+        body = _without_none(versions=[_version_fields(version) for version in versions], strategy=strategy)
+        response = self._call("POST", "/v1/detect", body, is_read_only=True, has="conflicts")
+        return list(response["conflicts"])
+
+    def close(self) -> None:
+        """Closes the client's synchronized copies, which can raise, and then its connections.
+
+        The sync client closes the calling thread's connection, and reconnects for the next request. The async client
+        ends all waits, lets cancelled calls release what they acquired, and cannot be used afterwards.
+        """
+        try:
+            _close_copies(list(self._runtime.copies))
+        finally:
+            self._runtime.close()
+
+    def end_waits(self) -> None:
+        """Interrupts all waiting calls in this process, so that the program can exit. A signal handler may call this.
+
+        Current and future streams, backups and calls with `wait_ms` raise `WaitEnded`, and workers shut down. A call
+        that has just acquired something returns it. Calls that do not wait still work, so you can complete or release
+        tasks. A call that is connecting may continue to do so for `timeout`. To wait again, create another client.
+        """
+        self._runtime.waits.end()
+
+
+def _backup_path(path: str) -> str:
+    if path.endswith("/") or os.path.isdir(path):
+        os.makedirs(path, exist_ok=True)
+        return os.path.join(path, "swarms.sqlite")
+    return path
+
+
+def _create_file(path: str) -> IO[bytes]:
+    """Opens a new file, without a thread, so that a cancelled call cannot leave it behind."""
+    return open(path, "x+b")

@@ -1,0 +1,42 @@
+// Lets a program work with plain numbers, without turning the `1.0` that another language wrote into `1`.
+
+import {Float, isObject, Json, mapChildren, stringifyCanonical} from "./json.js";
+
+/** A deep copy in which every {@link Float} is a plain number. */
+export function withPlainNumbers(value: Json): Json {
+  return value instanceof Float ? value.value : mapChildren(value, withPlainNumbers);
+}
+
+/** Restores the floats of `original` wherever `edited` still has the same number. */
+export function restoreFloats(original: Json|undefined, edited: Json): Json {
+  if (original === undefined || !hasFloats(original)) return edited;
+  if (original instanceof Float) return edited === original.value ? original : edited;
+  if (Array.isArray(original) && Array.isArray(edited)) return restoreItems(original, edited);
+  if (!isObject(original) || !isObject(edited)) return edited;
+  const fields = new Map(Object.entries(original));
+  return Object.fromEntries(Object.entries(edited).map(([key, item]) => [key, restoreFloats(fields.get(key), item)]));
+}
+
+function hasFloats(value: Json): boolean {
+  return value instanceof Float || (typeof value === "object" && Object.values(value ?? {}).some(hasFloats));
+}
+
+/** Pairs each item with an original: an equal one in its place, else any equal one, else the next one left over. */
+function restoreItems(originals: Json[], items: Json[]): Json[] {
+  const before = originals.map(original => stringifyCanonical(withPlainNumbers(original)));
+  const after = items.map(stringifyCanonical);
+  const isInPlace = (index: number) => before.length === after.length && before[index] === after[index];
+  const anyIndex = new Map(before.map((text, index) => [text, index]));
+  const moved = new Map(before.map(text => [text, [] as number[]]));
+  for (const [index, text] of before.entries()) {
+    if (!isInPlace(index)) moved.get(text)?.push(index);
+  }
+  const sourceOf = (text: string) => moved.get(text)?.shift() ?? anyIndex.get(text);
+  const sources = after.map((text, index) => isInPlace(index) ? index : sourceOf(text));
+  const used = new Set(sources);
+  const leftOver = originals.filter((_, index) => !used.has(index)).reverse();
+  return items.map((item, index) => {
+    const source = sources[index];
+    return source === undefined ? restoreFloats(leftOver.pop(), item) : originals[source] as Json;
+  });
+}

@@ -1,0 +1,34 @@
+// Two locks of one agent exclude each other unless the scope of one is a prefix of the other's. So nested blocks share
+// a lock, and concurrent blocks do not.
+
+import {AsyncLocalStorage} from "node:async_hooks";
+import {createHash, randomUUID} from "node:crypto";
+
+const MAX_LEVELS = 32;
+
+interface Scopes {
+  /** The lease token, inside a worker's handler. */
+  handler?: readonly string[];
+  block: readonly string[];
+}
+
+const current = new AsyncLocalStorage<Scopes>();
+
+export function runInHandlerScope<T>(leaseToken: string, handler: () => T): T {
+  return current.run({handler: [leaseToken], block: [leaseToken]}, handler);
+}
+
+export function runInBlockScope<T>(block: readonly string[], body: () => T): T {
+  return current.run({handler: handlerScope(), block}, body);
+}
+
+export function handlerScope(): readonly string[]|undefined {
+  return current.getStore()?.handler;
+}
+
+/** The scope of a new block. A call that is repeated with its idempotency key gets the same scope. */
+export function newBlockScope(idempotencyKey: string|undefined): readonly string[] {
+  const outer = current.getStore()?.block ?? [];
+  if (outer.length >= MAX_LEVELS) return outer;
+  return [...outer, idempotencyKey ? createHash("sha256").update(idempotencyKey).digest("hex") : randomUUID()];
+}
