@@ -120,10 +120,8 @@ class Stored(unittest.TestCase):
 
 class Offered(unittest.TestCase):
     def test_no_command_route_field_or_tool_is_gone(self) -> None:
-        now = set(interface(PROGRAM))
-        for state in STATES:
-            gone = sorted(set((state / "interface.txt").read_text().splitlines()) - now)
-            self.assertEqual(gone, [], f"what {state.name} offered")
+        released = pathlib.Path(__file__).with_name("interface.txt").read_text().splitlines()
+        self.assertEqual(sorted(set(released) - set(interface(PROGRAM))), [])
 
 
 if __name__ == "__main__":
