@@ -1,0 +1,110 @@
+/// A part of a sequence that one or both sides changed, and that merges as a unit.
+struct MergeRegion {
+  var ranges: Sides<Range<Int>>
+  /// Nil if both sides changed the region.
+  var onlyEditor: MergeConflict.Side?
+  /// Whether each change in it is a removal.
+  var onlyRemoves: Bool
+  /// Why its changes cannot be combined, unless both sides have the same result.
+  var obstacle: MergeConflict.Reason?
+
+  func parts(of sides: Sides<[StateValue]>) -> Sides<ArraySlice<StateValue>> {
+    Sides(base: sides.base[ranges.base], stored: sides.stored[ranges.stored], written: sides.written[ranges.written])
+  }
+
+  func touches(_ other: MergeRegion) -> Bool {
+    ranges.base.upperBound == other.ranges.base.lowerBound || ranges.base.lowerBound == other.ranges.base.upperBound
+  }
+}
+
+extension MergeRegion {
+  private struct Edit {
+    let side: MergeConflict.Side
+    let hunk: Hunk
+    /// The position of a later edit that must be in the same region, and the conflict between them.
+    var tie: (position: Int, reason: MergeConflict.Reason)?
+
+    mutating func tie(to position: Int, because reason: MergeConflict.Reason) {
+      if position > tie?.position ?? -1 { tie = (position, reason) }
+    }
+  }
+
+  /// Groups both sides' hunks into regions, in order. Hunks share a region if they overlap or insert at one place.
+  static func regions(
+    of sides: Sides<[StateValue]>, stored: [Hunk], written: [Hunk], kind: Merger.SequenceKind,
+    removalKeepsAdditions: Bool
+  ) -> [MergeRegion] {
+    var edits = stored.map { Edit(side: .stored, hunk: $0) } + written.map { Edit(side: .written, hunk: $0) }
+    edits.sort { ($0.hunk.old.lowerBound, $0.hunk.old.upperBound) < ($1.hunk.old.lowerBound, $1.hunk.old.upperBound) }
+    if kind == .lines, !removalKeepsAdditions { tieInsertionsToRemovals(&edits) }
+    tieMoves(&edits, sides, kind)
+    var regions: [MergeRegion] = []
+    var growth = Sides(base: 0, stored: 0, written: 0)
+    var next = 0
+    while next < edits.count {
+      var range = edits[next].hunk.old
+      var region = MergeRegion(ranges: growth.map(range.shifted), onlyEditor: edits[next].side, onlyRemoves: true)
+      var last = next
+      while next < edits.count,
+        next <= last || edits[next].hunk.old.lowerBound < range.upperBound || edits[next].hunk.old == range
+      {
+        let edit = edits[next]
+        range = range.lowerBound..<max(range.upperBound, edit.hunk.old.upperBound)
+        let change = edit.hunk.new.count - edit.hunk.old.count
+        if edit.side == .stored { growth.stored += change } else { growth.written += change }
+        if edit.side != region.onlyEditor { region.onlyEditor = nil }
+        if !edit.hunk.new.isEmpty { region.onlyRemoves = false }
+        region.obstacle = edit.hunk.isCoarse ? .tooComplex : region.obstacle ?? edit.tie?.reason
+        last = max(last, edit.tie?.position ?? 0)
+        next += 1
+      }
+      region.ranges = Sides(
+        base: range, stored: region.ranges.stored.lowerBound..<range.upperBound + growth.stored,
+        written: region.ranges.written.lowerBound..<range.upperBound + growth.written)
+      regions.append(region)
+    }
+    return regions
+  }
+
+  /// A line that follows a removed one would end up in the previous section, where it may mean something else.
+  private static func tieInsertionsToRemovals(_ edits: inout [Edit]) {
+    var removals: [MergeConflict.Side: Int] = [:]
+    for (position, edit) in edits.enumerated() {
+      if edit.hunk.new.isEmpty { removals[edit.side] = position }
+      guard edit.hunk.old.isEmpty, let removal = removals[edit.side.other],
+        edits[removal].hunk.old.upperBound == edit.hunk.old.lowerBound
+      else { continue }
+      edits[removal].tie(to: position, because: .removed)
+    }
+  }
+
+  /// A diff shows a move as a removal and an insertion. If both sides take an element from its place, merging those
+  /// parts separately would double it, or bring it back after a removal.
+  private static func tieMoves(_ edits: inout [Edit], _ sides: Sides<[StateValue]>, _ kind: Merger.SequenceKind) {
+    var firstRemover = [Int?](repeating: nil, count: sides.base.count)
+    var takenByBoth: [StateValue: (removal: Int, insertions: [Int])] = [:]
+    for (position, edit) in edits.enumerated() where !edit.hunk.isCoarse {
+      for index in edit.hunk.old {
+        if let first = firstRemover[index], kind.isDistinctive(sides.base[index]) {
+          takenByBoth[sides.base[index]] = (first, [])
+        }
+        firstRemover[index] = position
+      }
+    }
+    guard !takenByBoth.isEmpty else { return }
+    var seen: Set<StateValue> = []
+    for element in sides.base where takenByBoth[element] != nil && !seen.insert(element).inserted {
+      takenByBoth[element] = nil
+    }
+    for (position, edit) in edits.enumerated() {
+      for element in (edit.side == .stored ? sides.stored : sides.written)[edit.hunk.new] {
+        takenByBoth[element]?.insertions.append(position)
+      }
+    }
+    for (removal, insertions) in takenByBoth.values {
+      guard let first = insertions.first, let last = insertions.last else { continue }
+      let isSameMove = insertions.count == 2 && first != last && edits[first].hunk.old == edits[last].hunk.old
+      if !isSameMove { edits[min(removal, first)].tie(to: max(removal, last), because: .moved) }
+    }
+  }
+}

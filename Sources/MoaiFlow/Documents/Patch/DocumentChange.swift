@@ -1,0 +1,84 @@
+import MoaiCRDT
+
+/// One step of the difference between two versions of a document, such as a line of `history`.
+///
+/// The steps of a change apply in order, and each refers to the value that the earlier steps left.
+public struct DocumentChange: Sendable, Hashable {
+  public let path: DocumentPath
+  /// Set if the step replaces items of a list. `old` and `new` are then the items from this index on.
+  public let index: Int?
+  /// Set if the step replaces lines of a text. `old` and `new` are then the lines from this one on, counted from 1.
+  public let line: Int?
+  /// Nil if the part was absent.
+  public let old: StateValue?
+  /// Nil if the part was removed.
+  public let new: StateValue?
+}
+
+extension DocumentChange {
+  package static let form = JSONRecord<DocumentChange>(
+    .field("path", \.path, .path), .optional("index", \.index, .count), .optional("line", \.line, .count),
+    .optional("old", \.old, .anything), .optional("new", \.new, .anything)
+  ) { DocumentChange(path: $0, index: $1, line: $2, old: $3, new: $4) }
+
+  /// The path and line, for a message. It is empty for the whole value.
+  package var place: String { path.place(index: index, line: line) }
+
+  /// The step in a few words, for a line of a table.
+  package var summary: String {
+    let removed = index != nil && old == [] || line != nil && old == "" ? nil : old
+    let added = index != nil && new == [] || line != nil && new == "" ? nil : new
+    let texts = [removed, added].compactMap { $0.map { JSONWriter.text($0, style: .spaced) } }
+    let change = (texts.count == 2 ? "" : added == nil ? "remove " : "add ") + texts.joined(separator: " → ")
+    return place.isEmpty ? change : "\(place): \(change)"
+  }
+}
+
+extension DocumentPatch {
+  /// The bytes of paths in a list of steps or conflicts. Each repeats its path, so one long name could multiply.
+  static let pathBytesLimit = 8 << 20
+
+  /// The patch as steps. It ends early if their paths exceed ``pathBytesLimit``.
+  package var changes: [DocumentChange] {
+    var changes: [DocumentChange] = []
+    var room = DocumentPatch.pathBytesLimit
+    collect(at: .root, into: &changes, room: &room)
+    return changes
+  }
+
+  private func collect(at path: DocumentPath, into changes: inout [DocumentChange], room: inout Int) {
+    func add(index: Int? = nil, line: Int? = nil, _ old: StateValue?, _ new: StateValue?) {
+      room -= path.approximateSize
+      if room >= 0 { changes.append(DocumentChange(path: path, index: index, line: line, old: old, new: new)) }
+    }
+    var growth = 0
+    switch self {
+    case .replace(let old, let new): add(old, new)
+    case .fields(let fields):
+      for field in fields { field.patch.collect(at: path.appending(field.name), into: &changes, room: &room) }
+    case .items(let items):
+      for item in items {
+        switch item {
+        case .splice(let index, let old, let new):
+          add(index: index + growth, .array(old), .array(new))
+          growth += new.count - old.count
+        case .edit(let index, let patch):
+          patch.collect(at: path.appending(UTF8String("\(index + growth)")), into: &changes, room: &room)
+        }
+      }
+    case .lines(let lines):
+      for change in lines {
+        add(line: change.line + growth + 1, .string(change.old), .string(change.new))
+        growth += change.new.lineCount - change.old.lineCount
+      }
+    }
+  }
+}
+
+extension DocumentPath {
+  var approximateSize: Int { segments.reduce(0) { $0 + 1 + $1.count } }
+}
+
+extension JSONForm where Value == DocumentPath {
+  package static var path: JSONForm { .name(DocumentPath.syntax) { DocumentPath($0) } }
+}

@@ -1,0 +1,104 @@
+import MoaiCRDT
+
+extension DocumentPatch {
+  /// The patch that turns one value into another. Nil is an absent value.
+  package init(from old: StateValue?, to new: StateValue?) {
+    var builder = PatchBuilder()
+    self = builder.patch(from: old, to: new) ?? .unchanged
+  }
+}
+
+private struct PatchBuilder {
+  /// How many lists without IDs may enclose a nested patch. Each level hashes its items, so this bounds the cost.
+  private static let listDepthLimit = 3
+
+  private var diff = SequenceDiff()
+  private var listDepth = 0
+
+  /// Nil if the values are equal.
+  mutating func patch(from old: StateValue?, to new: StateValue?) -> DocumentPatch? {
+    switch (old, new) {
+    case (.object(let old), .object(let new)):
+      if old.sharesStorage(with: new) { return nil }
+      var changes: [DocumentPatch.FieldChange] = []
+      StateObject.forEachName(in: old, new, .empty) { name, old, new, _ in
+        if let patch = patch(from: old, to: new) { changes.append(.init(name: name, patch: patch)) }
+      }
+      return changes.isEmpty ? nil : .fields(changes)
+    case _ where old == new: return nil
+    case (.array(let old), .array(let new)): return .items(changesByID(old, new) ?? changesByValue(old, new))
+    case (.string(let old), .string(let new)) where old.hasLineBreak || new.hasLineBreak:
+      let oldLines = old.lines
+      let newLines = new.lines
+      return .lines(
+        diff.hunks(from: oldLines, to: newLines).map { hunk in
+          .init(
+            line: hunk.old.lowerBound, old: UTF8String(joining: oldLines[hunk.old]),
+            new: UTF8String(joining: newLines[hunk.new]))
+        })
+    default: return .replace(old: old, new: new)
+    }
+  }
+
+  private mutating func changesByID(_ old: [StateValue], _ new: [StateValue]) -> [DocumentPatch.ItemChange]? {
+    guard let oldIDs = old.itemIDs, let newIDs = new.itemIDs else { return nil }
+    var changes: [DocumentPatch.ItemChange] = []
+    var done = 0
+    let end = Hunk(old: old.count..<old.count, new: new.count..<new.count)
+    for hunk in diff.hunks(from: oldIDs, to: newIDs) + [end] {
+      let growth = hunk.new.lowerBound - hunk.old.lowerBound
+      for index in done..<hunk.old.lowerBound {
+        if let patch = patch(from: old[index], to: new[index + growth]) { changes.append(.edit(at: index, patch)) }
+      }
+      if hunk != end {
+        changes.append(.splice(at: hunk.old.lowerBound, old: Array(old[hunk.old]), new: Array(new[hunk.new])))
+      }
+      done = hunk.old.upperBound
+    }
+    return changes
+  }
+
+  private mutating func changesByValue(_ old: [StateValue], _ new: [StateValue]) -> [DocumentPatch.ItemChange] {
+    listDepth += 1
+    defer { listDepth -= 1 }
+    var changes: [DocumentPatch.ItemChange] = []
+    for hunk in diff.hunks(from: old, to: new) {
+      guard hunk.old.count == hunk.new.count, !hunk.isCoarse, listDepth <= PatchBuilder.listDepthLimit else {
+        changes.append(.splice(at: hunk.old.lowerBound, old: Array(old[hunk.old]), new: Array(new[hunk.new])))
+        continue
+      }
+      for (index, newIndex) in zip(hunk.old, hunk.new) {
+        if let patch = patch(from: old[index], to: new[newIndex]) { changes.append(.edit(at: index, patch)) }
+      }
+    }
+    return changes
+  }
+}
+
+extension StateObject {
+  /// True only if the objects are equal. Versions of a document share the parts that did not change. O(1).
+  func sharesStorage(with other: StateObject) -> Bool {
+    fields.withUnsafeBufferPointer { own in other.fields.withUnsafeBufferPointer { $0.baseAddress == own.baseAddress } }
+      && count == other.count
+  }
+
+  /// Calls `body` for each name that one of three objects has, in ascending order, with their values.
+  static func forEachName(
+    in first: StateObject, _ second: StateObject, _ third: StateObject,
+    _ body: (UTF8String, StateValue?, StateValue?, StateValue?) -> Void
+  ) {
+    var first = first.fields[...]
+    var second = second.fields[...]
+    var third = third.fields[...]
+    func earlier(_ name: UTF8String?, _ other: UTF8String?) -> UTF8String? {
+      guard let name, let other else { return name ?? other }
+      return name == other || name < other ? name : other
+    }
+    func take(_ name: UTF8String, from rest: inout ArraySlice<Field>) -> StateValue? {
+      rest.first?.name == name ? rest.removeFirst().value : nil
+    }
+    while let name = earlier(earlier(first.first?.name, second.first?.name), third.first?.name) {
+      body(name, take(name, from: &first), take(name, from: &second), take(name, from: &third))
+    }
+  }
+}
