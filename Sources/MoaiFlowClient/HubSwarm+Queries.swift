@@ -66,13 +66,17 @@ extension HubSwarm {
       let answer = try await transport.read(
         call(
           "state", query.key.description, "history",
-          query: [("limit", "\(query.limit)"), ("before", query.before?.text)]))
+          query: [("limit", "\(query.limit)"), ("before", query.before?.text), ("as", query.asPatches ? "patch" : nil)])
+      )
       return .history(try answer.reading { try HistoryPage(answer: $0) })
     case .explanation(let query):
       let answer = try await transport.find(
         call(
           "state", query.key.description, "explain",
-          query: [("limit", "\(query.limit)"), ("field", query.part?.field), ("element", query.part?.element)]))
+          query: [
+            ("limit", "\(query.limit)"), ("field", query.part?.field), ("element", query.part?.element),
+            ("path", query.path?.description),
+          ]))
       return .explanation(try answer?.reading { try KeyExplanation(answer: $0) })
     case .replica(let replica):
       let answer = try await transport.find(call("replicas", replica.description))

@@ -99,7 +99,10 @@ extension HubSwarm: SwarmConnection {
     let body = StateValue.object(StateObject(ascending: fields.sorted { $0.name < $1.name }))
     let key = writes[0].key.description
     let isByOperations = if case .operations = writes[0].content { true } else { false }
-    let call = isByOperations ? call(.post, "state", key, "ops", body: body) : call(.put, "state", key, body: body)
+    let call =
+      writes[0].document != nil
+      ? call(.post, "state", key, "merge", query: [("include", "value")], body: body)
+      : isByOperations ? call(.post, "state", key, "ops", body: body) : call(.put, "state", key, body: body)
     do throws(SwarmError) {
       return try await transport.write(call, id: request.id ?? transport.newID()).reading { fields in
         let outcome = try Outcome(written: fields)

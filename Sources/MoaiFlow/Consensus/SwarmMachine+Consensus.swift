@@ -197,7 +197,7 @@ extension WriteRequest {
   /// A write of what its proposal is about has seen that as it was then, unless it names another place: so a whole value
   /// replaces it. Where nothing was there is nothing to be seen.
   fileprivate func seeing(_ place: (key: StateKey, revision: Revision)) -> WriteRequest {
-    guard key == place.key, place.revision > 0, base == nil, ifRevision == nil else { return self }
+    guard key == place.key, place.revision > 0, base == nil, ifRevision == nil, document == nil else { return self }
     return WriteRequest(key, content, ifRevision: .revision(place.revision), type: type, strategy: strategy)
   }
 }

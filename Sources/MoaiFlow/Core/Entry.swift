@@ -21,6 +21,9 @@ public struct Entry: Sendable, Hashable {
   /// Why the agent failed, in an entry that declares a failure. Nil in the entries of earlier releases.
   package var failureCause: FailureCause?
 
+  /// Set in an entry that keeps or settles a refused document write.
+  private var boxedEnvelope: Boxed<DocumentEnvelope>?
+
   public init(author: AgentID, via: AgentID? = nil, id: CommandID, requestHash: UInt64, command: Command) {
     self.init(
       author: author, via: via, id: id, requestHash: requestHash, command: command, version: command.version)
@@ -37,6 +40,8 @@ public struct Entry: Sendable, Hashable {
     self.version = version
   }
 
+  var rules: EntryRules { EntryRules(version: version) }
+
   /// What it lets go of, beside the history.
   package var release: HorizonRelease {
     command.movesHorizon ? HorizonRelease(rawValue: version) ?? .nothing : .nothing
@@ -52,14 +57,14 @@ public struct Entry: Sendable, Hashable {
   ///
   /// A claim uses the swarm's aging setting, an edited task keeps its place, a broadcast skips a failed agent whose mailbox
   /// is full, and an ephemeral agent that leaves or fails loses its assigned tasks.
-  package var followsSessionRules: Bool { version >= Entry.sessionRulesVersion }
+  package var followsSessionRules: Bool { rules.contains(.sessions) }
 
   /// The first version that release 80292beb reports as written by a newer program. It would report 1 or 2 as damage.
   package static let sessionRulesVersion: UInt64 = 3
 
   /// Whether the entry applies the corrected rules for oversized values, replies and offline deletions (rules §4.8,
   /// §4.12, §9.6). Earlier entries must replay with the original rules.
-  package var followsCorrectedRules: Bool { version >= Entry.sessionRulesVersion }
+  package var followsCorrectedRules: Bool { rules.contains(.corrections) }
 
   /// The same entry under the corrected rules. Its command must write keys.
   func followingCorrectedRules() -> Entry {
@@ -75,16 +80,32 @@ public struct Entry: Sendable, Hashable {
   ///
   /// A completion or cancellation expires tasks by the swarm's settings. Callers choose this version for a prune that
   /// includes dead tasks, and for a claim that keeps the files of the agent's own tasks separate.
-  package var followsWorkerRules: Bool { version == Entry.workerRulesVersion }
+  package var followsWorkerRules: Bool { rules.contains(.workers) }
 
   func followingWorkerRules(if isWanted: Bool) -> Entry {
     var entry = self
-    if isWanted { entry.version = Entry.workerRulesVersion }
+    if isWanted { entry.version = max(version, Entry.workerRulesVersion) }
+    return entry
+  }
+
+  /// The first version that release 66b4355b reports as written by a newer program.
+  package static let documentRulesVersion: UInt64 = 6
+
+  /// Whether the entry can have patches and an ``envelope`` (rules §4.14, §4.17).
+  package var followsDocumentRules: Bool { rules.contains(.documents) }
+
+  package var envelope: DocumentEnvelope? { boxedEnvelope?.value }
+
+  /// The same entry under the rules for documents.
+  func with(_ envelope: DocumentEnvelope) -> Entry {
+    var entry = self
+    entry.version = Entry.documentRulesVersion
+    entry.boxedEnvelope = envelope == DocumentEnvelope() ? nil : .value(envelope)
     return entry
   }
 
   /// Whether the entry adds tasks and gives them numbers (rule §9.15).
-  var numbersTasks: Bool { version == Entry.sessionRulesVersion && command.addsTasks }
+  var numbersTasks: Bool { followsSessionRules && command.addsTasks }
 
   /// Whether a hub wrote the entry to retire an agent (rule §7.8).
   package var retiresAgent: Bool {
@@ -114,6 +135,7 @@ extension Entry {
     writer.fixed64(requestHash)
     command.encode(into: &writer)
     if let failureCause { writer.byte(failureCause.rawValue) }
+    if followsDocumentRules { (envelope ?? DocumentEnvelope()).encode(into: &writer) }
     return writer.bytes
   }
 
@@ -126,7 +148,7 @@ extension Entry {
       sentAt = try reader.signed("entry.sent_at")
       version = try reader.varint("entry.version")
     }
-    guard version <= Entry.workerRulesVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
+    guard version <= Entry.documentRulesVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
     let author = try reader.agent("entry.author")
     let via = try reader.bool("entry.via") ? try reader.agent("entry.via") : nil
     let id = CommandID(high: try reader.fixed64("entry.id"), low: try reader.fixed64("entry.id"))
@@ -136,12 +158,19 @@ extension Entry {
     if case .agent(.fail) = command, version == Entry.sessionRulesVersion, !reader.isAtEnd {
       failureCause = try FailureCause(from: &reader)
     }
+    let envelope = version == Entry.documentRulesVersion ? try DocumentEnvelope.decode(from: &reader) : nil
     try reader.finish("entry")
     guard command.allows(version) else {
       throw reader.failure(.notCanonical("such an entry cannot have version \(version)"), "entry.version")
     }
     self.init(author: author, via: via, id: id, requestHash: hash, command: command, version: version)
-    (self.sentAt, self.failureCause) = (sentAt, failureCause)
+    self.sentAt = sentAt
+    self.failureCause = failureCause
+    guard let envelope else { return }
+    guard envelope.refusal == nil || writes.allSatisfy({ $0.document?.patch.isEmpty == true }) else {
+      throw reader.failure(.malformed("an entry that records a conflict cannot write"), "documents.refusal")
+    }
+    self = with(envelope)
   }
 }
 
@@ -197,14 +226,25 @@ extension Command {
     }
   }
 
+  /// The writes of a command that can have document writes. Nil for any other command.
+  var writesThatMayBeDocuments: [KeyWrite]? {
+    switch self {
+    case .state(.write(let writes)), .task(.complete(_, _, let writes, _), _), .task(.write(_, let writes), _): writes
+    default: nil
+    }
+  }
+
   fileprivate func allows(_ version: UInt64) -> Bool {
+    if version == Entry.documentRulesVersion { return writesThatMayBeDocuments != nil }
+    if (writesThatMayBeDocuments ?? delta?.writes ?? []).contains(where: { $0.patchWrite != nil }) { return false }
     if version == Entry.workerRulesVersion { return allowsWorkerRules }
     if version == Entry.sessionRulesVersion { return hasSessionRules || needsCorrectedRules || !facet.writes.isEmpty }
     return version <= (movesHorizon ? HorizonRelease.answers.rawValue : removesAhead || resumes ? 1 : 0)
   }
 
-  /// The one that it gets unless somebody chooses: the oldest that says all, which hubs of before understand, too.
+  /// The default version: the oldest that can express the command, so that older hubs can read it if possible.
   fileprivate var version: UInt64 {
+    if writesThatMayBeDocuments?.contains(where: { $0.patchWrite != nil }) == true { return Entry.documentRulesVersion }
     if needsWorkerRules { return Entry.workerRulesVersion }
     if hasSessionRules || needsCorrectedRules { return Entry.sessionRulesVersion }
     return movesHorizon ? HorizonRelease.deletions.rawValue : 0

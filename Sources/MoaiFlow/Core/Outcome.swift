@@ -53,6 +53,9 @@ extension Outcome.Result {
     }
   }
 
+  /// Whether a key changed after the entry was planned, so that its writer plans again.
+  package var isOvertaken: Bool { if case .refused(.state(.changedSincePlanned)) = self { true } else { false } }
+
   var isReplicaRefusal: Bool { if case .refused(.replica) = self { true } else { false } }
 }
 

@@ -13,6 +13,7 @@ public enum Refusal: Error, Sendable, Hashable {
   case consensus(ConsensusRefusal)
   case reservation(ReservationRefusal)
   case question(QuestionRefusal)
+  case document(DocumentRefusal)
   /// The command id was used before for another request.
   case idempotencyMismatch
 }
@@ -22,7 +23,7 @@ extension Refusal {
   static let facets: [any FacetRefusal.Type] = [
     StateRefusal.self, SettingsRefusal.self, JournalRefusal.self, ReplicaRefusal.self, AgentRefusal.self,
     TaskRefusal.self, MessageRefusal.self, ConsensusRefusal.self, ReservationRefusal.self,
-    QuestionRefusal.self, IdempotencyMismatch.self,
+    QuestionRefusal.self, DocumentRefusal.self, IdempotencyMismatch.self,
   ]
 
   var facet: any FacetRefusal {
@@ -37,6 +38,7 @@ extension Refusal {
     case .consensus(let refusal): refusal
     case .reservation(let refusal): refusal
     case .question(let refusal): refusal
+    case .document(let refusal): refusal
     case .idempotencyMismatch: IdempotencyMismatch()
     }
   }
@@ -62,7 +64,9 @@ extension Refusal {
     .text("why"), .text("replica"), .text("owner"), .number("accepted_to"), .number("n"), .text("to"), .text("task_id"),
     .text("state"), .text("proposal"), .text("decision"), .number("members"), .number("needed"), .text("question_id"),
     .text("token"), .text("what"), .text("purpose"), .text("since"), .text("until").orNull, .text("held"),
-    .flag("expired"),
+    .flag("expired"), .number("conflict_id"), .list("conflicts", MergeConflict.form.answered),
+    .number("conflict_count"),
+    .text("path"),
   ]
 
   /// `{code, detail, …}`.

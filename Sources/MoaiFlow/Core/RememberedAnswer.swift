@@ -14,7 +14,7 @@ struct RememberedAnswer: Sendable {
     case changed(StateKey, version: UInt32)
     /// The key had last changed so many entries before.
     case unchanged(StateKey, version: UInt32, age: UInt32)
-    /// Of a command of many keys: less than half as many bytes.
+    /// For a command with many keys or with a document, whose size counts against the agent's limit.
     case encoded([UInt8])
     /// The same of a task's completion, which counts as 150 bytes, however many writes it came with.
     case completion([UInt8])
@@ -44,12 +44,13 @@ struct RememberedAnswer: Sendable {
     (self.requestHash, self.time, revision) = (requestHash, time, outcome.revision)
     switch outcome.result {
     case .state(let state) where !state.isEmpty:
-      if let key = state.onlyKey {
+      if let key = state.onlyKey, key.document == nil {
         kept = Kept(key, at: outcome.revision)
       } else {
         kept = .encoded(Self.bytes(of: outcome))
       }
     case .task(.completed(_, let keys)) where keys.count > 1: kept = .completion(Self.bytes(of: outcome))
+    case .refused(.document): kept = .encoded(Self.bytes(of: outcome))
     default: kept = .whole(outcome)
     }
   }

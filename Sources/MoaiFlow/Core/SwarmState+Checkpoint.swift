@@ -31,6 +31,8 @@ enum CheckpointTable {
   static let reservations: UInt8 = 16
   /// The same.
   static let questions: UInt8 = 17
+  /// Refused document writes, by the revision of their entries.
+  static let conflicts: UInt8 = 18
 }
 
 extension CheckpointRecord.Position {
@@ -47,6 +49,7 @@ extension SwarmState {
     // Earlier versions can read a checkpoint that has none of them.
     SavedTable(\.remembered.spent, isCountedIfEmpty: false), SavedTable(\.reservations, isCountedIfEmpty: false),
     SavedTable(\.questions, isCountedIfEmpty: false), SavedTable(\.tasks.counter, isCountedIfEmpty: false),
+    SavedTable(\.conflicts, isCountedIfEmpty: false),
   ]
 }
 

@@ -30,6 +30,7 @@ package struct SwarmState: Sendable {
   var proposals: ProposalTable
   var reservations = ReservationTable()
   var questions = QuestionTable()
+  var conflicts = ConflictTable()
   /// How the agents are linked; nil: nobody has asked since that may have changed.
   var links: Topology?
   /// What the entry did to proposals, and what a decision of it wrote.
@@ -88,8 +89,9 @@ package struct SwarmState: Sendable {
       let (result, own) = execute(entry, author: author, timestamp: timestamp, expired: expired.slots, event: &event)
       changes = changes.isEmpty ? own : changes + own
       outcome = Outcome(revision: revision, result: result)
-      // What was not taken of a replica may be taken later: a delta that came before the one before it.
-      if !result.isReplicaRefusal {
+      if let envelope = entry.envelope { close(envelope, after: result) }
+      // A delta that came out of order, and a patch that was overtaken, are sent again under the same ID.
+      if !result.isReplicaRefusal, !(result.isOvertaken && entry.followsDocumentRules) {
         remembered.remember(
           .init(requestHash: entry.requestHash, outcome: outcome, time: time), as: key, deadlines: &deadlines)
       }
@@ -165,6 +167,7 @@ package struct SwarmState: Sendable {
     transaction.followsCorrectedRules = entry.followsCorrectedRules
     defer { buffers = transaction.releaseBuffers() }
     do {
+      if let envelope = entry.envelope { try open(envelope, of: entry, in: &transaction) }
       switch entry.command {
       case .state(.write(let writes)):
         let written = try state.apply(writes, in: &transaction, settings: settings.settings, agents: agents)

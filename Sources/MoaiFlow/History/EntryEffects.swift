@@ -45,17 +45,23 @@ struct EntryEffects: Sendable {
     case .message(.send, _): sendsMessages = true
     default: break
     }
+    var patches: [StateKey: DocumentPatch] = [:]
+    if entry.followsDocumentRules { for write in entry.writes { patches[write.key] = write.document?.patch } }
     for change in applied.changes {
       let header = state.state.keys.slot(of: change.key).map { state.state.keys[$0].record.header }
       let isAuthors = change.agent == author
       let isWhole = if case .value = change.content { true } else { false }
-      let item = HistoryPage.Change(
+      var item = HistoryPage.Change(
         revision: revision, agent: change.agent, via: isAuthors ? entry.via : nil, timestamp: change.timestamp,
         type: change.type, version: header?.version ?? 0,
         isCreation: isWhole && !state.state.replacedKeys.contains(change.key),
         content: change.content, rewind: isAuthors ? rewind : nil)
+      if case .operations = change.content, !patches.isEmpty, let patch = patches[change.key] {
+        item.content = .operations([])
+        item.documentPatch = patch
+      }
       changes.append((change.key, item))
-      bytes += 128 + change.approximateSize
+      bytes += 128 + (item.documentPatch?.approximateSize ?? change.approximateSize)
     }
     var seen: Set<TaskID> = []
     for task in state.tasks.touched where state.tasks.touched.count == 1 || seen.insert(task).inserted {
@@ -158,6 +164,9 @@ extension HistoryPage.Change {
     writer.signed(version)
     writer.bool(isCreation)
     switch content {
+    case _ where documentPatch != nil:
+      writer.byte(3)
+      documentPatch?.encode(into: &writer)
     case .deleted: writer.byte(0)
     case .value(let value):
       writer.byte(1)
@@ -182,6 +191,9 @@ extension HistoryPage.Change {
     case 0: content = .deleted
     case 1: content = .value(try StateValue(from: &reader))
     case 2: content = .operations(try reader.operations())
+    case 3:
+      content = .operations([])
+      documentPatch = try DocumentPatch(from: &reader)
     case let tag: throw reader.failure(.malformed("\(tag) is not a kind of change"), "history.content")
     }
     rewind = try reader.bool("history.rewind") ? try RewindTarget(from: &reader) : nil

@@ -10,6 +10,9 @@ struct HistoryScan: Sendable {
   /// What decisions wrote, by their entries.
   private(set) var decided: [Revision: DecidedWrites] = [:]
 
+  /// The keys that a patch changed.
+  private(set) var documents: Set<StateKey> = []
+
   init(_ journal: ReplayableJournal, after start: Revision, through end: Revision) async throws(SwarmError) {
     let before = try await SwarmState.past(of: journal, at: start)
     self.start = before
@@ -43,6 +46,7 @@ struct HistoryScan: Sendable {
     let writes = applied.decidedWrites?.writes ?? step.entry.writes
     var sights: [StateKey: Revision] = [:]
     for write in writes {
+      if write.document?.patch.isEmpty == false { documents.insert(write.key) }
       guard let sight = replicaSight ?? write.sight(at: step.revision) else { continue }
       sights[write.key] = max(sights[write.key] ?? sight, sight)
     }
@@ -72,6 +76,8 @@ extension KeyWrite {
   /// Up to which revision the writer had evidently seen the key. Without a base an operation that replaces or removes
   /// is taken to have looked; one that only adds is not.
   fileprivate func sight(at revision: Revision) -> Revision? {
+    // The condition of a patch is the hub's. An edit without a base has seen nothing.
+    if let document, document.sent == nil { return nil }
     if let base = base ?? condition { return base }
     if case .delete = content { return revision - 1 }
     return operations.contains { $0.replaces } ? revision - 1 : nil

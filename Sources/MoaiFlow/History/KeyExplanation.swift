@@ -7,6 +7,8 @@ public struct ExplanationQuery: Sendable, Hashable {
   public var part: KeyExplanation.Part?
   /// Parts that are explained at most, and agents of a counter.
   public var limit: Int
+  /// If set, the explanation has only the ``KeyExplanation/authors`` at and below this path.
+  public var path: DocumentPath?
 
   public init(_ key: StateKey, part: KeyExplanation.Part? = nil, limit: Int = 100) {
     self.key = key
@@ -110,6 +112,9 @@ public struct KeyExplanation: Sendable, Hashable {
   public let shareCount: Int
   /// What was before can no longer be told.
   public let horizon: Revision
+  /// For a key that was written as a document, the last author of each part and line. At most the query's limit.
+  public internal(set) var authors: [PartAuthor] = []
+  public internal(set) var authorCount = 0
 }
 
 extension KeyExplanation.Part {
@@ -138,7 +143,7 @@ extension SwarmMachine {
     return .find { journal async throws(SwarmError) in
       var trace = KeyTrace(query.key, part: query.part?.part)
       try await trace.read(journal, from: horizon, through: end)
-      return .explanation(trace.explanation(limit: query.limit, horizon: horizon))
+      return .explanation(trace.explanation(limit: query.limit, path: query.path, horizon: horizon))
     }
   }
 }

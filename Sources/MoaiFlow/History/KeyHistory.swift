@@ -7,6 +7,8 @@ public struct HistoryQuery: Sendable, Hashable {
   public var limit: Int
   /// Only changes before this revision; nil: from the newest on.
   public var before: RevisionReference?
+  /// If true, a document write has only its patch. That avoids rebuilding the values for its content.
+  public var asPatches = false
 
   public init(_ key: StateKey, limit: Int = 50, before: RevisionReference? = nil) {
     self.key = key
@@ -29,10 +31,15 @@ public struct HistoryPage: Sendable, Hashable {
     public let version: Int64
     /// Whether the key came into being with this change.
     public let isCreation: Bool
-    /// What turns the value before into the value after.
-    public let content: StateChange.Content
+    /// What turns the value before into the value after. For a document write, it has whole top-level parts, and no
+    /// operations if the query asked for patches.
+    public internal(set) var content: StateChange.Content
     /// What was taken back, if the change is a rewind.
     public let rewind: RewindTarget?
+    /// For a document write, the exact parts that changed.
+    public internal(set) var patch: [DocumentChange] = []
+    /// The same in the form that the history index stores.
+    var documentPatch: DocumentPatch?
   }
 
   public let key: StateKey
@@ -47,11 +54,23 @@ public struct HistoryPage: Sendable, Hashable {
 
 extension SwarmMachine {
   func history(_ query: HistoryQuery) throws(SwarmError) -> OperationStep<Answer> {
-    try history(of: .key(query.key), limit: query.limit, before: query.before) { record throws(DecodingFailure) in
+    let snapshot = snapshot(of: query.key)
+    return try history(of: .key(query.key), limit: query.limit, before: query.before) {
+      record throws(DecodingFailure) in
       try record.changes()
-    } finish: { page, _ in
-      .history(
-        HistoryPage(key: query.key, changes: page.items, next: page.next, horizon: page.horizon, revision: page.head))
+    } finish: { [documentCache] found, journal throws(SwarmError) in
+      let versions = DocumentVersions(snapshot: snapshot, journal: journal.entries, cache: documentCache) {
+        revision throws(SwarmError) in try await SwarmState.past(of: journal, at: revision)
+      }
+      let page = query.asPatches ? found : try await versions.addingContent(to: found)
+      let changes = page.items.map { item in
+        var change = item
+        change.patch = item.documentPatch?.changes ?? []
+        change.documentPatch = nil
+        return change
+      }
+      return .history(
+        HistoryPage(key: query.key, changes: changes, next: page.next, horizon: page.horizon, revision: page.head))
     }
   }
 }

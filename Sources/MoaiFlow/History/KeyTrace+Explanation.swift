@@ -2,18 +2,21 @@ import MoaiCRDT
 
 extension KeyTrace {
   /// Puts together what is shown now with what was gathered. Nil: there is no such key, and was none since the horizon.
-  func explanation(limit: Int, horizon: Revision) -> KeyExplanation? {
+  func explanation(limit: Int, path: DocumentPath? = nil, horizon: Revision) -> KeyExplanation? {
     guard let end, let slot = end.state.keys.slot(of: key) else { return nil }
     let record = end.state.keys[slot].record
-    let wanted = wantedParts(of: record)
+    let wanted = path == nil ? wantedParts(of: record) : []
     let reasons = wanted.prefix(limit).map { reason(for: $0, record.writes(of: $0), end.agents) }
     let shares = shareReasons(of: record, end.agents)
+    let trace = document ?? path.map { _ in DocumentTrace(of: key, in: end) }
+    let authors = trace?.parts(at: path ?? part?.path ?? .root, limit: limit)
     return KeyExplanation(
       key: key,
       reading: end.state.reading(
         of: key, agents: end.agents, cursor: Cursor(epoch: end.epoch, revision: end.revision)),
       type: record.header.type, created: created, deleted: deleted, deletions: deletions, parts: Array(reasons),
-      partCount: wanted.count, shares: Array(shares.prefix(limit)), shareCount: shares.count, horizon: horizon)
+      partCount: wanted.count, shares: Array(shares.prefix(limit)), shareCount: shares.count, horizon: horizon,
+      authors: authors?.parts ?? [], authorCount: authors?.count ?? 0)
   }
 
   private func wantedParts(of record: KeyRecord) -> [Part] {
@@ -57,5 +60,11 @@ extension Written {
   fileprivate func rule(against other: Written) -> KeyExplanation.Rule {
     if timestamp != other.timestamp { return .earlierTime }
     return agent != other.agent ? .smallerName : .smallerValue
+  }
+}
+
+extension Part {
+  fileprivate var path: DocumentPath? {
+    if case .field(let name) = self { DocumentPath.root.appending(name) } else { nil }
   }
 }

@@ -40,6 +40,9 @@ struct KeyTrace {
   /// The entry in which a write that was brought back had first entered.
   private(set) var origins: [Origin: Revision] = [:]
 
+  /// Set from the key's first document write on.
+  private(set) var document: DocumentTrace?
+
   init(_ key: StateKey, part: Part?) {
     self.key = key
     self.part = part
@@ -55,6 +58,8 @@ struct KeyTrace {
       var touched = step.entry.stateKeys.contains(key) ? snapshot(of: before, step.entry, writes) : nil
       // What a decision writes is known when it was made. For any other entry a copy would cost as much as the key has parts.
       let kept = step.entry.mayDecide ? before : nil
+      let patch = writes.first { $0.key == key }?.document?.patch
+      if patch != nil, document == nil { document = DocumentTrace(of: key, in: walk.state) }
       let applied = walk.apply(step)
       if let decided = applied.decidedWrites?.writes {
         writes = decided
@@ -63,6 +68,9 @@ struct KeyTrace {
       let author = KeyExplanation.Author(
         agent: applied.decidedWrites?.author ?? step.entry.author, timestamp: applied.timestamp, revision: step.revision
       )
+      if document != nil, applied.changes.contains(where: { $0.key == key }) {
+        document?.note(walk.state.reading(of: key)?.value, patch: applied.hasWritten ? patch : nil, by: author)
+      }
       let expiry = applied.changes.first { $0.key == key && $0.agent == .journal }
       if let expiry {
         noteDeletion(.init(agent: expiry.agent, timestamp: expiry.timestamp, revision: step.revision))
@@ -207,7 +215,7 @@ extension Entry {
   /// The parts of a key that the entry or its writes name, each once.
   fileprivate func parts(of key: StateKey, _ writes: [KeyWrite]) -> [Part] {
     var named: [Part] = []
-    for write in writes where write.key == key { named += write.operations.compactMap(\.part) }
+    for write in writes where write.key == key { named += write.document?.parts ?? write.operations.compactMap(\.part) }
     if case .state(.rewind(let rewind)) = command {
       for effect in rewind.effects where effect.key == key {
         named += effect.effect.restored.map(\.part)

@@ -85,8 +85,11 @@ extension Command {
 extension Outcome {
   /// See ``LogFilter/Kind/conflict``.
   var isConflict: Bool {
-    func overwrites(_ key: KeyResult) -> Bool { !key.overwrote.isEmpty }
+    func overwrites(_ key: KeyResult) -> Bool { !key.overwrote.isEmpty || key.document?.dropped.isEmpty == false }
     switch result {
+    // Its writer tries again by itself.
+    case _ where result.isOvertaken: return false
+    case .refused(.document(.conflict(let merge))): return merge.id != nil
     case .refused(.state), .refused(.replica), .refused(.reservation(.taken)), .refused(.task(.changedSince)):
       return true
     case .state(let outcome): return outcome.onlyKey.map(overwrites) ?? outcome.keys.contains(where: overwrites)

@@ -64,8 +64,15 @@ struct RewindPlanner: Sendable {
   private func plan(
     _ affected: [StateKey: Affected], _ scan: HistoryScan, start: Revision, _ journal: ReplayableJournal
   ) async throws(SwarmError) -> Plan {
-    var counterfactual = Counterfactual(scan, counting: affected.mapValues(\.counts))
-    try await counterfactual.run(journal.entries, after: start, through: head)
+    let plain = affected.filter { !scan.documents.contains($0.key) }
+    var counterfactual = Counterfactual(scan, counting: plain.mapValues(\.counts))
+    if !plain.isEmpty { try await counterfactual.run(journal.entries, after: start, through: head) }
+    var covered: [StateKey: Set<Revision>] = [:]
+    for (key, course) in affected where scan.documents.contains(key) {
+      covered[key] = Set(course.covered.compactMap { scan.timelines[key]?.facts[$0].revision })
+    }
+    let documents = try await DocumentRewind.run(covered, scan, journal)
+    var conflicts: [MergeConflict] = []
     var effects: [KeyRewind] = []
     var blocked: [RewindReport.Blocked] = []
     let comparison = RewindComparison(scan.end)
@@ -77,7 +84,10 @@ struct RewindPlanner: Sendable {
         guard course.needed > horizon else { throw RewindReport.Obstacle.trimmed }
         if counterfactual.recreated.contains(key) { throw RewindReport.Obstacle.recreated }
         if counterfactual.overflown.contains(key) { throw RewindReport.Obstacle.bound }
-        effects.append(try comparison.effect(on: key, leadingTo: counterfactual.record(of: key), reach: course.reach))
+        let document = try documents[key]?.get()
+        let wanted = document.map(\.record) ?? counterfactual.record(of: key)
+        effects.append(try comparison.effect(on: key, leadingTo: wanted, reach: course.reach))
+        conflicts += document?.conflicts ?? []
       } catch {
         blocked.append(.init(key: key, obstacle: error))
       }
@@ -98,9 +108,9 @@ struct RewindPlanner: Sendable {
           field: "/keys", "the rewind is too large for one journal entry (\(bytes) bytes); select fewer keys")
       }
     }
-    return Plan(
-      command: isStopped ? nil : command,
-      report: report(of: command, affected, blocked, expiring, scan))
+    var report = report(of: command, affected, blocked, expiring, scan)
+    report.conflicts = Array(conflicts.prefix(RewindReport.dependentLimit))
+    return Plan(command: isStopped ? nil : command, report: report)
   }
 }
 
@@ -121,11 +131,14 @@ extension RewindPlanner {
       for position in course.covered { entries.insert(timeline.facts[position].revision) }
       dependents += timeline.dependents(on: course.covered, course.counts, of: effect.key, scan.end.agents)
       if let change = contents.changes[effect.key] {
-        changes.append(
-          .init(
-            key: effect.key, type: change.type, entries: course.covered.count, content: change.content,
-            before: scan.end.state.value(of: effect.key, scan.end.agents),
-            after: contents.after.state.value(of: effect.key, contents.after.agents)))
+        var item = RewindReport.Change(
+          key: effect.key, type: change.type, entries: course.covered.count, content: change.content,
+          before: scan.end.state.value(of: effect.key, scan.end.agents),
+          after: contents.after.state.value(of: effect.key, contents.after.agents))
+        if scan.documents.contains(effect.key), case .operations = change.content {
+          item.patch = DocumentPatch(from: item.before, to: item.after).changes
+        }
+        changes.append(item)
       } else {
         unchanged.append(effect.key)
       }

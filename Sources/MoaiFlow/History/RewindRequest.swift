@@ -41,6 +41,8 @@ public struct RewindReport: Sendable, Hashable {
     /// Nil: the key is absent.
     public let before: StateValue?
     public let after: StateValue?
+    /// For a document, the exact parts that change.
+    public internal(set) var patch: [DocumentChange] = []
   }
 
   /// Why a key cannot be rewound.
@@ -85,6 +87,9 @@ public struct RewindReport: Sendable, Hashable {
   public let dependents: [Dependent]
   /// How many there are in all.
   public let dependentCount: Int
+  /// The first parts of documents that stay, because other writes have changed them since. In each, `base` is what the
+  /// rewound entry wrote, `stored` is what stays, and `written` is what the rewind would have restored.
+  public internal(set) var conflicts: [MergeConflict] = []
 
   /// Whether there was anything to take back.
   public var isEmpty: Bool { changes.isEmpty && unchanged.isEmpty && blocked.isEmpty }

@@ -21,6 +21,16 @@ extension StateAccess {
     return explanation
   }
 
+  /// The last author of each part and line at or below a path, in the order of the document (rule §6.5).
+  public func authors(of key: String, at path: String = "", limit: Int = 100) async throws(SwarmError) -> [PartAuthor] {
+    var query = ExplanationQuery(try StateKey(checking: key), limit: limit)
+    query.path = try DocumentPath(checking: path)
+    guard case .explanation(let explanation) = try await connection.answer(.explanation(query)) else {
+      connection.mismatch()
+    }
+    return explanation?.authors ?? []
+  }
+
   /// What a rewind would do; nothing is written (rule §6.3).
   public func rehearse(_ request: RewindRequest) async throws(SwarmError) -> RewindReport {
     try await connection.rewind(request, as: .operator, via: nil, id: nil, dryRun: true)

@@ -21,11 +21,12 @@ struct RequestOperation: LocalOperation {
     init(_ outcome: Outcome, _ state: SwarmState? = nil) { (self.outcome, self.state) = (outcome, state) }
   }
 
-  init(_ request: Request, id: CommandID, readsBack: Bool = false) {
+  /// - Parameter hash: the hash of the submitted request, if `request` was derived from it.
+  init(_ request: Request, id: CommandID, hash: UInt64? = nil, readsBack: Bool = false) {
     self.request = request
     self.id = id
     self.readsBack = readsBack
-    hash = request.hash()
+    self.hash = hash ?? request.hash()
   }
 
   var agent: AgentID? { request.author }
@@ -60,7 +61,7 @@ struct RequestOperation: LocalOperation {
   /// revisions never go back.
   func mayBeCausedByLag(_ answer: Aftermath) -> Bool {
     guard answer.outcome.revision == 0, case .refused(let refusal) = answer.outcome.result else { return false }
-    return refusal.status != .conditionFailed
+    return refusal.status != .conditionFailed && !answer.outcome.result.isOvertaken
   }
 
   mutating func read(_ journal: ReplayableJournal) async throws(SwarmError) {
@@ -147,6 +148,7 @@ extension SwarmMachine {
       return .known(Outcome(revision: 0, result: .refused(hopeless)))
     }
     let entry = Entry(author: request.author, via: request.via, id: id, requestHash: hash, command: command)
+    if let envelope = request.envelope { return .new(entry.with(envelope.value)) }
     return .new(writesOversizedValue(entry) ? entry.followingCorrectedRules() : entry)
   }
 
@@ -160,7 +162,7 @@ extension SwarmMachine {
   }
 
   /// The outcome of a retry, or of a request that can never succeed.
-  private func knownOutcome(of request: Request, _ id: CommandID, _ hash: UInt64) throws(SwarmError) -> Outcome? {
+  func knownOutcome(of request: Request, _ id: CommandID, _ hash: UInt64) throws(SwarmError) -> Outcome? {
     if request.id != nil, let first = core.outcome(of: id, by: request.author, requestHash: hash) { return first }
     switch request.body {
     case .task(let command, _):
@@ -213,7 +215,7 @@ extension SwarmMachine {
       return .message(command, epoch)
     case .consensus(let command, let writes): return try plan(command, writes, by: request.author, &past)
     case .write(let writes):
-      guard !writes.isEmpty else { throw .invalid(field: "/writes", "no writes") }
+      guard !writes.isEmpty || request.envelope != nil else { throw .invalid(field: "/writes", "no writes") }
       return .state(.write(try plan(writes, &past)))
     }
   }
@@ -252,7 +254,7 @@ extension SwarmMachine {
         }
         keyWrite = ready
       }
-      operations += keyWrite.operations.count
+      operations += keyWrite.operationCount
       guard operations <= StatePlanner.operationLimit else {
         throw .invalid(field: field, "one request can have at most \(StatePlanner.operationLimit) operations; split it")
       }
@@ -274,6 +276,7 @@ extension SwarmState {
     for write in writes {
       guard let condition = write.condition, condition > 0, let slot = state.keys.slot(of: write.key) else { continue }
       guard state.keys[slot].revision > condition else { continue }
+      if write.document != nil { return .state(.changedSincePlanned(write.key)) }
       return .state(
         .conditionFailed(write.key, current: state.keys[slot].record.isDeleted ? 0 : state.keys[slot].revision))
     }

@@ -30,6 +30,7 @@ package struct SwarmMachine: Sendable {
   var queue = CommandQueue()
   /// The results of recent writes, cached for retries.
   var latestWrites = LatestWrites()
+  let documentCache: DocumentCache
   /// An append whose outcome is still unknown.
   var doubt: UncertainAppend?
   /// The monotonic time since which every append has failed.
@@ -98,6 +99,7 @@ package struct SwarmMachine: Sendable {
     epoch = core.epoch
     stalenessLimit = core.remembered.isShared ? options.stalenessLimit?.milliseconds : nil
     volatileMemory = VolatileMemory(limits: options.volatileMemory)
+    documentCache = DocumentCache()
     lastClaimableAt = core.revision
     health = HealthTracker(options.failureDetection, pauseLimit: options.pauseLimit)
   }

@@ -26,6 +26,8 @@ public struct KeyWrite: Sendable, Hashable {
   public let condition: Revision?
   public let declaredType: CRDTType?
   public let strategy: KeyStrategy?
+  /// See ``document``.
+  var patchWrite: Boxed<PatchWrite>?
 
   public init(
     key: StateKey, content: Content, base: Revision? = nil, condition: Revision? = nil, declaredType: CRDTType? = nil,
@@ -45,6 +47,9 @@ public struct KeyWrite: Sendable, Hashable {
     case .delete: []
     }
   }
+
+  /// The number of operations that applying it makes.
+  var operationCount: Int { document?.operationCount ?? operations.count }
 }
 
 /// How a register or a map field shows concurrent writes.
@@ -78,7 +83,7 @@ extension StateCommand {
       var dots = count
       for _ in 0..<count {
         let write = try KeyWrite(from: &reader)
-        dots += write.operations.count
+        dots += write.operationCount
         guard dots <= Dot.operationsPerEntry else {
           throw reader.failure(.overLimit("more than \(Dot.operationsPerEntry) operations"), "state.writes")
         }
@@ -98,6 +103,10 @@ extension KeyWrite {
     writer.optionalRevision(condition)
     writer.byte(declaredType?.tag ?? 0)
     writer.byte(strategy?.tag ?? 0)
+    if let document {
+      writer.byte(3)
+      return document.encode(into: &writer)
+    }
     switch content {
     case .delete: writer.byte(0)
     case .operations(let operations):
@@ -121,6 +130,12 @@ extension KeyWrite {
     case 0: content = .delete
     case 1: content = .operations(try reader.operations())
     case 2: content = .value(try reader.type("write.value_type"), try reader.operations())
+    case 3:
+      guard let condition, base == nil, declaredType == nil, strategy == nil else {
+        throw reader.failure(.notCanonical("a patch must have a condition and nothing else"), "write.content")
+      }
+      self.init(key: key, try PatchWrite.decode(from: &reader), at: condition)
+      return
     case let tag: throw reader.failure(.malformed("\(tag) is not a kind of content"), "write.content")
     }
     self.init(
@@ -231,7 +246,7 @@ extension ByteReader {
     for _ in 0..<(try count(field, bytesPerElement: 4, limit: StatePlanner.keyLimit)) {
       writes.append(try KeyWrite(from: &self))
     }
-    guard writes.reduce(0, { $0 + $1.operations.count }) <= StatePlanner.operationLimit else {
+    guard writes.reduce(0, { $0 + $1.operationCount }) <= StatePlanner.operationLimit else {
       throw failure(.overLimit("more than \(StatePlanner.operationLimit) operations"), field)
     }
     return writes

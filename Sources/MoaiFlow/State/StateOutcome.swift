@@ -50,6 +50,8 @@ public struct KeyResult: Sendable, Hashable {
   public let changed: Bool
   /// Whose writes, newer than the writer's base, this write now hides; at most 16 (rule §4.4).
   public let overwrote: [Overwritten]
+  /// See ``document``.
+  var documentResult: Boxed<DocumentResult>?
 
   /// Whether the key came into being.
   public var isCreation: Bool { changed && version == 1 }
@@ -70,7 +72,8 @@ extension StateOutcome {
       writer.string(key.key.name.string)
       writer.varint(UInt64(key.revision))
       writer.signed(key.version)
-      writer.bool(key.changed)
+      writer.byte((key.changed ? 1 : 0) | (key.document == nil ? 0 : 2))
+      key.document?.encode(into: &writer)
       writer.count(key.overwrote.count)
       for lost in key.overwrote {
         writer.string(lost.agent.name.string)
@@ -87,14 +90,18 @@ extension StateOutcome {
       let key = try reader.key("outcome.key")
       let revision = try reader.revision("outcome.key_revision")
       let version = try reader.signed("outcome.version")
-      let changed = try reader.bool("outcome.changed")
+      let flags = try reader.byte("outcome.changed")
+      guard flags < 4 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "outcome.changed") }
+      let document = flags & 2 == 0 ? nil : Boxed.value(try DocumentResult.decode(from: &reader))
       var overwrote: [Overwritten] = []
       for _ in 0..<(try reader.count("outcome.overwrote", bytesPerElement: 2)) {
         let agent = try reader.agent("outcome.overwrote.agent")
         overwrote.append(Overwritten(agent: agent, revision: try reader.revision("outcome.overwrote.revision")))
       }
       keys.append(
-        KeyResult(key: key, revision: revision, version: version, changed: changed, overwrote: overwrote))
+        KeyResult(
+          key: key, revision: revision, version: version, changed: flags & 1 != 0, overwrote: overwrote,
+          documentResult: document))
     }
     self.init(keys: keys)
   }

@@ -31,6 +31,13 @@ struct StatePlanner {
   func plan(
     _ write: WriteRequest, field: String, after earlier: EarlierWrites? = nil, past: PastValue? = nil
   ) throws(SwarmError) -> Plan {
+    if let stage = write.documentStage?.value {
+      guard case .planned(let planned) = stage else {
+        throw .invalid(
+          field: field, "a document write cannot wait for a vote or an answer; write it after the decision")
+      }
+      return .ready(planned)
+    }
     let base = try write.base.map { reference throws(SwarmError) in try resolve(reference, field: field) }
     let condition = try write.ifRevision.map { reference throws(SwarmError) in
       try resolveCondition(reference, field: field)

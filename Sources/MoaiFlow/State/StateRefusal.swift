@@ -19,7 +19,7 @@ public enum StateRefusal: Error, Sendable, Hashable {
   case notAllowed(StateKey, AgentID)
   /// The base is greater than any revision before the entry.
   case futureBase(StateKey, Revision)
-  /// An entry touched the key after the rewind was planned.
+  /// An entry touched the key after a rewind or a merge was planned.
   case changedSincePlanned(StateKey)
   /// The base lies before the horizon.
   case baseTrimmed(StateKey, base: Revision, horizon: Revision)
@@ -68,7 +68,7 @@ extension StateRefusal: FacetRefusal, CustomStringConvertible {
     case .notAllowed(let key, let agent): "\(key): the key's policy does not let \(agent) write it"
     case .futureBase(let key, let base):
       "\(key): base revision \(base) does not exist yet; use the revision you read as the base"
-    case .changedSincePlanned(let key): "\(key): the key changed while the rewind was planned; try again"
+    case .changedSincePlanned(let key): "\(key): the key changed while this entry was planned; try again"
     case .baseTrimmed(let key, let base, let horizon):
       """
       \(key): base revision \(base) is too old, because history is trimmed to revision \(horizon); read the key, \

@@ -13,6 +13,16 @@ extension StateTable {
   private func result(
     of write: KeyWrite, applied: AppliedWrite, at revision: Revision, _ expired: Set<Int>
   ) -> KeyResult {
+    var result = plainResult(of: write, applied: applied, at: revision, expired)
+    if let document = write.document {
+      result.documentResult = .value(document.result(entry: revision, key: result.revision))
+    }
+    return result
+  }
+
+  private func plainResult(
+    of write: KeyWrite, applied: AppliedWrite, at revision: Revision, _ expired: Set<Int>
+  ) -> KeyResult {
     guard let slot = applied.slot else {
       return KeyResult(key: write.key, revision: 0, version: 0, changed: false, overwrote: [])
     }

@@ -39,10 +39,17 @@ struct StateTable: Sendable {
     }
     let found = keys.slot(of: write.key)
     let live = found.flatMap { keys[$0].record.isDeleted ? nil : $0 }
+    var write = write
     if let condition = write.condition {
       // A key that this entry has brought into being has no revision yet, whatever its slot had before.
       let current = live.map { keys[$0].record.header.version == 0 ? 0 : keys[$0].revision } ?? 0
-      guard condition == current else { throw .conditionFailed(write.key, current: current) }
+      guard condition == current else {
+        throw write.document == nil ? .conditionFailed(write.key, current: current) : .changedSincePlanned(write.key)
+      }
+      if let document = write.document {
+        if document.patch.isEmpty { return AppliedWrite(slot: found, overwrote: []) }
+        write = try operations(for: document, of: write.key, live: live, agents: agents)
+      }
     }
     let base = write.base ?? write.condition ?? transaction.revision
     guard base <= transaction.revision else { throw .futureBase(write.key, base) }
@@ -55,7 +62,6 @@ struct StateTable: Sendable {
     // A replica numbered its writes before it could know which of them bring a key into being.
     let reservedDot = transaction.offline == nil ? nil : transaction.nextDot()
 
-    var write = write
     if let removed = transaction.offline?.removed, !removed.keys.isEmpty, let first = reservedDot?.number {
       guard let rest = removed.rest(of: write, first: first) else { return AppliedWrite(slot: found, overwrote: []) }
       write = rest

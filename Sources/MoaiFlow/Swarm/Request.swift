@@ -28,6 +28,8 @@ public struct Request: Sendable, Hashable {
   package var demands: [RevisionPrecondition] = []
   /// True if the body was derived from the current state. A retry is then recognized by its ID and form alone.
   package var isWorkedOut = false
+  /// Set once the request's document writes are planned.
+  var envelope: Boxed<DocumentEnvelope>?
 
   public init(author: AgentID, via: AgentID? = nil, id: CommandID? = nil, form: String? = nil, body: Body) {
     self.author = author
@@ -56,6 +58,8 @@ public struct WriteRequest: Sendable, Hashable {
   public let ifRevision: RevisionReference?
   public let type: CRDTType?
   public let strategy: KeyStrategy?
+  /// See ``document``.
+  var documentStage: Boxed<DocumentStage>?
 
   public init(
     _ key: StateKey, _ content: Content, base: RevisionReference? = nil, ifRevision: RevisionReference? = nil,
@@ -123,6 +127,10 @@ extension WriteRequest {
     writer.reference(ifRevision)
     writer.byte(type?.tag ?? 0)
     writer.byte(strategy?.tag ?? 0)
+    if let document {
+      writer.byte(5)
+      return document.fields.json.encode(into: &writer)
+    }
     switch content {
     case .operations(let operations):
       writer.byte(1)

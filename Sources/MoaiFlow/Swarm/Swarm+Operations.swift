@@ -70,7 +70,7 @@ extension Swarm {
     return await results(of: requests, queued)
   }
 
-  /// A request that queued no entry is a retry or was rejected. It runs again by itself, because that also checks
+  /// A request that queued no entry is a retry, was rejected, or has documents to merge. It runs again by itself, because that also checks
   /// whether this hub lags behind the journal.
   private nonisolated func results(
     of requests: [Request], _ queued: [Promise<Result<Aftermath, SwarmError>>?]
@@ -186,11 +186,15 @@ extension Swarm: SwarmConnection {
   }
 
   public nonisolated func perform(_ request: Request) async throws(SwarmError) -> Outcome {
-    try await drive(RequestOperation(request, id: request.id ?? options.makeCommandID())).outcome
+    let id = request.id ?? options.makeCommandID()
+    if request.hasDocuments { return try await performDocuments(of: request, id: id, readsBack: false).outcome }
+    return try await drive(RequestOperation(request, id: id)).outcome
   }
 
   public nonisolated func performAndLook(_ request: Request) async throws(SwarmError) -> Aftermath {
-    try await drive(RequestOperation(request, id: request.id ?? options.makeCommandID(), readsBack: true))
+    let id = request.id ?? options.makeCommandID()
+    if request.hasDocuments { return try await performDocuments(of: request, id: id, readsBack: true) }
+    return try await drive(RequestOperation(request, id: id, readsBack: true))
   }
 
   public func send(

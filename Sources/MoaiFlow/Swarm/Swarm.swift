@@ -32,6 +32,9 @@ public actor Swarm {
   let saving = InFlightGate()
   /// Queries and commands have separate replay limits, so that a query never delays a writer.
   let (queryReplays, commandReplays): (ReplaySemaphore, ReplaySemaphore)
+  /// The queues of the keys that are being written as documents.
+  var documentTurns: [StateKey: ReplaySemaphore] = [:]
+  nonisolated let documentCache: DocumentCache
   /// Deletes the entries behind the horizon.
   var trimming: Task<Void, Never>?
   /// Set while a waiting caller depends on a deadline.
@@ -48,6 +51,7 @@ public actor Swarm {
     self.coordinator = coordinator
     elsewhere = journal.neighbours.map { [options] in AgentsElsewhere($0, here: coordinator, options: options) }
     volatileMemory = machine.volatileMemory
+    documentCache = machine.documentCache
   }
 
   /// Opens a swarm by loading its newest checkpoint and replaying the later entries.

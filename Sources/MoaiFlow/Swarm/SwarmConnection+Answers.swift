@@ -25,7 +25,7 @@ extension SwarmConnection {
     return outcome.revision
   }
 
-  func mismatch() -> Never {
+  package func mismatch() -> Never {
     preconditionFailure("a connection answers every query with its own case")
   }
 }

@@ -7,7 +7,7 @@ extension Entry {
     .list("writes", KeyWrite.answered), .record("rewind", RewindCommand.answered),
     .record("settings", SwarmSettings.answered), .object("replica"), .object("agent"), .object("task"),
     .object("message"), .object("consensus"), .object("reservation"), .object("question"), .object("journal"),
-    .record("outcome", Outcome.answered).required,
+    .number("settles"), .record("outcome", Outcome.answered).required,
   ]
 
   /// One line of a log: `{revision, appended_at, agent_id, via?, command_id, writes, rewind, settings, replica, agent,
@@ -23,6 +23,7 @@ extension Entry {
     fields.add("via", via.map { .string($0.name) })
     fields.add("command_id", text: id.description)
     fields.add(command.facet.name, command.facet.json)
+    fields.add("settles", envelope?.settles.map { .int($0) })
     fields.add("outcome", outcome.json)
     return fields.json
   }
@@ -47,6 +48,7 @@ extension StateCommand: FacetCommand {
 
   var summary: String {
     switch self {
+    case .write([]): "discard a refused write"
     case .write(let writes): writes.map(\.summary).joined(separator: "; ")
     case .rewind(let rewind): "rewind \(rewind.target)"
     }
@@ -104,7 +106,9 @@ extension JournalCommand: FacetCommand {
 
 extension KeyWrite {
   package static let answered =
-    delta(JSONSchema.open(StateOperation.answered)) + [.number("base"), .number("if_revision")]
+    delta(JSONSchema.open(StateOperation.answered)) + [
+      .number("base"), .number("if_revision"), .list("patch", DocumentChange.form.answered),
+    ]
 
   /// Of a write of an offline replica, which has its base for all.
   static func delta(_ operation: StateValue) -> [JSONSchema.Field] {
@@ -126,6 +130,7 @@ extension KeyWrite {
       fields.add("ops", .array(operations.map(\.json)))
     case .delete: fields.add("delete", true)
     }
+    fields.add("patch", document.map { .array($0.patch.changes.map(DocumentChange.form.json)) })
     fields.add("base", base.map { .int($0) })
     fields.add("if_revision", condition.map { .int($0) })
     fields.add("crdt_type", declaredType.map { .string(UTF8String($0.rawValue)) })

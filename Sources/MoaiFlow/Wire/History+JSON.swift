@@ -23,6 +23,7 @@ extension HistoryPage.Change {
     HistoryPage.Change(
       revision: $0, agent: $1, via: $2, timestamp: $3, type: $4, version: $5, isCreation: $6, content: $7, rewind: $8)
   }
+  .adding(\.patch) { .some("patch", $0, DocumentChange.form.form) }
 }
 
 extension TaskHistoryPage {
@@ -80,10 +81,11 @@ extension KeyExplanation {
     .record("created", Author.answered), .record("deleted", Author.answered), .number("deletions").required,
     .list("parts", PartReason.answered).required, .number("part_count").required,
     .list("shares", ShareReason.answered).required, .number("share_count").required, .number("horizon").required,
+    .list("authors", PartAuthor.form.answered), .number("author_count"),
   ]
 
   /// `{state_key, crdt_type, revision?, version?, cursor?, reading?, created?, deleted?, deletions, parts, part_count, shares,
-  /// share_count, horizon}`; without `revision` the key is absent.
+  /// share_count, horizon, authors?, author_count?}`; without `revision` the key is absent.
   public var json: StateValue {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
@@ -100,6 +102,10 @@ extension KeyExplanation {
     fields.add("shares", .array(shares.map(\.json)))
     fields.add("share_count", integer: shareCount)
     fields.add("horizon", integer: horizon)
+    if authorCount > 0 {
+      fields.add("authors", .array(authors.map(PartAuthor.form.json)))
+      fields.add("author_count", integer: authorCount)
+    }
     return fields.json
   }
 }

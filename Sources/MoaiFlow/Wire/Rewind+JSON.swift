@@ -112,6 +112,7 @@ extension RewindReport {
       revision: $0, plannedAt: $1, entries: $2, changes: $3, unchanged: $4, blocked: $5, dependents: $6,
       dependentCount: $7)
   }
+  .adding(\.conflicts) { .some("conflicts", $0, MergeConflict.form.form) }
 
   public var json: StateValue { RewindReport.form.json(of: self) }
 
@@ -123,6 +124,7 @@ extension RewindReport.Change {
     .field("state_key", \.key, .key), .field("crdt_type", \.type, .word), .field("entries", \.entries, .count),
     .content(\.content), value("before", \.before), value("after", \.after)
   ) { RewindReport.Change(key: $0, type: $1, entries: $2, content: $3, before: $4, after: $5) }
+  .adding(\.patch) { .some("patch", $0, DocumentChange.form.form) }
 
   /// Bytes of a value that a report carries; a larger one is left out, and its `delta` says what changes.
   private static let valueBytes = 4096

@@ -10,11 +10,22 @@ extension StateReading {
   /// the key's own, for `if_revision`; `cursor` is what the reader has seen, for `base`.
   public var json: StateValue { json(overwrote: nil) }
 
+  /// The response to a read. A map or register also has the `base` for a document write.
+  package var jsonWithBase: StateValue { json(overwrote: nil, base: type == .map || type == .register ? base : nil) }
+
+  /// The response to a read of one path, whose part is the `value`.
+  package func json(of part: DocumentPart, at path: DocumentPath) -> StateValue {
+    let fields = json(overwrote: nil, base: part.base).objectValue ?? .empty
+    return .object(
+      fields.removing("siblings").setting("value", to: part.value).setting("path", to: StateValue("\(path)")))
+  }
+
   /// - Parameter overwrote: whom the write overwrote that left it so.
-  fileprivate func json(overwrote: StateValue?) -> StateValue {
+  fileprivate func json(overwrote: StateValue?, base: DocumentBase? = nil) -> StateValue {
     // In the order of their names, in which they are sent.
     var fields = WireFields(room: 12)
     fields.add("agent_id", .string(agent.name))
+    fields.add("base", base?.text.map { StateValue($0) })
     fields.add("crdt_type", text: type.rawValue)
     fields.add("cursor", text: cursor.description)
     if timestamp.logical > 0 { fields.add("logical", integer: timestamp.logical) }
@@ -40,9 +51,10 @@ extension KeyResult {
   private static let overwrote = JSONSchema.Field.list("overwrote", Overwritten.answered).required
 
   /// Of several keys, each.
-  package static let answered: [JSONSchema.Field] = [
-    .key, .revision, .version, .flag("changed").required, overwrote,
-  ]
+  package static let answered: [JSONSchema.Field] =
+    [
+      .key, .revision, .version, .flag("changed").required, overwrote,
+    ] + DocumentResult.optionalFields
 
   /// The answer to a write: the key as it is now and whom the write overwrote, `[{agent_id, revision}]`.
   ///
@@ -106,7 +118,7 @@ extension KeyPage.Key {
 }
 
 extension KeyResult {
-  /// `{state_key, revision, version, changed, overwrote}`.
+  /// `{state_key, revision, version, changed, overwrote}`, and the fields of a ``DocumentResult``.
   public var json: StateValue {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
@@ -114,6 +126,7 @@ extension KeyResult {
     fields.add("version", integer: version)
     fields.add("changed", .bool(changed))
     fields.add("overwrote", .array(overwrote.map(\.json)))
+    if let document { fields.add(DocumentResult.form.fields(of: document)) }
     return fields.json
   }
 }

@@ -27,6 +27,8 @@ extension StateChange.Content {
 extension KeyWrite {
   package var summary: String {
     switch content {
+    case _ where document?.patch.isEmpty == true: "\(key): merge"
+    case _ where document != nil: "\(key): " + (document?.patch.changes ?? []).map(\.summary).joined(separator: ", ")
     case .delete: "\(key): delete"
     case .operations(let operations): "\(key): " + operations.map(\.summary).joined(separator: ", ")
     case .value(let type, let operations):

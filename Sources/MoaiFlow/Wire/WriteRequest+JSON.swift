@@ -34,23 +34,26 @@ extension WriteRequest {
       strategy: try fields.choice("strategy", of: KeyStrategy.self))
   }
 
-  /// One write of a batch: `{state_key, ops or value or share or delete: true, …}`.
+  /// One write of a batch: `{state_key, ops or value or share or delete: true or merge or edits, …}`.
   package init(json: StateValue, at place: JSONPointer) throws(WireError) {
     let all = try WireObject(
       json, at: place,
-      allowing: WriteRequest.valueFields.union(WriteRequest.operationFields).union(["state_key", "delete"]))
+      allowing: WriteRequest.valueFields.union(WriteRequest.operationFields).union(DocumentWrite.fieldNames).union([
+        "state_key", "delete",
+      ]))
     guard let key = try all.name("state_key", StateKey.init) else {
       throw WireError(place.appending("state_key"), "the field is missing")
     }
-    let kinds = ["ops", "value", "share", "delete"].filter { all.object[$0] != nil }
+    let kinds = ["ops", "value", "share", "delete", "merge", "edits"].filter { all.object[$0] != nil }
     guard kinds.count == 1, let kind = kinds.first else {
-      throw WireError(place, "must have exactly one of the fields ops, value, share and delete")
+      throw WireError(place, "must have exactly one of the fields ops, value, share, delete, merge and edits")
     }
     func fields(_ names: Set<UTF8String>) throws(WireError) -> WireObject {
       try WireObject(json, at: place, allowing: names.union(["state_key"]))
     }
     switch kind {
     case "ops": try self.init(operations: fields(WriteRequest.operationFields), of: key)
+    case "merge", "edits": try self.init(document: fields(DocumentWrite.fieldNames), of: key)
     case "delete":
       let fields = try fields(["delete", "base", "if_revision"])
       guard try fields.flag("delete") else { throw WireError(place.appending("delete"), "must be true") }
@@ -65,6 +68,7 @@ extension WriteRequest {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
     switch content {
+    case _ where document != nil: fields.add(document?.fields ?? WireFields())
     case .operations(let operations): fields.add("ops", .array(operations.map(\.json)))
     case .value(let value, let replacing):
       fields.add("value", value)
@@ -139,6 +143,8 @@ extension RewindRequest {
 extension WriteRequest {
   /// The same write under another condition.
   package func with(condition: RevisionReference?) -> WriteRequest {
-    WriteRequest(key, content, base: base, ifRevision: condition, type: type, strategy: strategy)
+    var write = WriteRequest(key, content, base: base, ifRevision: condition, type: type, strategy: strategy)
+    write.documentStage = documentStage
+    return write
   }
 }

@@ -24,7 +24,9 @@ extension KeyExplanation {
       parts: try fields.list("parts") { fields throws(WireError) in try PartReason(answer: fields) },
       partCount: try fields.count("part_count"),
       shares: try fields.list("shares") { fields throws(WireError) in try ShareReason(answer: fields) },
-      shareCount: try fields.count("share_count"), horizon: try fields.integer("horizon"))
+      shareCount: try fields.count("share_count"), horizon: try fields.integer("horizon"),
+      authors: try fields.list("authors", PartAuthor.form.read),
+      authorCount: Int(clamping: try fields.optionalInteger("author_count") ?? 0))
   }
 }
 

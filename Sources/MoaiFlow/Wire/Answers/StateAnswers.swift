@@ -33,7 +33,8 @@ extension KeyResult {
     self.init(
       key: try fields.key(), revision: try fields.integer("revision"), version: try fields.integer("version"),
       changed: try fields.flag("changed"),
-      overwrote: try fields.list("overwrote") { fields throws(WireError) in try Overwritten(answer: fields) })
+      overwrote: try fields.list("overwrote") { fields throws(WireError) in try Overwritten(answer: fields) },
+      documentResult: try DocumentResult.boxed(in: fields))
   }
 }
 
@@ -60,7 +61,8 @@ extension Outcome {
     let result = KeyResult(
       key: try fields.key(), revision: revision, version: try fields.integer("version"),
       changed: revision == cursor.revision,
-      overwrote: try fields.list("overwrote") { fields throws(WireError) in try Overwritten(answer: fields) })
+      overwrote: try fields.list("overwrote") { fields throws(WireError) in try Overwritten(answer: fields) },
+      documentResult: try DocumentResult.boxed(in: fields))
     self.init(revision: cursor.revision, result: .state(StateOutcome(result)))
   }
 

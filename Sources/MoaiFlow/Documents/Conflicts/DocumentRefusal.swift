@@ -1,0 +1,122 @@
+import MoaiCRDT
+
+/// Why a document write, a read of a path or a settlement did nothing.
+@nonexhaustive
+public enum DocumentRefusal: Error, Sendable, Hashable {
+  /// The write cannot be merged with the stored value.
+  case conflict(RefusedMerge)
+  /// No kept write has this ID.
+  case unknownConflict(Revision)
+  /// The key has concurrent values under the strategy `vector`, and a merge would drop all but one.
+  case hasSiblings(StateKey)
+  /// The key is absent, or has nothing at the path.
+  case unknownPath(StateKey, DocumentPath)
+}
+
+/// The conflicts that refused a document write.
+public struct RefusedMerge: Sendable, Hashable {
+  /// The ID under which the swarm keeps the write. Nil if it was not kept.
+  public let id: Revision?
+  /// The first 20 conflicts, with their values shortened.
+  public let conflicts: [MergeConflict]
+  public let conflictCount: Int
+
+  package static let form = JSONRecord<RefusedMerge>(
+    .optional("conflict_id", \.id, .integer), .field("conflicts", \.conflicts, .list(MergeConflict.form.form)),
+    .field("conflict_count", \.conflictCount, .count)
+  ) { RefusedMerge(id: $0, conflicts: $1, conflictCount: $2) }
+
+  /// The first conflict, and how many follow.
+  package var summary: String {
+    let rest = conflictCount > 1 ? " (and \(conflictCount - 1) more)" : ""
+    return (conflicts.first?.description ?? "the write conflicts") + rest
+  }
+}
+
+extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
+  static let tag: UInt8 = 22
+  static let codes: [String: RefusalStatus] = [
+    "merge_conflict": .conflict, "unknown_conflict": .notFound, "has_siblings": .conflict, "unknown_path": .notFound,
+  ]
+
+  var refusal: Refusal { .document(self) }
+
+  public var description: String {
+    switch self {
+    case .conflict(let merge):
+      "\(merge.summary); nothing was written"
+        + (merge.id.map { ", and the write is kept as conflict \($0) until you settle it" } ?? "")
+    case .unknownConflict(let id):
+      "conflict \(id) does not exist, was settled or is no longer kept; list the conflicts to see the open ones"
+    case .hasSiblings(let key):
+      "\(key): the key has concurrent values (siblings); read it, and set the value that you want with that base"
+    case .unknownPath(let key, let path): path.isRoot ? "there is no key \(key)" : "\(key): there is nothing at \(path)"
+    }
+  }
+
+  var code: String {
+    switch self {
+    case .conflict: "merge_conflict"
+    case .unknownConflict: "unknown_conflict"
+    case .hasSiblings: "has_siblings"
+    case .unknownPath: "unknown_path"
+    }
+  }
+
+  var members: WireFields {
+    switch self {
+    case .conflict(let merge):
+      var members = RefusedMerge.form.fields(of: merge)
+      members.add("state_key", merge.conflicts.first?.key.map { .string($0.name) })
+      return members
+    case .unknownConflict(let id): return WireFields(["conflict_id": .int(id)])
+    case .hasSiblings(let key): return WireFields(["state_key": .string(key.name)])
+    case .unknownPath(let key, let path):
+      return WireFields(["state_key": .string(key.name), "path": StateValue(path.description)])
+    }
+  }
+
+  init?(code: String, _ fields: WireObject) throws(WireError) {
+    switch code {
+    case "merge_conflict": self = .conflict(try RefusedMerge.form.read(fields))
+    case "unknown_conflict": self = .unknownConflict(try fields.integer("conflict_id"))
+    case "has_siblings": self = .hasSiblings(try fields.key())
+    case "unknown_path":
+      self = .unknownPath(try fields.key(), try JSONForm.path.read(try fields.required("path"), fields.place))
+    default: return nil
+    }
+  }
+
+  func encode(into writer: inout ByteWriter) {
+    switch self {
+    case .conflict(let merge):
+      writer.byte(1)
+      writer.optionalRevision(merge.id)
+      writer.list(merge.conflicts) { $0.encode(into: &$1) }
+      writer.count(merge.conflictCount)
+    case .unknownConflict(let id):
+      writer.byte(2)
+      writer.varint(UInt64(id))
+    case .hasSiblings(let key):
+      writer.byte(3)
+      writer.string(key.name.string)
+    case .unknownPath(let key, let path):
+      writer.byte(4)
+      writer.string(key.name.string)
+      writer.path(path)
+    }
+  }
+
+  init(from reader: inout ByteReader) throws(DecodingFailure) {
+    switch try reader.byte("refusal.document") {
+    case 1:
+      let id = try reader.optionalRevision("refusal.conflict_id")
+      let conflicts = try reader.list("refusal.conflicts", MergeConflict.init(from:))
+      self = .conflict(RefusedMerge(id: id, conflicts: conflicts, conflictCount: try reader.position("refusal.count")))
+    case 2: self = .unknownConflict(try reader.revision("refusal.conflict_id"))
+    case 3: self = .hasSiblings(try reader.key("refusal.key"))
+    case 4: self = .unknownPath(try reader.key("refusal.key"), try reader.path("refusal.path"))
+    case let tag: throw reader.failure(.malformed("\(tag) is not a refusal"), "refusal.document")
+    }
+  }
+}

@@ -1,0 +1,76 @@
+package import MoaiCRDT
+
+/// Everything that a settlement needs to repeat a refused request. It does not depend on the swarm's history.
+package struct KeptRequest: Sendable {
+  let writes: [WriteRequest]
+  /// By key, what the author of each document write had seen. It replaces the write's base.
+  let sights: [StateKey: DocumentSight]
+  let lease: LeaseToken?
+  /// All conflicts, with their whole values.
+  let conflicts: [MergeConflict]
+
+  /// The levels of a write's JSON around the values in it.
+  private static let depth = ValueLimits.default.depth + 4
+
+  /// A write is stored in its JSON form, which is stable. Its whole value is stored as a patch from the base.
+  func encoded() -> [UInt8] {
+    var writer = ByteWriter(reservingCapacity: 1_024)
+    writer.list(writes) { write, writer in
+      var stored = write
+      var value: StateValue?
+      if var document = write.document {
+        document.base = nil
+        if case .value(let written) = document.content {
+          value = written
+          document.content = .value(.null)
+        }
+        stored.documentStage = .value(.requested(document))
+      }
+      stored.json.encode(into: &writer)
+      guard write.document != nil else { return }
+      let sight = sights[write.key] ?? DocumentSight()
+      writer.optionalValue(sight.value)
+      for other in [value, sight.certain] {
+        writer.maybe(other) { DocumentPatch(from: sight.value, to: $0).encode(into: &$1) }
+      }
+      writer.maybe(sight.scope) { $1.varint($0) }
+      writer.bool(sight.isRecreated)
+    }
+    writer.maybe(lease) { $1.lease($0) }
+    writer.list(conflicts) { $0.encode(into: &$1) }
+    return writer.bytes
+  }
+}
+
+extension KeptRequest {
+  package init(decoding bytes: [UInt8]) throws(DecodingFailure) {
+    var reader = ByteReader(bytes)
+    var sights: [StateKey: DocumentSight] = [:]
+    writes = try reader.list("kept.writes") { reader throws(DecodingFailure) in
+      let json = try StateValue(from: &reader, limits: ValueLimits(depth: KeptRequest.depth))
+      guard var write = try? WriteRequest(json: json, at: .root) else {
+        throw reader.failure(.malformed("must be a write"), "kept.write")
+      }
+      guard var document = write.document else { return write }
+      var sight = DocumentSight(value: try reader.optionalValue("kept.base"))
+      if let value = try reader.value("kept.value", from: sight.value) { document.content = .value(value) }
+      sight.certain = try reader.value("kept.certain", from: sight.value)
+      sight.scope = try reader.bool("kept.scope") ? try reader.varint("kept.scope") : nil
+      sight.isRecreated = try reader.bool("kept.recreated")
+      sights[write.key] = sight
+      write.documentStage = .value(.requested(document))
+      return write
+    }
+    self.sights = sights
+    lease = try reader.bool("kept.lease") ? try reader.lease("kept.lease") : nil
+    conflicts = try reader.list("kept.conflicts", MergeConflict.init(from:))
+    try reader.finish("kept")
+  }
+}
+
+extension ByteReader {
+  fileprivate mutating func value(_ field: String, from base: StateValue?) throws(DecodingFailure) -> StateValue? {
+    guard let patch = try maybe(field, DocumentPatch.init(from:)) else { return nil }
+    do { return try patch.applied(to: base) } catch { throw failure(.malformed("the patch does not fit"), field) }
+  }
+}

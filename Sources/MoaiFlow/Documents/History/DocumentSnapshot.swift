@@ -1,0 +1,29 @@
+import MoaiCRDT
+
+/// A key at one moment, for work off the swarm's actor. Taking it copies nothing.
+struct DocumentSnapshot: Sendable {
+  let key: StateKey
+  /// Nil if the key is absent.
+  let record: KeyRecord?
+  /// The key's revision, or 0 if it is absent.
+  let revision: Revision
+  /// The revision since which the key has been as it is. For a key without a tombstone, it is the horizon.
+  let unchangedSince: Revision
+  /// The type that the key has, or that its policy gives it.
+  let type: CRDTType?
+  let agents: Agents
+  let horizon: Revision
+
+  var size: Int { record?.viewSize ?? 0 }
+}
+
+extension SwarmMachine {
+  func snapshot(of key: StateKey) -> DocumentSnapshot {
+    let row = core.state.keys.slot(of: key).map { core.state.keys[$0] }
+    let record = row?.record.isDeleted == false ? row?.record : nil
+    return DocumentSnapshot(
+      key: key, record: record, revision: record == nil ? 0 : row?.revision ?? 0,
+      unchangedSince: row?.revision ?? horizon,
+      type: record?.header.type ?? core.settings.settings.policy(for: key)?.type, agents: core.agents, horizon: horizon)
+  }
+}

@@ -1,0 +1,123 @@
+import MoaiCRDT
+
+/// What one entry did to a key, as a link to the key's previous version.
+struct DocumentLink: Sendable {
+  let revision: Revision
+  let author: AgentID
+  /// Nil if the entry did not write the key as a document.
+  let write: PatchWrite?
+  /// The key's revision before the entry. It is 0 if the key was absent, or if there is no patch.
+  let previous: Revision
+
+  init(_ write: KeyWrite?, by author: AgentID, at revision: Revision) {
+    self.revision = revision
+    self.author = author
+    self.write = write?.document
+    previous = write?.document == nil ? 0 : write?.condition ?? 0
+  }
+}
+
+/// Rebuilds earlier versions of one key by undoing its own patches (rule §4.15).
+///
+/// Each patch names the key's previous revision, so the cost depends on the key's changes and not on the swarm's. A
+/// plain write has no such link. Going back across one uses the map's recent changes, or else a replay of the swarm.
+struct DocumentVersions: Sendable {
+  /// The patches that are held before they are undone. Up to then, a cached version can still save the work.
+  private static let pendingLimit = 256
+
+  let snapshot: DocumentSnapshot
+  let journal: any Journal
+  let cache: DocumentCache
+  let replay: @Sendable (Revision) async throws(SwarmError) -> SwarmState
+
+  func place(_ revision: Revision, _ kind: DocumentCache.Place.Kind = .stored) -> DocumentCache.Place {
+    DocumentCache.Place(key: snapshot.key, revision: revision, kind: kind)
+  }
+
+  /// The value in the snapshot. It is cached, because it is about to become the base of other writers.
+  func currentValue() -> StateValue? {
+    guard let record = snapshot.record else { return nil }
+    if let known = cache.value(at: place(snapshot.revision)) { return known }
+    let value = record.view(snapshot.agents)
+    cache.note(value, at: place(snapshot.revision), bytes: snapshot.size)
+    return value
+  }
+
+  /// The key's value at a revision, or nil if it was absent.
+  ///
+  /// - Throws: `.trimmed` if that needs history from before the horizon.
+  func value(at revision: Revision) async throws(SwarmError) -> StateValue? {
+    if revision == 0 { return nil }
+    if revision >= snapshot.unchangedSince { return currentValue() }
+    if let known = cache.value(at: place(revision)) { return known }
+    var value = try await undoingPatches(after: revision)
+    if value == nil { value = try await acrossPlainWrites(at: revision) }
+    if let value { cache.note(value, at: place(revision), bytes: value.encodedSize) }
+    return value
+  }
+
+  /// Nil if a change after the revision is not a patch.
+  private func undoingPatches(after revision: Revision) async throws(SwarmError) -> StateValue? {
+    guard let record = snapshot.record, record.header.createdAt <= revision else { return nil }
+    var value = currentValue()
+    var pending: [DocumentLink] = []
+    var position = snapshot.revision
+    while position > revision {
+      guard let link = try await link(at: position), link.previous > 0 else { return nil }
+      pending.append(link)
+      position = link.previous
+      if let known = cache.value(at: place(position)) {
+        value = known
+        pending = []
+      } else if position <= revision || pending.count == DocumentVersions.pendingLimit {
+        for link in pending { value = try link.undone(on: value) }
+        pending = []
+      }
+    }
+    return value
+  }
+
+  private func acrossPlainWrites(at revision: Revision) async throws(SwarmError) -> StateValue? {
+    if let record = snapshot.record, record.header.type == .map, let changed = record.recent.shown(at: revision) {
+      let fields = PastValue(record, changedSince: changed, snapshot.agents).parts.compactMap { part, value in
+        if case .field(let name) = part { StateObject.Field(name, value) } else { nil }
+      }
+      return .object(StateObject(ascending: fields.sorted { $0.name < $1.name }))
+    }
+    guard revision >= snapshot.horizon else {
+      throw DocumentVersions.staleBase("history is trimmed to revision \(snapshot.horizon)")
+    }
+    let past = try await replay(revision)
+    return past.state.reading(of: snapshot.key, agents: past.agents, cursor: Cursor(epoch: past.epoch, revision: 0))?
+      .value
+  }
+
+  /// Nil if the entry is behind the horizon.
+  func link(at revision: Revision) async throws(SwarmError) -> DocumentLink? {
+    guard revision > snapshot.horizon else { return nil }
+    if let known = cache.link(of: snapshot.key, at: revision) { return known }
+    let stored: JournalEntry?
+    do { stored = try await journal.read(after: revision - 1, entryLimit: 1, byteLimit: 1).first } catch .trimmed {
+      return nil
+    } catch {
+      throw SwarmError(error)
+    }
+    guard let entry = try stored?.entry(after: revision - 1) else { return nil }
+    let link = DocumentLink(entry.writes.first { $0.key == snapshot.key }, by: entry.author, at: revision)
+    cache.note(link, of: snapshot.key)
+    return link
+  }
+
+  static func staleBase(_ reason: String) -> SwarmError {
+    .trimmed("the base cannot be used, because \(reason); read the key again, or send the base value itself")
+  }
+}
+
+extension DocumentLink {
+  /// The value before the entry.
+  func undone(on value: StateValue?) throws(SwarmError) -> StateValue? {
+    do { return try write?.patch.reversed.applied(to: value) } catch {
+      throw .engine(.failed("the patch of entry \(revision) does not match the value of its key"))
+    }
+  }
+}

@@ -1,0 +1,97 @@
+import MoaiCRDT
+
+// Documents: writes that never replace or remove anything that their author had not seen.
+extension StateSynchronizer {
+  /// Merges a whole value with what other agents have written since its base.
+  ///
+  ///     guard let plan = try await ann.state.read("plan") else { return }
+  ///     let result = try await ann.state.merge("plan", revised(plan.value), base: plan.base)
+  ///
+  /// An object in a new key becomes a map, and any other value a register.
+  ///
+  /// - Parameters:
+  ///   - base: the base of your last read or write of the key. Nil if you have not seen the key.
+  ///   - prefer: the side that wins each conflict. If nil, a conflict refuses the write.
+  /// - Throws: `.refused(.document(.conflict))`. Nothing is written then, and you can ``settle(_:_:id:)`` the write.
+  @discardableResult
+  public func merge(
+    _ key: String, _ value: StateValue, base: DocumentBase?, prefer: MergeConflict.Side? = nil, id: CommandID? = nil
+  ) async throws(SwarmError) -> KeyResult {
+    try await write(key, DocumentWrite(.value(value), base: base, merge: DocumentMerge(prefer: prefer)), id: id)
+  }
+
+  /// Applies operations at paths, all or none.
+  ///
+  ///     try await ann.state.edit("plan", [.append("started", to: "/log"), .increment("/calls")])
+  ///
+  /// - Throws: `.refused(.document(.conflict))`, as ``merge(_:_:base:prefer:id:)`` does.
+  @discardableResult
+  public func edit(
+    _ key: String, _ edits: [DocumentEdit], base: DocumentBase? = nil, prefer: MergeConflict.Side? = nil,
+    id: CommandID? = nil
+  ) async throws(SwarmError) -> KeyResult {
+    try await write(key, DocumentWrite(.edits(edits), base: base, merge: DocumentMerge(prefer: prefer)), id: id)
+  }
+
+  /// Reads a document, calls `change`, and merges its result. If another write has changed the same part, even in the
+  /// same way, it starts again.
+  ///
+  /// - Parameters:
+  ///   - attempts: the most calls of `change`. After that, the last conflict is thrown.
+  ///   - change: gets the value, or nil if the key is absent. It must be safe to call more than once.
+  @discardableResult
+  public func update(
+    _ key: String, attempts: Int = 100, _ change: (StateValue?) async throws -> StateValue
+  ) async throws -> KeyResult {
+    var attempt = 1
+    while true {
+      let reading = try await read(key)
+      let write = DocumentWrite(
+        .value(try await change(reading?.value)), base: reading?.base, merge: DocumentMerge(sameChange: .refuse),
+        isKept: false)
+      do throws(SwarmError) { return try await self.write(key, write, id: nil) } catch {
+        switch error {
+        case .refused(.document(.conflict)) where attempt < attempts, .trimmed where attempt < attempts: attempt += 1
+        default: throw error
+        }
+      }
+    }
+  }
+
+  private func write(_ key: String, _ document: DocumentWrite, id: CommandID?) async throws(SwarmError) -> KeyResult {
+    try await perform([WriteRequest(try StateKey(checking: key), document: document)], id: id)[0]
+  }
+}
+
+/// The part of a document at one path.
+public struct DocumentPart: Sendable, Hashable {
+  public let value: StateValue
+  /// The base for edits at or below the path.
+  public let base: DocumentBase
+  /// The revision of the key.
+  public let revision: Revision
+
+  fileprivate static let form = JSONRecord<DocumentPart>(
+    .field("value", \.value, .anything), .field("base", \.base, .base), .field("revision", \.revision, .integer)
+  ) { DocumentPart(value: $0, base: $1, revision: $2) }
+}
+
+extension StateReading {
+  /// Nil if the value has nothing at the path.
+  package func part(at path: DocumentPath) -> DocumentPart? {
+    value[path: path].map { DocumentPart(value: $0, base: base(of: path), revision: revision) }
+  }
+}
+
+extension StateAccess {
+  /// Reads one part of a value. Returns nil if the key or the part is absent.
+  public func read(_ key: String, path: String) async throws(SwarmError) -> DocumentPart? {
+    let name = try StateKey(checking: key)
+    let place = try DocumentPath(checking: path)
+    let operation = SwarmOperation<DocumentPart?>(
+      runLocally: { swarm throws(SwarmError) in try await swarm.reading(of: name, at: nil)?.part(at: place) },
+      request: { .get("state", key, query: [("path", path)]) },
+      decode: { .init(value: try DocumentPart.form.read($0)) }, timeout: .zero, isCancellable: false)
+    return try await connection.run(operation.nilIfNotFound())
+  }
+}

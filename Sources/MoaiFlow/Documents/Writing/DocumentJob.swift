@@ -1,0 +1,70 @@
+import MoaiCRDT
+
+/// The writes of a request with documents, or of the kept request that a settlement repeats.
+struct DocumentJob: Sendable {
+  let writes: [WriteRequest]
+  /// The completion or leased write that carries the writes, if any.
+  let command: TaskCommand?
+  /// In a settlement, the kept write that it ends.
+  var settles: Revision?
+  /// In a settlement, what the first author had seen.
+  var sights: [StateKey: DocumentSight] = [:]
+  /// In a settlement, the side that wins each conflict that was shown. Any other conflict refuses it again.
+  var choices: [MergeConflict: MergeConflict.Side] = [:]
+
+  /// The keys of the document writes, in the order in which writers wait for them.
+  var keys: [StateKey] { writes.filter { $0.document != nil }.map(\.key).sorted() }
+  var lease: LeaseToken? { command?.token }
+
+  func body(with writes: [WriteRequest]) -> Request.Body { command.map { .task($0, writes: writes) } ?? .write(writes) }
+
+  /// Where a write is in the request, for errors.
+  func field(of index: Int) -> String {
+    if case .complete = command { "/writes/\(index)" } else { writes.count == 1 ? "" : "/writes/\(index)" }
+  }
+
+  func check() throws(SwarmError) {
+    guard writes.count <= StatePlanner.keyLimit else {
+      throw .invalid(field: "/writes", "one request can have at most \(StatePlanner.keyLimit) writes; split it")
+    }
+    let counts = Dictionary(writes.map { ($0.key, 1) }, uniquingKeysWith: +)
+    for (index, write) in writes.enumerated() {
+      guard let document = write.document else { continue }
+      guard counts[write.key] == 1 else {
+        throw .invalid(
+          field: "\(field(of: index))/state_key",
+          "a key that is written as a document can have only one write in a request; combine them as edits")
+      }
+      guard write.type == nil || write.type == .map || write.type == .register else {
+        throw .invalid(field: "\(field(of: index))/crdt_type", "a document must be a map or a register")
+      }
+      try document.check(field: field(of: index))
+    }
+  }
+
+  /// A single edit with a wrong path or text has nothing that a settlement could save.
+  func isWorthKeeping(after conflicts: [MergeConflict]) -> Bool {
+    guard writes.allSatisfy({ $0.document?.isKept ?? true }) else { return false }
+    guard writes.count == 1, case .edits(let edits)? = writes[0].document?.content else { return true }
+    return edits.count > conflicts.count || !conflicts.allSatisfy(\.isMistake)
+  }
+}
+
+extension DocumentJob {
+  init(_ request: Request) {
+    let command: TaskCommand? = if case .task(let command, _) = request.body { command } else { nil }
+    self.init(writes: request.immediateWrites, command: command)
+  }
+}
+
+extension Request {
+  /// The writes that the request's own entry makes.
+  fileprivate var immediateWrites: [WriteRequest] {
+    switch body {
+    case .write(let writes), .task(_, let writes): writes
+    default: []
+    }
+  }
+
+  var hasDocuments: Bool { immediateWrites.contains { $0.documentStage != nil } }
+}

@@ -1,0 +1,116 @@
+import MoaiCRDT
+
+/// Turns a request with document writes into one that the journal can apply (rule §4.14).
+///
+/// It runs off the swarm's actor, from snapshots of the keys. The entry that it plans holds only while those keys are
+/// at the same revisions. That includes the entry that records a conflict.
+struct DocumentPlanner: Sendable {
+  let author: AgentID
+  let job: DocumentJob
+  /// By key, for each document write of the job.
+  let versions: [StateKey: DocumentVersions]
+  /// Whether an entry can have so many bytes.
+  let fits: @Sendable (Int) -> Bool
+
+  struct Plan: Sendable {
+    let body: Request.Body
+    let envelope: DocumentEnvelope
+    /// The values that the author sent, where they differ from the merged ones.
+    var sent: [StateKey: StateValue] = [:]
+  }
+
+  func plan() async throws(SwarmError) -> Plan {
+    var writes = job.writes
+    var sights: [StateKey: DocumentSight] = [:]
+    var sent: [StateKey: StateValue] = [:]
+    var conflicts: [MergeConflict] = []
+    var conflictCount = 0
+    for (index, write) in job.writes.enumerated() {
+      guard let document = write.document, let versions = versions[write.key] else { continue }
+      let field = job.field(of: index)
+      let stored = versions.currentValue()
+      let base = try await base(of: document, versions, stored: stored)
+      sights[write.key] = base.sight
+      let bytes = max(versions.snapshot.size, document.size)
+      let evaluation = try await MergeLane.run(bytes: bytes) { [job] () throws(SwarmError) in
+        try document.evaluate(on: stored, of: write.key, seeing: base.sight, choices: job.choices, field: field)
+      }
+      let authors = try await versions.authors(for: evaluation, since: base.token?.revision)
+      conflicts += evaluation.conflicts.map(authors.naming)
+      conflictCount += evaluation.conflictCount
+      guard conflictCount == 0 else { continue }
+      var patch = try await MergeLane.run(bytes: bytes) { () throws(SwarmError) -> PatchWrite in
+        try self.patch(for: write, evaluation, stored: stored, base, versions.snapshot, field: field)
+      }
+      patch.report.duplicates = evaluation.duplicates.map(authors.naming)
+      patch.report.dropped = evaluation.dropped.prefix(DocumentResult.conflictLimit).map {
+        authors.naming($0).shortened
+      }
+      patch.report.droppedCount = evaluation.dropped.count
+      if patch.sent?.recipe != nil { sent[write.key] = evaluation.sent }
+      writes[index].documentStage = .value(.planned(KeyWrite(key: write.key, patch, at: versions.snapshot.revision)))
+    }
+    guard conflictCount == 0 else { return await refusal(conflicts, count: conflictCount, sights) }
+    return Plan(body: job.body(with: writes), envelope: DocumentEnvelope(settles: job.settles), sent: sent)
+  }
+
+  private func base(of write: DocumentWrite, _ versions: DocumentVersions, stored: StateValue?) async throws(SwarmError)
+    -> ResolvedBase
+  {
+    if let sight = job.sights[versions.snapshot.key] { return ResolvedBase(sight: sight, token: nil) }
+    return try await versions.resolve(write.base, of: author, current: stored)
+  }
+
+  private func patch(
+    for write: WriteRequest, _ evaluation: DocumentEvaluation, stored: StateValue?, _ base: ResolvedBase,
+    _ snapshot: DocumentSnapshot, field: String
+  ) throws(SwarmError) -> PatchWrite {
+    let isObject = evaluation.value?.objectValue != nil
+    let type = snapshot.type ?? write.type ?? (isObject ? .map : .register)
+    guard type != .map || isObject || evaluation.value == nil else {
+      throw .invalid(field: "\(field)/merge", "the key holds a map, so the value must be an object")
+    }
+    var patch = PatchWrite(type: type, patch: DocumentPatch(from: stored, to: evaluation.value))
+    guard patch.operationCount <= StatePlanner.operationLimit else {
+      throw .invalid(
+        field: field, "one write can change at most \(StatePlanner.operationLimit) top-level fields; split it")
+    }
+    guard let sent = evaluation.sent, let value = evaluation.value else { return patch }
+    var recipe: PatchWrite.Recipe?
+    if sent != value {
+      // A patch from the base is as small as the author's own edit. One from the result grows with the others' edits.
+      recipe = .init(
+        origin: base.token, patch: DocumentPatch(from: base.token == nil ? value : base.sight.value, to: sent))
+      patch.report.isMerged = true
+    }
+    guard fits(Entry.frameBytes + patch.patch.approximateSize + (recipe?.patch.approximateSize ?? 0)) || recipe == nil
+    else { return patch }
+    patch.sent = .init(hash: DocumentBase.Token.hash(of: sent, in: write.key), scope: base.sight.scope, recipe: recipe)
+    return patch
+  }
+
+  /// The entry for a conflict. Its empty patches make it conditional, and subject to the keys' policies.
+  private func refusal(_ conflicts: [MergeConflict], count: Int, _ sights: [StateKey: DocumentSight]) async -> Plan {
+    let checks = job.writes.compactMap { write -> WriteRequest? in
+      guard let snapshot = versions[write.key]?.snapshot else { return nil }
+      var check = write
+      let patch = PatchWrite(type: snapshot.type ?? .register, patch: .unchanged)
+      check.documentStage = .value(.planned(KeyWrite(key: write.key, patch, at: snapshot.revision)))
+      return check
+    }
+    let size = versions.values.reduce(0) { $0 + $1.snapshot.size }
+    let refusal = await MergeLane.run(bytes: size) { [job, fits] in
+      let summary = conflicts.prefix(DocumentResult.conflictLimit).map(\.shortened)
+      var refusal = DocumentEnvelope.Refused(conflicts: summary, count: count, kept: nil)
+      guard job.isWorthKeeping(after: conflicts) else { return refusal }
+      let kept = KeptRequest(writes: job.writes, sights: sights, lease: job.lease, conflicts: conflicts).encoded()
+      let bytes = Entry.frameBytes + kept.count + summary.reduce(0) { $0 + $1.json.encodedSize } + 600 * checks.count
+      if kept.count <= ConflictTable.recordByteLimit, fits(bytes) { refusal.kept = kept }
+      return refusal
+    }
+    // A settlement that is refused and not kept must leave the first write in place.
+    return Plan(
+      body: .write(checks),
+      envelope: DocumentEnvelope(settles: refusal.kept == nil ? nil : job.settles, refusal: refusal))
+  }
+}

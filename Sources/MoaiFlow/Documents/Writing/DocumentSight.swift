@@ -1,0 +1,106 @@
+import MoaiCRDT
+
+/// What the author of a document write had seen, as far as its base tells.
+struct DocumentSight: Sendable, Hashable {
+  /// Nil if the author had seen no value.
+  var value: StateValue?
+  /// Set if the author read only one path. See ``DocumentBase/Token/scope``.
+  var scope: UInt64?
+  /// Set if the base is the revision of the author's own merged write: the value without what that merge brought in.
+  var certain: StateValue?
+  /// Whether the key has been deleted and created again since the author saw it.
+  var isRecreated = false
+}
+
+/// The result of merging one document write with the stored value.
+struct DocumentEvaluation: Sendable {
+  /// Nil if the key stays absent.
+  var value: StateValue?
+  /// The value that the author now has. Nil if it has none.
+  var sent: StateValue?
+  var conflicts: [Merger.Finding<MergeConflict>]
+  var conflictCount: Int
+  var dropped: [Merger.Finding<MergeConflict>]
+  var duplicates: [Merger.Finding<DuplicateChange>]
+}
+
+extension DocumentWrite {
+  /// Merges the write with the stored value (rules §4.13 to §4.16). It is pure, so a settlement can repeat it.
+  ///
+  /// - Parameter choices: the sides that a settlement chose, by ``MergeConflict/withoutPosition``.
+  func evaluate(
+    on stored: StateValue?, of key: StateKey, seeing sight: DocumentSight, choices: [MergeConflict: MergeConflict.Side],
+    field: String
+  ) throws(SwarmError) -> DocumentEvaluation {
+    var merger = Merger(sameChange: merge.sameChange) { [prefer = merge.prefer] conflict in
+      var conflict = conflict
+      conflict.key = key
+      return choices.isEmpty ? prefer : choices[conflict.withoutPosition] ?? prefer
+    }
+    var sight = sight
+    var value = stored
+    var sent: StateValue?
+    var content = content
+    if let certain = sight.certain {
+      let written = try applied(to: sight.value, field: field)
+      if let kept = merger.keeping(sight.value, beyond: certain, in: written, stored: stored) {
+        if case .value = content { content = .value(kept) } else { sight.value = certain }
+      }
+    }
+    if sight.isRecreated, sight.value != stored {
+      sent = try applied(to: sight.value, field: field)
+      if merger.conflict(.recreated, sight.value, stored, sent) == .written { value = sent }
+    } else {
+      switch content {
+      case .value(let written):
+        value = merger.merge(sight.value, stored, written)
+        sent = if case .value(let original) = self.content { original } else { written }
+      case .edits(let edits):
+        var runner = EditRunner(stored: stored, seen: sight.value, scope: sight.scope, merger: merger)
+        try runner.run(edits, field: field)
+        merger = runner.merger
+        value = runner.stored
+        sent = runner.seen
+      }
+    }
+    return DocumentEvaluation(
+      value: value, sent: sent, conflicts: merger.conflicts, conflictCount: merger.conflictCount,
+      dropped: merger.dropped, duplicates: merger.duplicates)
+  }
+
+  /// The value that the write gives if no other agent has written.
+  private func applied(to base: StateValue?, field: String) throws(SwarmError) -> StateValue? {
+    switch content {
+    case .value(let value): return value
+    case .edits(let edits):
+      var runner = EditRunner(
+        stored: base, seen: base, scope: nil, merger: Merger(sameChange: .accept) { _ in .written })
+      try runner.run(edits, field: field)
+      return runner.stored
+    }
+  }
+}
+
+extension Merger {
+  /// Reports each part of an ambiguous base that the write removes or reverts, and that its author may not have seen.
+  ///
+  /// - Returns: the written value with those parts kept, or nil if there are none or the written side wins them all.
+  fileprivate mutating func keeping(
+    _ base: StateValue?, beyond certain: StateValue, in written: StateValue?, stored: StateValue?
+  ) -> StateValue? {
+    var careful = Merger(sameChange: .accept) { _ in .stored }
+    let kept = careful.merge(certain, base, written)
+    var isKept = false
+    for change in DocumentPatch(from: written, to: kept).changes.prefix(DocumentResult.conflictLimit) {
+      var span = StoredPosition.Span.whole
+      if let index = change.index { span = .items(index..<index + (change.new?.arrayValue?.count ?? 0)) }
+      if let line = change.line { span = .lines(line - 1..<line - 1 + (change.new?.text?.lineCount ?? 0)) }
+      let steps = (try? EditTarget(change.path, in: stored))?.steps ?? []
+      let side = within(change.path, steps) {
+        $0.conflict(.ambiguousBase, change.old, change.new, change.old, at: span)
+      }
+      if side == .stored { isKept = true }
+    }
+    return isKept ? kept : nil
+  }
+}

@@ -1,0 +1,214 @@
+import MoaiCRDT
+
+/// Applies a write's edits to the stored value, and to the value that their author had seen (rule §4.16).
+///
+/// An edit that cannot lose anything, such as an append, applies directly to the stored value. Any other edit applies
+/// to the value that the author had seen, and the merge carries it over.
+struct EditRunner {
+  /// The elements that one write may copy or compare, which takes about half a second.
+  private static let workLimit = 4_000_000
+
+  private(set) var merger: Merger
+  private(set) var stored: StateValue?
+  /// What the author had seen, with the edits so far. Nil without a base.
+  private(set) var seen: StateValue?
+  /// The part of the base that was read. See ``DocumentBase/Token/scope``.
+  private let scope: UInt64?
+  /// The value of ``seen`` before the edits that the stored value still lacks.
+  private var unmerged: StateValue?
+  private var work = 0
+
+  init(stored: StateValue?, seen: StateValue?, scope: UInt64?, merger: Merger) {
+    self.stored = stored
+    self.seen = seen
+    self.scope = scope
+    self.merger = merger
+  }
+
+  /// - Parameter field: where the write is in the request.
+  mutating func run(_ edits: [DocumentEdit], field: String) throws(SwarmError) {
+    for (index, edit) in edits.enumerated() {
+      guard work <= EditRunner.workLimit else {
+        throw .invalid(
+          field: "\(field)/edits/\(index)", "too many operations for a value of this size; split the write")
+      }
+      run(edit)
+    }
+    mergePending()
+  }
+
+  private mutating func run(_ edit: DocumentEdit) {
+    let paths = edit.paths
+    let isSeen = seen != nil && paths.allSatisfy(isInScope)
+    let edited = isSeen ? try? apply(edit, to: seen, isChecked: false) : nil
+    if edited == nil || !edit.needsBase {
+      mergePending()
+      // An index would select another item in a list that has changed.
+      if edited == nil || paths.allSatisfy(selectsTheSameItems) {
+        do throws(EditFailure) {
+          stored = try apply(edit, to: stored, isChecked: true)
+          if let edited { seen = edited }
+          return
+        } catch {
+          if edited == nil { return report(error, of: edit) }
+        }
+      }
+    }
+    unmerged = unmerged ?? seen
+    seen = edited
+  }
+
+  private mutating func mergePending() {
+    guard let base = unmerged else { return }
+    unmerged = nil
+    guard base != stored else {
+      stored = seen
+      return
+    }
+    work += base.encodedSize
+    stored = merger.merge(base, stored, seen)
+  }
+
+  private func isInScope(_ path: DocumentPath) -> Bool {
+    guard let scope else { return true }
+    return (0...path.segments.count).contains { DocumentBase.Token.scope(of: path.prefix($0)) == scope }
+  }
+
+  private func selectsTheSameItems(_ path: DocumentPath) -> Bool {
+    path.segments.indices.allSatisfy { depth in
+      guard case .index? = ListSelector(path.segments[depth]), let items = seen?[path: path.prefix(depth)]?.arrayValue
+      else { return true }
+      return stored?[path: path.prefix(depth)]?.arrayValue == items
+    }
+  }
+
+  // MARK: One edit on one value
+
+  /// - Parameter isChecked: true for the stored value, where the edit must not replace what its author had not seen.
+  private mutating func apply(_ edit: DocumentEdit, to root: StateValue?, isChecked: Bool) throws(EditFailure)
+    -> StateValue?
+  {
+    var root = root
+    var moved: StateValue?
+    if case .move = edit {
+      let source = try target(edit.paths[0], in: root)
+      guard let value = source.value else { throw source.failure(.notFound) }
+      work += value.encodedSize / 8
+      moved = value
+      root = source.replacing(with: nil, in: root)
+    }
+    let target = try target(edit.paths[edit.paths.count - 1], in: root)
+    let isItem = target.parent?.arrayValue != nil
+    switch edit {
+    case .set(_, let value, let old):
+      if isItem, target.value == nil { return try insert(value, at: target, in: root) }
+      return target.replacing(with: isChecked ? replacement(of: target, by: value, old: old) : value, in: root)
+    case .remove(_, let old):
+      guard target.value != nil || old != nil && isChecked else { throw target.failure(.notFound) }
+      return target.replacing(with: isChecked ? replacement(of: target, by: nil, old: old) : nil, in: root)
+    case .insert(let value, _):
+      guard isItem else { throw target.failure(target.parent == nil ? .notFound : .wrongType) }
+      return try insert(value, at: target, in: root)
+    case .move:
+      guard let moved, moved.depth + target.steps.count <= ValueLimits.default.depth else {
+        throw target.failure(.wrongType)
+      }
+      if isItem { return try insert(moved, at: target, in: root) }
+      guard target.value == nil else { throw target.failure(.exists) }
+      return target.replacing(with: moved, in: root)
+    case _ where isItem && target.value == nil: throw target.failure(.notFound)
+    case .append(let value, _):
+      try checkID(of: value, isNewIn: target.value, at: target.path, target.steps)
+      return target.replacing(with: try target.appending(value), in: root)
+    case .increment(_, let amount): return target.replacing(with: try target.adding(amount), in: root)
+    case .replaceText(let old, let new, _):
+      return target.replacing(with: try target.replacing(UTF8String(old), with: UTF8String(new)), in: root)
+    }
+  }
+
+  private mutating func target(_ path: DocumentPath, in root: StateValue?) throws(EditFailure) -> EditTarget {
+    let target = try EditTarget(path, in: root)
+    work += target.cost
+    return target
+  }
+
+  private func insert(_ item: StateValue, at target: EditTarget, in root: StateValue?) throws(EditFailure)
+    -> StateValue?
+  {
+    try checkID(
+      of: item, isNewIn: target.parent, at: target.path.prefix(target.steps.count - 1), target.steps.dropLast())
+    return target.inserting(item, in: root)
+  }
+
+  /// A second item with the same ID would make both unreachable by their ID.
+  private func checkID(of item: StateValue, isNewIn list: StateValue?, at path: DocumentPath, _ steps: [PathStep])
+    throws(EditFailure)
+  {
+    guard let id = item.itemID, let items = list?.arrayValue, let index = items.firstIndex(where: { $0.itemID == id })
+    else { return }
+    throw EditFailure(
+      reason: .exists, path: path.appending(ListSelector.segment(of: item, at: index)), steps: steps + [.index(index)])
+  }
+
+  /// The new value of a part of the stored value, after a set or a removal that gave the old value or nothing.
+  private mutating func replacement(of target: EditTarget, by new: StateValue?, old: StateValue?) -> StateValue? {
+    work += old == nil ? 0 : (target.value?.encodedSize ?? 0) / 4
+    return merger.within(target.path, target.steps) { merger in
+      if old != nil || target.value == nil || target.value == new { return merger.merge(old, target.value, new) }
+      return merger.conflict(.unseen, nil, target.value, new) == .stored ? target.value : new
+    }
+  }
+
+  private mutating func report(_ failure: EditFailure, of edit: DocumentEdit) {
+    var found = stored?[path: failure.path]
+    var span = StoredPosition.Span.whole
+    var old: StateValue?
+    var new: StateValue?
+    switch edit {
+    case .replaceText(let wanted, let replacement, _):
+      guard let text = found?.text, failure.reason != .wrongType else { break }
+      work += text.count
+      let lines = text.lines
+      let range = EditRunner.closestLines(to: UTF8String(wanted), in: lines)
+      found = range.isEmpty ? nil : .string(UTF8String(joining: lines[range]))
+      span = range.isEmpty ? .whole : .lines(range)
+      old = StateValue(wanted)
+      new = StateValue(replacement)
+    case .set(_, let value, _), .append(let value, _), .insert(let value, _), .increment(_, let value): new = value
+    case .remove, .move: break
+    }
+    merger.within(failure.path, failure.steps) { _ = $0.conflict(failure.reason, old, found, new, at: span) }
+  }
+
+  /// The lines that share the most words with a text, which probably are what another agent made of it.
+  private static func closestLines(to wanted: UTF8String, in lines: [UTF8String]) -> Range<Int> {
+    func words(_ text: UTF8String) -> Set<UTF8String> {
+      Set(text.string.utf8.split { $0 <= 0x20 }.map { UTF8String(bytes: $0) })
+    }
+    let wantedWords = words(wanted)
+    let scores = lines.map { words($0).filter(wantedWords.contains).reduce(0) { $0 + $1.count } }
+    let length = min(wanted.lineCount, lines.count)
+    var score = scores.prefix(length).reduce(0, +)
+    var best = (score: score, start: 0)
+    for end in length..<lines.count {
+      score += scores[end] - scores[end - length]
+      if score > best.score { best = (score, end - length + 1) }
+    }
+    return best.score == 0 ? 0..<0 : best.start..<best.start + length
+  }
+}
+
+extension DocumentEdit {
+  /// The source of a move, and then the path. ``check(field:)`` has rejected invalid ones.
+  fileprivate var paths: [DocumentPath] {
+    let texts = if case .move(let source, let path) = self { [source, path] } else { [path] }
+    return texts.map { DocumentPath($0) ?? .root }
+  }
+
+  fileprivate var needsBase: Bool {
+    switch self {
+    case .set(_, _, let old), .remove(_, let old): old == nil
+    default: false
+    }
+  }
+}

@@ -1,0 +1,111 @@
+import MoaiCRDT
+
+/// Why an edit does not apply to a value.
+struct EditFailure: Error {
+  let reason: MergeConflict.Reason
+  /// The longest part of the path that exists.
+  let path: DocumentPath
+  let steps: [PathStep]
+}
+
+/// The part that a path selects in a particular value.
+struct EditTarget {
+  let path: DocumentPath
+  let steps: [PathStep]
+  /// Nil if the part is absent.
+  let value: StateValue?
+  /// The container of the part. Nil at the root, and if the container is absent too.
+  let parent: StateValue?
+  /// An estimate of the work to replace the part: the elements that are copied.
+  let cost: Int
+
+  /// Objects on the way may be absent. Lists and their items must exist.
+  init(_ path: DocumentPath, in root: StateValue?) throws(EditFailure) {
+    var steps: [PathStep] = []
+    var value = root
+    var parent: StateValue?
+    var cost = 1
+    for (depth, segment) in path.segments.enumerated() {
+      let isCreatable = value == nil && ListSelector(segment) == nil && parent?.arrayValue == nil
+      guard let step = isCreatable ? .field(segment) : value?.step(to: segment) else {
+        let isContainer = value == nil || value?.arrayValue != nil
+        throw EditFailure(
+          reason: isContainer ? .notFound : .wrongType, path: path.prefix(isContainer ? depth + 1 : depth), steps: steps
+        )
+      }
+      cost += value?.arrayValue?.count ?? value?.objectValue?.count ?? 0
+      steps.append(step)
+      parent = value
+      value = value?[step: step]
+    }
+    self.path = path
+    self.steps = steps
+    self.value = value
+    self.parent = parent
+    self.cost = cost + (value?.arrayValue?.count ?? (value?.text?.count ?? 0) / 32)
+  }
+
+  func failure(_ reason: MergeConflict.Reason) -> EditFailure { EditFailure(reason: reason, path: path, steps: steps) }
+
+  /// The root with the part replaced, or removed if `new` is nil.
+  func replacing(with new: StateValue?, in root: StateValue?) -> StateValue? {
+    EditTarget.replace(steps[...], in: root, with: new)
+  }
+
+  /// The root with an item inserted before the part, whose parent must be a list.
+  func inserting(_ item: StateValue, in root: StateValue?) -> StateValue? {
+    guard var items = parent?.arrayValue, case .index(let index)? = steps.last else { return root }
+    items.insert(item, at: index)
+    return EditTarget.replace(steps.dropLast(), in: root, with: .array(items))
+  }
+
+  private static func replace(_ steps: ArraySlice<PathStep>, in value: StateValue?, with new: StateValue?)
+    -> StateValue?
+  {
+    guard let step = steps.first else { return new }
+    let part = replace(steps.dropFirst(), in: value?[step: step], with: new)
+    switch step {
+    case .field(let name):
+      guard let part else { return value?.objectValue.map { .object($0.removing(name)) } }
+      return .object((value?.objectValue ?? .empty).setting(name, to: part))
+    case .index(let index), .gap(let index):
+      var items = value?.arrayValue ?? []
+      items.replaceSubrange(index..<min(index + 1, items.count), with: part.map { [$0] } ?? [])
+      return .array(items)
+    }
+  }
+}
+
+extension EditTarget {
+  /// The part after an append.
+  func appending(_ addition: StateValue) throws(EditFailure) -> StateValue {
+    switch (value, addition) {
+    case (nil, _): .array([addition])
+    case (.array(let items), _): .array(items + [addition])
+    case (.string(let text), .string(let more)): .string(UTF8String(joining: [text, more]))
+    default: throw failure(.wrongType)
+    }
+  }
+
+  /// The part after an increment. Integers stay exact, so an overflow is a failure.
+  func adding(_ amount: StateValue) throws(EditFailure) -> StateValue {
+    let number = value ?? 0
+    if case .int(let left) = number, case .int(let right) = amount {
+      guard case (let sum, false) = left.addingReportingOverflow(right) else { throw failure(.wrongType) }
+      return .int(sum)
+    }
+    let terms = [number, amount].compactMap { $0.doubleValue ?? $0.intValue.map(Double.init) }
+    guard terms.count == 2, let sum = StateValue(finite: terms[0] + terms[1]) else { throw failure(.wrongType) }
+    return sum
+  }
+
+  /// The part after a replacement of text.
+  func replacing(_ old: UTF8String, with new: UTF8String) throws(EditFailure) -> StateValue {
+    guard let text = value?.text else { throw failure(value == nil ? .notFound : .wrongType) }
+    let offsets = text.offsets(of: old, limit: 2)
+    guard offsets.count == 1 else { throw failure(offsets.isEmpty ? .notFound : .notUnique) }
+    return .string(
+      text.withBytes { UTF8String(bytes: Array($0[..<offsets[0]]) + new.string.utf8 + $0[(offsets[0] + old.count)...]) }
+    )
+  }
+}
