@@ -28,10 +28,14 @@ struct AgentRules {
       try await check(call, within: rights)
     }
     guard route.permission == .write, route.method != .get else { return }
-    if rights != nil, call.namesKey(startingWith: ["runner/"]) {
+    let kept = try await call.settledWrite()
+    if rights != nil, let kept, kept.agent.description != call.body["agent_id"]?.stringValue {
+      throw forbidden("an agent that the runner started may settle only its own conflicts")
+    }
+    if rights != nil, call.namesKey(startingWith: ["runner/"], settling: kept) {
       throw forbidden("only the runner may change keys that start with runner/")
     }
-    if call.namesKey(startingWith: AgentRules.budgetPrefixes) {
+    if call.namesKey(startingWith: AgentRules.budgetPrefixes, settling: kept) {
       throw forbidden("an agent token may not change a budget; use a host or admin token")
     }
     let isRegistration =
@@ -85,7 +89,9 @@ struct AgentRules {
       }
     case ["tasks", "*", "notes"], ["questions"], ["questions", "*", "withdraw"]: break
     case let other:
-      guard ["state", "batch", "sync", "memory", "agents", "proposals", "reservations"].contains(other.first) else {
+      guard
+        ["state", "batch", "conflicts", "sync", "memory", "agents", "proposals", "reservations"].contains(other.first)
+      else {
         throw refusal
       }
     }
@@ -108,13 +114,19 @@ private struct Call {
     resource.first == "agents" ? route.segments.dropFirst().first.flatMap { try? request.segment($0) } : nil
   }
 
+  /// The kept write that the request settles, if any.
+  func settledWrite() async throws -> KeptWrite? {
+    resource == ["conflicts", "*", "settle"] ? try await swarm.state.conflict(try request.conflictID()) : nil
+  }
+
   /// Writes can be nested in batches, completions, proposals, questions and deltas.
-  func namesKey(startingWith prefixes: [String]) -> Bool {
+  func namesKey(startingWith prefixes: [String], settling kept: KeptWrite?) -> Bool {
     func isCovered(_ key: String?) -> Bool { prefixes.contains { key?.utf8.starts(with: $0.utf8) == true } }
     func search(_ value: StateValue) -> Bool {
       isCovered(value["state_key"]?.stringValue)
         || (value.arrayValue ?? value.objectValue?.fields.map(\.value) ?? []).contains(where: search)
     }
+    if let kept { return kept.writes.contains { isCovered($0.key.description) } }
     return route.segments.contains("state_key") ? isCovered(try? request.segment("state_key")) : search(body)
   }
 }

@@ -19,16 +19,40 @@ extension JSONSchema {
     ["properties": .object(StateObject.empty.setting(name, to: ["enum": words])), "required": names]
   }
 
+  /// An operation at a path of a document.
+  static let edit: StateValue = closed(
+    [
+      .text("op", of: DocumentEdit.names).required, .text("path"), .anything("value"), .anything("old"), .text("new"),
+      .text("from"), .init(name: "by", schema: ["type": "number"]),
+    ], forms: editForms)
+
+  private static let editForms = [
+    form("op", ["set", "append", "insert"], needs: ["value"]), form("op", ["remove"], needs: ["path"]),
+    form("op", ["increment"], needs: ["op"]), form("op", ["move"], needs: ["from", "path"]),
+    form("op", ["replace_text"], needs: ["old", "new"]),
+  ]
+
+  /// An element of an MCP tool's `ops`, which is an operation or an edit.
+  static let operationOrEdit: StateValue = closed(
+    [
+      .text("op").required, .number("by"), .anything("element"), .text("field"), .anything("value"), .text("path"),
+      .anything("old"), .text("new"), .text("from"),
+    ], forms: (operation[forms]?.arrayValue ?? []) + editForms)
+
+  /// The fields that only a document write has.
+  static let documentFields: [Field] =
+    [.anything("merge"), .list("edits", of: edit), .anything("base_value"), .flag("keep")] + DocumentMerge.form.asked
+
   static let message: StateValue = closed(OutgoingMessage.form.asked)
 
   static let write: StateValue = closed(
     [
       .text("state_key").required, .list("ops", of: operation), .anything("value"), .flag("delete"), .number("share"),
       .flag("replace"), .reference("base"), .reference("if_revision"), .crdtType, .strategy,
-    ],
+    ] + documentFields,
     forms: [
       ["required": ["ops"]], form("delete", [true], needs: ["delete"]), ["required": ["share"]],
-      ["required": ["value"]],
+      ["required": ["edits"]], ["required": ["value"]], ["required": ["merge"]],
     ])
 
   /// A version of a value, as ``StateVersion`` reads it.

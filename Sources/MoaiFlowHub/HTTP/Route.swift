@@ -54,7 +54,7 @@ final class Route: Sendable {
 
   static let all: [Route] =
     pageRoutes + systemRoutes + tokenRoutes + logRoutes + operatorRoutes + swarmRoutes + stateRoutes + changesRoutes
-    + historyRoutes
+    + historyRoutes + documentRoutes
     + memoryRoutes + replicaRoutes + agentRoutes + expiryReportingTaskRoutes + reservationRoutes + questionRoutes
     + messageRoutes
     + proposalRoutes + overviewRoutes + runRoutes

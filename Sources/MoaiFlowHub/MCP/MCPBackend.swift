@@ -37,6 +37,7 @@ final class MCPBackend: Sendable {
   }
 
   var catchUpHandles: CatchUpHandles { hub.catchUpHandles }
+  var ambiguousBases: AmbiguousBases { hub.ambiguousBases }
 
   /// The last failure that a retry of the tool call might avoid.
   var transientProblem: Problem? { lastTransient.withLock { $0 } }
@@ -45,7 +46,11 @@ final class MCPBackend: Sendable {
     do { return try await respond(to: request) } catch {
       let problem = Problem(any: error)
       if MCPBackend.transientCodes.contains(problem.code) { lastTransient.withLock { $0 = problem } }
-      throw MCPFailure(code: problem.code, detail: problem.detail)
+      var failure = MCPFailure(code: problem.code, detail: problem.detail)
+      for member in problem.members where problem.code == "merge_conflict" {
+        failure.notes = failure.notes.setting(member.name, to: member.value)
+      }
+      throw failure
     }
   }
 

@@ -19,7 +19,8 @@ struct MCPBudget {
 
   /// Fields with arbitrary content from agents. Other fields are truncated only if they are lists or objects.
   static let free: Set<UTF8String> = [
-    "body", "detail", "lost", "payload", "plan_context", "preview", "progress", "reason", "result", "status", "value",
+    "body", "detail", "lost", "part", "payload", "plan_context", "preview", "progress", "reason", "result", "status",
+    "value",
   ]
   /// The bytes to allow for each claimed or received element, even in its shortest form.
   static let takenBytes = 2_048
@@ -117,6 +118,8 @@ struct MCPBudget {
       else { return object }
       let name = largest.name.string
       object = object.removing(largest.name).setting(UTF8String(name + "_bytes"), to: .int(Int64(size)))
+      // A base would claim that the model has seen the whole value.
+      if name == "value" && object["merged"] == nil { object = object.removing("base") }
       let room = size - excess - name.utf8.count - 40
       guard room > 0 else { continue }
       object = object.setting(UTF8String(name + "_preview"), to: beginning(of: largest.value, bytes: room))

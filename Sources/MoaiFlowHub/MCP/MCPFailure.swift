@@ -22,15 +22,25 @@ package struct MCPFailure: Error {
     let step = hasNextStep ? nil : MCPFailure.steps[code]
     let text = step.map { "\(detail.prefix(800)); \($0)" } ?? String(detail.prefix(1_000))
     let content = notes.setting("code", to: StateValue(code)).setting("detail", to: StateValue(text))
+    // A model must see a conflict to act on it, so this is not the small budget of a write's response.
+    let budget =
+      notes["conflicts"] == nil
+      ? MCPBudget(bytes: bytes)
+      : MCPBudget(
+        bytes: max(bytes, MCPFailure.conflictBytes), list: .init(field: "conflicts", rest: .none),
+        whole: "state_get with path shows a part in full")
     return StateObject.empty
-      .setting("content", to: [["type": "text", "text": StateValue(MCPBudget(bytes: bytes).fitting(content).text)]])
+      .setting("content", to: [["type": "text", "text": StateValue(budget.fitting(content).text)]])
       .setting("isError", to: true)
   }
+
+  private static let conflictBytes = 8_192
 
   /// The next step after an error, in terms of the tools.
   private static let steps = [
     "unknown_key": "state_list shows the names", "unknown_agent": "agents_list shows the agents",
     "unknown_task": "task_list shows the tasks", "wrong_state": "pass its id as task to task_list to see its state",
+    "unknown_path": "state_get with a shorter path shows what is there",
     "unknown_proposal": "proposals_list shows the proposals",
     "type_mismatch": """
     state_get shows its type, which stays until state_delete; a swarm policy can set the type of a new key. Or use \

@@ -4,36 +4,52 @@ import MoaiFlow
 // The handlers of the tools that read and write shared state. They keep a model from overwriting what it has not seen
 // (decision 0018).
 extension MCPToolCall {
-  /// With `field`, returns one field of a map, which may fit where the whole map does not.
-  mutating func getState() async throws -> StateObject {
-    guard let name = arguments["field"]?.stringValue else { return try await send() }
-    _ = take("field")
-    let reading = try await send()
-    guard let value = reading["value"]?.objectValue else {
-      throw MCPFailure(
-        code: "type_mismatch", detail: "the value has no fields; omit the field argument", hasNextStep: true)
+  /// With a base, the write merges as a document.
+  mutating func setState() async throws -> StateObject {
+    if let document = await documentWrite(arguments) {
+      // With a revision as the base, the response keeps its released fields.
+      return try await merge(document, includesValue: !MCPToolCall.isBase(arguments["base"]))
     }
-    if let field = value[UTF8String(name)] { return reading.setting("value", to: field) }
-    let names = value.fields.prefix(50).map(\.name.string).joined(separator: ", ")
-    throw MCPFailure(
-      code: "unknown_key", detail: "the value has no field \(name); its fields are \(names)", hasNextStep: true)
+    let overwrites = await overwrites(by: [.assign(try fields.required("value"))])
+    derive(await protecting(arguments))
+    return warning(of: overwrites, in: try await send())
   }
 
-  /// Warns if a write without a base replaced another agent's value.
-  mutating func setState() async throws -> StateObject {
-    let before = arguments["base"] == nil && arguments["if_revision"] == nil ? await metadata(arguments) : nil
-    derive(await protecting(arguments))
-    let response = try await send()
-    if let before, before["crdt_type"] == "register", let author = before["agent_id"]?.stringValue,
-      author != agent.description, let revision = before["revision"]?.intValue,
-      response["revision"]?.intValue ?? 0 > revision
-    {
-      warnings.append(
-        """
-        this overwrote what \(author) wrote at revision \(revision); if you had not read that, call state_explain, \
-        and pass base next time
-        """)
+  mutating func updateState() async throws -> StateObject {
+    if arguments["conflict_id"] != nil || arguments["settle"] != nil { return try await settle() }
+    let operations = try fields.required("ops")
+    if let document = await documentWrite(arguments) { return try await merge(document, includesValue: false) }
+    let overwrites = await overwrites(by: (try? StateOperation.list(json: operations)) ?? [])
+    return warning(of: overwrites, in: try await send())
+  }
+
+  /// Nil if the write has a base or a condition, and so replaces only what its author has seen.
+  private func overwrites(by operations: [StateOperation]) async -> PlainOverwrites? {
+    guard arguments["base"] == nil, arguments["if_revision"] == nil,
+      operations.contains(where: { $0.type == .map || $0.type == .register }),
+      let key = arguments["state_key"]?.stringValue.flatMap({ try? StateKey($0) })
+    else { return nil }
+    return await backend.swarm.overwrites(by: operations, of: key, as: agent)
+  }
+
+  /// Says whose values a write without a base replaced.
+  private mutating func warning(of overwrites: PlainOverwrites?, in response: StateObject) -> StateObject {
+    guard let overwrites, let version = response["version"]?.intValue, version > overwrites.version else {
+      return response
     }
+    var replaced = overwrites.parts.prefix(3).map { part in
+      let place = part.field.map { " in \(StateValue.string($0).description.prefix(60))" } ?? ""
+      return part.agent.map { "what \($0) wrote\(place) at revision \(part.revision)" }
+        ?? "any changes\(place) that your write at revision \(part.revision) was merged with"
+    }
+    if overwrites.parts.count > 3 { replaced.append("\(overwrites.parts.count - 3) more fields") }
+    if replaced.isEmpty, version > overwrites.version + 1 { replaced = ["any change that was made during this call"] }
+    guard !replaced.isEmpty else { return response }
+    warnings.append(
+      """
+      this overwrote \(replaced.joined(separator: ", and ")); if you had not read that, call state_explain, and pass \
+      base next time
+      """)
     return response
   }
 
@@ -45,11 +61,13 @@ extension MCPToolCall {
 
   /// The writes happen at approval, so the current revisions cannot protect them.
   mutating func propose() async throws -> StateObject {
-    try await deriveWrites("on_approval") { call, write in MCPToolCall.typed(write, await call.metadata(write)) }
+    try await deriveWrites("on_approval") { call, write in
+      write["value"] == nil ? write : MCPToolCall.typed(write, await call.metadata(write))
+    }
     return try await send()
   }
 
-  /// Checks a list of writes, and transforms those that write a whole value.
+  /// Checks a list of writes, and transforms each.
   mutating func deriveWrites(_ name: UTF8String, _ transform: (MCPToolCall, StateObject) async -> StateObject)
     async throws
   {
@@ -61,7 +79,7 @@ extension MCPToolCall {
           JSONPointer.root.appending(name.string).appending(index),
           "a delete needs if_revision; set it to the revision that state_get returned")
       }
-      if case .object(let fields) = write, fields["value"] != nil {
+      if case .object(let fields) = write {
         derived.append(.object(await transform(self, fields)))
       } else {
         derived.append(write)
@@ -71,7 +89,7 @@ extension MCPToolCall {
   }
 
   /// The listing entry of a write's key. Nil if the key does not exist.
-  private func metadata(_ write: StateObject) async -> StateValue? {
+  func metadata(_ write: StateObject) async -> StateValue? {
     guard let key = write["state_key"]?.stringValue else { return nil }
     let first = await backend.get("state", query: ["prefix": key, "limit": "1"])?["keys"]?.arrayValue?.first
     return first?["state_key"]?.stringValue == key ? first : nil
@@ -83,7 +101,7 @@ extension MCPToolCall {
     return write.setting("crdt_type", to: "map")
   }
 
-  /// Makes a write with a base conditional wherever merging would lose another agent's change.
+  /// Makes a plain write with a base conditional wherever it would lose another agent's change.
   ///
   /// Counters and sets always merge. A map merges unless both sides changed the same field.
   func protecting(_ write: StateObject) async -> StateObject {
@@ -113,13 +131,14 @@ extension MCPToolCall {
     }
   }
 
-  private func lastChange(of key: StateValue, since seen: StateValue) async -> StateValue? {
+  func lastChange(of key: StateValue, since seen: StateValue) async -> StateValue? {
     let page = await backend.get("changes", query: ["since": seen.queryText, "prefix": key.queryText, "as": "delta"])
     return page?["changes"]?.arrayValue?.first { $0["state_key"] == key }
   }
 
   /// Adds to a failed condition what changed, so that the model can decide without another read.
   func explaining(_ failure: MCPFailure, of arguments: StateValue) async -> MCPFailure {
+    if failure.code == "merge_conflict" { return await explainingConflict(failure, of: arguments) }
     guard failure.code == "condition_failed" else { return failure }
     for write in [arguments] + (arguments["writes"]?.arrayValue ?? []) {
       guard let key = write["state_key"], let seen = write["if_revision"] ?? write["base"],
@@ -136,7 +155,7 @@ extension MCPToolCall {
         explained.notes = failure.notes.setting("changed", to: change)
         explained.detail = """
           the value has changed since you read it. Review "changed" in this error. If your edit still applies, \
-          write with if_revision \(change["deleted"] == true ? 0 : revision)
+          make it to the current value, and write with if_revision \(change["deleted"] == true ? 0 : revision)
           """
       }
       return explained

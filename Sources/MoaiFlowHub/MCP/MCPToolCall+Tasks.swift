@@ -56,7 +56,13 @@ extension MCPToolCall {
       if budget.isDefault { budget.bytes = MCPTool.defaultBytes }
       (budget.list, budget.inside) = (MCPTool.List(field: "tasks", rest: .taken(nil)), "next")
     }
-    try await deriveWrites("writes") { call, write in await call.protecting(write) }
+    let keys = (arguments["writes"]?.arrayValue ?? []).map { $0["state_key"] }
+    let isRepeating = Set(keys).count < keys.count
+    try await deriveWrites("writes") { call, write in
+      // A request can write a key more than once only with plain writes.
+      if !isRepeating || write["value"] == nil, let document = await call.documentWrite(write) { return document }
+      return write["value"] == nil ? write : await call.protecting(write)
+    }
     let response: StateObject
     do { response = try await send() } catch var failure as MCPFailure {
       if !["lease_lost", "wrong_state", "unknown_task"].contains(failure.code) {

@@ -14,7 +14,15 @@ struct MCPToolCall: Sendable {
   var arguments: StateObject
   var budget: MCPBudget
   var warnings: [String] = []
+  /// A string field of the response that the model gets as plain text, in a content block of its own.
+  var plainText: PlainText?
   private var derivedFrom: UInt64?
+
+  enum PlainText {
+    /// The JSON block omits the field.
+    case only(UTF8String)
+    case also(UTF8String)
+  }
 
   /// A tool that is not a core tool repeats an argument of at most this many bytes, because programs may read it there.
   private static let echoLimit = 100
@@ -54,9 +62,21 @@ struct MCPToolCall: Sendable {
     if tool.reportsUnread, let unread = await call.unreadCounts() { response = response.setting("waiting", to: unread) }
     let (content, text) = call.budget.fitting(response)
     return StateObject.empty
-      .setting("content", to: [["type": "text", "text": StateValue(text)]])
+      .setting("content", to: .array(call.texts(of: content, json: text).map { ["type": "text", "text": $0] }))
       .setting("structuredContent", to: .object(content))
       .setting("isError", to: false)
+  }
+
+  /// The texts of the result's content blocks.
+  private func texts(of content: StateObject, json: String) -> [StateValue] {
+    switch plainText {
+    case .only(let name):
+      guard let text = content[name] else { break }
+      return [StateValue(JSONWriter.text(.object(content.removing(name)))), text]
+    case .also(let name): return [StateValue(json)] + [content[name]].compactMap(\.self)
+    case nil: break
+    }
+    return [StateValue(json)]
   }
 
   private init(_ tool: MCPTool, _ given: StateValue, _ backend: MCPBackend) throws(WireError) {

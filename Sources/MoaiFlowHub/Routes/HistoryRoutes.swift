@@ -6,11 +6,12 @@ extension Route {
   static let historyRoutes: [Route] = [
     Route(
       .get, "\(swarm)/state/{state_key}/history", "List the changes of a key, newest first", needs: .read,
-      query: HubRequest.freshness.union(["limit", "before"]),
+      query: HubRequest.freshness.union(["limit", "before", "as"]),
       answers: ResponseSchema(fields: HistoryPage.form.answered)
     ) { request, hub in
-      let query = HistoryQuery(
+      var query = HistoryQuery(
         try request.stateKey(), limit: try request.query.limit(), before: try request.query.reference("before"))
+      query.asPatches = try request.query.choice("as", of: HistoryForm.self) == .patch
       guard case .history(let page) = try await hub.answer(.history(query), of: hub.swarm(of: request), to: request)
       else { throw Problem.mismatch }
       return .json(page.json)
@@ -36,11 +37,12 @@ extension Route {
     },
     Route(
       .get, "\(swarm)/state/{state_key}/explain", "Explain how a key got its value", needs: .read,
-      query: HubRequest.freshness.union(["limit", "field", "element"]),
+      query: HubRequest.freshness.union(["limit", "field", "element", "path"]),
       answers: ResponseSchema(fields: KeyExplanation.answered)
     ) { request, hub in
       let key = try request.stateKey()
-      let query = ExplanationQuery(key, part: try request.part(), limit: try request.query.limit())
+      var query = ExplanationQuery(key, part: try request.part(), limit: try request.query.limit())
+      query.path = try request.query["path"].map { try DocumentPath(checking: $0) }
       guard
         case .explanation(let explanation) = try await hub.answer(
           .explanation(query), of: hub.swarm(of: request), to: request)
@@ -70,6 +72,11 @@ extension Route {
       return .json(report.json)
     },
   ]
+}
+
+/// How a history shows a document write: with its patch and its delta, or with its patch alone.
+private enum HistoryForm: String, CaseIterable {
+  case delta, patch
 }
 
 extension Caller {

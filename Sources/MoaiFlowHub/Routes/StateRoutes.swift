@@ -11,31 +11,35 @@ extension Route {
         .list("keys", KeyPage.Key.answered).required, .next, .revision, .cursor,
       ]
     ) { request, hub in
-      let includesValues = request.query["include"].map { $0 == "value" }
-      guard includesValues != false else { throw Problem.invalid("/include", "must be 'value'") }
+      let includesValues = try request.includesValue()
       let query = Query.keys(
         KeyFilter(prefix: request.query["prefix"] ?? ""), after: try request.query.name("after", StateKey.init),
-        limit: try request.query.limit(), includingValues: includesValues ?? false)
+        limit: try request.query.limit(), includingValues: includesValues)
       guard case .keys(let page) = try await hub.answer(query, of: hub.swarm(of: request), to: request) else {
         throw Problem.mismatch
       }
       return .json(page.json)
     },
     Route(
-      .get, "\(swarm)/state/{state_key}", "Read a key, now or at a revision", needs: .read,
-      query: HubRequest.freshness.union(["at"]),
-      answers: ResponseSchema(statuses: [200, 304], fields: StateReading.answered, isTagged: true)
+      .get, "\(swarm)/state/{state_key}", "Read a key or one path of it, now or at a revision", needs: .read,
+      query: HubRequest.freshness.union(["at", "path"]),
+      answers: ResponseSchema(
+        statuses: [200, 304], fields: StateReading.answered + [.text("base"), .text("path")], isTagged: true)
     ) { request, hub in
       let key = try request.stateKey()
       let at = try request.query.reference("at")
+      let path = try request.query["path"].map { try DocumentPath(checking: $0) }
       let swarm = try await hub.swarm(of: request)
       guard case .value(let reading) = try await hub.answer(.value(key, at: at), of: swarm, to: request) else {
         throw Problem.mismatch
       }
-      guard let reading else { throw Problem.unknownKey(key) }
-      // What was at a revision never changes; nobody asks for it by its tag.
+      guard let reading else {
+        throw path == nil ? Problem.unknownKey(key) : Problem(.document(.unknownPath(key, .root)))
+      }
+      // A past value never changes, so it needs no tag.
       return .json(
-        reading.json, entityTag: at == nil ? EntityTag.text(reading.revision, reading.cursor.epoch) : nil)
+        try reading.response(at: path),
+        entityTag: at == nil ? EntityTag.text(reading.revision, reading.cursor.epoch) : nil)
     },
     Route(
       .put, "\(swarm)/state/{state_key}", "Write a whole value", needs: .write, isConditional: true,
@@ -167,13 +171,8 @@ struct StateWrite {
       throw SwarmError.invalid(field: "/writes/0\(field)", problem)
     }
     let results = try results(of: outcome, in: swarm.epoch)
-    var fields = WireFields()
-    fields.add("revision", .int(outcome.revision))
-    fields.add("cursor", text: Cursor(epoch: swarm.epoch, revision: outcome.revision).description)
-    fields.add("keys", .array(results.map(\.json)))
-    if outcome.isRepeat { fields.add("repeated", true) }
     let created = results.first(where: \.isCreation)
-    var response = HubResponse.json(fields.json, status: created == nil ? .ok : .created)
+    var response = HubResponse.json(try outcome.batchResponse(in: swarm.epoch), status: created == nil ? .ok : .created)
     if let created { response.headers[.location] = "state/\(PercentEncoding.encode(created.key.name.string))" }
     return response
   }
@@ -263,10 +262,26 @@ extension RevisionReference {
   }
 }
 
+extension HubRequest {
+  /// Whether the query has `include=value`.
+  func includesValue() throws(Problem) -> Bool {
+    guard query["include"] ?? "value" == "value" else { throw .invalid("/include", "must be 'value'") }
+    return query["include"] != nil
+  }
+}
+
 extension Problem {
   static let mismatch = Problem(.internalServerError, "internal", "the swarm returned an unexpected result")
 
   static func unknownKey(_ key: StateKey) -> Problem {
     Problem(.notFound, "unknown_key", "there is no key \(key)")
+  }
+}
+
+extension StateReading {
+  fileprivate func response(at path: DocumentPath?) throws(Problem) -> StateValue {
+    guard let path else { return jsonWithBase }
+    guard let part = part(at: path) else { throw Problem(.document(.unknownPath(key, path))) }
+    return json(of: part, at: path)
   }
 }

@@ -6,12 +6,14 @@ extension MCPTool {
   static let state = [
     MCPTool(
       name: "state_get",
-      description:
-        "Read a shared value. The result includes its revision, which you need to change it safely with state_set.",
+      description: """
+        Read a shared value or document, and the base for your next write. Pass path to read one part, such as \
+        "/todos/id=3", or "" to get a text as plain text.
+        """,
       method: .get, path: "state/{state_key}", effect: .reads,
       arguments: [
-        stateKey, text("field", about: "Read only this field of an object."),
-        revision("at", about: "Read the value as it was at this revision."),
+        stateKey, text("path"), number("start", about: "The first line or list item, to read a long one in parts."),
+        text("field"), revision("at", about: "Read the value as it was at this revision."),
       ], isCore: true,
       handler: { try await $0.getState() }),
     MCPTool(
@@ -22,20 +24,16 @@ extension MCPTool {
     MCPTool(
       name: "state_set",
       description: """
-        Write a whole shared value. To change only part of a value, use state_update. Pass base, or you may overwrite \
-        another agent's changes.
+        Create or rewrite a whole shared value. For a small change, use state_update. Pass the base from your last \
+        state_get or write: your edit is then merged with other agents' edits at any depth, or refused with the exact \
+        conflict. Without base, you may overwrite their changes.
         """,
       method: .put, path: "state/{state_key}", effect: .destroys,
       arguments: [
         stateKey, any("value").required,
         text("crdt_type", CRDTType.allCases.map(\.rawValue))
           .described(as: "The type of a new key. Default: map for an object, otherwise register (a plain value)."),
-        revision(
-          "base",
-          about: """
-            The revision from state_get. Your edit is merged with any later edits. If they conflict, the call fails \
-            and shows what changed.
-            """),
+        base,
         revision("if_revision", about: "Write only if the key is still at this revision. Pass 0 to require a new key."),
         whileHoldingTask,
       ], whole: "the value was written; state_get shows it in full",
@@ -43,16 +41,22 @@ extension MCPTool {
     MCPTool(
       name: "state_update",
       description: """
-        Change part of a shared value, without overwriting other agents' changes. Pass a list of operations in ops. \
-        For a counter: {"op":"increment","by":1}. For a set: {"op":"add","element":"x"}, or the same with "remove". \
-        For a map: {"op":"put","field":"f","value":1} or {"op":"remove_field","field":"f"}. For a plain value: \
-        {"op":"assign","value":1}.
+        Edit a shared document (JSON or text) without sending all of it. Other agents' edits are kept. The ops apply \
+        together. These need no read: {"op":"replace_text","path":"/notes","old":"text that occurs once","new":"…"}, \
+        {"op":"append","path":"/log","value":…} for a list or text, {"op":"insert","path":"/todos/id=3","value":…}, \
+        {"op":"move","from":"/a/2","path":"/a/0"}, {"op":"increment","path":"/n","by":1}. {"op":"set","path":"/a/b",\
+        "value":…} and {"op":"remove","path":…} need "old" (the value you saw) or base, unless the path is new. Omit \
+        path if the whole value is a text. For a counter key: {"op":"increment","by":1}. For a set key: \
+        {"op":"add","element":"x"}, or "remove".
         """,
       method: .post, path: "state/{state_key}/ops", effect: .adds,
       arguments: [
-        stateKey, list("ops", ["type": "object"], JSONSchema.operation).required,
+        stateKey, list("ops", ["type": "object"], JSONSchema.operationOrEdit), base, number("conflict_id"),
+        text("settle", ["stored", "written", "discard"])
+          .described(as: "With conflict_id, instead of ops: applies a refused write, with this side winning."),
         revision("if_revision", about: "Write only if the key is still at this revision."), whileHoldingTask,
-      ], whole: "the value was updated; state_get shows it in full", isCore: true),
+      ], whole: "the value was updated; state_get shows it in full", isCore: true,
+      handler: { try await $0.updateState() }),
     MCPTool(
       name: "state_delete",
       description: "Delete a shared value. The call fails if the value has changed since you read it.",
@@ -74,9 +78,14 @@ extension MCPTool {
       handler: { try await $0.listChanges() }),
     MCPTool(
       name: "state_explain",
-      description: "Explain an unexpected shared value: which agent wrote each part, and what was overwritten.",
-      method: .get, path: "state/{state_key}/explain", effect: .reads, arguments: [stateKey],
-      list: List(field: "parts", rest: .none)),
+      description: "Explain an unexpected shared value: which agent wrote each part or line, and what was overwritten.",
+      method: .get, path: "state/{state_key}/explain", effect: .reads, arguments: [stateKey, text("path")],
+      list: List(field: "parts", rest: .none),
+      handler: { call in
+        let response = try await call.send()
+        if call.arguments["path"] != nil { call.budget.list = List(field: "authors", rest: .none) }
+        return call.arguments["path"] == nil ? response : response.removing("reading")
+      }),
     MCPTool(
       name: "state_sync",
       description: """
@@ -124,6 +133,10 @@ extension MCPTool {
   ]
 
   private static let stateKey = text("state_key").required
+  /// The opaque base of a read or write, or a revision. ``any(_:)`` explains the nesting.
+  private static let base = Argument(
+    name: "base", schema: ["anyOf": [["anyOf": [["type": "string"], ["type": "integer"]]], ["type": "null"]]],
+    whole: JSONSchema.Field.reference("base").schema)
   private static let whileHoldingTask = text(
     "lease", about: "To write only if you still hold your task, pass the handle that task_claim returned.")
 }

@@ -1,0 +1,161 @@
+import HTTPTypes
+import MoaiCRDT
+import MoaiFlow
+
+// How the tools that write shared state use documents (decision 0043).
+extension MCPToolCall {
+  /// Turns the arguments of a write into those of a document write. Nil if the write must stay a plain one.
+  func documentWrite(_ write: StateObject) async -> StateObject? {
+    guard let key = write["state_key"]?.stringValue.flatMap({ try? StateKey($0) }) else { return nil }
+    let base = write["base"].map { MCPTool.integer($0).map(StateValue.int) ?? $0 }
+    var document = base.map { write.setting("base", to: rereadBase(for: $0, of: key)) } ?? write
+    let operations = write["ops"]?.arrayValue ?? []
+    guard write["value"] != nil || write["ops"]?.arrayValue != nil else { return nil }
+    if !MCPToolCall.isBase(base), !operations.contains(where: MCPToolCall.isEdit) {
+      // Only arguments that releases accepted are left. They merge if a document write gives all that they gave.
+      let isPlain =
+        ["if_revision", "strategy", "replace"].contains { write[$0] != nil }
+        || ["counter", "set"].contains(write["crdt_type"])
+      // Only the writes of `task_complete` were released with both `ops` and `base`.
+      let isMergeable =
+        write["value"] != nil
+        || write == arguments && !operations.contains { $0["field"] == nil && $0["op"] != "assign" }
+      guard base != nil, !isPlain, isMergeable, await backend.swarm.canMerge(key) else { return nil }
+    }
+    if let value = write["value"] {
+      // `state_set` was released as accepting an equal number from both sides.
+      document = document.removing("value").setting("merge", to: value).setting("same_change", to: "accept")
+    } else {
+      document = document.removing("ops").setting("edits", to: .array(operations.map(MCPToolCall.edit)))
+    }
+    return document
+  }
+
+  /// Whether it is the opaque base of a read or write, rather than a revision or cursor.
+  static func isBase(_ base: StateValue?) -> Bool {
+    guard let text = base?.stringValue else { return false }
+    return DocumentBase(text) != nil && RevisionReference(text) == nil
+  }
+
+  private static func isEdit(_ operation: StateValue) -> Bool {
+    guard let name = operation["op"]?.stringValue else { return false }
+    return operation["path"] != nil || DocumentEdit.names.contains(name) && name != "increment" && name != "remove"
+  }
+
+  /// The released operations of maps and registers also have a meaning in a document.
+  private static func edit(_ operation: StateValue) -> StateValue {
+    guard let fields = operation.objectValue else { return operation }
+    let path = StateValue(fields["field"]?.stringValue.map { JSONPointer($0).text } ?? "")
+    switch fields["op"] {
+    case "put", "assign": return .object(fields.removing("field").setting("op", to: "set").setting("path", to: path))
+    case "remove_field": return .object(fields.removing("field").setting("op", to: "remove").setting("path", to: path))
+    default: return operation
+    }
+  }
+
+  /// Sends a document write. Its response has the value only if `includesValue` is set.
+  mutating func merge(_ document: StateObject, includesValue: Bool) async throws -> StateObject {
+    let key = try fields.text("state_key").string
+    var request = MCPBackend.Request(method: .post, path: ["state", key, "merge"])
+    request.query = includesValue ? ["include": "value"] : [:]
+    request.body = .object(document.removing("state_key").setting("agent_id", to: .string(agent.name)))
+    request.derivedFrom = JSONWriter.bytes(.object(arguments)).stableHash
+    let response: StateObject
+    do { response = try await backend.send(request) } catch var failure {
+      failure.detail = failure.detail.replacing(/^\/edits/, with: "/ops").replacing(/^\/merge/, with: "/value")
+      throw failure
+    }
+    return describing(includesValue ? response.setting("overwrote", to: []) : response.removing("repeated"))
+  }
+
+  /// Settles a kept write, and responds as to a write of the tool's key.
+  mutating func settle() async throws -> StateObject {
+    try allowOnly(["state_key", "conflict_id", "settle"], because: "cannot be combined with conflict_id")
+    let key = try fields.required("state_key")
+    let id = try fields.integer("conflict_id")
+    let choice = try fields.required("settle")
+    guard ["stored", "written", "discard"].contains(choice) else {
+      throw WireError(argument: "settle", "must be one of stored, written, discard")
+    }
+    if let keys = await backend.get("conflicts", "\(id)")?["keys"]?.arrayValue, !keys.contains(key) {
+      throw WireError(argument: "conflict_id", "is a write of \(keys[0].queryText), not of \(key.queryText)")
+    }
+    var request = MCPBackend.Request(method: .post, path: ["conflicts", "\(id)", "settle"])
+    let author = StateValue.string(agent.name)
+    request.body =
+      choice == "discard" ? ["agent_id": author, "discard": true] : ["agent_id": author, "prefer": choice]
+    let response = try await backend.send(request)
+    var result = response["keys"]?.arrayValue?.first { $0["state_key"] == key }?.objectValue
+    if result == nil {
+      let current = await metadata(arguments)
+      result = [
+        "state_key": key, "revision": current?["revision"] ?? 0, "version": current?["version"] ?? 0, "changed": false,
+      ]
+    }
+    return describing((result ?? .empty).removing("overwrote").setting("cursor", to: response["cursor"] ?? .null))
+  }
+
+  /// Adds what a model must know about the result of a document write.
+  private mutating func describing(_ response: StateObject) -> StateObject {
+    for duplicate in response["duplicates"]?.arrayValue ?? [] where duplicate["number"] == true {
+      warnings.append(
+        """
+        \(duplicate["agent_id"]?.stringValue ?? "another agent") had already changed the number at \
+        "\(duplicate["path"]?.queryText ?? "")" to the same value, so both changes count as one. To add to a number, use \
+        the increment operation of state_update
+        """)
+      break
+    }
+    return response
+  }
+
+  // MARK: Conflicts
+
+  /// Says what collided, and how to continue without erasing it.
+  func explainingConflict(_ failure: MCPFailure, of arguments: StateValue) async -> MCPFailure {
+    let conflicts = failure.notes["conflicts"]?.arrayValue ?? []
+    let write = ([arguments] + (arguments["writes"]?.arrayValue ?? [])).first {
+      $0["state_key"] == conflicts.first?["state_key"]
+    }
+    let key = conflicts.first?["state_key"] ?? .null
+    var advice = "Nothing was written. Correct the operation, and send it again"
+    if conflicts.contains(where: { $0["reason"] == "ambiguous_base" }), let name = try? StateKey(key.queryText) {
+      backend.ambiguousBases.noteRefusal(of: name, to: agent, in: backend.swarm.epoch)
+      advice = "Nothing was written. Call state_get, make your change to that value, and pass its base"
+    } else if let id = failure.notes["conflict_id"] {
+      advice = """
+        Nothing was written. To apply the rest of your write and keep the stored version of these parts, call \
+        state_update with conflict_id \(id) and settle "stored". Then edit those parts if you still need to
+        """
+    }
+    // `state_set` was released with this code and with the field `changed`.
+    let isReleased = write?["value"] != nil && !MCPToolCall.isBase(write?["base"])
+    let problem = (try? RefusedMerge.form.read(json: .object(failure.notes)))?.summary ?? failure.detail
+    var explained = MCPFailure(
+      code: isReleased ? "condition_failed" : failure.code, detail: "\(problem.prefix(600)). \(advice)",
+      hasNextStep: true)
+    explained.notes = failure.notes.removing("state_key")
+    if isReleased, let change = await lastChange(of: key, since: write?["base"] ?? 0)?.objectValue {
+      explained.notes = explained.notes.setting("changed", to: .object(MCPToolCall.limit(change, to: conflicts)))
+    }
+    return explained
+  }
+
+  /// Keeps only the operations of a change that replace a whole part that collided.
+  private static func limit(_ change: StateObject, to conflicts: [StateValue]) -> StateObject {
+    let whole = conflicts.filter { $0["line"] == nil && $0["index"] == nil && $0["shortened"] == nil }.map {
+      $0["path"]
+    }
+    guard let operations = change["delta"]?["ops"]?.arrayValue else {
+      return whole.contains("") ? change : change.removing("delta")
+    }
+    let collided = operations.filter {
+      whole.contains(StateValue($0["field"]?.stringValue.map { JSONPointer($0).text } ?? ""))
+    }
+    return change.setting("delta", to: ["ops": .array(collided)])
+  }
+
+  private func rereadBase(for base: StateValue, of key: StateKey) -> StateValue {
+    backend.ambiguousBases.base(for: base, of: key, by: agent, in: backend.swarm.epoch) ?? base
+  }
+}

@@ -1,0 +1,126 @@
+import HTTPTypes
+import MoaiCRDT
+import MoaiFlow
+
+extension Route {
+  static let documentRoutes: [Route] = [
+    Route(
+      .post, "\(swarm)/state/{state_key}/merge", "Merge a whole value or edits into a document", needs: .write,
+      query: ["include"],
+      takes: JSONSchema.documentFields + [
+        .reference("base"), .reference("if_revision"), .crdtType, .author, .text("lease"),
+      ],
+      answers: ResponseSchema(
+        fields: [.key, .revision, .version, .cursor, .flag("changed").required, .flag("repeated")]
+          + DocumentResult.form.answered + StateReading.valueFields)
+    ) { request, hub in
+      try await merge(request, hub)
+    },
+    Route(
+      .get, "\(swarm)/conflicts", "List the refused document writes that wait to be settled, newest first",
+      needs: .read, query: ["state_key", "limit", "before"],
+      answers: ResponseSchema(fields: KeptWritePage.form.answered)
+    ) { request, hub in
+      let page = try await hub.swarm(of: request).state.conflicts(
+        of: request.query["state_key"], limit: try request.query.limit(),
+        before: try request.query.integer("before", in: 0...Int.max).map(Revision.init))
+      return .json(KeptWritePage.form.json(of: page))
+    },
+    Route(
+      .get, "\(swarm)/conflicts/{conflict}", "Read a refused document write with its whole conflicts", needs: .read,
+      answers: ResponseSchema(fields: KeptWrite.form.answered)
+    ) { request, hub in
+      let id = try request.conflictID()
+      guard let kept = try await hub.swarm(of: request).state.conflict(id) else {
+        throw Problem(.document(.unknownConflict(id)))
+      }
+      return .json(KeptWrite.form.json(of: kept))
+    },
+    Route(
+      .post, "\(swarm)/conflicts/{conflict}/settle", "Apply or discard a refused document write", needs: .write,
+      takes: Settlement.fields + [.author],
+      answers: [.revision, .cursor, .list("keys", KeyResult.answered).required, .flag("repeated")]
+    ) { request, hub in
+      try await settle(request, hub)
+    },
+    Route(
+      .post, "/v1/merge", "Merge two versions of a value that have a common base, without a swarm", needs: .read,
+      takes: MergeRequest.form.asked, answers: ResponseSchema(fields: MergeOutcome.form.answered)
+    ) { request, _ in
+      .json(MergeOutcome.form.json(of: try await MergeRequest.form.read(try request.object()).outcome()))
+    },
+  ]
+
+  private static func merge(_ request: HubRequest, _ hub: HubContext) async throws -> HubResponse {
+    let includesValue = try request.includesValue()
+    let body = try request.object()
+    let writes = [try WriteRequest(document: body, of: try request.stateKey())]
+    let command = try request.command(
+      try body.optionalLease("lease").map { .task(.write($0, []), writes: writes) } ?? .write(writes),
+      by: try request.author(in: body))
+    let swarm = try await hub.swarm(of: request)
+    let aftermath =
+      includesValue
+      ? try await swarm.performAndLook(command) : Aftermath(outcome: try await swarm.perform(command), answers: nil)
+    let outcome = aftermath.outcome
+    var response = try outcome.keyResults()[0].json.objectValue?.removing("overwrote") ?? .empty
+    for field in aftermath.reading?.json.objectValue?.fields ?? [] {
+      response = response.setting(field.name, to: field.value)
+    }
+    if outcome.isRepeat { response = response.setting("repeated", to: true) }
+    let cursor = Cursor(epoch: swarm.epoch, revision: outcome.revision)
+    return .json(.object(response.setting("cursor", to: StateValue(cursor.description))))
+  }
+
+  private static func settle(_ request: HubRequest, _ hub: HubContext) async throws -> HubResponse {
+    let id = try request.conflictID()
+    let body = try request.object()
+    let settlement = try Settlement(fields: body)
+    let author = try request.author(in: body)
+    let swarm = try await hub.swarm(of: request)
+    // A kept write may hold the only copy of its author's work.
+    if let kept = try await swarm.state.conflict(id), kept.agent != author.agent {
+      try request.caller.require(.administer)
+    }
+    let outcome = try await swarm.join(as: author).state.outcome(
+      settling: id, settlement, id: try request.commandID(of: author.agent))
+    return .json(try outcome.batchResponse(in: swarm.epoch))
+  }
+}
+
+extension HubRequest {
+  func conflictID() throws(Problem) -> Revision {
+    guard let id = Revision(try segment("conflict")), 0..<1 << 47 ~= id else {
+      throw .invalid("/conflict", "must be the conflict_id of a refused write")
+    }
+    return id
+  }
+}
+
+extension Outcome {
+  fileprivate func keyResults() throws(Problem) -> [KeyResult] {
+    switch result {
+    case .state(let state): return state.keys
+    case .refused(let refusal): throw Problem(refusal)
+    default: throw .mismatch
+    }
+  }
+
+  /// `{revision, cursor, keys, repeated?}`.
+  func batchResponse(in epoch: Epoch) throws(Problem) -> StateValue {
+    var fields = WireFields()
+    fields.add("revision", .int(revision))
+    fields.add("cursor", text: Cursor(epoch: epoch, revision: revision).description)
+    fields.add("keys", .array(try keyResults().map(\.json)))
+    if isRepeat { fields.add("repeated", true) }
+    return fields.json
+  }
+}
+
+extension StateReading {
+  /// The fields that `include=value` adds to the response of a document write.
+  fileprivate static let valueFields = answered.filter {
+    !["state_key", "revision", "version", "cursor"].contains($0.name)
+  }
+  .map { JSONSchema.Field(name: $0.name, schema: $0.schema) }
+}
