@@ -51,7 +51,7 @@ struct MoaiFlowCommand: AsyncParsableCommand {
         subcommands: [ReserveCommand.self, ReleaseCommand.self, ReservationsCommand.self, GuardCommand.self]),
       CommandGroup(
         name: "Shared state",
-        subcommands: [State.self, Memory.self, Replicas.self, Resolve.self]),
+        subcommands: [State.self, Memory.self, Replicas.self, MergeCommand.self, Resolve.self]),
       CommandGroup(
         name: "Message and vote",
         subcommands: [

@@ -16,6 +16,7 @@ struct ExplanationText {
   func lines(width: Int) -> [String] {
     var text = Paragraphs(width: width)
     addHead(to: &text)
+    guard explanation.authors.isEmpty else { return text.lines + authorLines(width: width) }
     if explanation.type == .counter, explanation.reading != nil {
       addShares(to: &text)
     } else {
@@ -24,6 +25,23 @@ struct ExplanationText {
     let left = explanation.partCount - explanation.parts.count + explanation.shareCount - explanation.shares.count
     if left > 0 { text.add("… and \(left.grouped) more; raise --limit to see them", indentation: 0, isDim: true) }
     return text.lines
+  }
+
+  /// A table of a document's parts with their last authors.
+  private func authorLines(width: Int) -> [String] {
+    var table = TextTable("REV", "AGENT", "PART", "VALUE")
+    for author in explanation.authors {
+      var place = author.path.place(line: author.line)
+      var value = explanation.reading?.value[path: author.path]
+      if let line = author.line, let count = author.lineCount, let text = value?.stringValue {
+        if count > 1 { place += " to \(line + count - 1)" }
+        value = StateValue(UTF8String(text).lines.dropFirst(line - 1).prefix(count).map(\.string).joined())
+      }
+      table.add(["\(author.revision)", "\(author.agent)", place, String((value?.line ?? "").prefix(200))])
+    }
+    let left = explanation.authorCount - explanation.authors.count
+    return [""] + table.lines(isInteractive: true, width: width)
+      + (left > 0 ? [Terminal.dimmed("… and \(left.grouped) more; raise --limit to see them")] : [])
   }
 
   // MARK: The key
@@ -48,7 +66,7 @@ struct ExplanationText {
   }
 
   private func kind(of reading: StateReading) -> String {
-    let count = explanation.partCount
+    let count = max(explanation.partCount, reading.type == .map ? reading.value.objectValue?.count ?? 0 : 0)
     return switch reading.type {
     case .counter: "a counter: \(Terminal.bold(reading.value.line))"
     case .register: "a register"

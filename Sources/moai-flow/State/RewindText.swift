@@ -26,6 +26,7 @@ struct RewindText {
     if report.isEmpty { return [] }
     addChanges(to: &text)
     addUnchanged(to: &text)
+    addConflicts(to: &text)
     addDependents(to: &text)
     addBlocked(to: &text)
     text.add("")
@@ -65,6 +66,14 @@ struct RewindText {
         + "Find that write with 'moai-flow log'; rewinding it too may restore the value:")
     for key in report.unchanged.prefix(RewindText.keyLimit) { text.add(key.description.harmless, indentation: 2) }
     addRest(report.unchanged.count - RewindText.keyLimit, indentation: 2, to: &text)
+  }
+
+  private func addConflicts(to text: inout Paragraphs) {
+    guard !report.conflicts.isEmpty else { return }
+    text.add("")
+    text.add("These parts stay, because later writes have changed them:")
+    for conflict in report.conflicts.prefix(RewindText.keyLimit) { text.add(conflict.place.harmless, indentation: 2) }
+    addRest(report.conflicts.count - RewindText.keyLimit, indentation: 2, to: &text)
   }
 
   private func addDependents(to text: inout Paragraphs) {
@@ -113,6 +122,7 @@ extension RewindReport.Change {
   /// A line for each part that changes. A hub leaves out what a key was if that is large.
   fileprivate var words: [String] {
     switch content {
+    case _ where !patch.isEmpty: patch.map { $0.summary.harmless.cut(to: 200) }
     case .deleted: [before.map { "is deleted; it was \(short($0))" } ?? "is deleted"]
     case .value(let value): [before == nil ? "is restored: \(short(value))" : "\(short(before)) → \(short(value))"]
     case .operations(let operations):

@@ -11,7 +11,8 @@ struct State: ParsableCommand {
       """,
     subcommands: [
       StateGet.self, StateSet.self, StateIncrement.self, StateAdd.self, StateRemove.self, StatePut.self,
-      StateDelete.self, StateList.self, StateWatch.self, StateChanges.self, StateSync.self, StateHistory.self,
+      StateMerge.self, StateUpdate.self, StateEdit.self, StateConflicts.self, StateSettle.self, StateDelete.self,
+      StateList.self, StateWatch.self, StateChanges.self, StateSync.self, StateHistory.self,
       StateExplain.self, StateRewind.self,
     ])
 }

@@ -22,6 +22,9 @@ struct StateGet: SwarmCommand {
   @Option(help: "Print the value as of this revision or cursor.")
   var at: RevisionReference?
 
+  @Option(help: "Print only the part at this path, such as /todos/id=3/title.")
+  var path: String?
+
   @OptionGroup var freshness: FreshnessOptions
   @OptionGroup var output: OutputOptions
   @OptionGroup(title: "Target") var target: TargetOptions
@@ -38,18 +41,32 @@ struct StateGet: SwarmCommand {
 
   private func write(_ reading: StateReading?) throws(Failure) {
     guard let reading else { throw Failure(.no, "\(key): there is no such key") }
-    try reading.write(output)
+    guard let path else { return try reading.write(output, includingBase: true) }
+    guard let place = DocumentPath(path) else { throw Failure(.usage, "--path must start with /, as in /todos/0") }
+    guard let part = reading.part(at: place) else { throw Failure(.no, "\(key): there is nothing at \(path)") }
+    if output.json { return try output.write(reading.json(of: part, at: place)) }
+    try Terminal.write(Terminal.isInteractive ? part.value.forPeople : part.value.line)
   }
 }
 
 extension StateReading {
   /// Prints the value; on a terminal also who wrote it and when.
-  func write(_ output: OutputOptions) throws(Failure) {
-    if output.json { return try output.write(json) }
+  func write(_ output: OutputOptions, includingBase: Bool = false) throws(Failure) {
+    if output.json { return try output.write(includingBase ? jsonWithBase : json) }
     guard Terminal.isInteractive else { return try Terminal.write(value.line) }
-    try Terminal.write(PrettyJSON.text(value, width: Terminal.width))
+    try Terminal.write(value.forPeople)
     if let siblings { try Terminal.write("also written: " + siblings.line) }
     try Terminal.write(Terminal.dimmed("\(type.rawValue), version \(version), revision \(revision)"))
     try Terminal.write(Terminal.dimmed("by \(agent) at \(TimeText.text(timestamp))"))
+  }
+}
+
+extension StateValue {
+  /// A text with lines as it is, and any other value as indented JSON.
+  fileprivate var forPeople: String {
+    guard let text = stringValue, text.utf8.contains(UInt8(ascii: "\n")) else {
+      return PrettyJSON.text(self, width: Terminal.width)
+    }
+    return DiffText.lines(of: text).joined(separator: "\n")
   }
 }

@@ -6,8 +6,8 @@ struct StateHistory: SwarmCommand {
     commandName: "history",
     abstract: "Show the changes to a key, newest first.",
     discussion: """
-      Shows the agent and time of each change, including changes from before the key was deleted and recreated. To see \
-      writes that were rejected or had no effect, use 'moai-flow log'. Exits with 1 if the key has never been changed.
+      Shows the agent and time of each change, including changes from before the key was deleted and recreated. A \
+      document write is shown as a diff. To see writes that were rejected or had no effect, use 'moai-flow log'. Exits with 1 if the key has never been changed.
 
       Example:
         moai-flow state history config
@@ -33,15 +33,24 @@ struct StateHistory: SwarmCommand {
   }
 
   func run() async throws {
-    let page = try await target.readingSwarm { try await $0.state.history(of: key, limit: limit, before: before) }
+    var query = HistoryQuery(try StateKey(argument: key), limit: limit, before: before)
+    query.asPatches = !output.json
+    let page = try await target.readingSwarm { try await $0.history(query) }
     if output.json {
       try output.write(page.json)
     } else {
       var table = TextTable("REV", "TIME", "AGENT", "CHANGE")
       for change in page.changes {
-        table.add(["\(change.revision)", TimeText.text(change.timestamp), change.agent.description, change.summary])
+        let summary = Terminal.isInteractive && !change.patch.isEmpty ? "edited" : change.summary
+        table.add(["\(change.revision)", TimeText.text(change.timestamp), change.agent.description, summary])
       }
-      if !page.changes.isEmpty { try table.write() }
+      // On a terminal, each row is followed by its diff. In a pipe, a change stays one line.
+      let lines = page.changes.isEmpty ? [] : table.lines(isInteractive: Terminal.isInteractive, width: Terminal.width)
+      let diffs = Terminal.isInteractive ? [[]] + page.changes.map { DiffText.lines(of: $0.patch) } : []
+      for (index, line) in lines.enumerated() {
+        try Terminal.write(line)
+        for step in index < diffs.count ? diffs[index] : [] { try Terminal.write("    " + step) }
+      }
       if let next = page.next { Terminal.note("older changes follow; continue with --before \(next)") }
     }
     // What came before the horizon can no longer be told.
@@ -61,10 +70,17 @@ struct StateHistory: SwarmCommand {
 extension HistoryPage.Change {
   /// What happened, in a few words.
   fileprivate var summary: String {
-    var words = content.summary
+    var words = patch.isEmpty ? content.summary : patch.map(\.summary).joined(separator: ", ")
     if isCreation, case .value(let value) = content {
       words = "\(rewind == nil ? "created as" : "restored as") \(JSONWriter.text(value, style: .spaced))"
     }
     return rewind.map { "rewind \($0): \(words)" } ?? words
+  }
+}
+
+extension SwarmConnection {
+  fileprivate func history(_ query: HistoryQuery) async throws(SwarmError) -> HistoryPage {
+    guard case .history(let page) = try await answer(.history(query)) else { mismatch() }
+    return page
   }
 }

@@ -41,9 +41,7 @@ struct WriteOptions: ParsableArguments {
     _ key: String, _ makeRequest: (StateKey) throws -> WriteRequest
   ) async throws -> (outcome: Outcome, result: KeyResult, after: (value: StateReading?, cursor: Cursor)) {
     let agent = try target.requiredAgentName()
-    let name: StateKey
-    do { name = try StateKey(key) } catch { throw Failure(.usage, "/state_key: \(error.problem)") }
-    let request = try makeRequest(name)
+    let request = try makeRequest(try StateKey(argument: key))
     let lease = try lease.map { try TokenArgument.lease($0) }
     let body: Request.Body = lease.map { .task(.write($0, []), writes: [request]) } ?? .write([request])
     return try await target.writingSwarm { swarm in
@@ -58,5 +56,11 @@ struct WriteOptions: ParsableArguments {
       default: preconditionFailure("a write is answered as a write")
       }
     }
+  }
+}
+
+extension StateKey {
+  init(argument: String) throws(Failure) {
+    do { try self.init(argument) } catch { throw Failure(.usage, "/state_key: \(error.problem)") }
   }
 }

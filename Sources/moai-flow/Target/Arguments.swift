@@ -37,3 +37,9 @@ struct ChangesStartArgument: ExpressibleByArgument {
     }
   }
 }
+
+extension DocumentBase: ExpressibleByArgument {
+  public init?(argument: String) { self.init(argument) }
+}
+
+extension MergeConflict.Side: ExpressibleByArgument {}

@@ -1,0 +1,47 @@
+import MoaiCRDT
+import MoaiFlow
+
+/// Changes and conflicts of documents, as lines for a terminal.
+enum DiffText {
+  /// The most lines that are shown of one value.
+  private static let lineLimit = 40
+
+  /// The lines of a text, made harmless.
+  static func lines(of text: String) -> [String] {
+    UTF8String(text).lines.map { line in
+      var bytes = line.string.utf8[...]
+      while bytes.last == UInt8(ascii: "\n") || bytes.last == UInt8(ascii: "\r") { bytes = bytes.dropLast() }
+      return String(decoding: bytes, as: UTF8.self).replacing("\t", with: "    ").harmless
+    }
+  }
+
+  static func lines(of changes: [DocumentChange]) -> [String] {
+    changes.flatMap { change in
+      let old = lines(of: change.old, isText: change.line != nil, isItems: change.index != nil)
+      let new = lines(of: change.new, isText: change.line != nil, isItems: change.index != nil)
+      return (change.place.isEmpty ? [] : [Terminal.dimmed(change.place.harmless)]) + old.map { "- " + $0 }
+        + new.map { "+ " + $0 }
+    }
+  }
+
+  /// - Parameter labels: the names of the base, the stored side and the written side.
+  static func lines(of conflict: MergeConflict, labels: [String] = ["base", "stored", "written"]) -> [String] {
+    var text = [conflict.description.harmless.replacing("\n", with: " ")]
+    let width = (labels.map(\.count).max() ?? 0) + 2
+    for (label, value) in zip(labels, [conflict.base, conflict.stored, conflict.written]) {
+      let shown = lines(of: value, isText: conflict.line != nil, isItems: conflict.index != nil)
+      for (index, line) in (shown.isEmpty ? ["(nothing)"] : shown).enumerated() {
+        let margin = index == 0 ? label + ":" : ""
+        text.append("  " + margin + String(repeating: " ", count: width - margin.count) + line)
+      }
+    }
+    return text
+  }
+
+  private static func lines(of value: StateValue?, isText: Bool, isItems: Bool) -> [String] {
+    guard let value else { return [] }
+    let all =
+      (isText ? value.stringValue.map(lines) : isItems ? value.arrayValue?.map(\.line) : nil) ?? [value.line]
+    return all.prefix(lineLimit) + (all.count > lineLimit ? ["… and \(all.count - lineLimit) more lines"] : [])
+  }
+}

@@ -1,0 +1,52 @@
+import ArgumentParser
+import MoaiFlow
+
+/// `moai-flow merge`: the three-way merge of documents, on files.
+struct MergeCommand: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "merge", abstract: "Merge two versions of a JSON or text file.",
+    discussion: """
+      Prints the merged file, and changes none of the three. Files that end with .json are merged as JSON, and printed \
+      with their fields in the order of OURS. Other files are merged as text. On a conflict, prints each conflict to \
+      standard error and exits with 1.
+
+      Example:
+        moai-flow merge base.json ours.json theirs.json > merged.json
+      """)
+
+  @Argument(help: "The version that both sides started from.", completion: .file())
+  var base: String
+
+  @Argument(help: "The first version. Its insertions come first.", completion: .file())
+  var ours: String
+
+  @Argument(help: "The second version.", completion: .file())
+  var theirs: String
+
+  /// Indented JSON takes more bytes than the same value in a swarm.
+  private static let limits = JSONLimits(bytes: 16 << 20, depth: ValueLimits.default.depth)
+
+  func run() async throws {
+    let files = [base, ours, theirs].map { InputFile(path: $0) }
+    let isJSON = files.contains { $0.path.lowercased().hasSuffix(".json") }
+    let texts = try files.map { try $0.text(limit: MergeCommand.limits.bytes) }
+    let values = try zip(files, texts).map { file, text -> StateValue in
+      guard isJSON else { return StateValue(text) }
+      do { return try JSONParser(limits: MergeCommand.limits).parse(text) } catch {
+        // Version control gives an empty base for a file that both sides added.
+        if file.path == base, text.isEmpty { return .null }
+        throw Failure(.usage, "\(file.name): \(error)")
+      }
+    }
+    let outcome = DocumentMerge().merge(
+      base: isJSON && texts[0].isEmpty ? nil : values[0], stored: values[1], written: values[2])
+    guard let merged = outcome.value else {
+      for conflict in outcome.conflicts {
+        for line in DiffText.lines(of: conflict, labels: ["base", "ours", "theirs"]) { Terminal.writeError(line) }
+      }
+      throw Failure(.no, outcome.conflicts.count == 1 ? "1 conflict" : "\(outcome.conflicts.count) conflicts")
+    }
+    let text = isJSON ? JSONFileText(like: Array(texts.dropFirst())).text(of: merged) : merged.stringValue ?? ""
+    try Terminal.write(Array(text.utf8))
+  }
+}

@@ -1,0 +1,48 @@
+import ArgumentParser
+import MoaiCRDT
+import MoaiFlow
+
+struct StateConflicts: SwarmCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "conflicts",
+    abstract: "Show the refused document writes that wait to be settled.",
+    discussion: """
+      Lists them newest first. With an ID, shows each conflict of that write. Add --json to get the whole write.
+
+      Example:
+        moai-flow state conflicts
+        moai-flow state conflicts 12
+      """)
+
+  var folderUse: FolderUse { .finds }
+
+  @Argument(help: "The ID of one refused write.")
+  var id: Revision?
+
+  @OptionGroup var output: OutputOptions
+  @OptionGroup(title: "Target") var target: TargetOptions
+
+  func run() async throws {
+    if let id { return try await show(id) }
+    let page = try await target.readingSwarm { try await $0.state.conflicts(limit: 1_000) }
+    if output.json { return try output.write(KeptWritePage.form.json(of: page)) }
+    guard !page.writes.isEmpty else { return Terminal.note("there are no open conflicts") }
+    var table = TextTable("ID", "TIME", "AGENT", "CONFLICT")
+    for kept in page.writes {
+      let more = kept.conflictCount > 1 ? " (and \(kept.conflictCount - 1) more)" : ""
+      let time = TimeText.text(Timestamp(milliseconds: kept.refusedAt))
+      table.add(["\(kept.id)", time, "\(kept.agent)", (kept.conflicts.first?.description ?? "") + more])
+    }
+    try table.write()
+  }
+
+  private func show(_ id: Revision) async throws {
+    guard let kept = try await target.readingSwarm(nil, { try await $0.state.conflict(id) }) else {
+      throw SwarmError.refused(.document(.unknownConflict(id)))
+    }
+    if output.json { return try output.write(KeptWrite.form.json(of: kept)) }
+    try Terminal.write(
+      "\(kept.agent)'s write was refused at \(TimeText.text(Timestamp(milliseconds: kept.refusedAt))).")
+    for line in kept.conflicts.flatMap({ [""] + DiffText.lines(of: $0) }) { try Terminal.write(line) }
+  }
+}
