@@ -17,11 +17,14 @@ export function restoreFloats(original: Json|undefined, edited: Json): Json {
   return Object.fromEntries(Object.entries(edited).map(([key, item]) => [key, restoreFloats(fields.get(key), item)]));
 }
 
-function hasFloats(value: Json): boolean {
+export function hasFloats(value: Json): boolean {
   return value instanceof Float || (typeof value === "object" && Object.values(value ?? {}).some(hasFloats));
 }
 
-/** Pairs each item with an original: an equal one in its place, else any equal one, else the next one left over. */
+/**
+ * Pairs each item with an original: an equal one in its place, else any equal one, else the one with the same `id`,
+ * else the next one left over.
+ */
 function restoreItems(originals: Json[], items: Json[]): Json[] {
   const before = originals.map(original => stringifyCanonical(withPlainNumbers(original)));
   const after = items.map(stringifyCanonical);
@@ -33,10 +36,19 @@ function restoreItems(originals: Json[], items: Json[]): Json[] {
   }
   const sourceOf = (text: string) => moved.get(text)?.shift() ?? anyIndex.get(text);
   const sources = after.map((text, index) => isInPlace(index) ? index : sourceOf(text));
-  const used = new Set(sources);
+  const indexByID = new Map(originals.map((original, index) => [idOf(original), index]));
+  indexByID.delete(undefined);
+  const namesakes = items.map(item => indexByID.get(idOf(item)));
+  const used = new Set(sources.map((source, index) => source ?? namesakes[index]));
   const leftOver = originals.filter((_, index) => !used.has(index)).reverse();
   return items.map((item, index) => {
     const source = sources[index];
-    return source === undefined ? restoreFloats(leftOver.pop(), item) : originals[source] as Json;
+    if (source !== undefined) return originals[source] as Json;
+    const namesake = namesakes[index];
+    return restoreFloats(namesake === undefined ? leftOver.pop() : originals[namesake], item);
   });
+}
+
+function idOf(item: Json): string|undefined {
+  return isObject(item) && item.id !== undefined ? stringifyCanonical(withPlainNumbers(item.id)) : undefined;
 }
