@@ -9,6 +9,7 @@ const SWARM = "/v1/swarms/{swarm}";
 // "~" stands for the path of a swarm. The field is empty if the response has no required field.
 const ROUTES = {
   "POST /v1/detect": "conflicts",
+  "POST /v1/merge": "conflicts",
   "POST /v1/resolve": "state_key",
   "GET /v1/swarms": "swarms",
   "GET ~": "epoch",
@@ -25,6 +26,9 @@ const ROUTES = {
   "POST ~/agents/{agent}/inbox/receive": "messages",
   "POST ~/batch": "keys",
   "GET ~/changes": "changes",
+  "GET ~/conflicts": "conflicts",
+  "GET ~/conflicts/{conflict}": "conflicts",
+  "POST ~/conflicts/{conflict}/settle": "keys",
   "GET ~/log": "entries",
   "GET ~/memory": "namespaces",
   "GET ~/memory/{namespace}": "entries",
@@ -58,6 +62,7 @@ const ROUTES = {
   "DELETE ~/state/{state_key}": "revision",
   "GET ~/state/{state_key}/explain": "parts",
   "GET ~/state/{state_key}/history": "changes",
+  "POST ~/state/{state_key}/merge": "merged",
   "POST ~/state/{state_key}/ops": "overwrote",
   "POST ~/state/{state_key}/sync": "responders",
   "POST ~/sync/{request_id}/responses": "",
@@ -88,6 +93,7 @@ const REQUEST_TYPES = {
   AgentProfile: ["PUT ~/agents/{agent}"],
   Write: ["POST ~/batch", "writes"],
   Operation: ["POST ~/batch", "writes", "ops"],
+  EditFields: ["POST ~/batch", "writes", "edits"],
   NewTask: ["POST ~/tasks/plan", "tasks"],
   OutgoingMessage: ["POST ~/tasks/{task}/complete", "messages"],
   Completion: ["POST ~/tasks/complete", "completions"],
@@ -100,6 +106,12 @@ const RESPONSE_TYPES = {
   KeySummary: ["GET ~/state", "keys"],
   BatchResult: ["POST ~/batch"],
   KeyResult: ["POST ~/batch", "keys"],
+  DocumentWritten: ["POST ~/state/{state_key}/merge"],
+  DocumentConflict: ["POST /v1/merge", "conflicts"],
+  DuplicateChange: ["POST /v1/merge", "duplicates"],
+  DocumentChange: ["GET ~/state/{state_key}/history", "changes", "patch"],
+  KeptWrite: ["GET ~/conflicts/{conflict}"],
+  MergeOutcome: ["POST /v1/merge"],
   ChangesPage: ["GET ~/changes"],
   Change: ["GET ~/changes", "changes"],
   AppliedOperation: ["GET ~/changes", "changes", "delta", "ops"],
@@ -197,6 +209,8 @@ class TypeWriter {
         return this.object(schema, namespace);
       case "integer":
         return WIDE_INTEGERS.has(field) ? "number | bigint" : "number";
+      case "number":
+        return field === "by" ? "number | bigint" : "number";
       case "string":
         return this.isRequest && TIMES.has(field) ? "string | Date" : "string";
       default:

@@ -2,6 +2,7 @@ import {Buffer} from "node:buffer";
 import {setImmediate} from "node:timers/promises";
 
 import {Api, pathOfLease} from "./api.js";
+import {PreparedWrites} from "./documents/writes.js";
 import {HubError, mayRecover, UnreachableError} from "./errors.js";
 import type {Completion} from "./generated/requests.js";
 import {stringify} from "./json.js";
@@ -35,8 +36,9 @@ export class CompletionQueue {
 
   constructor(private readonly api: Api, private readonly tasks: Tasks, private readonly agentId: string) {}
 
-  complete(completion: Completion): Promise<unknown> {
+  complete(given: Completion): Promise<unknown> {
     return new Promise((resolve, reject) => {
+      const completion = {...given, writes: new PreparedWrites(this.api, given.writes).writes};
       // A result that is not JSON throws here, so it cannot fail the other tasks of a batch.
       this.pending.push({completion, bytes: Buffer.byteLength(stringify(completion)), resolve, reject});
       if (!this.isFlushing) void this.flush();

@@ -1,4 +1,4 @@
-import type {AppliedOperation, ErrorCode, Problem, TaskRecord} from "./generated/responses.js";
+import type {AppliedOperation, DocumentConflict, ErrorCode, Problem, TaskRecord} from "./generated/responses.js";
 
 /** The base class of the client's errors. An aborted call rejects with its signal's `reason` instead. */
 export class MoaiFlowError extends Error {
@@ -23,6 +23,16 @@ export class HubError extends MoaiFlowError {
 /** The lease has ended, and another agent may have the task. The rejected request changed nothing. */
 export class LeaseLostError extends HubError {
   override name = "LeaseLostError";
+}
+
+/** A document write collides with changes that its author had not seen. The rejected request changed nothing. */
+export class MergeConflict extends HubError {
+  override name = "MergeConflict";
+  /** Pass it to `state.settle`. It is undefined if the hub has not kept the write. */
+  readonly conflictId = this.problem.conflictId;
+  /** The first 20 conflicts, with long values shortened. `state.conflict` returns all of them in full. */
+  readonly conflicts: readonly DocumentConflict[] = this.problem.conflicts ?? [];
+  readonly conflictCount = this.problem.conflictCount ?? this.conflicts.length;
 }
 
 /** The task has finished, but the hub has since removed it and its result. */
@@ -79,6 +89,7 @@ export class UnreachableError extends MoaiFlowError {
 /** @internal */
 export function errorFor(problem: Problem, request: string): HubError {
   if (problem.code === "unknown_task" && problem.expired) return new TaskExpiredError(problem, request);
+  if (problem.code === "merge_conflict") return new MergeConflict(problem, request);
   return problem.code === "lease_lost" ? new LeaseLostError(problem, request) : new HubError(problem, request);
 }
 

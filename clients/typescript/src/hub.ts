@@ -1,7 +1,9 @@
 import {Api, paginate, paginateBack, split} from "./api.js";
+import type {MergeOptions, MergeVersions} from "./documents/types.js";
+import {mergeVersions} from "./documents/writes.js";
 import {hasCode, unlessMissing} from "./errors.js";
 import type {SwarmSettings} from "./generated/requests.js";
-import type {Agent, AgentEvent, SwarmStatus} from "./generated/responses.js";
+import type {Agent, AgentEvent, MergeOutcome, SwarmStatus} from "./generated/responses.js";
 import type {Json} from "./json.js";
 import {LockReader} from "./locks.js";
 import {Member} from "./member.js";
@@ -43,6 +45,11 @@ export class Hub {
   resolve<Value = Json>(versions: ReadonlyArray<StateVersion<unknown>>, strategy: Strategy, options: ReadOptions = {}):
       Promise<Resolution<Value>> {
     return resolve(new Api(this.transport), versions, strategy, options) as Promise<Resolution<Value>>;
+  }
+
+  /** Merges two versions of a document, without touching a swarm. If they conflict, the result has no `value`. */
+  merge(versions: MergeVersions, options: MergeOptions = {}): Promise<MergeOutcome> {
+    return mergeVersions(new Api(this.transport), versions, options);
   }
 
   /** Returns the keys whose versions conflict. The default strategy is "vector". */

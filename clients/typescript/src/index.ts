@@ -1,6 +1,7 @@
 export {Draft, SynchronizedCopy} from "./copy/copy.js";
 export {Frozen} from "./copy/frozen.js";
-export {EditRejectedError, TaskExpiredError, TaskNotCompletedError} from "./errors.js";
+export * from "./documents/types.js";
+export {EditRejectedError, MergeConflict, TaskExpiredError, TaskNotCompletedError} from "./errors.js";
 export {HubError, LeaseLostError, MoaiFlowError, NotTheHubError, UnreachableError} from "./errors.js";
 export * from "./generated/requests.js";
 export * from "./generated/responses.js";

@@ -7,7 +7,7 @@ import type {ClaimedTask} from "./tasks.js";
 export interface Job<Payload = Json> extends ClaimedTask<Payload> {
   /** Aborted if the lease is lost, or the time limit or a shutdown's grace period ends. The result is discarded. */
   readonly signal: AbortSignal;
-  /** Push writes here to apply them atomically with the completion. */
+  /** Push writes here to apply them atomically with the completion. A merge conflict fails the attempt. */
   readonly writes: Write[];
   /** Push messages here to send them atomically with the completion. */
   readonly messages: OutgoingMessage[];

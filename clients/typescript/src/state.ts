@@ -1,10 +1,12 @@
 import {Api, paginate, paginateBack, split} from "./api.js";
 import {ChangeFeed, readChanges} from "./changes.js";
 import {SynchronizedCopy} from "./copy/copy.js";
+import type {DocumentEdit, DocumentOptions, Settlement, UpdateOptions} from "./documents/types.js";
+import {PreparedWrites, updateDocument, writeDocument} from "./documents/writes.js";
 import {unlessMissing} from "./errors.js";
 import type {Operation, Write} from "./generated/requests.js";
 import type {BatchResult, Change, KeySummary, Reading, Written} from "./generated/responses.js";
-import type {Explanation, KeyEvent, RewindReport} from "./generated/responses.js";
+import type {DocumentWritten, Explanation, KeptWrite, KeyEvent, RewindReport} from "./generated/responses.js";
 import {Json, JsonObject, stringify} from "./json.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
 import type {CrdtType} from "./resolution.js";
@@ -38,6 +40,8 @@ export interface ReadKeyOptions extends WaitOptions {
   at?: Position;
   /** Waits up to `waitMs` for the swarm to reach this position, or else rejects with `not_reached`. */
   atLeast?: Position;
+  /** Reads one part of a document, such as "/steps/id=3". The reading's base holds only for edits within that part. */
+  path?: string;
 }
 
 export type OperationOptions = Fields<"POST ~/state/{state_key}/ops", "ops">;
@@ -47,6 +51,8 @@ export interface ExplainOptions extends ReadOptions {
   field?: string;
   /** Explains only this element of a set. */
   element?: unknown;
+  /** Lists only the authors of this part of a document. */
+  path?: string;
   limit?: number;
 }
 
@@ -70,16 +76,19 @@ export class StateReader {
     this.api = api;
   }
 
-  /** Returns the value with its revision and author, or undefined if the key does not exist. */
+  /** Returns the value with its revision, author and base, or undefined if the key or the path does not exist. */
   async read(key: string, options: ReadKeyOptions = {}): Promise<Reading|undefined> {
-    const {at, atLeast, signal} = options;
+    const {at, atLeast, path, signal} = options;
     const ask = (waitMs?: number) => this.api.call(
-        "GET ~/state/{state_key}", {path: {stateKey: key}, query: {at, atLeast, waitMs}}, {signal, waitMs});
+        "GET ~/state/{state_key}", {path: {stateKey: key}, query: {at, atLeast, path, waitMs}},
+        {signal, waitMs, exactFloats: true});
     const waits = atLeast !== undefined && options.waitMs !== undefined;
-    return unlessMissing("unknown_key", waits ? this.api.pollPast("not_reached", options, ask) : ask());
+    const asked = waits ? this.api.pollPast("not_reached", options, ask) : ask();
+    const reading = await unlessMissing("unknown_key", unlessMissing("unknown_path", asked));
+    return reading && this.api.transport.originals.present(reading);
   }
 
-  /** Returns the value, or undefined if the key does not exist. The type `T` is not checked. */
+  /** Returns the value, or undefined if the key or the path does not exist. The type `T` is not checked. */
   async get<T = Json>(key: string, options: ReadKeyOptions = {}): Promise<T|undefined> {
     return (await this.read(key, options))?.value as T | undefined;
   }
@@ -96,17 +105,35 @@ export class StateReader {
     return readChanges(this.api, query, {signal: options.signal});
   }
 
-  /** Lists the retained changes of a key, newest first. */
-  history(key: string, {signal}: ReadOptions = {}): AsyncIterable<KeyEvent> {
+  /** Lists the retained changes of a key, newest first. With `as: "patch"`, a document write has an empty `delta`. */
+  history(key: string, options: ReadOptions&{as?: "delta" | "patch"} = {}): AsyncIterable<KeyEvent> {
+    const {signal} = options;
+    // The hub's OpenAPI description lists the values that `as` has for changes.
+    const as = options.as as "delta" | undefined;
     return paginateBack(
-        query => this.api.call("GET ~/state/{state_key}/history", {path: {stateKey: key}, query}, {signal}),
+        page =>
+            this.api.call("GET ~/state/{state_key}/history", {path: {stateKey: key}, query: {...page, as}}, {signal}),
         page => page.changes);
   }
 
   /** Explains which writes gave a key its value, and which writes lost. */
-  async explain(key: string, {field, element, limit, signal}: ExplainOptions = {}): Promise<Explanation> {
-    const query = {field, element: element === undefined ? undefined : stringify(element), limit};
+  async explain(key: string, {field, element, path, limit, signal}: ExplainOptions = {}): Promise<Explanation> {
+    const query = {field, element: element === undefined ? undefined : stringify(element), path, limit};
     return this.api.call("GET ~/state/{state_key}/explain", {path: {stateKey: key}, query}, {signal});
+  }
+
+  /** Lists the rejected document writes that wait to be settled, newest first. Their conflicts are shortened. */
+  conflicts({stateKey, signal}: ReadOptions&{stateKey?: string} = {}): AsyncIterable<KeptWrite> {
+    return paginateBack(async query => {
+      const {conflicts, next} = await this.api.call("GET ~/conflicts", {query: {...query, stateKey}}, {signal});
+      return {conflicts, next: next?.toString() ?? null};
+    }, page => page.conflicts);
+  }
+
+  /** Returns a rejected document write with its whole conflicts, or undefined if the hub does not keep it. */
+  async conflict(id: number, {signal}: ReadOptions = {}): Promise<KeptWrite|undefined> {
+    const asked = this.api.call("GET ~/conflicts/{conflict}", {path: {conflict: String(id)}}, {signal});
+    return unlessMissing("unknown_conflict", asked);
   }
 
   /** Runs a full sync, which collects the edits of the key's open copies and gives each copy the result. */
@@ -163,6 +190,41 @@ export class State extends StateReader {
     return this.api.call("PUT ~/state/{state_key}", {path: {stateKey: key}, body}, call);
   }
 
+  /**
+   * Writes a whole value to a map or a register, and keeps the changes that others have made since `base`. Rejects with
+   * a `MergeConflict` if they collide, unless `prefer` chooses a side. Pass the result as the base of your next write.
+   */
+  async merge(key: string, value: unknown, options: DocumentOptions = {}): Promise<DocumentWritten> {
+    if (value === undefined) throw new TypeError(`cannot merge undefined into "${key}"; pass a JSON value`);
+    return writeDocument(this.api, this.agentId, key, {merge: value}, options);
+  }
+
+  /** Applies operations at paths of a document, in order and atomically. Rejects with a `MergeConflict` like `merge`. */
+  edit(key: string, edits: readonly DocumentEdit[], options: DocumentOptions = {}): Promise<DocumentWritten> {
+    return writeDocument(this.api, this.agentId, key, {edits}, options);
+  }
+
+  /**
+   * Reads a document, and merges the value that `change` returns. If another write has changed the same part, even in
+   * the same way, it reads and calls `change` again. Parts that `change` only reads are not checked.
+   *
+   * @param change Gets undefined if the key does not exist. It may modify its argument, but must return the new value.
+   *     The type `T` is not checked.
+   */
+  update<T extends {}|null = Json>(
+      key: string, change: (value: T|undefined) => T | PromiseLike<T>,
+      options: UpdateOptions = {}): Promise<DocumentWritten> {
+    const read = () => this.read(key, {signal: options.signal});
+    return updateDocument(this.api, this.agentId, key, read, value => change(value as T | undefined), options);
+  }
+
+  /** Applies or discards a rejected document write. Settling another agent's write requires the admin role. */
+  async settle(id: number, settlement: Settlement): Promise<BatchResult> {
+    const [call, fields] = split(settlement);
+    const parts = {path: {conflict: String(id)}, body: {...fields, agentId: this.agentId}};
+    return this.api.call("POST ~/conflicts/{conflict}/settle", parts, call);
+  }
+
   /** Adds to a counter. */
   increment(key: string, by: number|bigint = 1, options?: OperationOptions): Promise<Written> {
     return this.apply(key, [{op: "increment", by}], options);
@@ -213,10 +275,14 @@ export class State extends StateReader {
     return this.api.call("POST ~/rewind", {body: {...fields, author: this.agentId}}, call);
   }
 
-  /** Writes several keys atomically. */
+  /** Writes several keys atomically. A document write has `merge` or `edits`, and a `base` such as `reading.base`. */
   async batch(writes: readonly Write[], options: Fields<"POST ~/batch", "writes"> = {}): Promise<BatchResult> {
     const [call, fields] = split(options);
-    return this.api.call("POST ~/batch", {body: {...fields, writes, agentId: this.agentId}}, call);
+    const prepared = new PreparedWrites(this.api, writes);
+    const body = {...fields, writes: prepared.writes, agentId: this.agentId};
+    const result = await this.api.call("POST ~/batch", {body}, call);
+    prepared.remember(result.keys);
+    return result;
   }
 }
 

@@ -1,4 +1,5 @@
 import {Api, CLEANUP, paginate, paginateBack, pathOfLease, split} from "./api.js";
+import {PreparedWrites} from "./documents/writes.js";
 import {errorFor, hasCode, HubError, TaskExpiredError, TaskNotCompletedError} from "./errors.js";
 import type {Completion, NewTask} from "./generated/requests.js";
 import type {Problem, TaskClaim, TaskCompletion, TaskEvent} from "./generated/responses.js";
@@ -148,15 +149,21 @@ export class Tasks extends TaskReader {
   async complete(token: string, options: Fields<"POST ~/tasks/{task}/complete", "token"> = {}):
       Promise<TaskCompletion> {
     const [call, fields] = split(options);
-    const parts = {path: pathOfLease(token), body: {...fields, token, agentId: this.agentId}};
-    return this.api.call("POST ~/tasks/{task}/complete", parts, call);
+    const prepared = new PreparedWrites(this.api, fields.writes);
+    const parts = {path: pathOfLease(token), body: {...fields, writes: prepared.writes, token, agentId: this.agentId}};
+    const completed = await this.api.call("POST ~/tasks/{task}/complete", parts, call);
+    prepared.remember(completed.keys);
+    return completed;
   }
 
   /** Completes up to 1,000 tasks in one request. Returns the result or the error of each, in order. Needs hub 0.3. */
   async completeMany(completions: readonly Completion[], options: WriteOptions = {}): Promise<CompletionOutcome[]> {
-    const body = {completions, agentId: this.agentId};
+    const prepared = completions.map(completion => new PreparedWrites(this.api, completion.writes));
+    const items = completions.map((completion, index) => ({...completion, writes: prepared[index]?.writes}));
+    const body = {completions: items, agentId: this.agentId};
     const {results} = await this.api.call("POST ~/tasks/complete", {body}, options);
-    return results.map(({error, ...completed}) => {
+    return results.map(({error, ...completed}, index) => {
+      prepared[index]?.remember(completed.keys);
       return error ? errorFor(error as Problem, `completing task ${completed.id}`) : completed as TaskCompletion;
     });
   }

@@ -3,6 +3,7 @@
 /** For each route, a field that every successful response has. */
 export const MARKERS = {
   "POST /v1/detect": "conflicts",
+  "POST /v1/merge": "conflicts",
   "POST /v1/resolve": "state_key",
   "GET /v1/swarms": "swarms",
   "GET ~": "epoch",
@@ -19,6 +20,9 @@ export const MARKERS = {
   "POST ~/agents/{agent}/inbox/receive": "messages",
   "POST ~/batch": "keys",
   "GET ~/changes": "changes",
+  "GET ~/conflicts": "conflicts",
+  "GET ~/conflicts/{conflict}": "conflicts",
+  "POST ~/conflicts/{conflict}/settle": "keys",
   "GET ~/log": "entries",
   "GET ~/memory": "namespaces",
   "GET ~/memory/{namespace}": "entries",
@@ -52,6 +56,7 @@ export const MARKERS = {
   "DELETE ~/state/{state_key}": "revision",
   "GET ~/state/{state_key}/explain": "parts",
   "GET ~/state/{state_key}/history": "changes",
+  "POST ~/state/{state_key}/merge": "merged",
   "POST ~/state/{state_key}/ops": "overwrote",
   "POST ~/state/{state_key}/sync": "responders",
   "POST ~/sync/{request_id}/responses": "",
@@ -80,14 +85,19 @@ export const MARKERS = {
 export const OPAQUE_FIELDS: ReadonlySet<string> = new Set([
   "after",
   "agent",
+  "base",
+  "base_value",
   "before",
   "body",
   "consensus",
   "crdt_state",
   "element",
   "journal",
+  "merge",
   "message",
   "metadata",
+  "new",
+  "old",
   "payload",
   "progress",
   "question",
@@ -97,8 +107,10 @@ export const OPAQUE_FIELDS: ReadonlySet<string> = new Set([
   "result",
   "siblings",
   "status",
+  "stored",
   "task",
   "value",
+  "written",
 ]);
 
 /** Fields that hold an object whose keys the application chooses. */

@@ -40,11 +40,17 @@ export interface AgentProfile {
 
 export type Write = {
   base?: number | string;
+  baseValue?: unknown;
   crdtType?: "counter" | "set" | "map" | "register";
   delete?: boolean;
+  edits?: ReadonlyArray<EditFields>;
   ifRevision?: number | string;
+  keep?: boolean;
+  merge?: unknown;
   ops?: ReadonlyArray<Operation>;
+  prefer?: "stored" | "written";
   replace?: boolean;
+  sameChange?: "standard" | "accept" | "refuse";
   share?: number | bigint;
   stateKey: string;
   strategy?: "lww" | "vector";
@@ -53,7 +59,9 @@ export type Write = {
   | {ops: ReadonlyArray<Operation>}
   | {delete: true}
   | {share: number | bigint}
-  | {value: unknown});
+  | {edits: ReadonlyArray<EditFields>}
+  | {value: unknown}
+  | {merge: unknown});
 
 export type Operation = {
   by?: number | bigint;
@@ -67,6 +75,21 @@ export type Operation = {
   | {field: string; value: unknown; op: "put"}
   | {field: string; op: "remove_field"}
   | {value: unknown; op: "assign"});
+
+export type EditFields = {
+  by?: number | bigint;
+  from?: string;
+  new?: string;
+  old?: unknown;
+  op: "set" | "remove" | "append" | "insert" | "move" | "increment" | "replace_text";
+  path?: string;
+  value?: unknown;
+} & (
+  | {value: unknown; op: "set" | "append" | "insert"}
+  | {path: string; op: "remove"}
+  | {op: "increment"}
+  | {from: string; path: string; op: "move"}
+  | {old: unknown; new: string; op: "replace_text"});
 
 export interface NewTask {
   approval?: string;

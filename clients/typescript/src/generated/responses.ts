@@ -62,9 +62,11 @@ export interface Agent {
 
 export interface Reading {
   agentId: string;
+  base?: string;
   crdtType: "counter" | "set" | "map" | "register";
   cursor: string;
   logical?: number;
+  path?: string;
   revision: number;
   siblings?: Json;
   stateKey: string;
@@ -108,11 +110,89 @@ export interface BatchResult {
 }
 
 export interface KeyResult {
+  base?: string;
   changed: boolean;
+  dropped?: Array<DocumentConflict>;
+  droppedCount?: number;
+  duplicates?: Array<DuplicateChange>;
+  merged?: boolean;
   overwrote: Array<{agentId: string; revision: number}>;
   revision: number;
   stateKey: string;
   version: number;
+}
+
+export interface DocumentWritten {
+  agentId?: string;
+  base?: string;
+  changed: boolean;
+  crdtType?: "counter" | "set" | "map" | "register";
+  cursor: string;
+  dropped?: Array<DocumentConflict>;
+  droppedCount?: number;
+  duplicates?: Array<DuplicateChange>;
+  logical?: number;
+  merged: boolean;
+  repeated?: boolean;
+  revision: number;
+  siblings?: Json;
+  stateKey: string;
+  strategy?: "lww" | "vector";
+  timestamp?: string;
+  value?: Json;
+  version: number;
+}
+
+export interface DocumentConflict {
+  agentId?: string;
+  base?: Json;
+  index?: number;
+  line?: number;
+  path: string;
+  reason:
+    | "changed"
+    | "same_change"
+    | "removed"
+    | "moved"
+    | "too_complex"
+    | "unseen"
+    | "recreated"
+    | "ambiguous_base"
+    | "not_found"
+    | "not_unique"
+    | "wrong_type"
+    | "exists";
+  shortened?: boolean;
+  stateKey?: string;
+  stored?: Json;
+  written?: Json;
+}
+
+export interface DuplicateChange {
+  agentId?: string;
+  index?: number;
+  line?: number;
+  number?: boolean;
+  path: string;
+}
+
+export interface DocumentChange {index?: number; line?: number; new?: Json; old?: Json; path: string}
+
+export interface KeptWrite {
+  agentId: string;
+  conflictCount: number;
+  conflicts: Array<DocumentConflict>;
+  id: number;
+  keys: Array<string>;
+  refusedAt: string;
+  writes?: Array<Record<string, Json>>;
+}
+
+export interface MergeOutcome {
+  conflicts: Array<DocumentConflict>;
+  dropped: Array<DocumentConflict>;
+  duplicates: Array<DuplicateChange>;
+  value?: Json;
 }
 
 export interface ChangesPage {
@@ -354,6 +434,7 @@ export interface PendingWrite {
   delete?: boolean;
   ifRevision?: number;
   ops?: Array<AppliedOperation>;
+  patch?: Array<DocumentChange>;
   stateKey: string;
   strategy?: "lww" | "vector";
   valueOf?: "counter" | "set" | "map" | "register";
@@ -420,6 +501,7 @@ export interface KeyEvent {
   deleted?: boolean;
   delta?: {ops?: Array<AppliedOperation>; replace?: Json};
   logical?: number;
+  patch?: Array<DocumentChange>;
   revision: number;
   rewind?: {agentId?: string; revision?: number; since?: number};
   timestamp: string;
@@ -445,6 +527,16 @@ export interface AgentEvent {
 }
 
 export interface Explanation {
+  authorCount?: number;
+  authors?: Array<{
+    agentId: string;
+    line?: number;
+    lineCount?: number;
+    logical?: number;
+    path: string;
+    revision: number;
+    timestamp: string;
+  }>;
   crdtType: "counter" | "set" | "map" | "register";
   created?: {
     agentId: string;
@@ -496,7 +588,19 @@ export interface Explanation {
       timestamp: string;
     }>;
   }>;
-  reading?: Reading;
+  reading?: {
+    agentId: string;
+    crdtType: "counter" | "set" | "map" | "register";
+    cursor: string;
+    logical?: number;
+    revision: number;
+    siblings?: Json;
+    stateKey: string;
+    strategy: "lww" | "vector";
+    timestamp: string;
+    value: Json;
+    version: number;
+  };
   revision?: number;
   shareCount: number;
   shares: Array<{
@@ -525,8 +629,10 @@ export interface RewindReport {
     deleted?: boolean;
     delta?: {ops?: Array<AppliedOperation>; replace?: Json};
     entries: number;
+    patch?: Array<DocumentChange>;
     stateKey: string;
   }>;
+  conflicts?: Array<DocumentConflict>;
   dependentCount: number;
   dependents: Array<{agentId: string; revision: number; stateKey: string}>;
   entries: number;
@@ -605,6 +711,7 @@ export interface LogEntry {
     retention?: {historyEntries?: number; historyMs?: number};
     topology?: {center?: string; kind: string; width: number};
   };
+  settles?: number;
   summary: string;
   task?: Record<string, Json>;
   via?: string;
@@ -624,6 +731,9 @@ export interface LogOutcome {
     asked?: string;
     base?: number;
     code: string;
+    conflictCount?: number;
+    conflictId?: number;
+    conflicts?: Array<DocumentConflict>;
     current?: number;
     decision?: string;
     detail: string;
@@ -640,6 +750,7 @@ export interface LogOutcome {
     n?: number;
     needed?: number;
     owner?: string;
+    path?: string;
     proposal?: string;
     purpose?: string;
     questionId?: string;
@@ -673,6 +784,9 @@ export interface Problem {
   base?: number;
   code: ErrorCode;
   column?: number;
+  conflictCount?: number;
+  conflictId?: number;
+  conflicts?: Array<DocumentConflict>;
   current?: number;
   decision?: string;
   detail: string;
@@ -691,6 +805,7 @@ export interface Problem {
   n?: number;
   needed?: number;
   owner?: string;
+  path?: string;
   proposal?: string;
   purpose?: string;
   questionId?: string;
@@ -740,6 +855,7 @@ export type ErrorCode =
   | "engine_failed"
   | "forbidden"
   | "future_revision"
+  | "has_siblings"
   | "headers_too_large"
   | "idempotency_mismatch"
   | "internal"
@@ -749,6 +865,7 @@ export type ErrorCode =
   | "mailbox_full"
   | "malformed"
   | "memory_full"
+  | "merge_conflict"
   | "method_not_allowed"
   | "misdirected"
   | "no_fallback"
@@ -800,7 +917,9 @@ export type ErrorCode =
   | "type_mismatch"
   | "unauthorized"
   | "unknown_agent"
+  | "unknown_conflict"
   | "unknown_key"
+  | "unknown_path"
   | "unknown_proposal"
   | "unknown_question"
   | "unknown_replica"

@@ -24,6 +24,16 @@ export interface Routes {
     };
     response: {conflicts: Array<string>};
   };
+  "POST /v1/merge": {
+    body: {
+      base?: unknown;
+      prefer?: "stored" | "written";
+      sameChange?: "standard" | "accept" | "refuse";
+      stored: unknown;
+      written: unknown;
+    };
+    response: Responses.MergeOutcome;
+  };
   "POST /v1/resolve": {
     body: {
       stateKey?: string;
@@ -169,6 +179,21 @@ export interface Routes {
       waitMs?: number;
     };
     response: Responses.ChangesPage;
+  };
+  "GET ~/conflicts": {
+    query: {before?: number | string; limit?: number; stateKey?: string};
+    response: {conflicts: Array<Responses.KeptWrite>; next: number | null};
+  };
+  "GET ~/conflicts/{conflict}": {path: {conflict: string}; response: Responses.KeptWrite};
+  "POST ~/conflicts/{conflict}/settle": {
+    path: {conflict: string};
+    body: {
+      agentId?: string;
+      choices?: ReadonlyArray<"stored" | "written">;
+      discard?: boolean;
+      prefer?: "stored" | "written";
+    };
+    response: Responses.BatchResult;
   };
   "GET ~/log": {
     query: {
@@ -360,6 +385,9 @@ export interface Routes {
         asked?: string;
         base?: number;
         code: string;
+        conflictCount?: number;
+        conflictId?: number;
+        conflicts?: Array<Responses.DocumentConflict>;
         current?: number;
         decision?: string;
         delta: {
@@ -397,6 +425,7 @@ export interface Routes {
         n?: number;
         needed?: number;
         owner?: string;
+        path?: string;
         proposal?: string;
         purpose?: string;
         questionId?: string;
@@ -527,7 +556,12 @@ export interface Routes {
   };
   "GET ~/state/{state_key}": {
     path: {stateKey: string};
-    query: {at?: number | string; atLeast?: number | string; waitMs?: number};
+    query: {
+      at?: number | string;
+      atLeast?: number | string;
+      path?: string;
+      waitMs?: number;
+    };
     response: Responses.Reading;
   };
   "PUT ~/state/{state_key}": {
@@ -561,6 +595,7 @@ export interface Routes {
       element?: string;
       field?: string;
       limit?: number;
+      path?: string;
       waitMs?: number;
     };
     response: Responses.Explanation;
@@ -568,6 +603,7 @@ export interface Routes {
   "GET ~/state/{state_key}/history": {
     path: {stateKey: string};
     query: {
+      as?: "delta" | "value";
       atLeast?: number | string;
       before?: number | string;
       limit?: number;
@@ -580,6 +616,24 @@ export interface Routes {
       revision: number;
       stateKey: string;
     };
+  };
+  "POST ~/state/{state_key}/merge": {
+    path: {stateKey: string};
+    query: {include?: "value"};
+    body: {
+      agentId?: string;
+      base?: number | string;
+      baseValue?: unknown;
+      crdtType?: "counter" | "set" | "map" | "register";
+      edits?: ReadonlyArray<Requests.EditFields>;
+      ifRevision?: number | string;
+      keep?: boolean;
+      lease?: string;
+      merge?: unknown;
+      prefer?: "stored" | "written";
+      sameChange?: "standard" | "accept" | "refuse";
+    };
+    response: Responses.DocumentWritten;
   };
   "POST ~/state/{state_key}/ops": {
     path: {stateKey: string};
@@ -710,6 +764,9 @@ export interface Routes {
           asked?: string;
           base?: number;
           code: string;
+          conflictCount?: number;
+          conflictId?: number;
+          conflicts?: Array<Responses.DocumentConflict>;
           current?: number;
           decision?: string;
           detail: string;
@@ -727,6 +784,7 @@ export interface Routes {
           n?: number;
           needed?: number;
           owner?: string;
+          path?: string;
           proposal?: string;
           purpose?: string;
           questionId?: string;

@@ -2,6 +2,7 @@ import {Buffer} from "node:buffer";
 import type {IncomingMessage} from "node:http";
 
 import {abortable, Liveness, Scope} from "../abort.js";
+import {Originals} from "../documents/originals.js";
 import {hasCode, HubError, MoaiFlowError} from "../errors.js";
 import type {JsonObject} from "../json.js";
 import {checkDuration, HubOptions} from "../options.js";
@@ -48,6 +49,7 @@ export class Transport {
   readonly timeoutMs: number;
   readonly patienceMs: number;
   readonly exactFloats: boolean;
+  readonly originals: Originals;
   readonly warn: (message: string) => void;
   readonly positions = new Positions();
   readonly consistency: string;
@@ -70,6 +72,7 @@ export class Transport {
     this.timeoutMs = checkDuration("timeoutMs", options.timeoutMs ?? 30_000, 1);
     this.patienceMs = checkDuration("patienceMs", options.patienceMs ?? 30_000);
     this.exactFloats = options.exactFloats ?? false;
+    this.originals = new Originals(this.exactFloats);
     this.warn = options.onWarning ?? (message => console.warn(`moaiflow: ${message}`));
     this.consistency = options.consistency ?? "session";
     if (!["session", "linearizable", "stale"].includes(this.consistency)) {

@@ -1,6 +1,6 @@
 // Compiled against the installed package, but never run. tsc fails if a line that expects an error has none.
 
-import {Hub, HubError, Job, Member, StateVersion, TaskState} from "moaiflow";
+import {DocumentEdit, Hub, HubError, Job, Member, StateVersion, TaskState} from "moaiflow";
 
 interface Page {
   url: string;
@@ -46,4 +46,21 @@ export async function useCore(hub: Hub, member: Member, version: StateVersion<Pa
   // @ts-expect-error: not a strategy
   await hub.resolve([version], "newest");
   return (await hub.resolve([version], "lww")).version.timestamp;
+}
+
+export async function useDocuments(member: Member, job: Job, edits: DocumentEdit[]): Promise<void> {
+  const reading = await member.state.read("page");
+  const written = await member.state.merge("page", {url: ""}, {base: reading, prefer: "stored"});
+  await member.state.edit("page", edits, {base: written});
+  await member.state.update<Page>("page", async page => ({url: `${page?.url}/`}));
+  job.writes.push({stateKey: "page", edits, base: reading?.base});
+
+  // @ts-expect-error: a move needs a source
+  await member.state.edit("page", [{op: "move", path: "/url"}]);
+  // @ts-expect-error: an append has no old value
+  await member.state.edit("page", [{op: "append", value: 1, old: 2}]);
+  // @ts-expect-error: the function must return the new value
+  await member.state.update("page", () => {});
+  // @ts-expect-error: a settlement must decide something
+  await member.state.settle(1, {});
 }
