@@ -199,7 +199,7 @@ export class State extends StateReader {
     return writeDocument(this.api, this.agentId, key, {merge: value}, options);
   }
 
-  /** Applies operations at paths of a document, in order and atomically. Rejects with a `MergeConflict` like `merge`. */
+  /** Applies operations to a document, in order and atomically. Rejects with a `MergeConflict` like `merge`. */
   edit(key: string, edits: readonly DocumentEdit[], options: DocumentOptions = {}): Promise<DocumentWritten> {
     return writeDocument(this.api, this.agentId, key, {edits}, options);
   }
