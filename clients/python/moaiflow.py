@@ -65,16 +65,18 @@ import types
 import urllib.parse
 import uuid
 import zlib
-from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import (
     Any, Generic, IO, Literal, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
 
 __all__ = [
-    "Answer", "Batch", "Change", "Discarded", "Draft", "EditRejected", "Hub", "HubError", "Lease", "LeaseLost",
-    "Member", "Memory", "MemoryReader", "NotTheHub", "Reading", "Resolution", "State", "StateReader", "StateVersion",
-    "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Unreachable", "WaitEnded", "Work",
-    "Written", "ballot",
+    "Answer", "Batch", "Change", "Conflict", "Discarded", "DocumentWrite", "Draft", "Duplicate", "Edit", "EditRejected",
+    "Hub", "HubError", "KeptWrite", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict",
+    "MergeOutcome", "Merged", "NotTheHub", "Reading", "Resolution", "State", "StateReader", "StateVersion", "Swarm",
+    "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Unreachable", "WaitEnded", "Work", "Written",
+    "ballot",
 ]
 
 __version__ = "0.4.0"
@@ -109,11 +111,17 @@ class _WriteBase(TypedDict):
 
 class Write(_WriteBase, total=False):
     base: int | str
+    base_value: Any
     crdt_type: CRDTType
     delete: bool
+    edits: list[dict[str, Any]]
     if_revision: int | str
+    keep: bool
+    merge: Any
     ops: list[Operation]
+    prefer: Literal["stored", "written"]
     replace: bool
+    same_change: Literal["standard", "accept", "refuse"]
     share: int
     strategy: KeyStrategy
     value: Any
@@ -225,12 +233,20 @@ class Overwritten(TypedDict):
     revision: int
 
 
-class KeyOutcome(TypedDict):
+class _KeyOutcomeBase(TypedDict):
     changed: bool
     overwrote: list[Overwritten]
     revision: int
     state_key: str
     version: int
+
+
+class KeyOutcome(_KeyOutcomeBase, total=False):
+    base: str
+    dropped: list[dict[str, Any]]
+    dropped_count: int
+    duplicates: list[dict[str, Any]]
+    merged: bool
 
 
 class _BatchOutcomeBase(TypedDict):
@@ -256,7 +272,9 @@ class _KeyReadingBase(TypedDict):
 
 
 class KeyReading(_KeyReadingBase, total=False):
+    base: str
     logical: int
+    path: str
     siblings: Any
 
 
@@ -273,6 +291,7 @@ class KeyEvent(_KeyEventBase, total=False):
     deleted: bool
     delta: dict[str, Any]
     logical: int
+    patch: list[dict[str, Any]]
     rewind: dict[str, Any]
     via: str
 
@@ -316,10 +335,12 @@ class _ExplanationBase(TypedDict):
 
 
 class Explanation(_ExplanationBase, total=False):
+    author_count: int
+    authors: list[dict[str, Any]]
     created: dict[str, Any]
     cursor: str
     deleted: dict[str, Any]
-    reading: KeyReading
+    reading: dict[str, Any]
     revision: int
     version: int
 
@@ -335,9 +356,10 @@ class RewoundKey(_RewoundKeyBase, total=False):
     before: Any
     deleted: bool
     delta: dict[str, Any]
+    patch: list[dict[str, Any]]
 
 
-class RewindReport(TypedDict):
+class _RewindReportBase(TypedDict):
     blocked: list[dict[str, Any]]
     changes: list[RewoundKey]
     dependent_count: int
@@ -346,6 +368,10 @@ class RewindReport(TypedDict):
     planned_at: int
     revision: int | None
     unchanged: list[str]
+
+
+class RewindReport(_RewindReportBase, total=False):
+    conflicts: list[dict[str, Any]]
 
 
 class _ContributionBase(TypedDict):
@@ -374,7 +400,7 @@ class SyncReport(TypedDict):
     missing: list[MissingAgent]
     quorum: int
     responders: list[str]
-    result: KeyReading | None
+    result: dict[str, Any] | None
     revision: int
     state_key: str
 
@@ -512,6 +538,9 @@ class CompletionError(_CompletionErrorBase, total=False):
     agent_id: str
     asked: str
     base: int
+    conflict_count: int
+    conflict_id: int
+    conflicts: list[dict[str, Any]]
     current: int
     decision: str
     expired: bool
@@ -528,6 +557,7 @@ class CompletionError(_CompletionErrorBase, total=False):
     n: int
     needed: int
     owner: str
+    path: str
     proposal: str
     purpose: str
     question_id: str
@@ -881,6 +911,7 @@ class LogEntry(_LogEntryBase, total=False):
     reservation: dict[str, Any]
     rewind: dict[str, Any]
     settings: dict[str, Any]
+    settles: int
     task: dict[str, Any]
     via: str
     writes: list[dict[str, Any]]
@@ -1007,12 +1038,18 @@ class Reading:
     timestamp: str
     agent: str
     siblings: JSON = None
+    # Names this value as the base of a document write. Only a read of a map or register, or of a path, has it. It is
+    # left out of comparisons, so that a read equals the `reading` of the write before it.
+    base: str | None = field(default=None, compare=False, repr=False)
+    # Set if `value` is only the part at this path. `base` then holds only for edits at or below it.
+    path: str | None = field(default=None, repr=False)
 
     @staticmethod
     def _from_json(body: dict[str, JSON]) -> Reading:
         return Reading(
             body["state_key"], body["value"], body["crdt_type"], body["strategy"], body["version"], body["revision"],
-            body["cursor"], body["timestamp"], body["agent_id"], body.get("siblings"))
+            body["cursor"], body["timestamp"], body["agent_id"], body.get("siblings"), body.get("base"),
+            body.get("path"))
 
 
 @dataclass(frozen=True)
@@ -1274,6 +1311,242 @@ def _with_timestamps(task: Mapping[str, Any]) -> dict[str, JSON]:
     return dict(task) | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}
 
 
+# _documents.py: The edits, bases and results of document writes. The hub does all merging.
+
+_Side = Literal["stored", "written"]
+_SameChange = Literal["standard", "accept", "refuse"]
+_DocumentType = Literal["map", "register"]
+
+
+class _ConflictBase(TypedDict):
+    path: str
+    reason: str
+
+
+class Conflict(_ConflictBase, total=False):
+    """A part that cannot be merged. `base`, `stored` or `written` is missing if that version does not have the part.
+
+    In a list or text, the values hold only the affected items or lines, from `index` or `line` of the stored value.
+    `agent_id` is the author of the stored part.
+    """
+
+    agent_id: str
+    base: JSON
+    index: int
+    line: int
+    shortened: bool
+    state_key: str
+    stored: JSON
+    written: JSON
+
+
+class _DuplicateBase(TypedDict):
+    path: str
+
+
+class Duplicate(_DuplicateBase, total=False):
+    """A change that the stored value already had, and that counted once. `agent_id` made it first."""
+
+    agent_id: str
+    index: int
+    line: int
+    number: bool
+
+
+class _KeptWriteBase(TypedDict):
+    agent_id: str
+    conflict_count: int
+    conflicts: list[Conflict]
+    id: int
+    keys: list[str]
+    refused_at: str
+
+
+class KeptWrite(_KeptWriteBase, total=False):
+    """A write that a conflict refused, and that the hub keeps until it is settled. A listing omits `writes`."""
+
+    writes: list[Write]
+
+
+class _MergeOutcomeBase(TypedDict):
+    conflicts: list[Conflict]
+    dropped: list[Conflict]
+    duplicates: list[Duplicate]
+
+
+class MergeOutcome(_MergeOutcomeBase, total=False):
+    """The result of a merge without a swarm. It has a `value` only if it has no `conflicts`."""
+
+    value: JSON
+
+
+@dataclass(frozen=True)
+class Merged:
+    """The result of a document write. Pass it as the `base` of your next write, unless you read the key again."""
+
+    key: str
+    revision: int
+    version: int
+    cursor: str
+    # Names the value that you sent, not the stored value. None after edits without a base.
+    base: str | None
+    # Whether the stored value changed.
+    changed: bool
+    # Whether the stored value has changes that you have not seen.
+    merged: bool
+    # Up to 20 of your changes that the value already had.
+    duplicates: list[Duplicate] = field(hash=False)
+    # Up to 20 of the conflicts that `prefer` decided, and the number of all of them.
+    dropped: list[Conflict] = field(hash=False)
+    dropped_count: int
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> Merged:
+        return Merged(
+            body["state_key"], body["revision"], body["version"], body["cursor"], body.get("base"), body["changed"],
+            body["merged"], body.get("duplicates", []), body.get("dropped", []), body.get("dropped_count", 0))
+
+
+# An opaque base, a cursor, a revision, or the result of a read or write of the key.
+_Base = str | int | Reading | Written | Merged | KeyOutcome
+
+
+class Edit:
+    """Builds the operations for `State.edit`, which are plain dicts.
+
+    A path is a JSON Pointer such as "/todos/0/title", or "" for the whole value. In a list, "id=3" selects the item
+    whose `id` is 3, and "-" is the end.
+    """
+
+    @staticmethod
+    def set(path: str, value: JSON, *, old: JSON = _OMITTED) -> dict[str, JSON]:
+        """Sets a field or item, and creates missing objects. Replacing a value needs `old` or the write's `base`."""
+        return {"op": "set", "path": path, "value": value} | _unless_omitted(old=old)
+
+    @staticmethod
+    def remove(path: str, *, old: JSON = _OMITTED) -> dict[str, JSON]:
+        """Removes a field or item. It needs `old` or the write's `base`."""
+        return {"op": "remove", "path": path} | _unless_omitted(old=old)
+
+    @staticmethod
+    def append(path: str, value: JSON) -> dict[str, JSON]:
+        """Adds an item to the end of a list, or a string to the end of a text. An absent value becomes a list."""
+        return {"op": "append", "path": path, "value": value}
+
+    @staticmethod
+    def insert(path: str, value: JSON) -> dict[str, JSON]:
+        """Inserts an item before the item that `path` selects."""
+        return {"op": "insert", "path": path, "value": value}
+
+    @staticmethod
+    def move(source: str, path: str) -> dict[str, JSON]:
+        """Removes the part at `source`, and then inserts it into a list or adds it as a new field."""
+        return {"op": "move", "from": source, "path": path}
+
+    @staticmethod
+    def increment(path: str, by: float = 1) -> dict[str, JSON]:
+        """Adds to a number. An absent value counts as 0."""
+        return {"op": "increment", "path": path, "by": by}
+
+    @staticmethod
+    def replace_text(path: str, old: str, new: str) -> dict[str, JSON]:
+        """Replaces a text that occurs exactly once in the string at `path`."""
+        return {"op": "replace_text", "path": path, "old": old, "new": new}
+
+    @staticmethod
+    def path(*segments: str | int) -> str:
+        """Joins segments into a path, and escapes their `/` and `~`: `Edit.path("files", "src/main.py")`."""
+        return "".join("/" + str(segment).replace("~", "~0").replace("/", "~1") for segment in segments)
+
+
+class DocumentWrite:
+    """Builds document writes for `State.batch` and for the `writes` of a task's completion. They are plain dicts."""
+
+    @staticmethod
+    def merge(
+        key: str, value: JSON, *, base: _Base | None = None, base_value: JSON = _OMITTED, prefer: _Side | None = None,
+        same_change: _SameChange | None = None, keep: bool = True, if_revision: str | int | None = None,
+        type: _DocumentType | None = None,
+    ) -> Write:
+        """A whole value, as in `State.merge`."""
+        return _document_write(
+            key, {"merge": value}, base, base_value, keep, prefer=prefer, same_change=same_change,
+            if_revision=if_revision, crdt_type=type)
+
+    @staticmethod
+    def edit(
+        key: str, *edits: Mapping[str, JSON], base: _Base | None = None, base_value: JSON = _OMITTED,
+        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
+        if_revision: str | int | None = None, type: _DocumentType | None = None,
+    ) -> Write:
+        """Operations at paths, as in `State.edit`."""
+        for edit in edits:
+            if not isinstance(edit, Mapping):
+                raise TypeError(
+                    f"an edit must be a dict such as Edit.set(…), not {edit.__class__.__name__}; "
+                    "pass a list of edits as *edits")
+        return _document_write(
+            key, {"edits": list(map(dict, edits))}, base, base_value, keep, prefer=prefer, same_change=same_change,
+            if_revision=if_revision, crdt_type=type)
+
+
+def _document_write(
+    key: str, content: dict[str, JSON], base: _Base | None, base_value: JSON, keep: bool, **options: JSON
+) -> Write:
+    fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
+    return cast(Write, fields | content | _unless_omitted(base_value=base_value))
+
+
+def _unless_omitted(**fields: JSON) -> dict[str, JSON]:
+    return {name: value for name, value in fields.items() if value is not _OMITTED}
+
+
+def _base_reference(base: _Base | None, key: str) -> str | int | None:
+    """Converts the `base` argument of a write to `key` into the field of the request."""
+    if base is None or isinstance(base, (str, int)):
+        return base
+    reference: str | int | None
+    if isinstance(base, Reading):
+        owner = base.key
+        reference = base.base or base.cursor
+    elif isinstance(base, Written):
+        owner = base.key
+        reference = base.cursor
+    elif isinstance(base, Merged):
+        owner = base.key
+        reference = base.base
+    elif isinstance(base, Mapping) and "state_key" in base and "changed" in base:
+        owner = base["state_key"]
+        # Only the outcome of a document write has `merged`.
+        reference = base.get("base") if "merged" in base else base["revision"]
+    else:
+        raise TypeError(
+            f"base must be the result of a read or write, its base, a cursor or a revision, not {type(base).__name__}; "
+            "to send the value that you started from, pass base_value")
+    # The hub cannot detect this mistake, because a cursor is valid for every key.
+    if owner != key:
+        raise ValueError(f"the base is from the key {owner!r}, but the write is to {key!r}; read {key!r} first")
+    if reference is None:
+        # The write's cursor would claim that the author has seen the whole stored value.
+        raise ValueError(
+            f"this write to {key!r} returned no base, as happens after edits without one; read the key to get a base")
+    return reference
+
+
+def _is_document_write(write: object) -> bool:
+    return isinstance(write, Mapping) and ("merge" in write or "edits" in write)
+
+
+def _with_base_references(writes: Sequence[JSON] | None) -> list[JSON] | None:
+    """Converts the bases of the document writes among `writes`, which can be the results of reads and writes."""
+    if writes is None:
+        return None
+    return [
+        {**write, "base": _base_reference(write["base"], write["state_key"])}
+        if _is_document_write(write) and "base" in write and "state_key" in write else write
+        for write in writes]
+
+
 # _endpoint.py: Validates the addresses of hubs and access tokens.
 
 _DEFAULT_URL = "http://127.0.0.1:8420"
@@ -1386,6 +1659,18 @@ class HubError(Exception):
 
 class LeaseLost(HubError):
     """The lease expired, its agent failed, or its task ended. The hub rejects all further requests with its token."""
+
+
+class MergeConflict(HubError):
+    """A document write conflicts with the stored value, so nothing was written. Pass this error to `State.settle`."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        # The id under which the hub keeps the write, or None if it was not kept.
+        self.id: int | None = problem.get("conflict_id")
+        # The first 20 conflicts, with their values shortened, and the number of all of them.
+        self.conflicts: list[Conflict] = problem.get("conflicts", [])
+        self.conflict_count: int = problem.get("conflict_count", len(self.conflicts))
 
 
 class TaskExpired(HubError):
@@ -1542,6 +1827,54 @@ class _FolderHub:
             raise Unreachable(f"cannot open the hub of {self._path}: {cause}") from None
         except (OSError, ValueError, KeyError, subprocess.TimeoutExpired) as error:
             raise Unreachable(f"cannot open the hub of {self._path}: {error}") from error
+
+
+# _older_hubs.py: Handles older hubs: omits the fields that the client adds by itself, and says when a call needs an
+# upgrade.
+
+# The consequence of omitting each field.
+_AUTOMATIC_FIELDS = {
+    "scope": "locks do not exclude the same agent's other handlers",
+    "separate_files": "one worker can run tasks with the same files at once",
+    "trace_context": "traces do not reach the handlers",
+}
+# The query parameters and the fields of a write that came with documents.
+_DOCUMENT_FIELD = re.compile(r"/(as|path)|.*/writes/\d+/(base_value|edits|keep|merge|prefer|same_change)")
+
+
+def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
+    """Returns the body without the field that the hub does not know, or None if the error has another cause."""
+    name = (error.field or "").rpartition("/")[2]
+    if name not in _AUTOMATIC_FIELDS or "no such field" not in error.detail:
+        return None
+    _warn_of_older_hub(name)
+
+    def without_field(fields: dict[str, JSON]) -> dict[str, JSON]:
+        return {key: value for key, value in fields.items() if key != name}
+
+    return body | {"tasks": list(map(without_field, body["tasks"]))} if "tasks" in body else without_field(body)
+
+
+@functools.cache
+def _warn_of_older_hub(name: str) -> None:
+    _log.warning("the hub does not know the field %s, so %s; upgrade the hub", name, _AUTOMATIC_FIELDS[name])
+
+
+@contextlib.contextmanager
+def _needing_documents(writes: Iterable[JSON] | None = None) -> Iterator[None]:
+    """Says what to do if the hub does not know a route or field of documents.
+
+    If the request carries `writes`, it needs documents only if one of them is a document write.
+    """
+    try:
+        yield
+    except HubError as error:
+        is_new_field = _DOCUMENT_FIELD.fullmatch(error.field or "") and "no such " in error.detail
+        is_new_route = error.code == "not_found" and error.detail.startswith("there is no /v1/")
+        if not (is_new_field or is_new_route) or not (writes is None or any(map(_is_document_write, writes))):
+            raise
+        problem = error.problem | {"detail": "the hub does not support documents; upgrade the hub"}
+        raise HubError(error.status, problem, error.request) from error
 
 
 # _versions.py: The inputs and results of conflict resolution.
@@ -2085,6 +2418,8 @@ class _EventParser:
 def _error_class(problem: dict[str, JSON]) -> type[HubError]:
     if problem["code"] == "unknown_task" and problem.get("expired"):
         return TaskExpired
+    if problem["code"] == "merge_conflict":
+        return MergeConflict
     return LeaseLost if problem["code"] == "lease_lost" else HubError
 
 
@@ -2791,34 +3126,6 @@ class _EditLog:
             detail = f"{self._key} is a {change.type}, not a {self._kind}; open a copy with that type"
             raise HubError(409, {"code": "type_mismatch", "detail": detail})
         return change.value if change.ops is None else _apply(self._kind, value, change.ops)
-
-
-# _older_hubs.py: Lets a program keep working with a hub that rejects the fields which the client adds by itself.
-
-# The consequence of omitting each field.
-_AUTOMATIC_FIELDS = {
-    "scope": "locks do not exclude the same agent's other handlers",
-    "separate_files": "one worker can run tasks with the same files at once",
-    "trace_context": "traces do not reach the handlers",
-}
-
-
-def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
-    """Returns the body without the field that the hub does not know, or None if the error has another cause."""
-    name = (error.field or "").rpartition("/")[2]
-    if name not in _AUTOMATIC_FIELDS or "no such field" not in error.detail:
-        return None
-    _warn_of_older_hub(name)
-
-    def without_field(fields: dict[str, JSON]) -> dict[str, JSON]:
-        return {key: value for key, value in fields.items() if key != name}
-
-    return body | {"tasks": list(map(without_field, body["tasks"]))} if "tasks" in body else without_field(body)
-
-
-@functools.cache
-def _warn_of_older_hub(name: str) -> None:
-    _log.warning("the hub does not know the field %s, so %s; upgrade the hub", name, _AUTOMATIC_FIELDS[name])
 
 
 # _sync/agent.py: The base of the classes that make up a member's API.
@@ -4297,37 +4604,210 @@ class _Presence(_Agent):
             **limits)
 
 
+# _sync/documents.py: Writes maps and registers as documents, and settles their conflicts.
+
+# The longest pause of `update`, in seconds, after its first attempt and after any attempt. Longer pauses waste fewer
+# attempts on a contended part, but leave the key idle.
+_FIRST_UPDATE_PAUSE = 0.01
+_MAX_UPDATE_PAUSE = 0.5
+
+
+class _ConflictReader:
+    """Reads the document writes that wait to be settled."""
+
+    _swarm: Swarm
+
+    def conflicts(self, key: str | None = None, *, limit: int | None = None) -> Generator[KeptWrite, None, None]:
+        """Yields the refused writes that the hub keeps, newest first, each with up to 20 shortened conflicts."""
+        remaining = math.inf if limit is None else limit
+        before = None
+        while remaining > 0:
+            query = {"state_key": key, "limit": int(min(remaining, _PAGE_SIZE)), "before": before}
+            with _needing_documents():
+                page = self._swarm._call("GET", "/conflicts", query=query, has="conflicts")
+            for kept in page["conflicts"]:
+                yield kept
+            remaining -= len(page["conflicts"])
+            before = page["next"]
+            if before is None:
+                return
+
+    def conflict(self, conflict: int | MergeConflict) -> KeptWrite | None:
+        """Returns a refused write with all its conflicts in full. Returns None if it was settled or has expired."""
+        with _needing_documents():
+            return self._swarm._find(_conflict_path(conflict), "unknown_conflict", has="conflicts")
+
+
+class _DocumentWriter:
+    """An agent's document writes, which never replace or remove anything that the agent had not seen."""
+
+    _swarm: Swarm
+    agent: str
+
+    def merge(
+        self, key: str, value: JSON, *, base: _Base | None = None, base_value: JSON = _OMITTED,
+        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
+        if_revision: str | int | None = None, type: _DocumentType | None = None, lease: str | None = None,
+        id: str | None = None,
+    ) -> Merged:
+        """Merges a whole value, at any depth, with what other agents have written since its base.
+
+        Args:
+            base: The result of your last read or write of the key, its `base`, a cursor or a revision. Omit it if you
+                have not seen the key.
+            base_value: The value that you started from, instead of `base`. It works even if history was trimmed.
+            prefer: The side that wins each conflict, "stored" or "written". The result lists what was `dropped`.
+            same_change: What happens if both sides made the same change. By default it counts once, but is a conflict
+                for a number. With "accept" it always counts once, and with "refuse" it is always a conflict.
+            keep: Whether the hub keeps the write after a conflict, so that you can `settle` it.
+            if_revision: As in `set`.
+            type: The type of a new key. By default, an object becomes a map and any other value a register.
+
+        Raises:
+            MergeConflict: Nothing was written.
+        """
+        write = DocumentWrite.merge(
+            key, value, base=base, base_value=base_value, prefer=prefer, same_change=same_change, keep=keep,
+            if_revision=if_revision, type=type)
+        return self._write_document(key, write, lease, id)
+
+    def edit(
+        self, key: str, *edits: Mapping[str, JSON], base: _Base | None = None, base_value: JSON = _OMITTED,
+        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
+        if_revision: str | int | None = None, type: _DocumentType | None = None, lease: str | None = None,
+        id: str | None = None,
+    ) -> Merged:
+        """Applies operations at paths, in order and atomically. Build them with `Edit`.
+
+        Setting or removing an existing value needs a `base`, or the edit's `old` value. With a base, an index means the
+        item that you saw there. The other arguments work as in `merge`.
+
+        Raises:
+            MergeConflict: An edit conflicts or does not fit the value, so nothing was written.
+        """
+        write = DocumentWrite.edit(
+            key, *edits, base=base, base_value=base_value, prefer=prefer, same_change=same_change, keep=keep,
+            if_revision=if_revision, type=type)
+        return self._write_document(key, write, lease, id)
+
+    def update(
+        self, key: str, function: Callable[[JSON], JSON], *, default: JSON = None, attempts: int = 100,
+        lease: str | None = None,
+    ) -> Merged:
+        """Reads a document, calls `function(value)`, and merges the result.
+
+        If another write has changed the same part, even in the same way, it pauses and starts again. So `function` must
+        be safe to call more than once. A change to a part that `function` only reads does not repeat it.
+
+        `function` gets its own copy of the value, or of `default` if the key is absent. It returns the new value, or
+        changes a dict or list in place and returns None. This method never writes a None that `function` returns. With
+        asyncio, `function` can be async.
+
+        Raises:
+            MergeConflict: All `attempts` met a conflict. The hub does not keep these writes.
+            TypeError: `function` returned None for a value that is not a dict or list.
+        """
+        if attempts < 1:
+            raise ValueError(f"attempts must be at least 1, not {attempts}")
+        call = _Executor.adapt(function)
+        longest_pause = _FIRST_UPDATE_PAUSE
+        while True:
+            reading = self._swarm.state.read(key)
+            draft = deepcopy(default) if reading is None else reading.value
+            value = _updated_value(key, draft, call(draft))
+            try:
+                # Without the condition, the hub would merge two values that both contain `default`, and would bring
+                # back what one of them had removed from it.
+                return self.merge(
+                    key, value, base=reading, same_change="refuse", keep=False,
+                    if_revision=0 if reading is None else None, lease=lease)
+            except HubError as error:
+                attempts -= 1
+                if error.code not in ("merge_conflict", "trimmed", "condition_failed") or attempts < 1:
+                    raise
+                if not self._swarm.hub._runtime.sleep(random.uniform(0, longest_pause)):
+                    raise
+            longest_pause = min(longest_pause * 2, _MAX_UPDATE_PAUSE)
+
+    def settle(
+        self, conflict: int | MergeConflict, *, prefer: _Side | None = None, choices: Sequence[_Side] | None = None,
+        discard: bool = False, id: str | None = None,
+    ) -> BatchOutcome:
+        """Applies or discards a refused write. With tokens, settling another agent's write needs the admin role.
+
+        Pass one of these: `prefer`, the side that wins every conflict; `choices`, one side for each item in the kept
+        write's `conflicts`; or `discard=True`. Unless you discard the write, its other changes are applied too.
+
+        Raises:
+            MergeConflict: The write has a conflict that was not reported before. It is now kept under a new id.
+        """
+        body = _without_none(agent_id=self.agent, prefer=prefer, choices=choices, discard=discard or None)
+        with _needing_documents():
+            return self._swarm._call(
+                "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
+
+    def _write_document(self, key: str, write: Write, lease: str | None, id: str | None) -> Merged:
+        body = _without_none(agent_id=self.agent, lease=lease) | dict(write)
+        path = f"/state/{_quote(key)}/merge"
+        del body["state_key"]
+        with _needing_documents():
+            return Merged._from_json(
+                self._swarm._call("POST", path, body, key=_idempotency_key(id), has="merged"))
+
+
+def _conflict_path(conflict: int | MergeConflict) -> str:
+    id = conflict.id if isinstance(conflict, MergeConflict) else conflict
+    if id is None:
+        raise ValueError("the hub did not keep this write, so it has no conflict id; read the key and write again")
+    return f"/conflicts/{_quote(str(id))}"
+
+
+def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
+    """The value to write after the function of `update` was called with `draft`."""
+    if returned is not None:
+        return returned
+    if isinstance(draft, (dict, list)):
+        return draft
+    raise TypeError(
+        f"the function for {key!r} returned None, and cannot have changed a {type(draft).__name__} in place; "
+        "return the new value, or use merge to write null")
+
+
 # _sync/state.py: Reads and writes the shared state.
 
-class StateReader:
+class StateReader(_ConflictReader):
     """Reads the shared state. Get it from `Swarm.state`."""
 
     def __init__(self, swarm: Swarm) -> None:
         self._swarm = swarm
 
     def read(
-        self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None
+        self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None,
+        path: str | None = None,
     ) -> Reading | None:
         """Returns a key's value and metadata, now or `at` a revision. Returns None if the key is absent.
 
         With `at_least`, it first waits up to `wait_ms` for the swarm to reach that revision.
+
+        With `path`, the value is only that part of a document, and the result is None if the part is absent.
         """
         poll = self._swarm.hub._long_poll(wait_ms or 0)
         while True:
             wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
-            query = {"at": at, "at_least": at_least, "wait_ms": wait}
+            query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path}
             try:
-                return Reading._from_json(self._swarm._call(
-                    "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
+                with _needing_documents() if path else contextlib.nullcontext():
+                    return Reading._from_json(self._swarm._call(
+                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
             except HubError as error:
-                if error.code == "unknown_key":
+                if error.code in ("unknown_key", "unknown_path"):
                     return None
                 if error.code != "not_reached" or poll.is_over:
                     raise
 
-    def value(self, key: str, default: JSON = None) -> JSON:
-        """Returns a key's value, or `default` if the key is absent."""
-        reading = self.read(key)
+    def value(self, key: str, default: JSON = None, *, path: str | None = None) -> JSON:
+        """Returns a key's value or its part at `path`, or `default` if that is absent."""
+        reading = self.read(key, path=path)
         return default if reading is None else reading.value
 
     def keys(self, prefix: str = "") -> Generator[str, None, None]:
@@ -4387,14 +4867,25 @@ class StateReader:
                     changes, snapshot = list(snapshot.values()), {}
                 yield Batch(changes, data.get("cursor"), name == "snapshot", data.get("agent_id"))
 
-    def history(self, key: str, limit: int = 50, before: str | int | None = None) -> KeyHistory:
-        """Returns a page of a key's changes with their authors, newest first."""
-        query = {"limit": limit, "before": before}
-        return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+    def history(
+        self, key: str, limit: int = 50, before: str | int | None = None, *, as_patch: bool = False
+    ) -> KeyHistory:
+        """Returns a page of a key's changes with their authors, newest first.
 
-    def explain(self, key: str) -> Explanation:
-        """Returns the writes that make up a key's current value."""
-        return self._swarm._call("GET", f"/state/{_quote(key)}/explain", has="parts")
+        A document write has a `patch`. With `as_patch`, its `delta`, which can be as large as the value, is empty.
+        """
+        query = {"limit": limit, "before": before, "as": "patch" if as_patch else None}
+        with _needing_documents() if as_patch else contextlib.nullcontext():
+            return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+
+    def explain(self, key: str, *, path: str | None = None, limit: int | None = None) -> Explanation:
+        """Returns the writes that make up a key's current value. Each list has at most `limit` items.
+
+        For a document, `authors` names the last author of each path or line, or of those at and below `path`.
+        """
+        query = {"path": path, "limit": limit}
+        with _needing_documents() if path else contextlib.nullcontext():
+            return self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
 
     def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> SyncReport:
         """Merges the edits of a key's synchronized copies, and the answers of agents with an open session."""
@@ -4404,7 +4895,7 @@ class StateReader:
             timeout=self._swarm.hub.timeout + timeout_ms / 1000)
 
 
-class State(StateReader):
+class State(StateReader, _DocumentWriter):
     """Reads and writes the shared state as an agent. Get it from `Member.state`.
 
     A write that you repeat with the same `id` is applied once. If you pass a task's token as `lease`, the write is
@@ -4517,9 +5008,10 @@ class State(StateReader):
     def batch(
         self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
     ) -> BatchOutcome:
-        """Applies several writes atomically."""
-        body = _without_none(agent_id=self.agent, writes=writes, lease=lease)
-        return self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
+        """Applies several writes atomically. Build document writes with `DocumentWrite`."""
+        body = _without_none(agent_id=self.agent, writes=_with_base_references(writes), lease=lease)
+        with _needing_documents(writes):
+            return self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
 
     def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
@@ -4528,7 +5020,8 @@ class State(StateReader):
         """Reverts an agent's writes since a revision, or the writes of one journal entry.
 
         Each item in `changes` has `before` and `after`. They are None for an absent key, and are omitted for a value of
-        more than 4,096 bytes.
+        more than 4,096 bytes. For a document, the item has a `patch`. A part that another agent has changed since then
+        stays, and is listed in `conflicts`.
         """
         body = _without_none(
             agent_id=agent, since=since, revision=revision, keys=keys, author=self.agent, partial=partial,
@@ -4706,10 +5199,12 @@ class _Tasks(_Agent):
     ) -> TaskOutcome:
         """Completes a task, applies `writes` (as in `State.batch`) and sends `messages`, all atomically.
 
-        A repeated call with the same token has no further effect, so it is safe after `Unreachable`.
+        A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
+        `MergeConflict`, you still hold the task.
         """
-        fields = _without_none(result=result, writes=writes, messages=messages)
-        return self._lease_command(token, "complete", fields, id)
+        fields = _without_none(result=result, writes=_with_base_references(writes), messages=messages)
+        with _needing_documents(writes or ()):
+            return self._lease_command(token, "complete", fields, id)
 
     def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
         """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
@@ -4721,8 +5216,11 @@ class _Tasks(_Agent):
         """
         if not completions:
             return []
-        fields = {"completions": [_without_none(**completion) for completion in completions]}
-        response = self._post("/tasks/complete", fields, has="results")
+        items = [
+            _without_none(**{**completion, "writes": _with_base_references(completion.get("writes"))})
+            for completion in completions]
+        with _needing_documents(write for item in items for write in item.get("writes", ())):
+            response = self._post("/tasks/complete", {"completions": items}, has="results")
         return list(response["results"])
 
     def fail(
@@ -6020,6 +6518,20 @@ class Hub(_StreamingClient):
         result: ResolvedVersion = self._call("POST", "/v1/resolve", body, is_read_only=True, has="value")
         is_typed = any(isinstance(version, StateVersion) for version in versions)
         return Resolution._from_json(result) if is_typed else result
+
+    def merge(
+        self, stored: JSON, written: JSON, *, base: JSON = _OMITTED, prefer: _Side | None = None,
+        same_change: _SameChange | None = None,
+    ) -> MergeOutcome:
+        """Merges two versions of a JSON value or a text, without a swarm. The result has a `value` or `conflicts`.
+
+        `base` is the value that both versions started from. Omit it if both created the value. `stored` is the earlier
+        version, whose insertions come first. `prefer` and `same_change` work as in `State.merge`.
+        """
+        body = _unless_omitted(base=base, stored=stored, written=written)
+        body |= _without_none(prefer=prefer, same_change=same_change)
+        with _needing_documents():
+            return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
 
     def conflicts(
         self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None

@@ -9,7 +9,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 SETUP = """
 from datetime import datetime
-from moaiflow import AsyncMember, Hub, Lease, Member, StateVersion, Swarm
+from moaiflow import AsyncMember, DocumentWrite, Edit, Hub, Lease, Member, StateVersion, Swarm
 
 def handle(task: Lease[str]) -> str: return task.payload
 def takes_payload(payload: str) -> None: ...
@@ -38,6 +38,10 @@ ann.receive()[0][<"from"|"sender">]
 ann.state.set("k", 1, type=<"counter"|"number">)
 ann.state.set("k", 1, strategy=<"lww"|"newest">)
 ann.state.perform("k", [{"op": <"increment"|"inc">, "by": 1}])
+ann.state.merge("k", 1, base=ann.state.read("k"), prefer=<"stored"|"theirs">)
+ann.state.edit("k", <Edit.increment("/n")|[Edit.increment("/n")]>)
+ann.complete("t", writes=[DocumentWrite.merge("k", 1, base=<ann.state.merge("k", 0)|[0]>)])
+next(swarm.state.conflicts())["conflicts"][0][<"stored"|"theirs">]
 ann.state.copy("k", <"set"|"list">)
 ann.state.copy("k", "counter").value + <1|"1">
 ann.state.copy("k", "counter").value <==|=> 1

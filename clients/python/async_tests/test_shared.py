@@ -22,6 +22,9 @@ class SharedTests(unittest.TestCase):
     def test_daily_use(self) -> None:
         self.check("test_daily_use")
 
+    def test_documents(self) -> None:
+        self.check("test_documents")
+
     def test_mail_and_votes(self) -> None:
         self.check("test_mail_and_votes")
 

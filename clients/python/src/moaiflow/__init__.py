@@ -30,12 +30,14 @@ from ._async.memory import AsyncMemory, AsyncMemoryReader
 from ._async.state import AsyncState, AsyncStateReader
 from ._async.swarm import AsyncSwarm
 from ._async.work import AsyncWork
+from ._documents import Conflict, DocumentWrite, Duplicate, Edit, KeptWrite, Merged, MergeOutcome
 from ._edits import Draft
 from ._encoding import ballot
 from ._errors import (
     EditRejected,
     HubError,
     LeaseLost,
+    MergeConflict,
     NotTheHub,
     TaskExpired,
     TaskFailure,
@@ -56,8 +58,9 @@ from ._versions import Discarded, Resolution, StateVersion
 
 __all__ = [
     "Answer", "AsyncHub", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState", "AsyncStateReader",
-    "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncWork", "Batch", "Change", "Discarded", "Draft", "EditRejected", "Hub",
-    "HubError", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "NotTheHub", "Reading", "Resolution", "State",
+    "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncWork", "Batch", "Change", "Conflict", "Discarded", "DocumentWrite",
+    "Draft", "Duplicate", "Edit", "EditRejected", "Hub", "HubError", "KeptWrite", "Lease", "LeaseLost", "Member",
+    "Memory", "MemoryReader", "MergeConflict", "MergeOutcome", "Merged", "NotTheHub", "Reading", "Resolution", "State",
     "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
     "Unreachable", "WaitEnded", "Work", "Written", "ballot",
 ]
@@ -66,7 +69,7 @@ __version__ = "0.4.0"
 
 # Tracebacks and pickles use the public names, as they do with the single file.
 for _class in (
-    Answer, Batch, Change, Discarded, EditRejected, HubError, Lease, LeaseLost, NotTheHub, Reading, Resolution,
-    StateVersion, TaskExpired, TaskFailure, TaskNotCompleted, Unreachable, WaitEnded, Written,
+    Answer, Batch, Change, Discarded, EditRejected, HubError, Lease, LeaseLost, MergeConflict, Merged, NotTheHub,
+    Reading, Resolution, StateVersion, TaskExpired, TaskFailure, TaskNotCompleted, Unreachable, WaitEnded, Written,
 ):
     _class.__module__ = __name__

@@ -7,6 +7,7 @@ import math
 import traceback
 from typing import Any
 
+from ._documents import Conflict
 from ._models import JSON
 from .types import Operation, Task
 
@@ -43,6 +44,18 @@ class HubError(Exception):
 
 class LeaseLost(HubError):
     """The lease expired, its agent failed, or its task ended. The hub rejects all further requests with its token."""
+
+
+class MergeConflict(HubError):
+    """A document write conflicts with the stored value, so nothing was written. Pass this error to `State.settle`."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        # The id under which the hub keeps the write, or None if it was not kept.
+        self.id: int | None = problem.get("conflict_id")
+        # The first 20 conflicts, with their values shortened, and the number of all of them.
+        self.conflicts: list[Conflict] = problem.get("conflicts", [])
+        self.conflict_count: int = problem.get("conflict_count", len(self.conflicts))
 
 
 class TaskExpired(HubError):

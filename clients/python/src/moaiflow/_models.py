@@ -48,12 +48,18 @@ class Reading:
     timestamp: str
     agent: str
     siblings: JSON = None
+    # Names this value as the base of a document write. Only a read of a map or register, or of a path, has it. It is
+    # left out of comparisons, so that a read equals the `reading` of the write before it.
+    base: str | None = field(default=None, compare=False, repr=False)
+    # Set if `value` is only the part at this path. `base` then holds only for edits at or below it.
+    path: str | None = field(default=None, repr=False)
 
     @staticmethod
     def _from_json(body: dict[str, JSON]) -> Reading:
         return Reading(
             body["state_key"], body["value"], body["crdt_type"], body["strategy"], body["version"], body["revision"],
-            body["cursor"], body["timestamp"], body["agent_id"], body.get("siblings"))
+            body["cursor"], body["timestamp"], body["agent_id"], body.get("siblings"), body.get("base"),
+            body.get("path"))
 
 
 @dataclass(frozen=True)

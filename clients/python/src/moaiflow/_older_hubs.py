@@ -1,9 +1,13 @@
-"""Lets a program keep working with a hub that rejects the fields which the client adds by itself."""
+"""Handles older hubs: omits the fields that the client adds by itself, and says when a call needs an upgrade."""
 
 from __future__ import annotations
 
+import contextlib
 import functools
+import re
+from collections.abc import Iterable, Iterator
 
+from ._documents import _is_document_write
 from ._errors import HubError, _log
 from ._models import JSON
 
@@ -13,6 +17,8 @@ _AUTOMATIC_FIELDS = {
     "separate_files": "one worker can run tasks with the same files at once",
     "trace_context": "traces do not reach the handlers",
 }
+# The query parameters and the fields of a write that came with documents.
+_DOCUMENT_FIELD = re.compile(r"/(as|path)|.*/writes/\d+/(base_value|edits|keep|merge|prefer|same_change)")
 
 
 def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
@@ -31,3 +37,20 @@ def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | 
 @functools.cache
 def _warn_of_older_hub(name: str) -> None:
     _log.warning("the hub does not know the field %s, so %s; upgrade the hub", name, _AUTOMATIC_FIELDS[name])
+
+
+@contextlib.contextmanager
+def _needing_documents(writes: Iterable[JSON] | None = None) -> Iterator[None]:
+    """Says what to do if the hub does not know a route or field of documents.
+
+    If the request carries `writes`, it needs documents only if one of them is a document write.
+    """
+    try:
+        yield
+    except HubError as error:
+        is_new_field = _DOCUMENT_FIELD.fullmatch(error.field or "") and "no such " in error.detail
+        is_new_route = error.code == "not_found" and error.detail.startswith("there is no /v1/")
+        if not (is_new_field or is_new_route) or not (writes is None or any(map(_is_document_write, writes))):
+            raise
+        problem = error.problem | {"detail": "the hub does not support documents; upgrade the hub"}
+        raise HubError(error.status, problem, error.request) from error

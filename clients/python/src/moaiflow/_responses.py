@@ -14,7 +14,7 @@ import zlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from ._errors import HubError, LeaseLost, NotTheHub, TaskExpired
+from ._errors import HubError, LeaseLost, MergeConflict, NotTheHub, TaskExpired
 from ._models import JSON, _Event
 from ._retry import _AttemptFailed, _excerpt
 
@@ -172,6 +172,8 @@ class _EventParser:
 def _error_class(problem: dict[str, JSON]) -> type[HubError]:
     if problem["code"] == "unknown_task" and problem.get("expired"):
         return TaskExpired
+    if problem["code"] == "merge_conflict":
+        return MergeConflict
     return LeaseLost if problem["code"] == "lease_lost" else HubError
 
 

@@ -32,11 +32,17 @@ class _WriteBase(TypedDict):
 
 class Write(_WriteBase, total=False):
     base: int | str
+    base_value: Any
     crdt_type: CRDTType
     delete: bool
+    edits: list[dict[str, Any]]
     if_revision: int | str
+    keep: bool
+    merge: Any
     ops: list[Operation]
+    prefer: Literal["stored", "written"]
     replace: bool
+    same_change: Literal["standard", "accept", "refuse"]
     share: int
     strategy: KeyStrategy
     value: Any
@@ -148,12 +154,20 @@ class Overwritten(TypedDict):
     revision: int
 
 
-class KeyOutcome(TypedDict):
+class _KeyOutcomeBase(TypedDict):
     changed: bool
     overwrote: list[Overwritten]
     revision: int
     state_key: str
     version: int
+
+
+class KeyOutcome(_KeyOutcomeBase, total=False):
+    base: str
+    dropped: list[dict[str, Any]]
+    dropped_count: int
+    duplicates: list[dict[str, Any]]
+    merged: bool
 
 
 class _BatchOutcomeBase(TypedDict):
@@ -179,7 +193,9 @@ class _KeyReadingBase(TypedDict):
 
 
 class KeyReading(_KeyReadingBase, total=False):
+    base: str
     logical: int
+    path: str
     siblings: Any
 
 
@@ -196,6 +212,7 @@ class KeyEvent(_KeyEventBase, total=False):
     deleted: bool
     delta: dict[str, Any]
     logical: int
+    patch: list[dict[str, Any]]
     rewind: dict[str, Any]
     via: str
 
@@ -239,10 +256,12 @@ class _ExplanationBase(TypedDict):
 
 
 class Explanation(_ExplanationBase, total=False):
+    author_count: int
+    authors: list[dict[str, Any]]
     created: dict[str, Any]
     cursor: str
     deleted: dict[str, Any]
-    reading: KeyReading
+    reading: dict[str, Any]
     revision: int
     version: int
 
@@ -258,9 +277,10 @@ class RewoundKey(_RewoundKeyBase, total=False):
     before: Any
     deleted: bool
     delta: dict[str, Any]
+    patch: list[dict[str, Any]]
 
 
-class RewindReport(TypedDict):
+class _RewindReportBase(TypedDict):
     blocked: list[dict[str, Any]]
     changes: list[RewoundKey]
     dependent_count: int
@@ -269,6 +289,10 @@ class RewindReport(TypedDict):
     planned_at: int
     revision: int | None
     unchanged: list[str]
+
+
+class RewindReport(_RewindReportBase, total=False):
+    conflicts: list[dict[str, Any]]
 
 
 class _ContributionBase(TypedDict):
@@ -297,7 +321,7 @@ class SyncReport(TypedDict):
     missing: list[MissingAgent]
     quorum: int
     responders: list[str]
-    result: KeyReading | None
+    result: dict[str, Any] | None
     revision: int
     state_key: str
 
@@ -435,6 +459,9 @@ class CompletionError(_CompletionErrorBase, total=False):
     agent_id: str
     asked: str
     base: int
+    conflict_count: int
+    conflict_id: int
+    conflicts: list[dict[str, Any]]
     current: int
     decision: str
     expired: bool
@@ -451,6 +478,7 @@ class CompletionError(_CompletionErrorBase, total=False):
     n: int
     needed: int
     owner: str
+    path: str
     proposal: str
     purpose: str
     question_id: str
@@ -804,6 +832,7 @@ class LogEntry(_LogEntryBase, total=False):
     reservation: dict[str, Any]
     rewind: dict[str, Any]
     settings: dict[str, Any]
+    settles: int
     task: dict[str, Any]
     via: str
     writes: list[dict[str, Any]]

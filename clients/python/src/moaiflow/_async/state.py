@@ -7,9 +7,11 @@ import contextlib
 from collections.abc import AsyncGenerator, Sequence
 from typing import TYPE_CHECKING, Literal, cast, overload
 
+from .._documents import _with_base_references
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
 from .._models import JSON, Batch, Change, Reading, Written
+from .._older_hubs import _needing_documents
 from ..types import (
     BatchOutcome,
     CRDTType,
@@ -23,40 +25,45 @@ from ..types import (
 )
 from .client import _PAGE_SIZE
 from .copies import AsyncSynchronizedCopy
+from .documents import _AsyncConflictReader, _AsyncDocumentWriter
 
 if TYPE_CHECKING:
     from .swarm import AsyncSwarm
 
 
-class AsyncStateReader:
+class AsyncStateReader(_AsyncConflictReader):
     """Reads the shared state. Get it from `AsyncSwarm.state`."""
 
     def __init__(self, swarm: AsyncSwarm) -> None:
         self._swarm = swarm
 
     async def read(
-        self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None
+        self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None,
+        path: str | None = None,
     ) -> Reading | None:
         """Returns a key's value and metadata, now or `at` a revision. Returns None if the key is absent.
 
         With `at_least`, it first waits up to `wait_ms` for the swarm to reach that revision.
+
+        With `path`, the value is only that part of a document, and the result is None if the part is absent.
         """
         poll = self._swarm.hub._long_poll(wait_ms or 0)
         while True:
             wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
-            query = {"at": at, "at_least": at_least, "wait_ms": wait}
+            query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path}
             try:
-                return Reading._from_json(await self._swarm._call(
-                    "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
+                with _needing_documents() if path else contextlib.nullcontext():
+                    return Reading._from_json(await self._swarm._call(
+                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
             except HubError as error:
-                if error.code == "unknown_key":
+                if error.code in ("unknown_key", "unknown_path"):
                     return None
                 if error.code != "not_reached" or poll.is_over:
                     raise
 
-    async def value(self, key: str, default: JSON = None) -> JSON:
-        """Returns a key's value, or `default` if the key is absent."""
-        reading = await self.read(key)
+    async def value(self, key: str, default: JSON = None, *, path: str | None = None) -> JSON:
+        """Returns a key's value or its part at `path`, or `default` if that is absent."""
+        reading = await self.read(key, path=path)
         return default if reading is None else reading.value
 
     async def keys(self, prefix: str = "") -> AsyncGenerator[str, None]:
@@ -116,14 +123,25 @@ class AsyncStateReader:
                     changes, snapshot = list(snapshot.values()), {}
                 yield Batch(changes, data.get("cursor"), name == "snapshot", data.get("agent_id"))
 
-    async def history(self, key: str, limit: int = 50, before: str | int | None = None) -> KeyHistory:
-        """Returns a page of a key's changes with their authors, newest first."""
-        query = {"limit": limit, "before": before}
-        return await self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+    async def history(
+        self, key: str, limit: int = 50, before: str | int | None = None, *, as_patch: bool = False
+    ) -> KeyHistory:
+        """Returns a page of a key's changes with their authors, newest first.
 
-    async def explain(self, key: str) -> Explanation:
-        """Returns the writes that make up a key's current value."""
-        return await self._swarm._call("GET", f"/state/{_quote(key)}/explain", has="parts")
+        A document write has a `patch`. With `as_patch`, its `delta`, which can be as large as the value, is empty.
+        """
+        query = {"limit": limit, "before": before, "as": "patch" if as_patch else None}
+        with _needing_documents() if as_patch else contextlib.nullcontext():
+            return await self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+
+    async def explain(self, key: str, *, path: str | None = None, limit: int | None = None) -> Explanation:
+        """Returns the writes that make up a key's current value. Each list has at most `limit` items.
+
+        For a document, `authors` names the last author of each path or line, or of those at and below `path`.
+        """
+        query = {"path": path, "limit": limit}
+        with _needing_documents() if path else contextlib.nullcontext():
+            return await self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
 
     async def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> SyncReport:
         """Merges the edits of a key's synchronized copies, and the answers of agents with an open session."""
@@ -133,7 +151,7 @@ class AsyncStateReader:
             timeout=self._swarm.hub.timeout + timeout_ms / 1000)
 
 
-class AsyncState(AsyncStateReader):
+class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
     """Reads and writes the shared state as an agent. Get it from `AsyncMember.state`.
 
     A write that you repeat with the same `id` is applied once. If you pass a task's token as `lease`, the write is
@@ -246,9 +264,10 @@ class AsyncState(AsyncStateReader):
     async def batch(
         self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
     ) -> BatchOutcome:
-        """Applies several writes atomically."""
-        body = _without_none(agent_id=self.agent, writes=writes, lease=lease)
-        return await self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
+        """Applies several writes atomically. Build document writes with `DocumentWrite`."""
+        body = _without_none(agent_id=self.agent, writes=_with_base_references(writes), lease=lease)
+        with _needing_documents(writes):
+            return await self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
 
     async def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
@@ -257,7 +276,8 @@ class AsyncState(AsyncStateReader):
         """Reverts an agent's writes since a revision, or the writes of one journal entry.
 
         Each item in `changes` has `before` and `after`. They are None for an absent key, and are omitted for a value of
-        more than 4,096 bytes.
+        more than 4,096 bytes. For a document, the item has a `patch`. A part that another agent has changed since then
+        stays, and is listed in `conflicts`.
         """
         body = _without_none(
             agent_id=agent, since=since, revision=revision, keys=keys, author=self.agent, partial=partial,

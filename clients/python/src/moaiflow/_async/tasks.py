@@ -10,9 +10,11 @@ from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from .._documents import _with_base_references
 from .._encoding import _idempotency_key, _task_path, _timestamp, _with_timestamps, _without_none
 from .._errors import LeaseLost
 from .._models import JSON, Lease, _clocks, _TaskRef
+from .._older_hubs import _needing_documents
 from .._tracing import _trace_fields
 from .._waits import _LongPoll, _Waits
 from ..types import (
@@ -152,10 +154,12 @@ class _AsyncTasks(_AsyncAgent):
     ) -> TaskOutcome:
         """Completes a task, applies `writes` (as in `AsyncState.batch`) and sends `messages`, all atomically.
 
-        A repeated call with the same token has no further effect, so it is safe after `Unreachable`.
+        A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
+        `MergeConflict`, you still hold the task.
         """
-        fields = _without_none(result=result, writes=writes, messages=messages)
-        return await self._lease_command(token, "complete", fields, id)
+        fields = _without_none(result=result, writes=_with_base_references(writes), messages=messages)
+        with _needing_documents(writes or ()):
+            return await self._lease_command(token, "complete", fields, id)
 
     async def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
         """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
@@ -167,8 +171,11 @@ class _AsyncTasks(_AsyncAgent):
         """
         if not completions:
             return []
-        fields = {"completions": [_without_none(**completion) for completion in completions]}
-        response = await self._post("/tasks/complete", fields, has="results")
+        items = [
+            _without_none(**{**completion, "writes": _with_base_references(completion.get("writes"))})
+            for completion in completions]
+        with _needing_documents(write for item in items for write in item.get("writes", ())):
+            response = await self._post("/tasks/complete", {"completions": items}, has="results")
         return list(response["results"])
 
     async def fail(

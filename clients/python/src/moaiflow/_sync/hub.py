@@ -9,11 +9,13 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import IO, overload
 
+from .._documents import MergeOutcome, _SameChange, _Side, _unless_omitted
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._endpoint import _clean_token
 from .._errors import HubError
 from .._folder import _FolderHub
-from .._models import JSON
+from .._models import _OMITTED, JSON
+from .._older_hubs import _needing_documents
 from .._versions import Resolution, StateVersion, _version_fields
 from ..types import CreatedToken, ResolvedVersion, Role, Settings, Strategy, SwarmStatus, Token
 from .concurrency import _Runtime
@@ -156,6 +158,20 @@ class Hub(_StreamingClient):
         result: ResolvedVersion = self._call("POST", "/v1/resolve", body, is_read_only=True, has="value")
         is_typed = any(isinstance(version, StateVersion) for version in versions)
         return Resolution._from_json(result) if is_typed else result
+
+    def merge(
+        self, stored: JSON, written: JSON, *, base: JSON = _OMITTED, prefer: _Side | None = None,
+        same_change: _SameChange | None = None,
+    ) -> MergeOutcome:
+        """Merges two versions of a JSON value or a text, without a swarm. The result has a `value` or `conflicts`.
+
+        `base` is the value that both versions started from. Omit it if both created the value. `stored` is the earlier
+        version, whose insertions come first. `prefer` and `same_change` work as in `State.merge`.
+        """
+        body = _unless_omitted(base=base, stored=stored, written=written)
+        body |= _without_none(prefer=prefer, same_change=same_change)
+        with _needing_documents():
+            return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
 
     def conflicts(
         self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None

@@ -8,9 +8,11 @@ import contextlib
 from collections.abc import Generator, Sequence
 from typing import TYPE_CHECKING, Literal, cast, overload
 
+from .._documents import _with_base_references
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
 from .._models import JSON, Batch, Change, Reading, Written
+from .._older_hubs import _needing_documents
 from ..types import (
     BatchOutcome,
     CRDTType,
@@ -24,40 +26,45 @@ from ..types import (
 )
 from .client import _PAGE_SIZE
 from .copies import SynchronizedCopy
+from .documents import _ConflictReader, _DocumentWriter
 
 if TYPE_CHECKING:
     from .swarm import Swarm
 
 
-class StateReader:
+class StateReader(_ConflictReader):
     """Reads the shared state. Get it from `Swarm.state`."""
 
     def __init__(self, swarm: Swarm) -> None:
         self._swarm = swarm
 
     def read(
-        self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None
+        self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None,
+        path: str | None = None,
     ) -> Reading | None:
         """Returns a key's value and metadata, now or `at` a revision. Returns None if the key is absent.
 
         With `at_least`, it first waits up to `wait_ms` for the swarm to reach that revision.
+
+        With `path`, the value is only that part of a document, and the result is None if the part is absent.
         """
         poll = self._swarm.hub._long_poll(wait_ms or 0)
         while True:
             wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
-            query = {"at": at, "at_least": at_least, "wait_ms": wait}
+            query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path}
             try:
-                return Reading._from_json(self._swarm._call(
-                    "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
+                with _needing_documents() if path else contextlib.nullcontext():
+                    return Reading._from_json(self._swarm._call(
+                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
             except HubError as error:
-                if error.code == "unknown_key":
+                if error.code in ("unknown_key", "unknown_path"):
                     return None
                 if error.code != "not_reached" or poll.is_over:
                     raise
 
-    def value(self, key: str, default: JSON = None) -> JSON:
-        """Returns a key's value, or `default` if the key is absent."""
-        reading = self.read(key)
+    def value(self, key: str, default: JSON = None, *, path: str | None = None) -> JSON:
+        """Returns a key's value or its part at `path`, or `default` if that is absent."""
+        reading = self.read(key, path=path)
         return default if reading is None else reading.value
 
     def keys(self, prefix: str = "") -> Generator[str, None, None]:
@@ -117,14 +124,25 @@ class StateReader:
                     changes, snapshot = list(snapshot.values()), {}
                 yield Batch(changes, data.get("cursor"), name == "snapshot", data.get("agent_id"))
 
-    def history(self, key: str, limit: int = 50, before: str | int | None = None) -> KeyHistory:
-        """Returns a page of a key's changes with their authors, newest first."""
-        query = {"limit": limit, "before": before}
-        return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+    def history(
+        self, key: str, limit: int = 50, before: str | int | None = None, *, as_patch: bool = False
+    ) -> KeyHistory:
+        """Returns a page of a key's changes with their authors, newest first.
 
-    def explain(self, key: str) -> Explanation:
-        """Returns the writes that make up a key's current value."""
-        return self._swarm._call("GET", f"/state/{_quote(key)}/explain", has="parts")
+        A document write has a `patch`. With `as_patch`, its `delta`, which can be as large as the value, is empty.
+        """
+        query = {"limit": limit, "before": before, "as": "patch" if as_patch else None}
+        with _needing_documents() if as_patch else contextlib.nullcontext():
+            return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+
+    def explain(self, key: str, *, path: str | None = None, limit: int | None = None) -> Explanation:
+        """Returns the writes that make up a key's current value. Each list has at most `limit` items.
+
+        For a document, `authors` names the last author of each path or line, or of those at and below `path`.
+        """
+        query = {"path": path, "limit": limit}
+        with _needing_documents() if path else contextlib.nullcontext():
+            return self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
 
     def sync(self, key: str, timeout_ms: int = 5000, quorum: int | None = None) -> SyncReport:
         """Merges the edits of a key's synchronized copies, and the answers of agents with an open session."""
@@ -134,7 +152,7 @@ class StateReader:
             timeout=self._swarm.hub.timeout + timeout_ms / 1000)
 
 
-class State(StateReader):
+class State(StateReader, _DocumentWriter):
     """Reads and writes the shared state as an agent. Get it from `Member.state`.
 
     A write that you repeat with the same `id` is applied once. If you pass a task's token as `lease`, the write is
@@ -247,9 +265,10 @@ class State(StateReader):
     def batch(
         self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
     ) -> BatchOutcome:
-        """Applies several writes atomically."""
-        body = _without_none(agent_id=self.agent, writes=writes, lease=lease)
-        return self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
+        """Applies several writes atomically. Build document writes with `DocumentWrite`."""
+        body = _without_none(agent_id=self.agent, writes=_with_base_references(writes), lease=lease)
+        with _needing_documents(writes):
+            return self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
 
     def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
@@ -258,7 +277,8 @@ class State(StateReader):
         """Reverts an agent's writes since a revision, or the writes of one journal entry.
 
         Each item in `changes` has `before` and `after`. They are None for an absent key, and are omitted for a value of
-        more than 4,096 bytes.
+        more than 4,096 bytes. For a document, the item has a `patch`. A part that another agent has changed since then
+        stays, and is listed in `conflicts`.
         """
         body = _without_none(
             agent_id=agent, since=since, revision=revision, keys=keys, author=self.agent, partial=partial,

@@ -1,0 +1,244 @@
+"""The edits, bases and results of document writes. The hub does all merging."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Literal, TypedDict, cast
+
+from ._encoding import _without_none
+from ._models import _OMITTED, JSON, Reading, Written
+from .types import KeyOutcome, Write
+
+_Side = Literal["stored", "written"]
+_SameChange = Literal["standard", "accept", "refuse"]
+_DocumentType = Literal["map", "register"]
+
+
+class _ConflictBase(TypedDict):
+    path: str
+    reason: str
+
+
+class Conflict(_ConflictBase, total=False):
+    """A part that cannot be merged. `base`, `stored` or `written` is missing if that version does not have the part.
+
+    In a list or text, the values hold only the affected items or lines, from `index` or `line` of the stored value.
+    `agent_id` is the author of the stored part.
+    """
+
+    agent_id: str
+    base: JSON
+    index: int
+    line: int
+    shortened: bool
+    state_key: str
+    stored: JSON
+    written: JSON
+
+
+class _DuplicateBase(TypedDict):
+    path: str
+
+
+class Duplicate(_DuplicateBase, total=False):
+    """A change that the stored value already had, and that counted once. `agent_id` made it first."""
+
+    agent_id: str
+    index: int
+    line: int
+    number: bool
+
+
+class _KeptWriteBase(TypedDict):
+    agent_id: str
+    conflict_count: int
+    conflicts: list[Conflict]
+    id: int
+    keys: list[str]
+    refused_at: str
+
+
+class KeptWrite(_KeptWriteBase, total=False):
+    """A write that a conflict refused, and that the hub keeps until it is settled. A listing omits `writes`."""
+
+    writes: list[Write]
+
+
+class _MergeOutcomeBase(TypedDict):
+    conflicts: list[Conflict]
+    dropped: list[Conflict]
+    duplicates: list[Duplicate]
+
+
+class MergeOutcome(_MergeOutcomeBase, total=False):
+    """The result of a merge without a swarm. It has a `value` only if it has no `conflicts`."""
+
+    value: JSON
+
+
+@dataclass(frozen=True)
+class Merged:
+    """The result of a document write. Pass it as the `base` of your next write, unless you read the key again."""
+
+    key: str
+    revision: int
+    version: int
+    cursor: str
+    # Names the value that you sent, not the stored value. None after edits without a base.
+    base: str | None
+    # Whether the stored value changed.
+    changed: bool
+    # Whether the stored value has changes that you have not seen.
+    merged: bool
+    # Up to 20 of your changes that the value already had.
+    duplicates: list[Duplicate] = field(hash=False)
+    # Up to 20 of the conflicts that `prefer` decided, and the number of all of them.
+    dropped: list[Conflict] = field(hash=False)
+    dropped_count: int
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> Merged:
+        return Merged(
+            body["state_key"], body["revision"], body["version"], body["cursor"], body.get("base"), body["changed"],
+            body["merged"], body.get("duplicates", []), body.get("dropped", []), body.get("dropped_count", 0))
+
+
+# An opaque base, a cursor, a revision, or the result of a read or write of the key.
+_Base = str | int | Reading | Written | Merged | KeyOutcome
+
+
+class Edit:
+    """Builds the operations for `State.edit`, which are plain dicts.
+
+    A path is a JSON Pointer such as "/todos/0/title", or "" for the whole value. In a list, "id=3" selects the item
+    whose `id` is 3, and "-" is the end.
+    """
+
+    @staticmethod
+    def set(path: str, value: JSON, *, old: JSON = _OMITTED) -> dict[str, JSON]:
+        """Sets a field or item, and creates missing objects. Replacing a value needs `old` or the write's `base`."""
+        return {"op": "set", "path": path, "value": value} | _unless_omitted(old=old)
+
+    @staticmethod
+    def remove(path: str, *, old: JSON = _OMITTED) -> dict[str, JSON]:
+        """Removes a field or item. It needs `old` or the write's `base`."""
+        return {"op": "remove", "path": path} | _unless_omitted(old=old)
+
+    @staticmethod
+    def append(path: str, value: JSON) -> dict[str, JSON]:
+        """Adds an item to the end of a list, or a string to the end of a text. An absent value becomes a list."""
+        return {"op": "append", "path": path, "value": value}
+
+    @staticmethod
+    def insert(path: str, value: JSON) -> dict[str, JSON]:
+        """Inserts an item before the item that `path` selects."""
+        return {"op": "insert", "path": path, "value": value}
+
+    @staticmethod
+    def move(source: str, path: str) -> dict[str, JSON]:
+        """Removes the part at `source`, and then inserts it into a list or adds it as a new field."""
+        return {"op": "move", "from": source, "path": path}
+
+    @staticmethod
+    def increment(path: str, by: float = 1) -> dict[str, JSON]:
+        """Adds to a number. An absent value counts as 0."""
+        return {"op": "increment", "path": path, "by": by}
+
+    @staticmethod
+    def replace_text(path: str, old: str, new: str) -> dict[str, JSON]:
+        """Replaces a text that occurs exactly once in the string at `path`."""
+        return {"op": "replace_text", "path": path, "old": old, "new": new}
+
+    @staticmethod
+    def path(*segments: str | int) -> str:
+        """Joins segments into a path, and escapes their `/` and `~`: `Edit.path("files", "src/main.py")`."""
+        return "".join("/" + str(segment).replace("~", "~0").replace("/", "~1") for segment in segments)
+
+
+class DocumentWrite:
+    """Builds document writes for `State.batch` and for the `writes` of a task's completion. They are plain dicts."""
+
+    @staticmethod
+    def merge(
+        key: str, value: JSON, *, base: _Base | None = None, base_value: JSON = _OMITTED, prefer: _Side | None = None,
+        same_change: _SameChange | None = None, keep: bool = True, if_revision: str | int | None = None,
+        type: _DocumentType | None = None,
+    ) -> Write:
+        """A whole value, as in `State.merge`."""
+        return _document_write(
+            key, {"merge": value}, base, base_value, keep, prefer=prefer, same_change=same_change,
+            if_revision=if_revision, crdt_type=type)
+
+    @staticmethod
+    def edit(
+        key: str, *edits: Mapping[str, JSON], base: _Base | None = None, base_value: JSON = _OMITTED,
+        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
+        if_revision: str | int | None = None, type: _DocumentType | None = None,
+    ) -> Write:
+        """Operations at paths, as in `State.edit`."""
+        for edit in edits:
+            if not isinstance(edit, Mapping):
+                raise TypeError(
+                    f"an edit must be a dict such as Edit.set(…), not {edit.__class__.__name__}; "
+                    "pass a list of edits as *edits")
+        return _document_write(
+            key, {"edits": list(map(dict, edits))}, base, base_value, keep, prefer=prefer, same_change=same_change,
+            if_revision=if_revision, crdt_type=type)
+
+
+def _document_write(
+    key: str, content: dict[str, JSON], base: _Base | None, base_value: JSON, keep: bool, **options: JSON
+) -> Write:
+    fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
+    return cast(Write, fields | content | _unless_omitted(base_value=base_value))
+
+
+def _unless_omitted(**fields: JSON) -> dict[str, JSON]:
+    return {name: value for name, value in fields.items() if value is not _OMITTED}
+
+
+def _base_reference(base: _Base | None, key: str) -> str | int | None:
+    """Converts the `base` argument of a write to `key` into the field of the request."""
+    if base is None or isinstance(base, (str, int)):
+        return base
+    reference: str | int | None
+    if isinstance(base, Reading):
+        owner = base.key
+        reference = base.base or base.cursor
+    elif isinstance(base, Written):
+        owner = base.key
+        reference = base.cursor
+    elif isinstance(base, Merged):
+        owner = base.key
+        reference = base.base
+    elif isinstance(base, Mapping) and "state_key" in base and "changed" in base:
+        owner = base["state_key"]
+        # Only the outcome of a document write has `merged`.
+        reference = base.get("base") if "merged" in base else base["revision"]
+    else:
+        raise TypeError(
+            f"base must be the result of a read or write, its base, a cursor or a revision, not {type(base).__name__}; "
+            "to send the value that you started from, pass base_value")
+    # The hub cannot detect this mistake, because a cursor is valid for every key.
+    if owner != key:
+        raise ValueError(f"the base is from the key {owner!r}, but the write is to {key!r}; read {key!r} first")
+    if reference is None:
+        # The write's cursor would claim that the author has seen the whole stored value.
+        raise ValueError(
+            f"this write to {key!r} returned no base, as happens after edits without one; read the key to get a base")
+    return reference
+
+
+def _is_document_write(write: object) -> bool:
+    return isinstance(write, Mapping) and ("merge" in write or "edits" in write)
+
+
+def _with_base_references(writes: Sequence[JSON] | None) -> list[JSON] | None:
+    """Converts the bases of the document writes among `writes`, which can be the results of reads and writes."""
+    if writes is None:
+        return None
+    return [
+        {**write, "base": _base_reference(write["base"], write["state_key"])}
+        if _is_document_write(write) and "base" in write and "state_key" in write else write
+        for write in writes]

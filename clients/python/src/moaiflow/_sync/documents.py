@@ -1,0 +1,189 @@
+# Generated from _async/documents.py by Tools/generate-python. Do not edit.
+# mypy: warn-return-any=False
+"""Writes maps and registers as documents, and settles their conflicts."""
+
+from __future__ import annotations
+
+import math
+import random
+from collections.abc import Generator, Callable, Mapping, Sequence
+from copy import deepcopy
+from typing import TYPE_CHECKING
+
+from .._documents import DocumentWrite, KeptWrite, Merged, _Base, _DocumentType, _SameChange, _Side
+from .._encoding import _idempotency_key, _quote, _without_none
+from .._errors import HubError, MergeConflict
+from .._models import _OMITTED, JSON
+from .._older_hubs import _needing_documents
+from ..types import BatchOutcome, Write
+from .client import _PAGE_SIZE
+from .concurrency import _Executor
+
+if TYPE_CHECKING:
+    from .swarm import Swarm
+
+# The longest pause of `update`, in seconds, after its first attempt and after any attempt. Longer pauses waste fewer
+# attempts on a contended part, but leave the key idle.
+_FIRST_UPDATE_PAUSE = 0.01
+_MAX_UPDATE_PAUSE = 0.5
+
+
+class _ConflictReader:
+    """Reads the document writes that wait to be settled."""
+
+    _swarm: Swarm
+
+    def conflicts(self, key: str | None = None, *, limit: int | None = None) -> Generator[KeptWrite, None, None]:
+        """Yields the refused writes that the hub keeps, newest first, each with up to 20 shortened conflicts."""
+        remaining = math.inf if limit is None else limit
+        before = None
+        while remaining > 0:
+            query = {"state_key": key, "limit": int(min(remaining, _PAGE_SIZE)), "before": before}
+            with _needing_documents():
+                page = self._swarm._call("GET", "/conflicts", query=query, has="conflicts")
+            for kept in page["conflicts"]:
+                yield kept
+            remaining -= len(page["conflicts"])
+            before = page["next"]
+            if before is None:
+                return
+
+    def conflict(self, conflict: int | MergeConflict) -> KeptWrite | None:
+        """Returns a refused write with all its conflicts in full. Returns None if it was settled or has expired."""
+        with _needing_documents():
+            return self._swarm._find(_conflict_path(conflict), "unknown_conflict", has="conflicts")
+
+
+class _DocumentWriter:
+    """An agent's document writes, which never replace or remove anything that the agent had not seen."""
+
+    _swarm: Swarm
+    agent: str
+
+    def merge(
+        self, key: str, value: JSON, *, base: _Base | None = None, base_value: JSON = _OMITTED,
+        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
+        if_revision: str | int | None = None, type: _DocumentType | None = None, lease: str | None = None,
+        id: str | None = None,
+    ) -> Merged:
+        """Merges a whole value, at any depth, with what other agents have written since its base.
+
+        Args:
+            base: The result of your last read or write of the key, its `base`, a cursor or a revision. Omit it if you
+                have not seen the key.
+            base_value: The value that you started from, instead of `base`. It works even if history was trimmed.
+            prefer: The side that wins each conflict, "stored" or "written". The result lists what was `dropped`.
+            same_change: What happens if both sides made the same change. By default it counts once, but is a conflict
+                for a number. With "accept" it always counts once, and with "refuse" it is always a conflict.
+            keep: Whether the hub keeps the write after a conflict, so that you can `settle` it.
+            if_revision: As in `set`.
+            type: The type of a new key. By default, an object becomes a map and any other value a register.
+
+        Raises:
+            MergeConflict: Nothing was written.
+        """
+        write = DocumentWrite.merge(
+            key, value, base=base, base_value=base_value, prefer=prefer, same_change=same_change, keep=keep,
+            if_revision=if_revision, type=type)
+        return self._write_document(key, write, lease, id)
+
+    def edit(
+        self, key: str, *edits: Mapping[str, JSON], base: _Base | None = None, base_value: JSON = _OMITTED,
+        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
+        if_revision: str | int | None = None, type: _DocumentType | None = None, lease: str | None = None,
+        id: str | None = None,
+    ) -> Merged:
+        """Applies operations at paths, in order and atomically. Build them with `Edit`.
+
+        Setting or removing an existing value needs a `base`, or the edit's `old` value. With a base, an index means the
+        item that you saw there. The other arguments work as in `merge`.
+
+        Raises:
+            MergeConflict: An edit conflicts or does not fit the value, so nothing was written.
+        """
+        write = DocumentWrite.edit(
+            key, *edits, base=base, base_value=base_value, prefer=prefer, same_change=same_change, keep=keep,
+            if_revision=if_revision, type=type)
+        return self._write_document(key, write, lease, id)
+
+    def update(
+        self, key: str, function: Callable[[JSON], JSON], *, default: JSON = None, attempts: int = 100,
+        lease: str | None = None,
+    ) -> Merged:
+        """Reads a document, calls `function(value)`, and merges the result.
+
+        If another write has changed the same part, even in the same way, it pauses and starts again. So `function` must
+        be safe to call more than once. A change to a part that `function` only reads does not repeat it.
+
+        `function` gets its own copy of the value, or of `default` if the key is absent. It returns the new value, or
+        changes a dict or list in place and returns None. This method never writes a None that `function` returns. With
+        asyncio, `function` can be async.
+
+        Raises:
+            MergeConflict: All `attempts` met a conflict. The hub does not keep these writes.
+            TypeError: `function` returned None for a value that is not a dict or list.
+        """
+        if attempts < 1:
+            raise ValueError(f"attempts must be at least 1, not {attempts}")
+        call = _Executor.adapt(function)
+        longest_pause = _FIRST_UPDATE_PAUSE
+        while True:
+            reading = self._swarm.state.read(key)
+            draft = deepcopy(default) if reading is None else reading.value
+            value = _updated_value(key, draft, call(draft))
+            try:
+                # Without the condition, the hub would merge two values that both contain `default`, and would bring
+                # back what one of them had removed from it.
+                return self.merge(
+                    key, value, base=reading, same_change="refuse", keep=False,
+                    if_revision=0 if reading is None else None, lease=lease)
+            except HubError as error:
+                attempts -= 1
+                if error.code not in ("merge_conflict", "trimmed", "condition_failed") or attempts < 1:
+                    raise
+                if not self._swarm.hub._runtime.sleep(random.uniform(0, longest_pause)):
+                    raise
+            longest_pause = min(longest_pause * 2, _MAX_UPDATE_PAUSE)
+
+    def settle(
+        self, conflict: int | MergeConflict, *, prefer: _Side | None = None, choices: Sequence[_Side] | None = None,
+        discard: bool = False, id: str | None = None,
+    ) -> BatchOutcome:
+        """Applies or discards a refused write. With tokens, settling another agent's write needs the admin role.
+
+        Pass one of these: `prefer`, the side that wins every conflict; `choices`, one side for each item in the kept
+        write's `conflicts`; or `discard=True`. Unless you discard the write, its other changes are applied too.
+
+        Raises:
+            MergeConflict: The write has a conflict that was not reported before. It is now kept under a new id.
+        """
+        body = _without_none(agent_id=self.agent, prefer=prefer, choices=choices, discard=discard or None)
+        with _needing_documents():
+            return self._swarm._call(
+                "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
+
+    def _write_document(self, key: str, write: Write, lease: str | None, id: str | None) -> Merged:
+        body = _without_none(agent_id=self.agent, lease=lease) | dict(write)
+        path = f"/state/{_quote(key)}/merge"
+        del body["state_key"]
+        with _needing_documents():
+            return Merged._from_json(
+                self._swarm._call("POST", path, body, key=_idempotency_key(id), has="merged"))
+
+
+def _conflict_path(conflict: int | MergeConflict) -> str:
+    id = conflict.id if isinstance(conflict, MergeConflict) else conflict
+    if id is None:
+        raise ValueError("the hub did not keep this write, so it has no conflict id; read the key and write again")
+    return f"/conflicts/{_quote(str(id))}"
+
+
+def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
+    """The value to write after the function of `update` was called with `draft`."""
+    if returned is not None:
+        return returned
+    if isinstance(draft, (dict, list)):
+        return draft
+    raise TypeError(
+        f"the function for {key!r} returned None, and cannot have changed a {type(draft).__name__} in place; "
+        "return the new value, or use merge to write null")
