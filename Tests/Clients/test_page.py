@@ -581,7 +581,7 @@ class PageTests(PageTestCase):
         self.sees("Sign in")
         self.field("[name=token]").send_keys(made["token"], Keys.ENTER)
         self.sees("kim (agent)")
-        self.assertNotIn("Conflicts", self.text)
+        self.assertNotIn("History", self.texts("#views a"))
         for view in ["overview", "messages", "conflicts", "history", "agents/ann"]:
             with self.subTest(view):
                 self.open(view, name=None)

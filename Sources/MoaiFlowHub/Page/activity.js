@@ -6,7 +6,7 @@ import {subjectOf, verdictOf} from "./log-entries.js";
 import {reservedItems} from "./reservations.js";
 import {revertButton} from "./rewind.js";
 import {taskLink, taskTitle} from "./task-labels.js";
-import {describeDecision, describeWrites} from "./writes.js";
+import {describeDecision, describeMergeConflict, describeSettlement, describeWrites} from "./writes.js";
 
 /** @type {Record<string, string>} */
 const agentEvents = {
@@ -118,7 +118,10 @@ export function describeDenial({what, agent_id: holder, purpose}) {
 function describeAction(entry, context) {
   const {reservation, rewind} = entry;
   if (reservation?.conflict) return ["was denied ", describeDenial(reservation.conflict)];
-  if (entry.outcome?.refusal) return ["had a request rejected: ", inline(entry.outcome.refusal.detail, 160)];
+  const refusal = entry.outcome?.refusal;
+  if (refusal?.code === "merge_conflict") return describeMergeConflict(refusal);
+  if (refusal) return ["had a request rejected: ", inline(refusal.detail, 160)];
+  if (entry.settles !== undefined) return describeSettlement(entry);
   if (entry.task) return describeTask(entry, context);
   if (entry.message) {
     const [{to, body}] = entry.message.send;
@@ -158,7 +161,8 @@ function describeEntry(entry, context) {
  */
 export function activityList(entries, context, settings = {}) {
   const items = entries.map((entry) => {
-    const revert = settings.canRevert && entry.writes && !entry.outcome?.refusal && revertButton(entry, context);
+    const hasWritten = entry.writes?.length > 0 && !entry.outcome?.refusal;
+    const revert = settings.canRevert && hasWritten && revertButton(entry, context);
     return [avatar(subjectOf(entry)), sentence(describeEntry(entry, context)), revert, time(entry.appended_at)];
   });
   return items.length > 0 && rows(items);

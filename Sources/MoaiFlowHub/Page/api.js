@@ -11,6 +11,8 @@ export class Problem extends Error {
     this.status = status;
     /** @type {string} */
     this.code = body?.code ?? "";
+    /** @type {Json} */
+    this.body = body ?? {};
   }
 }
 

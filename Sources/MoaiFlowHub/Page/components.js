@@ -110,6 +110,27 @@ export function pagedRows(name, items, row, {memo, redraw}) {
 }
 
 /**
+ * Fills a list with its first items, and adds more on request. Unlike `pagedRows`, it does not draw the view again.
+ * @template T
+ * @param {HTMLElement} list
+ * @param {T[]} items
+ * @param {(item: T, index: number) => Node} row
+ * @param {number} first
+ */
+export function growingList(list, items, row, first) {
+  const show = (/** @type {number} */ amount) => {
+    const start = list.childElementCount;
+    list.append(...items.slice(start, start + amount).map((item, offset) => row(item, start + offset)));
+    const rest = items.length - list.childElementCount;
+    more.textContent = `Show more (${rest.toLocaleString("en")} left)`;
+    if (!rest) more.remove();
+  };
+  const more = button("", () => show(4 * pageSize), {class: "link"});
+  show(first);
+  return [list, items.length > first && more];
+}
+
+/**
  * The part of a row that takes the remaining width.
  * @param {...Child} children
  */

@@ -16,7 +16,8 @@ export function truncate(text, limit) {
  */
 export function inline(value, limit = 160) {
   const text = typeof value === "string" ? value : JSON.stringify(value) ?? "";
-  const line = text.replace(/\s+/g, " ");
+  // Cutting first keeps a list of large values fast.
+  const line = text.slice(0, limit + 10_000).replace(/\s+/g, " ");
   const title = line.length > limit ? visible(line.slice(0, 2000)) : null;
   return h("span", {class: "isolate", title}, truncate(line, limit));
 }

@@ -35,10 +35,11 @@ export function subjectOf({agent, agent_id: author}) { return (agent?.fail ?? ag
 /** @param {Json} entry */
 function isConflict(entry) {
   const refusal = entry.outcome?.refusal;
+  if (refusal?.code === "merge_conflict") return refusal.conflict_id !== undefined;
   if (refusal) return Boolean(entry.writes) || ["condition_failed", "reserved", "task_changed"].includes(refusal.code);
   const {decision, applied} = verdictOf(entry);
   if (applied === false || (applied && decision === "timeout")) return true;
-  return writtenKeys(entry).some((key) => key.overwrote?.length);
+  return writtenKeys(entry).some((key) => key.overwrote?.length || key.dropped?.length);
 }
 
 /**
@@ -46,7 +47,8 @@ function isConflict(entry) {
  * @param {Json} entry
  */
 function isRoutine({outcome, journal, agent, task, message, reservation}) {
-  if (outcome?.refusal) return false;
+  // The hub plans such a write again by itself.
+  if (outcome?.refusal) return outcome.refusal.code === "changed_since_planned";
   if (agent) return !(agent.register || agent.unregister || agent.fail || agent.recover);
   if (task) return "renew" in task || ("claim" in task && !outcome?.task?.claimed?.length);
   if (reservation) return !(reservation.reserve || reservation.release || reservation.revoke || reservation.conflict);

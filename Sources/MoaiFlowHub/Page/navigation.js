@@ -27,7 +27,7 @@ export function destinations({isAdmin, canWrite}) {
     {name: "votes", label: "Votes", key: "v", isAllowed: true},
     {name: "state", label: "State", key: "s", isAllowed: true},
     {name: "history", label: "History", key: "h", isAllowed: isAdmin},
-    {name: "conflicts", label: "Conflicts", key: "c", isAllowed: isAdmin},
+    {name: "conflicts", label: "Conflicts", key: "c", isAllowed: true},
     {name: "hub", label: "Hub", key: "u", isAllowed: true},
   ];
   return all.filter(({isAllowed}) => isAllowed);

@@ -3,6 +3,7 @@ import {agentView} from "./agent-view.js";
 import {conflictsView} from "./conflicts-view.js";
 import {historyView} from "./history-view.js";
 import {hubView} from "./hub-view.js";
+import {keptWriteView} from "./kept-write-view.js";
 import {keyView} from "./key-view.js";
 import {messagesView} from "./messages-view.js";
 import {overviewView} from "./overview-view.js";
@@ -37,7 +38,7 @@ export function findView({name, parts}) {
     case "history":
       return historyView;
     case "conflicts":
-      return conflictsView;
+      return parts[0] ? keptWriteView : conflictsView;
     case "messages":
       return messagesView;
     case "hub":

@@ -1,7 +1,18 @@
 // Describes state writes, and the decisions that cause them.
+import {listPlaces} from "./document-patch.js";
 import {h} from "./dom.js";
 import {inline, joined, operations} from "./format.js";
-import {keyLink} from "./links.js";
+import {keyLink, link, url} from "./links.js";
+
+/** @param {Json} write */
+function describeDocumentWrite({state_key: key, patch}) {
+  const name = keyLink(key, 60);
+  if (!patch.length) return ["left ", name, " unchanged"];
+  const [first] = patch;
+  if (first.path || "line" in first || "index" in first) return ["edited ", name, " at ", listPlaces(patch)];
+  if (!("new" in first)) return ["deleted ", name];
+  return ["wrote ", name, ": ", h("code", {}, "= ", inline(JSON.stringify(first.new), 100))];
+}
 
 /**
  * Summarizes writes that have happened.
@@ -9,10 +20,29 @@ import {keyLink} from "./links.js";
  */
 export function describeWrites(writes) {
   const shown = writes.slice(0, 3).map((write) => {
+    if (write.patch) return describeDocumentWrite(write);
     const verb = write.delete || write.deleted ? "deleted " : "wrote ";
     return [verb, keyLink(write.state_key, 60), write.ops && [": ", operations(write.ops.slice(0, 5), 100)]];
   });
   return [joined(shown), writes.length > 3 && ` and ${writes.length - 3} more`];
+}
+
+/**
+ * Describes a document write that a conflict rejected, without its author.
+ * @param {Json} refusal
+ */
+export function describeMergeConflict({conflicts, conflict_count: total, conflict_id: id, state_key: key}) {
+  const kept = id !== undefined && [" · ", link(url("conflicts", String(id)), `Conflict ${id}`)];
+  return ["could not merge a write to ", keyLink(key, 60), " at ", listPlaces(conflicts, total), kept];
+}
+
+/**
+ * Describes an entry that settled a kept write, without its author.
+ * @param {Json} entry
+ */
+export function describeSettlement({settles: id, writes, task}) {
+  if (writes?.length) return [`settled conflict ${id} and `, describeWrites(writes)];
+  return task ? `settled conflict ${id}` : `discarded the write of conflict ${id}`;
 }
 
 /**

@@ -1,0 +1,67 @@
+// Shows the patch of a document write, with one row per changed path, list position or run of lines.
+import {growingList} from "./components.js";
+import {h} from "./dom.js";
+import {inline, joined} from "./format.js";
+import {isText, valueText, wholeValueButton} from "./value-display.js";
+import {compareWords} from "./word-diff.js";
+
+/** The longest JSON of a value that is shown within a line. */
+const inlineLimit = 80;
+
+/**
+ * Names a part of a document, such as `/todos/2` or `/notes lines 4–6`.
+ * @param {Json} part a step of a patch, a conflict, or an item of `authors`
+ */
+export function placeOf({path, index, line, line_count: lineCount}) {
+  const lines = lineCount > 1 ? `lines ${line}–${line + lineCount - 1}` : `line ${line}`;
+  const names = [index === undefined ? path : `${path}/${index}`, line !== undefined && lines];
+  return names.filter(Boolean).join(" ") || "the whole value";
+}
+
+/**
+ * Names the first few parts, for a sentence.
+ * @param {Json[]} parts
+ * @param {number} [total] if `parts` has only the first ones
+ */
+export function listPlaces(parts, total = parts.length) {
+  const names = parts.slice(0, 3).map((part) => h("code", {}, inline(placeOf(part), 60)));
+  return [joined(names), total > names.length && ` and ${(total - names.length).toLocaleString("en")} more`];
+}
+
+/**
+ * The removed version above the added one.
+ * @param {string | undefined} before
+ * @param {string | undefined} after
+ */
+export function textChange(before, after) {
+  const sides = [{name: "removed", text: before}, {name: "added", text: after}].filter(({text}) => text);
+  const excerpts = compareWords(sides.map(({text}) => text ?? ""));
+  const blocks = sides.map(({name, text}, position) => {
+    const {content, isCut} = excerpts[position];
+    const whole = isCut && wholeValueButton("Show all", name === "added" ? "New version" : "Old version", text);
+    return h("div", {class: name}, h("span", {class: "lines"}, content), whole);
+  });
+  return h("div", {class: "text-change"}, blocks);
+}
+
+/** @param {Json} step */
+function stepRow(step) {
+  const isSplice = step.index !== undefined || step.line !== undefined;
+  const sides = [step.old, step.new].map((side) => isSplice && !side?.length ? undefined : side);
+  const [before, after] = sides.map((side) => {
+    return step.index === undefined ? JSON.stringify(side) : JSON.stringify(side)?.slice(1, -1);
+  });
+  const name = h("span", {class: "path"}, inline(placeOf(step)));
+  if (step.line !== undefined || sides.some(isText) || [before, after].some((json) => json?.length > inlineLimit)) {
+    const [removed, added] = sides.map((side) => side === undefined ? side : valueText(side));
+    return h("li", {}, name, textChange(removed, added));
+  }
+  const [removed, added] = [before && h("del", {}, inline(before)), after && h("ins", {}, inline(after))];
+  return h("li", {}, name, ": ", joined([removed, added], " → "), !added && " (removed)", !removed && " (added)");
+}
+
+/**
+ * @param {Json[]} steps
+ * @param {number} first the number of steps to show before the user asks for more
+ */
+export function documentPatch(steps, first) { return growingList(h("ul", {class: "diff"}), steps, stepRow, first); }
