@@ -173,7 +173,7 @@ class WorkOnPageTests(PageTestCase):
         self.sees("by ben")
         self.assertEqual(self.field("textarea").get_property("value"), '"green"')
         self.press("Save")
-        self.sees("changed this value while you were editing")
+        self.sees("Stored by ben")
         self.assertEqual(self.swarm.state.value("colour"), "blue")
 
     def test_a_selected_text_stays_selected(self) -> None:
@@ -355,9 +355,9 @@ class WorkOnPageTests(PageTestCase):
         self.field("textarea").send_keys(Keys.CONTROL, "a", Keys.NULL, '"blue"')
         self.ann.state.set("colour", "green")
         self.press("Save")
-        self.sees("ann changed this value while you were editing")
+        self.sees("Stored by ann")
         self.assertEqual(self.swarm.state.value("colour"), "green")
-        self.press("Save")
+        self.press("Use all written")
         eventually(lambda: self.swarm.state.value("colour") == "blue")
 
     def test_what_is_asked_of_somebody_else(self) -> None:

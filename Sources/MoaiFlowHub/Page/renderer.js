@@ -48,6 +48,8 @@ export class Renderer {
     document.addEventListener("visibilitychange", () => this.refresh());
     pausedNotice.querySelector("button")?.addEventListener("click", () => {
       discardInput(main);
+      // An editor must lose the base of a discarded draft before the user can type again.
+      this.redraw();
       this.refresh();
     });
     history.scrollRestoration = "manual";
