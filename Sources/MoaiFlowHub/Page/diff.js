@@ -1,6 +1,8 @@
 // Shows the difference between two JSON values, with one row per changed field or element.
+import {textChange} from "./document-patch.js";
 import {h} from "./dom.js";
 import {inline} from "./format.js";
+import {isText} from "./value-display.js";
 
 const rowLimit = 100;
 
@@ -51,6 +53,10 @@ export function diff(before, after) {
   const all = changes(before, after, []);
   const lines = all.slice(0, rowLimit).map((change) => {
     const name = change.path.length > 0 && h("span", {class: "path"}, inline(change.path.join(".")), ": ");
+    const sides = [change.before, change.after];
+    if (sides.some(isText) && sides.every((side) => side === undefined || typeof side === "string")) {
+      return h("li", {}, name, textChange(change.before, change.after));
+    }
     const removed = change.before !== undefined && h("del", {}, inline(JSON.stringify(change.before), 300));
     const added = change.after !== undefined && h("ins", {}, inline(JSON.stringify(change.after), 300));
     return h("li", {}, name, removed, removed && added && " → ", added, !added && " (removed)", !removed && " (added)");

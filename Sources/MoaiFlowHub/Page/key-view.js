@@ -1,47 +1,21 @@
 // One state key: its value, who wrote which part, and its earlier versions.
-import {avatar, breadcrumb, button, grow, muted, rows, section, table, viewHeader} from "./components.js";
+import {avatar, breadcrumb, button, grow, muted, rows, section, viewHeader} from "./components.js";
 import {diff} from "./diff.js";
+import {documentPatch} from "./document-patch.js";
 import {fill, h} from "./dom.js";
-import {block, capitalize, errorText, firstField, inline, operations, time} from "./format.js";
+import {capitalize, errorText, firstField, inline, operations, time} from "./format.js";
+import {keptWritesSection, loadKeptWrites} from "./kept-writes.js";
+import {keyAuthors} from "./key-authors.js";
 import {agentLink, url} from "./links.js";
 import {discardInput} from "./preserve.js";
 import {revertButton} from "./rewind.js";
+import {valueBlock} from "./value-display.js";
 import {valueEditor} from "./value-editor.js";
 
 const pageSize = 200;
 
-/**
- * Why a value lost against another.
- * @type {Record<string, string>}
- */
-const lossReasons = {
-  earlier_time: "lost to a later concurrent write",
-  smaller_name: "lost a tie, decided by agent name",
-  smaller_value: "lost a tie, decided by value",
-  overwritten: "overwritten",
-  removed: "removed",
-  rewound: "reverted"
-};
-
 /** @param {string} key */
 function keyPath(key) { return `/state/${encodeURIComponent(key)}`; }
-
-/** @param {Json[]} parts */
-function authorship(parts) {
-  const cells = parts.slice(0, 200).map((part) => {
-    const {shown} = part;
-    /** @type {Json[]} */
-    const lost = part.lost ?? [];
-    const losses = lost.slice(0, 3).map(({value, agent_id: agent, rule}) => {
-      return h("div", {}, h("del", {}, inline(value, 60)), " by ", agentLink(agent), ` (${lossReasons[rule] ?? rule})`);
-    });
-    const name = inline(firstField({whole: "Whole value", ...part}, "field", "element", "agent_id", "whole"), 60);
-    const value = shown && h("code", {}, inline(firstField(shown, "value", "share"), 100));
-    return [name, value, shown && [agentLink(shown.agent_id), " ", time(shown.timestamp)], losses];
-  });
-  return cells.length > 0 &&
-      section("Who wrote which part", table(["Part", "Value", "Written by", "Replaced values"], cells));
-}
 
 /**
  * A slider that shows the value after each change, and how it differs from the current value.
@@ -64,7 +38,7 @@ function versionSlider({key, reading, changes, hasOlder}, context) {
       const since = diff(value, reading?.value);
       const caption = muted(`Revision ${revision} by `, agentLink(agent), " at ", time(timestamp));
       const comparison = since ? [muted("Changes since then:"), since] : muted("Same as the current value");
-      fill(output, caption, value === undefined ? muted("Deleted") : block(value), comparison);
+      fill(output, caption, value === undefined ? muted("Deleted") : valueBlock(value), comparison);
     } catch (error) { fill(output, h("p", {class: "error"}, errorText(error))); }
     isLoading = false;
     if (slider.value !== position) void show();
@@ -75,12 +49,28 @@ function versionSlider({key, reading, changes, hasOlder}, context) {
 }
 
 /** @param {Json} change */
-function describeChange({deleted, delta}) {
+function describeChange({deleted, delta, patch}) {
   if (deleted) return " deleted the key";
+  if (patch?.length) return [" edited the value", documentPatch(patch, 4)];
   return [
     ": ",
     delta?.ops ? operations(delta.ops) : h("code", {}, inline(firstField({delta, ...delta}, "replace", "delta"), 140))
   ];
+}
+
+/**
+ * @param {Json[]} changes
+ * @param {Context} context
+ */
+function historySection(changes, context) {
+  const items = changes.map((change) => {
+    // A change is drawn once, which saves comparing its words again and keeps its patch expanded.
+    const text = context.memo(`change ${change.revision} ${change.timestamp}`, () => {
+      return grow(agentLink(change.agent_id), describeChange(change));
+    });
+    return [avatar(change.agent_id), text, revertButton(change, context), time(change.timestamp)];
+  });
+  return section("History", rows(items));
 }
 
 /**
@@ -93,11 +83,51 @@ async function loadChanges({swarm}, key, pages) {
   let before;
   for (let page = 0; page < pages && before !== null; page += 1) {
     /** @type {Json | null} */
-    const history = await swarm.find("unknown_key", `${keyPath(key)}/history`, {limit: pageSize, before});
+    const history = await swarm.find("unknown_key", `${keyPath(key)}/history`, {limit: pageSize, before, as: "patch"});
     changes.push(...(history?.changes ?? []));
     before = history?.next ?? null;
   }
   return {changes, hasOlder: before !== null};
+}
+
+/**
+ * Loads the explanation and the changes. Those of a document can have megabytes, so they are reused until it changes.
+ * @param {Context} context
+ * @param {string} key
+ * @param {Json | null} reading
+ * @param {number} pages
+ */
+async function loadPast(context, key, reading, pages) {
+  const last = context.memo("past", () => /** @type {Json} */ ({}));
+  const version = reading?.base && `${reading.base} ${pages}`;
+  if (version && version === last.version) return last.past;
+  const [explanation, history] = await Promise.all([
+    context.swarm.find("unknown_key", `${keyPath(key)}/explain`),
+    loadChanges(context, key, pages),
+  ]);
+  const past = {explanation, ...history};
+  if (history.changes.some(({patch}) => patch)) Object.assign(last, {version, past});
+  return past;
+}
+
+/**
+ * The value and its editor. A large editor is slow to lay out, so the card is reused while both show this reading.
+ * @param {string} key
+ * @param {Json | null} reading
+ * @param {Context} context
+ */
+function valueCard(key, reading, context) {
+  if (!reading) return h("div", {class: "panel card"}, muted("This key does not exist."));
+  const last = context.memo("value card", () => /** @type {Json} */ ({}));
+  const bases = [last.base, last.card?.querySelector("textarea")?.dataset.base];
+  if (reading.base && bases.every((base) => base === reading.base)) return last.card;
+  const caption = muted(
+      `${capitalize(reading.crdt_type)}, revision ${reading.revision}, written by `, agentLink(reading.agent_id),
+      " at ", time(reading.timestamp));
+  const editor = context.canWrite && valueEditor(keyPath(key), reading, context);
+  last.base = reading.base;
+  last.card = h("div", {class: "panel card"}, caption, valueBlock(reading.value), editor);
+  return last.card;
 }
 
 /** @type {View} */
@@ -106,41 +136,27 @@ export const keyView = {
   async load(context) {
     const {swarm, parts: [, key], memo} = context;
     const paging = memo("paging", () => ({pages: 1}));
-    const [reading, explanation, history] = await Promise.all([
-      swarm.find("unknown_key", keyPath(key)),
-      swarm.find("unknown_key", `${keyPath(key)}/explain`),
-      loadChanges(context, key, paging.pages),
-    ]);
-    return {key, reading, parts: explanation?.parts ?? [], paging, ...history};
+    const [reading, kept] = await Promise.all([swarm.find("unknown_key", keyPath(key)), loadKeptWrites(context, key)]);
+    return {key, reading, kept, paging, ...await loadPast(context, key, reading, paging.pages)};
   },
   draw(data, context) {
     const {key, reading, paging} = data;
     /** @type {Json[]} */
     const changes = data.changes;
-    const items = changes.map((change) => {
-      const text = grow(agentLink(change.agent_id), describeChange(change));
-      return [avatar(change.agent_id), text, revertButton(change, context), time(change.timestamp)];
-    });
     const loadOlder = () => {
       paging.pages += 1;
       // A moved slider pauses the view, which would hide the older changes.
       for (const slider of document.querySelectorAll(".slider")) discardInput(slider);
       context.refresh();
     };
-    const value = reading && [
-      muted(
-          `${capitalize(reading.crdt_type)}, revision ${reading.revision}, written by `, agentLink(reading.agent_id),
-          " at ", time(reading.timestamp)),
-      block(reading.value),
-      context.canWrite && valueEditor(keyPath(key), reading, context),
-    ];
     return [
       breadcrumb(url("state"), "State", "Key"),
       viewHeader(inline(key, 300)),
-      h("div", {class: "panel card"}, value ?? muted("This key does not exist.")),
-      authorship(data.parts),
+      valueCard(key, reading, context),
+      keptWritesSection(data.kept, context),
+      keyAuthors(data.explanation),
       changes.length > 1 && versionSlider(data, context),
-      items.length > 0 && section("History", rows(items)),
+      changes.length > 0 && historySection(changes, context),
       data.hasOlder && h("div", {class: "feed-footer"}, button("Load older", loadOlder)),
     ];
   },

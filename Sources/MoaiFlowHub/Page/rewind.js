@@ -1,16 +1,19 @@
 // Previews and reverts state writes: one write, or everything that an agent wrote since some point.
-import {badge, button, field, muted, options} from "./components.js";
+import {badge, button, field, growingList, muted, options} from "./components.js";
 import {openDialog} from "./dialog.js";
 import {diff} from "./diff.js";
+import {documentPatch} from "./document-patch.js";
 import {fill, h} from "./dom.js";
 import {errorText, inline, joined, operations, plural} from "./format.js";
+import {sideBySide} from "./side-by-side.js";
 
 const keyLimit = 100;
 
 /** @typedef {{label: string, target: () => Promise<Json>}} Scope `target` returns the fields of the rewind request */
 
 /** @param {Json} change */
-function changeDetails({before, after, deleted, delta}) {
+function changeDetails({before, after, deleted, delta, patch}) {
+  if (patch?.length) return documentPatch(patch, 10);
   // The report leaves out values over 4 KiB, and uses null for a key that does not exist.
   if (before !== undefined && deleted) return diff(before, undefined);
   if (before !== undefined && after !== undefined) return diff(before, after);
@@ -18,8 +21,22 @@ function changeDetails({before, after, deleted, delta}) {
   return muted("The value is too large to compare. ", summary && ["Change: ", summary]);
 }
 
-/** @param {{changes: Json[], blocked: Json[], dependents: Json[], dependent_count: number}} report */
-function preview({changes, blocked, dependents, dependent_count: dependentCount}) {
+/**
+ * The parts of documents that a later write has changed again.
+ * @param {Json[]} conflicts
+ */
+function partsThatStay(conflicts) {
+  const headings = {written: "Before the write", base: "After the write", stored: "Now (stays)"};
+  const row = (/** @type {Json} */ conflict) => sideBySide(conflict, headings, {showsKey: true});
+  const verb = conflicts.length === 1 ? "was changed again later and stays" : "were changed again later and stay";
+  return [
+    h("p", {}, `${plural(conflicts.length, "part")} ${verb}:`),
+    growingList(h("div", {class: "stack"}), conflicts, row, 5)
+  ];
+}
+
+/** @param {{changes: Json[], blocked: Json[], conflicts?: Json[], dependents: Json[], dependent_count: number}} report */
+function preview({changes, blocked, conflicts = [], dependents, dependent_count: dependentCount}) {
   const keys = changes.slice(0, keyLimit).map((change) => {
     const name = h("strong", {}, inline(change.state_key), " ", change.deleted && badge("danger", "Will be deleted"));
     return h("div", {class: "panel card"}, name, changeDetails(change));
@@ -34,6 +51,7 @@ function preview({changes, blocked, dependents, dependent_count: dependentCount}
     h("p", {}, changes.length ? `Reverting changes ${plural(changes.length, "key")}:` : "Reverting changes no values."),
     keys,
     changes.length > keyLimit && muted(`and ${changes.length - keyLimit} more`),
+    conflicts.length > 0 && partsThatStay(conflicts),
     skipped,
     dependentCount > 0 && h("p", {class: "callout tone-warning"}, h("span", {}, warning, joined(later))),
   ];
