@@ -6,8 +6,8 @@ import Testing
   private let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
 
   @Test(arguments: [
-    "ConflictResolution.md", "History.md", "Offline.md", "StateSynchronization.md", "TutorialPrograms.md", "Votes.md",
-    "reference/Swift.md",
+    "ConflictResolution.md", "Documents.md", "History.md", "Offline.md", "StateSynchronization.md",
+    "TutorialPrograms.md", "Votes.md", "reference/Swift.md",
   ])
   func everySwiftBlockIsATestedExample(page: String) throws {
     var examples: Set<String> = []

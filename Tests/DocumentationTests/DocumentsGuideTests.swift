@@ -1,0 +1,50 @@
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowSQLite
+import Testing
+
+/// The examples of docs/Documents.md, in page order.
+@Suite struct DocumentsGuideTests: PageExamples {
+  let scratch = ScratchFolder()
+
+  @Test func theExamplesGiveTheStatedResults() async throws {
+    // example begins
+    let swarm = try await Swarm.open("research", in: SQLiteStore(folder: "swarm-data"))
+    let alice = try await swarm.join(as: "alice")
+    let bob = try await swarm.join(as: "bob")
+
+    try await alice.state.merge("plan", ["title": "Draft", "steps": ["design"]], base: nil)
+    let base = try await swarm.state.read("plan")?.base
+    try await bob.state.merge("plan", ["title": "Draft", "steps": ["design", "build"]], base: base)
+    try await alice.state.merge("plan", ["title": "Launch", "steps": ["design", "test"]], base: base)
+    print(try await swarm.state.read("plan")?.value ?? .null)  // {"steps":["design","build","test"],"title":"Launch"}
+    // example ends
+
+    // example begins
+    try await bob.state.edit("plan", [.append("ship", to: "/steps"), .increment("/calls")])
+    print(try await swarm.state.read("plan", path: "/steps")?.value ?? .null)  // ["design","build","test","ship"]
+    // example ends
+
+    // example begins
+    try await alice.state.update("backoff") { backoff in
+      let seconds: Int64 = backoff?["seconds"]?.intValue ?? 1
+      return ["seconds": .int(seconds * 2)]
+    }
+    // example ends
+    let backoff = try await swarm.state.read("backoff")
+    #expect(backoff?.value["seconds"]?.intValue == 2)
+
+    // example begins
+    do {
+      try await bob.state.edit("plan", [.set("/title", to: "Release"), .set("/owner", to: "bob")], base: base)
+    } catch SwarmError.refused(.document(.conflict(let refused))) {
+      print(refused.conflicts[0])  // plan /title: alice changed it too
+      if let id = refused.id { try await bob.state.settle(id, .prefer(.stored)) }
+    }
+    print(try await swarm.state.read("plan", path: "/owner")?.value ?? .null)  // "bob"
+    // example ends
+    let plan = try await swarm.state.read("plan")
+    #expect(plan?.value["title"]?.stringValue == "Launch")
+    try await swarm.close()
+  }
+}
