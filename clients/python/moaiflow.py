@@ -72,11 +72,10 @@ from typing import (
     Any, Generic, IO, Literal, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
 
 __all__ = [
-    "Answer", "Batch", "Change", "Conflict", "Discarded", "DocumentWrite", "Draft", "Duplicate", "Edit", "EditRejected",
-    "Hub", "HubError", "KeptWrite", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict",
-    "MergeOutcome", "Merged", "NotTheHub", "Reading", "Resolution", "State", "StateReader", "StateVersion", "Swarm",
-    "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Unreachable", "WaitEnded", "Work", "Written",
-    "ballot",
+    "Answer", "Batch", "Change", "Discarded", "DocumentWrite", "Draft", "Edit", "EditRejected", "Hub", "HubError",
+    "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict", "Merged", "NotTheHub", "Reading",
+    "Resolution", "State", "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure",
+    "TaskNotCompleted", "Unreachable", "WaitEnded", "Work", "Written", "ballot",
 ]
 
 __version__ = "0.4.0"
@@ -233,6 +232,58 @@ class Overwritten(TypedDict):
     revision: int
 
 
+class _ConflictBase(TypedDict):
+    path: str
+    reason: Literal[
+        "changed", "same_change", "removed", "moved", "too_complex", "unseen", "recreated", "ambiguous_base",
+        "not_found", "not_unique", "wrong_type", "exists"]
+
+
+class Conflict(_ConflictBase, total=False):
+    agent_id: str
+    base: Any
+    index: int
+    line: int
+    shortened: bool
+    state_key: str
+    stored: Any
+    written: Any
+
+
+class _DuplicateBase(TypedDict):
+    path: str
+
+
+class Duplicate(_DuplicateBase, total=False):
+    agent_id: str
+    index: int
+    line: int
+    number: bool
+
+
+class _MergeOutcomeBase(TypedDict):
+    conflicts: list[Conflict]
+    dropped: list[Conflict]
+    duplicates: list[Duplicate]
+
+
+class MergeOutcome(_MergeOutcomeBase, total=False):
+    value: Any
+
+
+class _KeptWriteBase(TypedDict):
+    agent_id: str
+    conflict_count: int
+    conflicts: list[Conflict]
+    id: int
+    keys: list[str]
+    refused_at: str
+
+
+class KeptWrite(_KeptWriteBase, total=False):
+    writes: list[dict[str, Any]]
+
+
 class _KeyOutcomeBase(TypedDict):
     changed: bool
     overwrote: list[Overwritten]
@@ -243,9 +294,9 @@ class _KeyOutcomeBase(TypedDict):
 
 class KeyOutcome(_KeyOutcomeBase, total=False):
     base: str
-    dropped: list[dict[str, Any]]
+    dropped: list[Conflict]
     dropped_count: int
-    duplicates: list[dict[str, Any]]
+    duplicates: list[Duplicate]
     merged: bool
 
 
@@ -272,9 +323,7 @@ class _KeyReadingBase(TypedDict):
 
 
 class KeyReading(_KeyReadingBase, total=False):
-    base: str
     logical: int
-    path: str
     siblings: Any
 
 
@@ -340,7 +389,7 @@ class Explanation(_ExplanationBase, total=False):
     created: dict[str, Any]
     cursor: str
     deleted: dict[str, Any]
-    reading: dict[str, Any]
+    reading: KeyReading
     revision: int
     version: int
 
@@ -371,7 +420,7 @@ class _RewindReportBase(TypedDict):
 
 
 class RewindReport(_RewindReportBase, total=False):
-    conflicts: list[dict[str, Any]]
+    conflicts: list[Conflict]
 
 
 class _ContributionBase(TypedDict):
@@ -400,7 +449,7 @@ class SyncReport(TypedDict):
     missing: list[MissingAgent]
     quorum: int
     responders: list[str]
-    result: dict[str, Any] | None
+    result: KeyReading | None
     revision: int
     state_key: str
 
@@ -540,7 +589,7 @@ class CompletionError(_CompletionErrorBase, total=False):
     base: int
     conflict_count: int
     conflict_id: int
-    conflicts: list[dict[str, Any]]
+    conflicts: list[Conflict]
     current: int
     decision: str
     expired: bool
@@ -1318,68 +1367,6 @@ _SameChange = Literal["standard", "accept", "refuse"]
 _DocumentType = Literal["map", "register"]
 
 
-class _ConflictBase(TypedDict):
-    path: str
-    reason: str
-
-
-class Conflict(_ConflictBase, total=False):
-    """A part that cannot be merged. `base`, `stored` or `written` is missing if that version does not have the part.
-
-    In a list or text, the values hold only the affected items or lines, from `index` or `line` of the stored value.
-    `agent_id` is the author of the stored part.
-    """
-
-    agent_id: str
-    base: JSON
-    index: int
-    line: int
-    shortened: bool
-    state_key: str
-    stored: JSON
-    written: JSON
-
-
-class _DuplicateBase(TypedDict):
-    path: str
-
-
-class Duplicate(_DuplicateBase, total=False):
-    """A change that the stored value already had, and that counted once. `agent_id` made it first."""
-
-    agent_id: str
-    index: int
-    line: int
-    number: bool
-
-
-class _KeptWriteBase(TypedDict):
-    agent_id: str
-    conflict_count: int
-    conflicts: list[Conflict]
-    id: int
-    keys: list[str]
-    refused_at: str
-
-
-class KeptWrite(_KeptWriteBase, total=False):
-    """A write that a conflict refused, and that the hub keeps until it is settled. A listing omits `writes`."""
-
-    writes: list[Write]
-
-
-class _MergeOutcomeBase(TypedDict):
-    conflicts: list[Conflict]
-    dropped: list[Conflict]
-    duplicates: list[Duplicate]
-
-
-class MergeOutcome(_MergeOutcomeBase, total=False):
-    """The result of a merge without a swarm. It has a `value` only if it has no `conflicts`."""
-
-    value: JSON
-
-
 @dataclass(frozen=True)
 class Merged:
     """The result of a document write. Pass it as the `base` of your next write, unless you read the key again."""
@@ -1407,8 +1394,8 @@ class Merged:
             body["merged"], body.get("duplicates", []), body.get("dropped", []), body.get("dropped_count", 0))
 
 
-# An opaque base, a cursor, a revision, or the result of a read or write of the key.
-_Base = str | int | Reading | Written | Merged | KeyOutcome
+# An opaque base, a cursor, a revision, or the result of a read or document write of the key.
+_Base = str | int | Reading | Merged | KeyOutcome
 
 
 class Edit:
@@ -1509,20 +1496,21 @@ def _base_reference(base: _Base | None, key: str) -> str | int | None:
     if isinstance(base, Reading):
         owner = base.key
         reference = base.base or base.cursor
-    elif isinstance(base, Written):
-        owner = base.key
-        reference = base.cursor
     elif isinstance(base, Merged):
         owner = base.key
         reference = base.base
-    elif isinstance(base, Mapping) and "state_key" in base and "changed" in base:
+    elif isinstance(base, Mapping) and {"state_key", "changed", "merged"} <= base.keys():
         owner = base["state_key"]
-        # Only the outcome of a document write has `merged`.
-        reference = base.get("base") if "merged" in base else base["revision"]
+        reference = base.get("base")
+    elif isinstance(base, Written) or (isinstance(base, Mapping) and {"state_key", "changed"} <= base.keys()):
+        # The position of a plain write includes other agents' changes, which its author may never have seen.
+        raise TypeError(
+            f"the result of a plain write, such as set, cannot be the base of a document write; read {key!r}, and "
+            "pass that reading")
     else:
         raise TypeError(
-            f"base must be the result of a read or write, its base, a cursor or a revision, not {type(base).__name__}; "
-            "to send the value that you started from, pass base_value")
+            "base must be the result of a read or document write, its base, a cursor or a revision, not "
+            f"{type(base).__name__}; to send the value that you started from, pass base_value")
     # The hub cannot detect this mistake, because a cursor is valid for every key.
     if owner != key:
         raise ValueError(f"the base is from the key {owner!r}, but the write is to {key!r}; read {key!r} first")
@@ -4653,8 +4641,8 @@ class _DocumentWriter:
         """Merges a whole value, at any depth, with what other agents have written since its base.
 
         Args:
-            base: The result of your last read or write of the key, its `base`, a cursor or a revision. Omit it if you
-                have not seen the key.
+            base: The result of your last read or document write of the key, its `base`, a cursor or a revision. Omit it
+                if you have not seen the key.
             base_value: The value that you started from, instead of `base`. It works even if history was trimmed.
             prefer: The side that wins each conflict, "stored" or "written". The result lists what was `dropped`.
             same_change: What happens if both sides made the same change. By default it counts once, but is a conflict

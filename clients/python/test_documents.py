@@ -6,7 +6,6 @@ import json
 import pickle
 import random
 import re
-import typing
 import unittest
 
 import use_package  # noqa: F401
@@ -41,12 +40,12 @@ class MergeTests(DocumentTestCase):
     def test_each_kind_of_base_keeps_the_other_agents_change(self) -> None:
         def bases(key: str) -> list[dict]:
             written = self.alice.state.set(key, {"a": {"x": 1}})
-            outcome = self.alice.state.batch([{"state_key": key, "value": {"a": {"x": 1}}}])
+            outcome = self.alice.state.batch([DocumentWrite.merge(key, {"a": {"x": 1}}, base=written.reading)])
             merged = self.alice.state.merge(key, {"a": {"x": 1}}, base=outcome["cursor"])
             reading = self.alice.state.read(key)
             found = [
-                written, written.reading, outcome["keys"][0], merged, merged.base, reading, reading.base,
-                reading.cursor, reading.revision]
+                written.reading, outcome["keys"][0], merged, merged.base, reading, reading.base, reading.cursor,
+                reading.revision]
             return [{"base": base} for base in found] + [{"base_value": reading.value}]
 
         for index in range(len(bases("count"))):
@@ -73,11 +72,27 @@ class MergeTests(DocumentTestCase):
         self.assertIsNone(blind.base)
         for base in (blind, in_batch):
             self.assertRaisesRegex(ValueError, "read the key", self.alice.state.merge, "list", [], base=base)
-        other = self.alice.state.set("other", [1])
+        other = self.alice.state.merge("other", [1])
         self.assertRaisesRegex(ValueError, "from the key 'other'", self.alice.state.merge, "list", [], base=other)
         for value in ([1, 2], {"a": 1}):
             self.assertRaisesRegex(TypeError, "base_value", self.alice.state.merge, "list", [], base=value)
         self.assert_stored("list", [1, 2])
+
+    def test_the_result_of_a_plain_write_is_not_a_base(self) -> None:
+        """Its position includes Bob's field, which Alice has not seen and would remove."""
+        state = self.alice.state
+        first = state.set("k", {"a": 1}, type="map")
+        self.bob.state.edit("k", Edit.set("/bob", 1))
+        written = state.set("k", {"a": 2}, base=first.cursor)
+        in_batch = state.batch([{"state_key": "k", "ops": [{"op": "put", "field": "a", "value": 3}]}])["keys"][0]
+        for base in (written, in_batch):
+            with self.assertRaisesRegex(TypeError, "pass that reading"):
+                state.merge("k", {"a": 4}, base=base)
+            with self.assertRaisesRegex(TypeError, "pass that reading"):
+                state.edit("k", Edit.remove("/bob"), base=base)
+            with self.assertRaisesRegex(TypeError, "pass that reading"):
+                state.batch([{"state_key": "k", "merge": {"a": 4}, "base": base}])
+        self.assert_stored("k", {"a": 3, "bob": 1})
 
     def test_null_is_a_value_and_a_base_value(self) -> None:
         self.alice.state.merge("k", None)
@@ -226,21 +241,6 @@ class ConflictTests(DocumentTestCase):
         self.assertEqual(len(relay.requests), 2)
         self.assertEqual([kept["id"] for kept in alice.state.conflicts(limit=1)], ids[2:])
         self.assertEqual([kept["id"] for kept in alice.state.conflicts("b")], ids[1:2])
-
-    def test_the_types_have_the_fields_of_the_hub(self) -> None:
-        paths = self.swarm.hub._call("GET", "/openapi.json")["paths"]
-
-        def response(method: str, path: str) -> dict:
-            return paths[path][method]["responses"]["200"]["content"]["application/json"]["schema"]
-
-        outcome = response("post", "/v1/merge")
-        for kind, schema in [
-            (moaiflow.MergeOutcome, outcome), (moaiflow.Conflict, outcome["properties"]["conflicts"]["items"]),
-            (moaiflow.Duplicate, outcome["properties"]["duplicates"]["items"]),
-            (moaiflow.KeptWrite, response("get", "/v1/swarms/{swarm}/conflicts/{conflict}")),
-        ]:
-            self.assertEqual(set(typing.get_type_hints(kind)), set(schema["properties"]))
-            self.assertEqual(kind.__required_keys__, set(schema["required"]))
 
 
 class UpdateTests(DocumentTestCase):

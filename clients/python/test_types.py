@@ -47,6 +47,9 @@ ann.state.copy("k", "counter").value + <1|"1">
 ann.state.copy("k", "counter").value <==|=> 1
 with (await bob.state.copy("k", "map")).edit() as draft: draft.value = <{}|[]>
 swarm.state.sync("k")[<"responders"|"responses">]
+swarm.state.explain("k")["reading"][<"agent_id"|"agent">]
+(swarm.state.sync("k")["result"] or swarm.state.explain("k")["reading"])["version"] + <1|"1">
+ann.state.merge("k", 1, base=ann.state.<merge|set>("k", 0))
 swarm.state.history("k")["changes"][0][<"agent_id"|"agent">]
 swarm.tasks(<"completed"|"done">)
 next(swarm.tasks())["state"] == <"dead"|"failed">

@@ -30,7 +30,7 @@ from ._async.memory import AsyncMemory, AsyncMemoryReader
 from ._async.state import AsyncState, AsyncStateReader
 from ._async.swarm import AsyncSwarm
 from ._async.work import AsyncWork
-from ._documents import Conflict, DocumentWrite, Duplicate, Edit, KeptWrite, Merged, MergeOutcome
+from ._documents import DocumentWrite, Edit, Merged
 from ._edits import Draft
 from ._encoding import ballot
 from ._errors import (
@@ -58,11 +58,11 @@ from ._versions import Discarded, Resolution, StateVersion
 
 __all__ = [
     "Answer", "AsyncHub", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState", "AsyncStateReader",
-    "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncWork", "Batch", "Change", "Conflict", "Discarded", "DocumentWrite",
-    "Draft", "Duplicate", "Edit", "EditRejected", "Hub", "HubError", "KeptWrite", "Lease", "LeaseLost", "Member",
-    "Memory", "MemoryReader", "MergeConflict", "MergeOutcome", "Merged", "NotTheHub", "Reading", "Resolution", "State",
-    "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
-    "Unreachable", "WaitEnded", "Work", "Written", "ballot",
+    "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncWork", "Batch", "Change", "Discarded", "DocumentWrite", "Draft",
+    "Edit", "EditRejected", "Hub", "HubError", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader",
+    "MergeConflict", "Merged", "NotTheHub", "Reading", "Resolution", "State", "StateReader", "StateVersion", "Swarm",
+    "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Unreachable", "WaitEnded", "Work", "Written",
+    "ballot",
 ]
 
 __version__ = "0.4.0"

@@ -4,77 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Literal, TypedDict, cast
+from typing import Literal, cast
 
 from ._encoding import _without_none
 from ._models import _OMITTED, JSON, Reading, Written
-from .types import KeyOutcome, Write
+from .types import Conflict, Duplicate, KeyOutcome, Write
 
 _Side = Literal["stored", "written"]
 _SameChange = Literal["standard", "accept", "refuse"]
 _DocumentType = Literal["map", "register"]
-
-
-class _ConflictBase(TypedDict):
-    path: str
-    reason: str
-
-
-class Conflict(_ConflictBase, total=False):
-    """A part that cannot be merged. `base`, `stored` or `written` is missing if that version does not have the part.
-
-    In a list or text, the values hold only the affected items or lines, from `index` or `line` of the stored value.
-    `agent_id` is the author of the stored part.
-    """
-
-    agent_id: str
-    base: JSON
-    index: int
-    line: int
-    shortened: bool
-    state_key: str
-    stored: JSON
-    written: JSON
-
-
-class _DuplicateBase(TypedDict):
-    path: str
-
-
-class Duplicate(_DuplicateBase, total=False):
-    """A change that the stored value already had, and that counted once. `agent_id` made it first."""
-
-    agent_id: str
-    index: int
-    line: int
-    number: bool
-
-
-class _KeptWriteBase(TypedDict):
-    agent_id: str
-    conflict_count: int
-    conflicts: list[Conflict]
-    id: int
-    keys: list[str]
-    refused_at: str
-
-
-class KeptWrite(_KeptWriteBase, total=False):
-    """A write that a conflict refused, and that the hub keeps until it is settled. A listing omits `writes`."""
-
-    writes: list[Write]
-
-
-class _MergeOutcomeBase(TypedDict):
-    conflicts: list[Conflict]
-    dropped: list[Conflict]
-    duplicates: list[Duplicate]
-
-
-class MergeOutcome(_MergeOutcomeBase, total=False):
-    """The result of a merge without a swarm. It has a `value` only if it has no `conflicts`."""
-
-    value: JSON
 
 
 @dataclass(frozen=True)
@@ -104,8 +42,8 @@ class Merged:
             body["merged"], body.get("duplicates", []), body.get("dropped", []), body.get("dropped_count", 0))
 
 
-# An opaque base, a cursor, a revision, or the result of a read or write of the key.
-_Base = str | int | Reading | Written | Merged | KeyOutcome
+# An opaque base, a cursor, a revision, or the result of a read or document write of the key.
+_Base = str | int | Reading | Merged | KeyOutcome
 
 
 class Edit:
@@ -206,20 +144,21 @@ def _base_reference(base: _Base | None, key: str) -> str | int | None:
     if isinstance(base, Reading):
         owner = base.key
         reference = base.base or base.cursor
-    elif isinstance(base, Written):
-        owner = base.key
-        reference = base.cursor
     elif isinstance(base, Merged):
         owner = base.key
         reference = base.base
-    elif isinstance(base, Mapping) and "state_key" in base and "changed" in base:
+    elif isinstance(base, Mapping) and {"state_key", "changed", "merged"} <= base.keys():
         owner = base["state_key"]
-        # Only the outcome of a document write has `merged`.
-        reference = base.get("base") if "merged" in base else base["revision"]
+        reference = base.get("base")
+    elif isinstance(base, Written) or (isinstance(base, Mapping) and {"state_key", "changed"} <= base.keys()):
+        # The position of a plain write includes other agents' changes, which its author may never have seen.
+        raise TypeError(
+            f"the result of a plain write, such as set, cannot be the base of a document write; read {key!r}, and "
+            "pass that reading")
     else:
         raise TypeError(
-            f"base must be the result of a read or write, its base, a cursor or a revision, not {type(base).__name__}; "
-            "to send the value that you started from, pass base_value")
+            "base must be the result of a read or document write, its base, a cursor or a revision, not "
+            f"{type(base).__name__}; to send the value that you started from, pass base_value")
     # The hub cannot detect this mistake, because a cursor is valid for every key.
     if owner != key:
         raise ValueError(f"the base is from the key {owner!r}, but the write is to {key!r}; read {key!r} first")

@@ -7,9 +7,8 @@ import math
 import traceback
 from typing import Any
 
-from ._documents import Conflict
 from ._models import JSON
-from .types import Operation, Task
+from .types import Conflict, Operation, Task
 
 _log = logging.getLogger("moaiflow")
 

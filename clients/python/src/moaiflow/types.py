@@ -154,6 +154,58 @@ class Overwritten(TypedDict):
     revision: int
 
 
+class _ConflictBase(TypedDict):
+    path: str
+    reason: Literal[
+        "changed", "same_change", "removed", "moved", "too_complex", "unseen", "recreated", "ambiguous_base",
+        "not_found", "not_unique", "wrong_type", "exists"]
+
+
+class Conflict(_ConflictBase, total=False):
+    agent_id: str
+    base: Any
+    index: int
+    line: int
+    shortened: bool
+    state_key: str
+    stored: Any
+    written: Any
+
+
+class _DuplicateBase(TypedDict):
+    path: str
+
+
+class Duplicate(_DuplicateBase, total=False):
+    agent_id: str
+    index: int
+    line: int
+    number: bool
+
+
+class _MergeOutcomeBase(TypedDict):
+    conflicts: list[Conflict]
+    dropped: list[Conflict]
+    duplicates: list[Duplicate]
+
+
+class MergeOutcome(_MergeOutcomeBase, total=False):
+    value: Any
+
+
+class _KeptWriteBase(TypedDict):
+    agent_id: str
+    conflict_count: int
+    conflicts: list[Conflict]
+    id: int
+    keys: list[str]
+    refused_at: str
+
+
+class KeptWrite(_KeptWriteBase, total=False):
+    writes: list[dict[str, Any]]
+
+
 class _KeyOutcomeBase(TypedDict):
     changed: bool
     overwrote: list[Overwritten]
@@ -164,9 +216,9 @@ class _KeyOutcomeBase(TypedDict):
 
 class KeyOutcome(_KeyOutcomeBase, total=False):
     base: str
-    dropped: list[dict[str, Any]]
+    dropped: list[Conflict]
     dropped_count: int
-    duplicates: list[dict[str, Any]]
+    duplicates: list[Duplicate]
     merged: bool
 
 
@@ -193,9 +245,7 @@ class _KeyReadingBase(TypedDict):
 
 
 class KeyReading(_KeyReadingBase, total=False):
-    base: str
     logical: int
-    path: str
     siblings: Any
 
 
@@ -261,7 +311,7 @@ class Explanation(_ExplanationBase, total=False):
     created: dict[str, Any]
     cursor: str
     deleted: dict[str, Any]
-    reading: dict[str, Any]
+    reading: KeyReading
     revision: int
     version: int
 
@@ -292,7 +342,7 @@ class _RewindReportBase(TypedDict):
 
 
 class RewindReport(_RewindReportBase, total=False):
-    conflicts: list[dict[str, Any]]
+    conflicts: list[Conflict]
 
 
 class _ContributionBase(TypedDict):
@@ -321,7 +371,7 @@ class SyncReport(TypedDict):
     missing: list[MissingAgent]
     quorum: int
     responders: list[str]
-    result: dict[str, Any] | None
+    result: KeyReading | None
     revision: int
     state_key: str
 
@@ -461,7 +511,7 @@ class CompletionError(_CompletionErrorBase, total=False):
     base: int
     conflict_count: int
     conflict_id: int
-    conflicts: list[dict[str, Any]]
+    conflicts: list[Conflict]
     current: int
     decision: str
     expired: bool

@@ -8,7 +8,7 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import IO, overload
 
-from .._documents import MergeOutcome, _SameChange, _Side, _unless_omitted
+from .._documents import _SameChange, _Side, _unless_omitted
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._endpoint import _clean_token
 from .._errors import HubError
@@ -16,7 +16,7 @@ from .._folder import _FolderHub
 from .._models import _OMITTED, JSON
 from .._older_hubs import _needing_documents
 from .._versions import Resolution, StateVersion, _version_fields
-from ..types import CreatedToken, ResolvedVersion, Role, Settings, Strategy, SwarmStatus, Token
+from ..types import CreatedToken, MergeOutcome, ResolvedVersion, Role, Settings, Strategy, SwarmStatus, Token
 from .concurrency import _AsyncRuntime
 from .copies import _close_copies
 from .streams import _AsyncStreamingClient

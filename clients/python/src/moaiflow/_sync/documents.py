@@ -10,12 +10,12 @@ from collections.abc import Generator, Callable, Mapping, Sequence
 from copy import deepcopy
 from typing import TYPE_CHECKING
 
-from .._documents import DocumentWrite, KeptWrite, Merged, _Base, _DocumentType, _SameChange, _Side
+from .._documents import DocumentWrite, Merged, _Base, _DocumentType, _SameChange, _Side
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError, MergeConflict
 from .._models import _OMITTED, JSON
 from .._older_hubs import _needing_documents
-from ..types import BatchOutcome, Write
+from ..types import BatchOutcome, KeptWrite, Write
 from .client import _PAGE_SIZE
 from .concurrency import _Executor
 
@@ -69,8 +69,8 @@ class _DocumentWriter:
         """Merges a whole value, at any depth, with what other agents have written since its base.
 
         Args:
-            base: The result of your last read or write of the key, its `base`, a cursor or a revision. Omit it if you
-                have not seen the key.
+            base: The result of your last read or document write of the key, its `base`, a cursor or a revision. Omit it
+                if you have not seen the key.
             base_value: The value that you started from, instead of `base`. It works even if history was trimmed.
             prefer: The side that wins each conflict, "stored" or "written". The result lists what was `dropped`.
             same_change: What happens if both sides made the same change. By default it counts once, but is a conflict
