@@ -29,7 +29,11 @@ test("each kind of base keeps the other agent's changes", async ({alice, bob}) =
 });
 
 test("a result without a base and an undefined value are errors", async ({alice}) => {
-  const results = [await alice.state.set("plain", 1), await alice.state.edit("plain", [{op: "increment"}])];
+  const results = [
+    ...(await alice.state.batch([{stateKey: "plain", value: 0}])).keys,
+    await alice.state.set("plain", 1),
+    await alice.state.edit("plain", [{op: "increment"}]),
+  ];
   for (const base of results) await assert.rejects(alice.state.merge("plain", 5, {base}), /TypeError.*read the key/);
   await assert.rejects(alice.state.merge("plain", undefined), TypeError);
   await assert.rejects(alice.state.update("plain", () => {}), /TypeError.*returned undefined/);
@@ -93,6 +97,15 @@ test("concurrent updates count exactly, and leave no conflicts", async ({swarm})
   }));
   assert.deepEqual(await swarm.state.get("usage"), {count: 30});
   assert.deepEqual(await collect(swarm.state.conflicts()), []);
+});
+
+test("two updates that create a key do not bring back parts of their default", async ({alice, bob}) => {
+  const take = (job, jobs = ["a", "b"]) => jobs.filter(each => each !== job);
+  await alice.state.update("jobs", async jobs => {
+    if (!jobs) await bob.state.update("jobs", jobs => take("a", jobs));
+    return take("b", jobs);
+  });
+  assert.deepEqual(await alice.state.get("jobs"), []);
 });
 
 test("an update gives up, can be aborted, and does not retry its function's errors", async ({alice, bob}) => {

@@ -100,10 +100,12 @@ export async function updateDocument(
     if (merge === undefined) {
       throw new TypeError(`the function that updates "${key}" returned undefined; return the new value`);
     }
+    // Two first writers both start from the function's default. Merging them would bring back what either removed.
+    const start = base ? {base} : {ifRevision: 0};
     try {
-      return await writeDocument(api, agentId, key, {merge}, {...fields, base, sameChange: "refuse", keep: false});
+      return await writeDocument(api, agentId, key, {merge}, {...fields, ...start, sameChange: "refuse", keep: false});
     } catch (error) {
-      if (attempt === attempts || !hasCode(error, "merge_conflict", "trimmed")) throw error;
+      if (attempt === attempts || !hasCode(error, "merge_conflict", "trimmed", "condition_failed")) throw error;
     }
     const scope = api.transport.scope(options.signal);
     const pauseMs = Math.random() * Math.min(FIRST_PAUSE_MS * 2 ** (attempt - 1), MAX_PAUSE_MS);
