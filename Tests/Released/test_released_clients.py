@@ -26,6 +26,10 @@ assert len(tests) > 10
 sys.exit(not unittest.TextTestRunner(verbosity=2).run(unittest.TestSuite(tests)).wasSuccessful())
 """
 
+# Selects all tests but the one that fails whenever the hub gains a route. Node 20 has no --test-skip-pattern, and
+# it runs every test if the pattern matches their parent, "<root>".
+TYPESCRIPT_TESTS = "--test-name-pattern=^(?!<root>$|each of the hub's routes has a method or a reason$)"
+
 
 def releases_with(name):
     releases = sorted(path.parent.name for path in HERE.glob(f"*/{name}"))
@@ -60,4 +64,4 @@ def test_a_released_typescript_client_passes_its_tests(release, tmp_path):
     subprocess.run(["tsc", "--project", client], check=True)
     tests = list(client.glob("test/*.test.js"))
     assert tests
-    subprocess.run([f"{node.stdout.strip()}/node", "--test", *tests], check=True)
+    subprocess.run([f"{node.stdout.strip()}/node", "--test", TYPESCRIPT_TESTS, *tests], check=True)
