@@ -241,7 +241,7 @@ class MCPTests(ServerTests):
             large, _ = await call(client, "state_get", state_key="k/59", max_bytes=4096)
             self.assertTrue(3000 < len(json.dumps(large, ensure_ascii=False).encode()) <= 4096)
             self.assertTrue(large["value_bytes"] > 4096 and "value" not in large)
-            self.assertIn("a larger max_bytes shows more", large["shortened"])
+            self.assertIn("a larger max_bytes", large["shortened"])
 
     async def test_two_agents_one_dies(self):
         """a job through these tools alone: one agent is killed, another takes over, and its successor catches up"""

@@ -6,6 +6,7 @@ AREAS := runner cluster python dashboard released workspace agents clients mcp f
 
 python.agents := Tests/Clients/CodingAgents
 swift.cli := CommandLineTests
+python.cli := Tests/Clients/test_cli*.py
 swift.clients := MoaiFlowClientTests
 python.clients := Tests/Scenarios
 swift.cluster := MoaiFlowClusterTests

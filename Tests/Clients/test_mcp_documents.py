@@ -1,0 +1,339 @@
+"""Two agents read and write documents through `moai-flow mcp`."""
+
+import contextlib
+import itertools
+import json
+import os
+import subprocess
+
+import pytest
+from mcp_stdio import Server
+from real_hub import RealHub
+
+PROGRAM = os.environ["MOAI_FLOW"]
+KEY_NUMBERS = itertools.count()
+# The most bytes of a response that does not show a value.
+BRIEF = 400
+FILLER = "".join(f"filler {number}\n" for number in range(200))
+
+
+class Agent:
+    """Calls tools on one key."""
+
+    def __init__(self, server, key):
+        self.server, self.key = server, key
+
+    def texts(self, tool, fails=False, **arguments):
+        if tool.startswith("state_"):
+            arguments = {"state_key": self.key, **arguments}
+        result = self.server.ask("tools/call", name=tool, arguments=arguments)
+        assert result["isError"] == fails, result
+        return [block["text"] for block in result["content"]]
+
+    def call(self, tool, **arguments):
+        return json.loads(self.texts(tool, **arguments)[0])
+
+    def get(self, **arguments):
+        return self.call("state_get", **arguments)
+
+    def set(self, value, **arguments):
+        return self.call("state_set", value=value, **arguments)
+
+    def update(self, *ops, **arguments):
+        return self.call("state_update", **({"ops": ops} if ops else {}), **arguments)
+
+    @property
+    def value(self):
+        return self.get()["value"]
+
+
+def append(path, value):
+    return {"op": "append", "path": path, "value": value}
+
+
+def replace(path, old, new):
+    return {"op": "replace_text", "path": path, "old": old, "new": new}
+
+
+def size(response):
+    return len(json.dumps(response, separators=(",", ":")))
+
+
+def reasons(problem):
+    return [(conflict["path"], conflict["reason"]) for conflict in problem["conflicts"]]
+
+
+@contextlib.contextmanager
+def connected(hub):
+    command = [PROGRAM, "mcp", "--hub", f"http://127.0.0.1:{hub.port}", "--agent"]
+    started = {name: Server([*command, name]) for name in ("ann", "bob")}
+    try:
+        yield started
+    finally:
+        for server in started.values():
+            server.end()
+
+
+@pytest.fixture(scope="module")
+def servers():
+    with contextlib.closing(RealHub()) as hub, connected(hub) as started:
+        yield started
+
+
+@pytest.fixture
+def ann(servers):
+    return Agent(servers["ann"], f"doc-{next(KEY_NUMBERS)}")
+
+
+@pytest.fixture
+def bob(servers, ann):
+    return Agent(servers["bob"], ann.key)
+
+
+# Reading
+
+
+def test_a_text_comes_as_a_block_of_plain_text(ann):
+    text = '# Notes\n\n"Quoted" and C:\\path\n'
+    ann.set(text)
+    head, block = ann.texts("state_get", path="")
+    assert (block, "value" in json.loads(head), "base" in json.loads(head)) == (text, False, True)
+    # A released program finds the value in the first block.
+    head, block = ann.texts("state_get")
+    assert (json.loads(head)["value"], block) == (text, text)
+
+
+def test_a_path_shows_one_part_and_gives_a_base_for_that_part_alone(ann, bob):
+    bob.set({"todos": [{"id": 3, "title": "old"}], "owner": "bob"})
+    part = ann.get(path="/todos/id=3")
+    assert part["value"] == {"id": 3, "title": "old"}
+    assert ann.get(path="/todos/id=4", fails=True)["code"] == "unknown_path"
+    assert ann.set(part["value"], base=part["base"], fails=True)["code"] == "invalid"
+    assert reasons(ann.update({"op": "remove", "path": "/owner"}, base=part["base"], fails=True))[0][0] == "/owner"
+    ann.update({"op": "set", "path": "/todos/id=3/title", "value": "new"}, base=part["base"])
+    assert ann.value == {"todos": [{"id": 3, "title": "new"}], "owner": "bob"}
+
+
+def test_the_pages_of_a_long_document_add_up_and_give_no_base(ann):
+    document = {"text": "".join(f'línea "{number}"\r\n' for number in range(600)) + "end", "items": list(range(2000))}
+    ann.set(document)
+    whole = ann.get(max_bytes=4096)
+    assert (set(whole["outline"]), {"value", "base"} & set(whole)) == ({"text", "items"}, set())
+
+    def pages(path):
+        arguments = {}
+        for _ in range(20):
+            texts = ann.texts("state_get", path=path, max_bytes=4096, **arguments)
+            head = json.loads(texts[0])
+            assert "base" not in head
+            assert len("".join(texts).encode()) <= 4096
+            yield texts[1] if path == "/text" else head["part"]
+            if "next_start" not in head:
+                return
+            arguments = {"start": head["next_start"]}
+
+    assert "".join(pages("/text")) == document["text"]
+    assert list(itertools.chain.from_iterable(pages("/items"))) == document["items"]
+
+
+def test_start_counts_lines_from_one_and_items_from_zero(ann):
+    ann.set({"text": "a\nb\nc\n", "items": ["a", "b", "c"], "number": 1})
+    assert ann.texts("state_get", path="/text", start=2)[1] == "b\nc\n"
+    assert ann.get(path="/items", start=2)["part"] == ["c"]
+    assert ann.get(path="/items", start=99)["part"] == []
+    for arguments in ({"start": 1}, {"path": "/number", "start": 1}, {"path": "/items", "start": -1}):
+        assert ann.get(**arguments, fails=True)["detail"].startswith("/start")
+
+
+def test_explain_names_the_author_of_each_line_at_a_path(ann, bob):
+    ann.set({"notes": "one\ntwo\nthree\n", "filler": FILLER})
+    bob.update(replace("/notes", "two", "2"))
+    explanation = ann.call("state_explain", path="/notes")
+    assert [(each["line"], each["agent_id"]) for each in explanation["authors"]] == [(1, "ann"), (2, "bob"), (3, "ann")]
+    assert "filler" not in json.dumps(explanation)
+
+
+# Whole values
+
+
+@pytest.mark.parametrize("kind", ["base", "revision", "cursor"])
+def test_a_value_with_a_base_merges_at_any_depth(ann, bob, kind):
+    ann.set({"config": {"limits": {"cpu": 1, "disk": 1}}, "notes": "one\ntwo\n"})
+    base = ann.get()[kind]
+    bob.set({"config": {"limits": {"cpu": 2, "disk": 1}}, "notes": "ONE\ntwo\n"}, base=base)
+    assert ann.set({"config": {"limits": {"cpu": 1, "disk": 3}}, "notes": "one\nTWO\n"}, base=base)["merged"]
+    assert ann.value == {"config": {"limits": {"cpu": 2, "disk": 3}}, "notes": "ONE\nTWO\n"}
+
+
+def test_the_next_base_is_the_value_that_was_sent(ann, bob):
+    ann.set(["x"])
+    base = ann.get()["base"]
+    bob.update(append("", "b"))
+    for value in (["x", "a"], ["x", "a", "c"], ["x", "c"]):
+        base = ann.set(value, base=base)["base"]
+    assert ann.value == ["x", "b", "c"]
+
+
+def test_the_revision_of_an_own_merged_write_is_ambiguous_until_the_agent_reads_again(ann, bob):
+    first = ann.set(["x"])
+    bob.update(append("", "b"))
+    merged = ann.set(["x", "a"], base=first["revision"])
+    assert merged["value"] == ["x", "b", "a"]
+    for _ in range(2):
+        problem = ann.set(["x", "a", "c"], base=merged["revision"], fails=True)
+        assert (problem["code"], reasons(problem)) == ("condition_failed", [("", "ambiguous_base")])
+        assert "state_get" in problem["detail"]
+    reading = ann.get()
+    assert (reading["revision"], reading["value"]) == (merged["revision"], ["x", "b", "a"])
+    ann.set(["x", "a", "c"], base=reading["revision"])
+    assert ann.value == ["x", "a", "c"]
+
+
+def test_after_a_trim_a_revision_works_at_once_if_the_agent_has_read_again():
+    with contextlib.closing(RealHub()) as hub:
+        with connected(hub) as servers:
+            for key in ("read", "unread"):
+                ann, bob = Agent(servers["ann"], key), Agent(servers["bob"], key)
+                first = ann.set(["x"])
+                bob.update(append("", "b"))
+                merged = ann.set(["x", "a"], base=first["revision"])
+        hub.stop()
+        trim = [PROGRAM, "swarms", "trim", "default", "--yes", "--data", f"{hub.folder.name}/data"]
+        subprocess.run(trim, check=True, capture_output=True)
+        hub.start()
+        with connected(hub) as servers:
+            read, unread = Agent(servers["ann"], "read"), Agent(servers["ann"], "unread")
+            read.set(["a"], base=read.get()["revision"])
+            assert unread.set([], base=first["revision"], fails=True)["code"] == "trimmed"
+            unread.set(["x", "a", "c"], base=merged["revision"], fails=True)
+            assert (read.value, unread.value) == (["a"], ["x", "b", "a"])
+
+
+def test_an_equal_number_from_both_sides_is_accepted_with_a_warning(ann, bob):
+    ann.set({"usage": {"calls": 1}})
+    base = ann.get()["base"]
+    bob.set({"usage": {"calls": 2}}, base=base)
+    warning = ann.set({"usage": {"calls": 2}}, base=base)["warning"]
+    assert all(word in warning for word in ("bob", "/usage/calls", "increment"))
+
+
+# Operations
+
+
+def test_operations_need_no_read_and_respond_briefly(ann, bob):
+    ann.set({"todos": [{"id": 1}, {"id": 2}], "notes": "one\n", "gone": 1, "filler": FILLER})
+    for agent, operation in [
+        (bob, {"op": "set", "path": "/todos/id=2/owner/name", "value": "bob"}),
+        (ann, append("/todos", {"id": 3})),
+        (bob, {"op": "insert", "path": "/todos/id=2", "value": {"id": 4}}),
+        (ann, {"op": "move", "from": "/todos/id=3", "path": "/todos/0"}),
+        (bob, append("/notes", "two\n")),
+        (ann, replace("/notes", "one", "1")),
+        (bob, {"op": "increment", "path": "/calls", "by": 2}),
+        (bob, {"op": "remove", "path": "/gone", "old": 1}),
+    ]:
+        assert size(agent.update(operation)) <= BRIEF
+    reading = ann.get()
+    assert reading["value"] == {
+        "todos": [{"id": 3}, {"id": 1}, {"id": 4}, {"id": 2, "owner": {"name": "bob"}}], "notes": "1\ntwo\n",
+        "calls": 2, "filler": FILLER}
+    assert size(ann.set(reading["value"] | {"calls": 0}, base=reading["base"])) <= BRIEF
+
+
+def test_an_operation_that_does_not_fit_stops_the_others(ann, bob):
+    document = {"notes": "one\ntwo\n", "title": "bob's", "log": []}
+    bob.set(document)
+    for operation, reason in [
+        (replace("/notes", "three", "3"), "not_found"),
+        (replace("/notes", "o", "0"), "not_unique"),
+        ({"op": "increment", "path": "/title"}, "wrong_type"),
+        ({"op": "set", "path": "/title", "value": "ann's"}, "unseen"),
+        ({"op": "set", "path": "/title", "old": "stale", "value": "ann's"}, "changed"),
+    ]:
+        assert reasons(ann.update(append("/log", 1), operation, fails=True)) == [(operation["path"], reason)]
+    assert ann.update(append("/log", 1), append("log", 1), fails=True)["detail"].startswith("/ops/1/path")
+    assert ann.value == document
+
+
+def test_a_write_without_a_base_says_whose_value_it_replaced(ann, bob):
+    def put(field, value):
+        return {"op": "put", "field": field, "value": value}
+
+    assert "warning" not in ann.set({"mine": 1})
+    bob.update({"op": "set", "path": "/config/cpu", "value": 1})
+    assert "warning" not in ann.update(put("mine", 2), put("new", 1))
+    assert 'bob wrote in "config"' in ann.update(put("config", {}))["warning"]
+    assert "ann wrote" in bob.set({"mine": 3})["warning"]
+
+
+def test_a_released_operation_with_a_base_does_not_overwrite_an_unseen_change(ann, bob):
+    ann.set({"config": {"cpu": 1}})
+    base = ann.get()["base"]
+    bob.update({"op": "set", "path": "/config/disk", "value": 1})
+    ann.update({"op": "put", "field": "config", "value": {"cpu": 2}}, base=base)
+    assert ann.value == {"config": {"cpu": 2, "disk": 1}}
+
+
+# Conflicts
+
+
+def collide(ann, bob):
+    ann.set({"title": "old", "log": [], "filler": FILLER})
+    reading = ann.get()
+    bob.update({"op": "set", "path": "/title", "old": "old", "value": "bob"})
+    return ann.set(reading["value"] | {"title": "ann", "log": ["ann"]}, base=reading["base"], fails=True)
+
+
+def test_a_conflict_shows_only_what_collided_and_advises_keeping_it(ann, bob):
+    problem = collide(ann, bob)
+    assert problem["conflicts"] == [{
+        "state_key": ann.key, "path": "/title", "reason": "changed", "base": "old", "stored": "bob", "written": "ann",
+        "agent_id": "bob"}]
+    assert f'conflict_id {problem["conflict_id"]} and settle "stored"' in problem["detail"]
+    assert "if_revision" not in problem["detail"]
+    assert size(problem) <= 2 * BRIEF
+
+
+@pytest.mark.parametrize(
+    ("choice", "title", "log"), [("stored", "bob", ["ann"]), ("written", "ann", ["ann"]), ("discard", "bob", [])])
+def test_a_conflict_is_settled_without_sending_the_write_again(ann, bob, choice, title, log):
+    conflict = collide(ann, bob)["conflict_id"]
+    assert size(ann.update(conflict_id=conflict, settle=choice)) <= BRIEF
+    assert ann.value == {"title": title, "log": log, "filler": FILLER}
+    assert ann.update(conflict_id=conflict, settle=choice, fails=True)["code"] == "unknown_conflict"
+
+
+def test_the_base_of_a_settlement_does_not_erase_the_part_that_was_kept(ann, bob):
+    settled = ann.update(conflict_id=collide(ann, bob)["conflict_id"], settle="stored")
+    ann.set({"title": "ann", "log": ["ann", "more"], "filler": FILLER}, base=settled["base"])
+    assert ann.value == {"title": "bob", "log": ["ann", "more"], "filler": FILLER}
+
+
+def test_a_mistaken_settlement_leaves_the_write_kept(ann, bob):
+    conflict = collide(ann, bob)["conflict_id"]
+    for arguments in [
+        {"conflict_id": conflict}, {"settle": "stored"}, {"conflict_id": conflict, "settle": "mine"},
+        {"conflict_id": conflict, "settle": "discard", "state_key": "other"},
+        {"conflict_id": conflict, "settle": "discard", "ops": [append("/log", 1)]},
+    ]:
+        assert ann.call("state_update", **arguments, fails=True)["code"] == "invalid"
+    assert ann.update(conflict_id=conflict, settle="stored")["changed"]
+
+
+def test_a_completion_merges_its_writes_and_keeps_the_task_after_a_conflict(ann, bob):
+    ann.set({"title": "old", "log": []})
+    base = ann.get()["base"]
+    bob.update({"op": "set", "path": "/title", "old": "old", "value": "bob"}, append("/log", "bob"))
+    bob.call("task_add", payload="write")
+    token = ann.call("task_claim")["tasks"][0]["lease"]["token"]
+    journal = {"state_key": f"{ann.key}-journal", "ops": [append("/done", "write")]}
+
+    def complete(title, **arguments):
+        write = {"state_key": ann.key, "value": {"title": title, "log": ["ann"]}, "base": base}
+        return ann.call("task_complete", token=token, writes=[journal, write], **arguments)
+
+    assert reasons(complete("ann", fails=True)) == [("/title", "changed")]
+    assert ann.value == {"title": "bob", "log": ["bob"]}
+    complete("old")
+    assert ann.value == {"title": "bob", "log": ["bob", "ann"]}
+    assert ann.get(state_key=journal["state_key"])["value"] == {"done": ["write"]}
