@@ -199,6 +199,12 @@ bench-retention: setup ## measure disk and memory use over 500,000 tasks, with r
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=clients/python/src python3 -B Tools/bench-retention .build/release/moai-flow
 
+.PHONY: bench-documents
+bench-documents: setup ## measure documents, or only PART=disk, scaling, old-base, worst or writers
+	@ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || Tools/apt-install.sh postgresql
+	@Tools/build --configuration release --product moai-flow
+	PYTHONPATH=Tools/peers python3 -B Tools/bench-documents .build/release/moai-flow $(PART)
+
 .PHONY: bench-queues
 bench-queues: setup ## compare the Python worker with BullMQ, and the LangGraph checkpointer with PostgresSaver
 	@Tools/python.sh
