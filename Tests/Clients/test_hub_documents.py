@@ -302,6 +302,19 @@ def test_a_bad_read_names_its_parameter(ann):
     assert error(ann.get("state/plan?path=/log/0")) == (404, "unknown_path")
 
 
+# Responses
+
+
+def test_an_included_value_has_a_base_of_its_own(ann, bob):
+    base = ok(ann.merge(merge={"log": []}))["base"]
+    ok(bob.merge(edits=append("bob")))
+    merged = ok(ann.post("state/plan/merge?include=value", merge={"log": ["ann"]}, base=base))
+    assert merged["value"] == {"log": ["bob", "ann"]}
+    assert not ok(ann.merge(merge={"log": ["ann"]}, base=merged["base"]))["changed"]
+    ok(ann.merge(merge={"log": ["ann"]}, base=merged["value_base"]))
+    assert ann.plan() == {"log": ["ann"]}
+
+
 # Retries and restarts
 
 

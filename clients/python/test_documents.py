@@ -177,7 +177,7 @@ class EditTests(DocumentTestCase):
         self.bob.state.edit("k", Edit.set("/a/y", 2), Edit.set("/a/z", 3))
         change = self.swarm.state.history("k", as_patch=True)["changes"][0]
         self.assertEqual([step["path"] for step in change["patch"]], ["/a/y", "/a/z"])
-        self.assertEqual(change["delta"], {"ops": []})
+        self.assertNotIn("delta", change)
         self.assertTrue(self.swarm.state.history("k")["changes"][0]["delta"]["ops"])
         authors = self.swarm.state.explain("k", path="/a/y")["authors"]
         self.assertEqual([(author["path"], author["agent_id"]) for author in authors], [("/a/y", "bob")])

@@ -105,11 +105,9 @@ export class StateReader {
     return readChanges(this.api, query, {signal: options.signal});
   }
 
-  /** Lists the retained changes of a key, newest first. With `as: "patch"`, a document write has an empty `delta`. */
+  /** Lists the retained changes of a key, newest first. With `as: "patch"`, a document write has no `delta`. */
   history(key: string, options: ReadOptions&{as?: "delta" | "patch"} = {}): AsyncIterable<KeyEvent> {
-    const {signal} = options;
-    // The hub's OpenAPI description lists the values that `as` has for changes.
-    const as = options.as as "delta" | undefined;
+    const {as, signal} = options;
     return paginateBack(
         page =>
             this.api.call("GET ~/state/{state_key}/history", {path: {stateKey: key}, query: {...page, as}}, {signal}),

@@ -202,7 +202,7 @@ test("history, explain and rewind show the parts of a document", async ({alice, 
   await alice.state.merge("plan", {a: 1, b: 1});
   const {revision} = await bob.state.edit("plan", [{op: "set", path: "/b", old: 1, value: 2}]);
   const [{patch, delta}] = await collect(alice.state.history("plan", {as: "patch"}));
-  assert.deepEqual([patch, delta], [[{path: "/b", old: 1, new: 2}], {ops: []}]);
+  assert.deepEqual([patch, delta], [[{path: "/b", old: 1, new: 2}], undefined]);
   assert.deepEqual((await alice.state.explain("plan", {path: "/b"})).authors.map(each => each.agentId), ["bob"]);
   assert.deepEqual((await bob.state.rewind({revision})).changes[0].patch, [{path: "/b", old: 2, new: 1}]);
 });

@@ -34,7 +34,7 @@ export type DocumentEdit =
 export interface DocumentOptions extends Fields<"POST ~/state/{state_key}/merge", "merge"|"edits"|"base"> {
   /** Leave it out if you have not seen the key, or if you pass the value that you started from as `baseValue`. */
   base?: DocumentBase;
-  /** Adds the merged value to the result. The result's `base` still names the value that you sent. */
+  /** Adds the merged value to the result, and its base as `valueBase`. `base` still names the value that you sent. */
   include?: "value";
 }
 

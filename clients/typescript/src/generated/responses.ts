@@ -140,6 +140,7 @@ export interface DocumentWritten {
   strategy?: "lww" | "vector";
   timestamp?: string;
   value?: Json;
+  valueBase?: string;
   version: number;
 }
 

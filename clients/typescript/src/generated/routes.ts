@@ -603,7 +603,7 @@ export interface Routes {
   "GET ~/state/{state_key}/history": {
     path: {stateKey: string};
     query: {
-      as?: "delta" | "value";
+      as?: "delta" | "patch";
       atLeast?: number | string;
       before?: number | string;
       limit?: number;

@@ -128,7 +128,7 @@ class AsyncStateReader(_AsyncConflictReader):
     ) -> KeyHistory:
         """Returns a page of a key's changes with their authors, newest first.
 
-        A document write has a `patch`. With `as_patch`, its `delta`, which can be as large as the value, is empty.
+        A document write has a `patch`. With `as_patch`, it has no `delta`, which can be as large as the value.
         """
         query = {"limit": limit, "before": before, "as": "patch" if as_patch else None}
         with _needing_documents() if as_patch else contextlib.nullcontext():
