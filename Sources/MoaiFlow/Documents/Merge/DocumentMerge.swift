@@ -1,4 +1,4 @@
-/// Merges two versions of a JSON value or a text that have a common base (rule §3.13).
+/// Merges two versions of a JSON value or a text that have a common base (rule §3.10).
 ///
 /// The result has every change of both sides, or else the merge reports conflicts. It needs no swarm:
 ///

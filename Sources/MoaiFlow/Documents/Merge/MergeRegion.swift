@@ -101,9 +101,18 @@ extension MergeRegion {
         takenByBoth[element]?.insertions.append(position)
       }
     }
+    // Insertions at one place count once only if one begins with the other.
+    var compared: [Int: Bool] = [:]
+    func beginAlike(_ first: Int, _ last: Int) -> Bool {
+      guard edits[first].hunk.old == edits[last].hunk.old else { return false }
+      let runs = [edits[first], edits[last]].map { ($0.side == .stored ? sides.stored : sides.written)[$0.hunk.new] }
+      let areAlike = compared[first] ?? zip(runs[0], runs[1]).allSatisfy(==)
+      compared[first] = areAlike
+      return areAlike
+    }
     for (removal, insertions) in takenByBoth.values {
       guard let first = insertions.first, let last = insertions.last else { continue }
-      let isSameMove = insertions.count == 2 && first != last && edits[first].hunk.old == edits[last].hunk.old
+      let isSameMove = insertions.count == 2 && first != last && beginAlike(first, last)
       if !isSameMove { edits[min(removal, first)].tie(to: max(removal, last), because: .moved) }
     }
   }

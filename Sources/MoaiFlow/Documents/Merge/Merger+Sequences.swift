@@ -17,8 +17,12 @@ extension Merger {
   }
 
   mutating func mergeSequences(_ sides: Sides<[StateValue]>, of kind: SequenceKind) -> [StateValue] {
-    let stored = hunks(from: sides.base, to: sides.stored, of: kind)
-    let written = hunks(from: sides.base, to: sides.written, of: kind)
+    var stored = hunks(from: sides.base, to: sides.stored, of: kind)
+    var written = hunks(from: sides.base, to: sides.written, of: kind)
+    if kind == .items, sides.stored.count == sides.base.count, sides.written.count == sides.base.count {
+      stored = withoutDoubtfulShifts(stored, from: sides.base, to: sides.stored)
+      written = withoutDoubtfulShifts(written, from: sides.base, to: sides.written)
+    }
     let regions = MergeRegion.regions(
       of: sides, stored: stored, written: written, kind: kind, removalKeepsAdditions: removalKeepsAdditions)
     var result: [StateValue] = []
@@ -54,6 +58,27 @@ extension Merger {
   private mutating func hunks(from base: [StateValue], to side: [StateValue], of kind: SequenceKind) -> [Hunk] {
     let hunks = diff.hunks(from: base, to: side)
     return kind == .lines ? hunks.flatMap { pairingLines(of: $0, base, side) } : hunks
+  }
+
+  /// Reads a change position by position if its diff may rest on a coincidence.
+  ///
+  /// A diff reads `[1, 0]` to `[2, 1]` as an insertion and a removal, although two counters may have grown. The other
+  /// side's change of the 1 would then land on the wrong counter.
+  private func withoutDoubtfulShifts(_ hunks: [Hunk], from base: [StateValue], to side: [StateValue]) -> [Hunk] {
+    let shifted = zip(hunks, hunks.dropFirst()).filter { $0.0.old.upperBound != $0.0.new.upperBound }
+      .flatMap { base[$0.old.upperBound..<$1.old.lowerBound] }
+    guard !shifted.isEmpty else { return hunks }
+    let counts = Dictionary((base + side).lazy.map { ($0, 1) }, uniquingKeysWith: +)
+    let isRecognized = shifted.contains { item in
+      counts[item] == 2 && (item.text != nil || item.objectValue != nil || item.arrayValue != nil)
+    }
+    guard sameChange == .refuse || !isRecognized else { return hunks }
+    var inPlace: [Hunk] = []
+    for index in base.indices where base[index] != side[index] {
+      let start = inPlace.last?.old.upperBound == index ? inPlace.removeLast().old.lowerBound : index
+      inPlace.append(Hunk(old: start..<index + 1, new: start..<index + 1))
+    }
+    return inPlace
   }
 
   /// Merges a region that both sides changed.

@@ -30,7 +30,8 @@ extension Merger {
     }
     var pairs = Array(zip(hunk.old, hunk.new))
     if hunk.old.count != hunk.new.count || !pairs.allSatisfy(resemble) {
-      let cost = hunk.new.count * base[hunk.old].reduce(0) { $0 + 32 + ($1.text?.count ?? 0) }
+      let bytes = [base[hunk.old], side[hunk.new]].map { $0.reduce(0) { $0 + 16 + ($1.text?.count ?? 0) } }
+      let cost = hunk.new.count * bytes[0] + hunk.old.count * bytes[1]
       guard cost <= pairingBudget else { return [hunk] }
       pairingBudget -= cost
       let candidates = hunk.old.map { old in hunk.new.filter { resemble(old, $0) } }

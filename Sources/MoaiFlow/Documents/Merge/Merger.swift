@@ -24,7 +24,7 @@ struct Merger {
 
   var diff = SequenceDiff()
   /// The bytes that may still be compared to pair edited lines.
-  var pairingBudget = 8_000_000
+  var pairingBudget = 12_000_000
   private var path: [UTF8String] = []
   private var steps: [PathStep] = []
   private var pathRoom = DocumentPatch.pathBytesLimit

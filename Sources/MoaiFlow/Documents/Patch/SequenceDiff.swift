@@ -87,7 +87,9 @@ struct SequenceDiff {
   private static func inPlace(_ old: [Int], _ new: [Int], ratherThan hunks: [Hunk]) -> [Hunk]? {
     guard old.count == new.count else { return nil }
     let matches = old.indices.filter { old[$0] == new[$0] }
-    guard old.count - matches.count <= hunks.reduce(0, { $0 + $1.old.count }) else { return nil }
+    // A coarse hunk overstates the differences, so most positions must match then.
+    let limit = hunks.reduce(0) { $0 + ($1.isCoarse ? $1.old.count / 3 : $1.old.count) }
+    guard old.count - matches.count <= limit else { return nil }
     let found = gaps(between: matches.map { Match(old: $0, new: $0) }, in: Hunk(old: old.indices, new: new.indices))
     return matches.isEmpty ? nil : found
   }
