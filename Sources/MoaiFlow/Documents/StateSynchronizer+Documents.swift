@@ -49,9 +49,13 @@ extension StateSynchronizer {
       let write = DocumentWrite(
         .value(try await change(reading?.value)), base: reading?.base, merge: DocumentMerge(sameChange: .refuse),
         isKept: false)
-      do throws(SwarmError) { return try await self.write(key, write, id: nil) } catch {
+      // Two first values have no common base, so a merge would undo what one of them left out.
+      let request = WriteRequest(
+        try StateKey(checking: key), document: write, ifRevision: reading == nil ? .revision(0) : nil)
+      do throws(SwarmError) { return try await perform([request], id: nil)[0] } catch {
+        guard attempt < attempts else { throw error }
         switch error {
-        case .refused(.document(.conflict)) where attempt < attempts, .trimmed where attempt < attempts: attempt += 1
+        case .refused(.document(.conflict)), .refused(.state(.conditionFailed)), .trimmed: attempt += 1
         default: throw error
         }
       }

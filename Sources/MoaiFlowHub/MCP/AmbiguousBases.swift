@@ -30,10 +30,15 @@ final class AmbiguousBases: Sendable {
     }
   }
 
-  func noteRead(_ reading: StateObject, of key: StateKey, by agent: AgentID, in epoch: Epoch) {
+  /// - Parameter isTrimmed: whether the key's last write is behind the horizon, which makes its revision ambiguous.
+  func noteRead(_ reading: StateObject, of key: StateKey, by agent: AgentID, in epoch: Epoch, isTrimmed: Bool) {
     let reader = Reader(epoch: epoch, agent: agent, key: key)
     readers.withLock { readers in
-      guard case .refused? = readers[reader] else { return }
+      if isTrimmed {
+        if readers.count >= AmbiguousBases.limit { readers = [:] }
+      } else {
+        guard case .refused? = readers[reader] else { return }
+      }
       readers[reader] = .read(revision: reading["revision"], cursor: reading["cursor"], base: reading["base"])
     }
   }

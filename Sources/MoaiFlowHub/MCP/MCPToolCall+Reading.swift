@@ -20,7 +20,8 @@ extension MCPToolCall {
     let fits = value.visible.encodedSize <= room
     if start == nil, fits {
       if reading["path"] ?? "" == "", let key = try? StateKey(try fields.text("state_key").string) {
-        backend.ambiguousBases.noteRead(reading, of: key, by: agent, in: backend.swarm.epoch)
+        let isTrimmed = await backend.swarm.horizon >= reading["revision"]?.intValue ?? .max
+        backend.ambiguousBases.noteRead(reading, of: key, by: agent, in: backend.swarm.epoch, isTrimmed: isTrimmed)
       }
       if value.stringValue?.utf8.contains(UInt8(ascii: "\n")) == true {
         plainText = isPart ? .only("value") : 2 * value.encodedSize <= room ? .also("value") : nil

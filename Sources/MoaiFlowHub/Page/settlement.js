@@ -20,7 +20,9 @@ const firstPage = 20;
  * Whether the edit cannot be applied at all, so that it can only be skipped.
  * @param {Json} conflict
  */
-function isMistake({reason}) { return ["not_found", "not_unique", "wrong_type", "exists"].includes(reason); }
+function isMistake({reason}) {
+  return ["not_found", "not_unique", "wrong_type", "exists", "ambiguous_base"].includes(reason);
+}
 
 /**
  * @param {Json} kept

@@ -8,10 +8,14 @@ struct ConflictAuthors {
   fileprivate var authorship = Authorship(0)
   /// The author of the change before ``links``.
   fileprivate var earlier: AgentID?
+  /// Whether the key is unchanged since the write's base.
+  fileprivate var isBaseCurrent = false
 
   func naming(_ finding: Merger.Finding<MergeConflict>) -> MergeConflict {
     var conflict = finding.item
     conflict.key = snapshot.key
+    // An ambiguous base has its positions in the base.
+    if conflict.reason == .ambiguousBase, !isBaseCurrent { return conflict }
     if conflict.reason != .notFound || conflict.stored != nil { conflict.agent = author(at: finding.position) }
     return conflict
   }
@@ -47,6 +51,7 @@ extension DocumentVersions {
     guard !(evaluation.conflicts.isEmpty && evaluation.dropped.isEmpty && evaluation.duplicates.isEmpty) else {
       return authors
     }
+    authors.isBaseCurrent = base ?? 0 >= snapshot.revision
     authors.earlier = snapshot.record.map { snapshot.agents[$0.header.agent] }
     var position = snapshot.unchangedSince
     while true {

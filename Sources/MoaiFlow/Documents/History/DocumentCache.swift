@@ -68,9 +68,7 @@ final class DocumentCache: Sendable {
       guard let sent = plan.sent[write.key] else { continue }
       note(sent, at: Place(key: write.key, revision: outcome.revision, kind: .sent), bytes: sent.encodedSize)
       guard !result.changed else { continue }
-      for revision in [result.revision, outcome.revision] {
-        note(sent, at: Place(key: write.key, revision: revision, kind: .unchanged(author)), bytes: 0)
-      }
+      note(sent, at: Place(key: write.key, revision: result.revision, kind: .unchanged(author)), bytes: 0)
     }
   }
 

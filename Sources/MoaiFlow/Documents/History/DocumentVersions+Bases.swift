@@ -10,8 +10,6 @@ struct ResolvedBase: Sendable {
 extension DocumentVersions {
   /// The most writes in a row that an author can make without a read, and still have its base rebuilt from the journal.
   private static let recipeLimit = 10_000
-  /// How many earlier changes are checked for what an edit without a base had not seen.
-  private static let unseenLimit = 32
 
   func resolve(_ base: DocumentBase?, of author: AgentID, current: StateValue?) async throws(SwarmError) -> ResolvedBase
   {
@@ -31,7 +29,7 @@ extension DocumentVersions {
     case .reference(let reference):
       let revision = reference.number
       guard let value = try await value(at: revision) else { return resolved }
-      resolved.sight = DocumentSight(value: value, certain: try await certainValue(at: revision, value, of: author))
+      resolved.sight = DocumentSight(value: value, certain: try await certainValue(at: revision, of: author))
       let hash = DocumentBase.Token.hash(of: value, in: snapshot.key)
       resolved.token = .init(isSent: false, revision: revision, hash: hash, scope: nil)
     }
@@ -67,36 +65,21 @@ extension DocumentVersions {
     return value
   }
 
-  /// If a plain revision is that of the author's own merged write, returns the value that the author had for certain.
-  private func certainValue(at revision: Revision, _ value: StateValue, of author: AgentID) async throws(SwarmError)
-    -> StateValue?
-  {
+  /// If a plain revision may be that of the author's own merged write, returns the value that the author had for
+  /// certain. That is null if the author may have seen nothing.
+  private func certainValue(at revision: Revision, of author: AgentID) async throws(SwarmError) -> StateValue? {
     if let sent = cache.value(at: place(revision, .unchanged(author))) { return sent }
-    guard revision <= snapshot.revision, let link = try await link(at: revision), link.author == author,
-      let write = link.write, !write.patch.isEmpty
-    else { return nil }
-    guard let sent = write.sent else { return try await withoutOthersChanges(before: link, value) }
-    return sent.recipe == nil ? nil : try await sentValue(at: revision)
-  }
-
-  /// An edit without a base shows its author nothing. This undoes what other agents changed shortly before it.
-  private func withoutOthersChanges(before edit: DocumentLink, _ value: StateValue) async throws(SwarmError)
-    -> StateValue?
-  {
-    var certain: StateValue? = value
-    var after = try edit.undone(on: value)
-    var position = edit.previous
-    var merger = Merger(sameChange: .accept) { _ in .stored }
-    merger.removalKeepsAdditions = true
-    for _ in 0..<DocumentVersions.unseenLimit {
-      guard let link = try await link(at: position), link.previous > 0 else { break }
-      if link.author == edit.author, let sent = link.write?.sent, sent.recipe == nil { break }
-      let before = try link.undone(on: after)
-      if link.author != edit.author { certain = merger.merge(after, certain, before) }
-      after = before
-      position = link.previous
+    guard let link = try await link(at: revision) else {
+      let writer = snapshot.record.map { snapshot.agents[$0.header.agent] }
+      return revision < snapshot.revision || revision == snapshot.revision && writer == author ? .null : nil
     }
-    return certain == value ? nil : certain
+    // An entry with a patch after the key's revision was overtaken, and had no effect.
+    guard link.author == author, let write = link.write, write.patch.isEmpty || revision <= snapshot.revision else {
+      return nil
+    }
+    // Edits without a base show their author nothing.
+    guard let sent = write.sent else { return write.patch.isEmpty ? nil : .null }
+    return sent.recipe == nil ? nil : try await sentValue(at: revision)
   }
 }
 

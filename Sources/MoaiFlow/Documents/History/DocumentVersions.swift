@@ -109,7 +109,7 @@ struct DocumentVersions: Sendable {
   }
 
   static func staleBase(_ reason: String) -> SwarmError {
-    .trimmed("the base cannot be used, because \(reason); read the key again, or send the base value itself")
+    .trimmed("the base cannot be used, because \(reason); read the key again, and use its base")
   }
 }
 

@@ -41,6 +41,9 @@ extension Swarm {
       guard snapshot.agents[shown.agent] == author else {
         return .init(field: field, agent: snapshot.agents[shown.agent], revision: shown.entered)
       }
+      // A write of the same value does not make its author the owner.
+      let writer = snapshot.agents[record.header.agent]
+      if part == .whole, writer != author { return .init(field: nil, agent: writer, revision: snapshot.revision) }
       guard let write = documentCache.link(of: key, at: shown.entered)?.write,
         write.sent == nil || write.report.isMerged
       else { return nil }
@@ -48,4 +51,9 @@ extension Swarm {
     }
     return PlainOverwrites(version: record.header.version, parts: parts)
   }
+}
+
+extension Swarm {
+  /// The revision up to which history is trimmed.
+  package var horizon: Revision { machine.horizon }
 }

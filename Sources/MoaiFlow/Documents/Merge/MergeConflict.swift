@@ -65,12 +65,17 @@ extension MergeConflict {
     return parts.isEmpty ? "the value" : parts.joined(separator: " ")
   }
 
-  /// Whether the edit was a mistake, which no choice of a side can settle.
-  package var isMistake: Bool { [.notFound, .notUnique, .wrongType, .exists].contains(reason) }
+  /// Whether an edit or the base was a mistake. The written side cannot win such a conflict.
+  package var isMistake: Bool { [.notFound, .notUnique, .wrongType, .exists, .ambiguousBase].contains(reason) }
 
   /// The same conflict wherever other edits have moved it, and without its author.
   var withoutPosition: MergeConflict {
     MergeConflict(key: key, path: path, reason: reason, base: base, stored: stored, written: written)
+  }
+
+  /// The author's own change in the conflict, whatever the stored side has become.
+  var ownChange: MergeConflict {
+    MergeConflict(key: key, path: path, reason: .changed, base: base, stored: nil, written: written)
   }
 }
 
@@ -79,14 +84,14 @@ extension MergeConflict: CustomStringConvertible {
     let other = agent?.description ?? "the other side"
     let problem =
       switch reason {
-      case .changed: base == nil ? "\(other) added a different value" : "\(other) changed it too"
+      case .changed: base == nil ? "\(other) added a different value, which your base lacks" : "\(other) changed it too"
       case .sameChange: "\(other) made the same change, which would count only once"
       case .removed: isRemovedByStored ? "\(other) removed it" : "\(other) changed what this write removes"
       case .moved: "\(other) moved or removed the same items"
       case .tooComplex: "\(other) changed it too, in too many places to merge"
       case .unseen: "it has a value from \(other), and this write gave no base or old value"
       case .recreated: "the key was deleted, and \(other) created it again"
-      case .ambiguousBase: "the base is your own merged write, which did not show you this change by \(other)"
+      case .ambiguousBase: "the base may be your own write, which did not show you what \(other) wrote here; read again"
       case .notFound: base?.text == nil ? "there is no such path" : "the old text does not occur"
       case .notUnique: "the old text occurs more than once; include more of the text around it"
       case .wrongType: "this operation does not fit the value there"

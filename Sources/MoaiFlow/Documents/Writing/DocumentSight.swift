@@ -18,6 +18,8 @@ struct DocumentEvaluation: Sendable {
   var value: StateValue?
   /// The value that the author now has. Nil if it has none.
   var sent: StateValue?
+  /// The part of ``sent`` that the author has seen.
+  var scope: UInt64?
   var conflicts: [Merger.Finding<MergeConflict>]
   var conflictCount: Int
   var dropped: [Merger.Finding<MergeConflict>]
@@ -29,13 +31,14 @@ extension DocumentWrite {
   ///
   /// - Parameter choices: the sides that a settlement chose, by ``MergeConflict/withoutPosition``.
   func evaluate(
-    on stored: StateValue?, of key: StateKey, seeing sight: DocumentSight, choices: [MergeConflict: MergeConflict.Side],
+    on stored: StateValue?, of key: StateKey?, seeing sight: DocumentSight,
+    choices: [MergeConflict: MergeConflict.Side],
     field: String
   ) throws(SwarmError) -> DocumentEvaluation {
     var merger = Merger(sameChange: merge.sameChange) { [prefer = merge.prefer] conflict in
       var conflict = conflict
       conflict.key = key
-      return choices.isEmpty ? prefer : choices[conflict.withoutPosition] ?? prefer
+      return choices.isEmpty ? prefer : choices[conflict.withoutPosition] ?? choices[conflict.ownChange] ?? prefer
     }
     var sight = sight
     var value = stored
@@ -61,15 +64,23 @@ extension DocumentWrite {
         merger = runner.merger
         value = runner.stored
         sent = runner.seen
+        sight.scope = runner.scope
       }
     }
     return DocumentEvaluation(
-      value: value, sent: sent, conflicts: merger.conflicts, conflictCount: merger.conflictCount,
+      value: value, sent: sent, scope: sight.scope, conflicts: merger.conflicts, conflictCount: merger.conflictCount,
       dropped: merger.dropped, duplicates: merger.duplicates)
   }
 
+  /// Checks the write and merges it without a swarm, for simulations and fuzzing. Returns nil after a conflict.
+  package func preview(on stored: StateValue?, seeing base: StateValue?) throws(SwarmError) -> StateValue? {
+    try check(field: "")
+    let evaluation = try evaluate(on: stored, of: nil, seeing: DocumentSight(value: base), choices: [:], field: "")
+    return evaluation.conflictCount == 0 ? evaluation.value : nil
+  }
+
   /// The value that the write gives if no other agent has written.
-  private func applied(to base: StateValue?, field: String) throws(SwarmError) -> StateValue? {
+  func applied(to base: StateValue?, field: String) throws(SwarmError) -> StateValue? {
     switch content {
     case .value(let value): return value
     case .edits(let edits):
@@ -84,23 +95,20 @@ extension DocumentWrite {
 extension Merger {
   /// Reports each part of an ambiguous base that the write removes or reverts, and that its author may not have seen.
   ///
-  /// - Returns: the written value with those parts kept, or nil if there are none or the written side wins them all.
+  /// - Returns: the written value with those parts kept, or nil if there are none.
   fileprivate mutating func keeping(
     _ base: StateValue?, beyond certain: StateValue, in written: StateValue?, stored: StateValue?
   ) -> StateValue? {
     var careful = Merger(sameChange: .accept) { _ in .stored }
     let kept = careful.merge(certain, base, written)
-    var isKept = false
+    guard kept != written else { return nil }
     for change in DocumentPatch(from: written, to: kept).changes.prefix(DocumentResult.conflictLimit) {
       var span = StoredPosition.Span.whole
       if let index = change.index { span = .items(index..<index + (change.new?.arrayValue?.count ?? 0)) }
       if let line = change.line { span = .lines(line - 1..<line - 1 + (change.new?.text?.lineCount ?? 0)) }
       let steps = (try? EditTarget(change.path, in: stored))?.steps ?? []
-      let side = within(change.path, steps) {
-        $0.conflict(.ambiguousBase, change.old, change.new, change.old, at: span)
-      }
-      if side == .stored { isKept = true }
+      within(change.path, steps) { _ = $0.conflict(.ambiguousBase, change.new, change.new, change.old, at: span) }
     }
-    return isKept ? kept : nil
+    return kept
   }
 }

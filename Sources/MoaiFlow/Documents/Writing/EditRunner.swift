@@ -8,12 +8,15 @@ struct EditRunner {
   /// The elements that one write may copy or compare, which takes about half a second.
   private static let workLimit = 4_000_000
 
+  /// A scope that covers no path, apart from a hash collision.
+  private static let emptyScope: UInt64 = 0
+
   private(set) var merger: Merger
   private(set) var stored: StateValue?
   /// What the author had seen, with the edits so far. Nil without a base.
   private(set) var seen: StateValue?
   /// The part of the base that was read. See ``DocumentBase/Token/scope``.
-  private let scope: UInt64?
+  private(set) var scope: UInt64?
   /// The value of ``seen`` before the edits that the stored value still lacks.
   private var unmerged: StateValue?
   private var work = 0
@@ -41,10 +44,13 @@ struct EditRunner {
     let paths = edit.paths
     let isSeen = seen != nil && paths.allSatisfy(isInScope)
     let edited = isSeen ? try? apply(edit, to: seen, isChecked: false) : nil
+    if isSeen, edit.shiftsItems, paths.contains(where: isItemThatWasRead) { scope = EditRunner.emptyScope }
+    if isSeen, case .set(_, let value, nil) = edit, seen?[path: paths[0]] == value {
+      return restate(value, at: paths[0])
+    }
     if edited == nil || !edit.needsBase {
       mergePending()
-      // An index would select another item in a list that has changed.
-      if edited == nil || paths.allSatisfy(selectsTheSameItems) {
+      if edited == nil || paths.allSatisfy({ selectsTheSamePart($0) }) {
         do throws(EditFailure) {
           stored = try apply(edit, to: stored, isChecked: true)
           if let edited { seen = edited }
@@ -74,12 +80,35 @@ struct EditRunner {
     return (0...path.segments.count).contains { DocumentBase.Token.scope(of: path.prefix($0)) == scope }
   }
 
-  private func selectsTheSameItems(_ path: DocumentPath) -> Bool {
-    path.segments.indices.allSatisfy { depth in
-      guard case .index? = ListSelector(path.segments[depth]), let items = seen?[path: path.prefix(depth)]?.arrayValue
-      else { return true }
-      return stored?[path: path.prefix(depth)]?.arrayValue == items
+  /// Whether the author read only this item of a list. After a shift, its index selects an item that is unseen.
+  private func isItemThatWasRead(_ path: DocumentPath) -> Bool {
+    guard let last = path.segments.last, case .index? = ListSelector(last) else { return false }
+    return DocumentBase.Token.scope(of: path) == scope
+  }
+
+  /// False if the path has an index into a list that has changed, or leads through a part that has been removed.
+  private mutating func selectsTheSamePart(_ path: DocumentPath) -> Bool {
+    var seen = seen
+    var stored = stored
+    for segment in path.segments {
+      if case .index? = ListSelector(segment), let list = seen, list.arrayValue != nil {
+        work += list.encodedSize / 32
+        if list != stored { return false }
+      }
+      seen = seen?.step(to: segment).flatMap { seen?[step: $0] }
+      stored = stored?.step(to: segment).flatMap { stored?[step: $0] }
+      if seen != nil, stored == nil { return false }
     }
+    return true
+  }
+
+  /// Sets a part to the value that its author had seen. A merge would ignore that, even if the part has changed.
+  private mutating func restate(_ value: StateValue, at path: DocumentPath) {
+    mergePending()
+    guard selectsTheSamePart(path), let target = try? target(path, in: stored), target.value != value else { return }
+    work += (target.value?.encodedSize ?? 0) / 4
+    let side = merger.within(path, target.steps) { $0.conflict(.changed, value, target.value, value) }
+    if side == .written { stored = target.replacing(with: value, in: stored) }
   }
 
   // MARK: One edit on one value
@@ -152,8 +181,13 @@ struct EditRunner {
 
   /// The new value of a part of the stored value, after a set or a removal that gave the old value or nothing.
   private mutating func replacement(of target: EditTarget, by new: StateValue?, old: StateValue?) -> StateValue? {
-    work += old == nil ? 0 : (target.value?.encodedSize ?? 0) / 4
+    work += (target.value?.encodedSize ?? 0) / 4
+    let hasIndex = target.path.segments.contains { if case .index? = ListSelector($0) { true } else { false } }
     return merger.within(target.path, target.steps) { merger in
+      // Only an equal old value shows that an index still selects the item that the author means.
+      if hasIndex, old != nil, target.value != old, target.value != new {
+        return merger.conflict(.changed, old, target.value, new) == .stored ? target.value : new
+      }
       if old != nil || target.value == nil || target.value == new { return merger.merge(old, target.value, new) }
       return merger.conflict(.unseen, nil, target.value, new) == .stored ? target.value : new
     }
@@ -203,6 +237,13 @@ extension DocumentEdit {
   fileprivate var paths: [DocumentPath] {
     let texts = if case .move(let source, let path) = self { [source, path] } else { [path] }
     return texts.map { DocumentPath($0) ?? .root }
+  }
+
+  fileprivate var shiftsItems: Bool {
+    switch self {
+    case .remove, .insert, .move: true
+    default: false
+    }
   }
 
   fileprivate var needsBase: Bool {

@@ -140,7 +140,9 @@ private struct SnapshotOperation: LocalOperation {
       throw .refused(.state(.conditionFailed(write.key, current: snapshot.revision)))
     }
     if let type = snapshot.type, write.type ?? type != type || type == .counter || type == .set {
-      throw .refused(.state(.typeMismatch(write.key, holds: type, asked: write.type ?? .map)))
+      var asked = CRDTType.map
+      if case .value(let value) = document.content, value.objectValue == nil { asked = .register }
+      throw .refused(.state(.typeMismatch(write.key, holds: type, asked: write.type ?? asked)))
     }
     if snapshot.record?.siblings(snapshot.agents) != nil { throw .refused(.document(.hasSiblings(write.key))) }
   }
