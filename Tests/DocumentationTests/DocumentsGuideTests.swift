@@ -37,7 +37,8 @@ import Testing
     // example begins
     do {
       try await bob.state.edit("plan", [.set("/title", to: "Release"), .set("/owner", to: "bob")], base: base)
-    } catch SwarmError.refused(.document(.conflict(let refused))) {
+    } catch {
+      guard case .refused(.document(.conflict(let refused))) = error else { throw error }
       print(refused.conflicts[0])  // plan /title: alice changed it too
       if let id = refused.id { try await bob.state.settle(id, .prefer(.stored)) }
     }

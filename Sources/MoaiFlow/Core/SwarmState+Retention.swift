@@ -74,7 +74,7 @@ extension SwarmState {
     // The next key in the slot has a deadline of its own.
     for key in forgotten { deadlines.set(.deleteIdleKey(key.slot), at: nil) }
     replicas.forgetRights(on: Set(forgotten.lazy.filter { $0.type == .counter }.map(\.key)))
-    conflicts.forget(upTo: horizon) { [state] in state.keys.slot(of: $0) == nil }
+    conflicts.forget(Set(forgotten.lazy.map(\.key)), upTo: horizon)
     if state.closeGaps() { scheduleIdleKeys() }
   }
 }

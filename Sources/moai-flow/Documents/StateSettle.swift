@@ -8,7 +8,7 @@ struct StateSettle: SwarmCommand {
     abstract: "Apply or discard a refused document write.",
     discussion: """
       Applies the write that the swarm kept, with one side winning each conflict. Its other changes apply in any case. \
-      If a conflicting part has changed again, the write is refused again, and the command exits with 1.
+      If a part that you would replace has changed again, the write is refused again, and the command exits with 1.
 
       Example:
         moai-flow state settle 12 --prefer stored

@@ -31,13 +31,21 @@ struct ConflictTable: Sendable {
 
   subscript(id: Revision) -> Record? { records[id] }
 
-  /// Drops the oldest records beyond the limits.
+  /// Beyond a limit, drops the oldest record of the agent that takes the most room.
   mutating func insert(_ record: Record, as id: Revision) {
     put(record, id)
     dirty.insert(id)
     let own = order.filter { records[$0]?.author == record.author }
     if own.count > ConflictTable.limitPerAgent { remove(own[0]) }
-    while order.count > ConflictTable.limit || bytes > ConflictTable.byteLimit && order.count > 1 { remove(order[0]) }
+    if order.count > ConflictTable.limit { removeFromLargestAuthor { _ in 1 } }
+    while bytes > ConflictTable.byteLimit, order.count > 1 { removeFromLargestAuthor(by: \.request.count) }
+  }
+
+  private mutating func removeFromLargestAuthor(by size: (Record) -> Int) {
+    var totals: [AgentID: Int] = [:]
+    for record in records.values { totals[record.author, default: 0] += size(record) }
+    let largest = totals.values.max()
+    if let id = order.first(where: { records[$0].map { totals[$0.author] == largest } == true }) { remove(id) }
   }
 
   private mutating func put(_ record: Record, _ id: Revision) {
@@ -53,9 +61,9 @@ struct ConflictTable: Sendable {
     dirty.insert(id)
   }
 
-  /// Drops the records up to the horizon that hold the contents of a key that is gone (rule §4.10).
-  mutating func forget(upTo horizon: Revision, whereGone isGone: (StateKey) -> Bool) {
-    for id in order where id <= horizon && records[id]?.keys.contains(where: isGone) == true { remove(id) }
+  /// Drops the records up to the horizon that hold the contents of a forgotten key (rule §4.10).
+  mutating func forget(_ keys: Set<StateKey>, upTo horizon: Revision) {
+    for id in order where id <= horizon && records[id]?.keys.contains(where: keys.contains) == true { remove(id) }
   }
 }
 

@@ -41,8 +41,8 @@ extension Settlement {
 extension StateSynchronizer {
   /// Settles a refused write without sending it again. The result is a write by this agent.
   ///
-  /// A choice covers only the conflicts that were reported. If those parts have changed again, the settlement is
-  /// refused, and the write is kept under a new ID.
+  /// A choice covers only the conflicts that were reported. If a part that you would replace has changed again, the
+  /// settlement is refused, and the write is kept under a new ID.
   ///
   /// - Returns: one result for each write of the kept request, or none after ``Settlement/discard``.
   @discardableResult
@@ -98,9 +98,12 @@ extension Settlement {
     if case .choose(let chosen) = self { sides = chosen }
     guard sides.count == conflicts.count else {
       throw .invalid(
-        field: "/choices", "must have \(conflicts.count) choices, one for each conflict, not \(sides.count)")
+        field: "/choices", "must have one choice for each conflict, which is \(conflicts.count), not \(sides.count)")
     }
     // Two conflicts can be equal but for their position. The stored side then wins if either choice says so.
-    return Dictionary(zip(conflicts.map(\.withoutPosition), sides)) { $0 == .stored ? $0 : $1 }
+    var choices = Dictionary(zip(conflicts.map(\.withoutPosition), sides)) { $0 == .stored ? $0 : $1 }
+    // Giving up a change replaces nothing, so that choice holds even if the stored part changes again.
+    for (conflict, side) in zip(conflicts, sides) where side == .stored { choices[conflict.ownChange] = .stored }
+    return choices
   }
 }

@@ -50,6 +50,12 @@ struct DocumentPlanner: Sendable {
       if patch.sent?.recipe != nil { sent[write.key] = evaluation.sent }
       writes[index].documentStage = .value(.planned(KeyWrite(key: write.key, patch, at: versions.snapshot.revision)))
     }
+    if conflictCount > 0, !job.choices.isEmpty {
+      // The next settlement starts without these choices, so it must see every conflict.
+      var undecided = job
+      undecided.choices = [:]
+      return try await DocumentPlanner(author: author, job: undecided, versions: versions, fits: fits).plan()
+    }
     guard conflictCount == 0 else { return await refusal(conflicts, count: conflictCount, sights) }
     return Plan(body: job.body(with: writes), envelope: DocumentEnvelope(settles: job.settles), sent: sent)
   }
@@ -85,7 +91,7 @@ struct DocumentPlanner: Sendable {
     }
     guard fits(Entry.frameBytes + patch.patch.approximateSize + (recipe?.patch.approximateSize ?? 0)) || recipe == nil
     else { return patch }
-    patch.sent = .init(hash: DocumentBase.Token.hash(of: sent, in: write.key), scope: base.sight.scope, recipe: recipe)
+    patch.sent = .init(hash: DocumentBase.Token.hash(of: sent, in: write.key), scope: evaluation.scope, recipe: recipe)
     return patch
   }
 
@@ -102,7 +108,12 @@ struct DocumentPlanner: Sendable {
     let refusal = await MergeLane.run(bytes: size) { [job, fits] in
       let summary = conflicts.prefix(DocumentResult.conflictLimit).map(\.shortened)
       var refusal = DocumentEnvelope.Refused(conflicts: summary, count: count, kept: nil)
-      guard job.isWorthKeeping(after: conflicts) else { return refusal }
+      var room = ConflictTable.recordByteLimit
+      let areSmall = conflicts.allSatisfy { conflict in
+        room -= [conflict.base, conflict.stored, conflict.written].reduce(0) { $0 + ($1?.encodedSize ?? 0) }
+        return room >= 0
+      }
+      guard areSmall, job.isWorthKeeping(after: conflicts) else { return refusal }
       let kept = KeptRequest(writes: job.writes, sights: sights, lease: job.lease, conflicts: conflicts).encoded()
       let bytes = Entry.frameBytes + kept.count + summary.reduce(0) { $0 + $1.json.encodedSize } + 600 * checks.count
       if kept.count <= ConflictTable.recordByteLimit, fits(bytes) { refusal.kept = kept }
