@@ -86,6 +86,9 @@ package struct WireObject {
     case .int(let number) where number >= 0: return .revision(number)
     case .string(let text):
       if let cursor = Cursor(text.string) { return .cursor(cursor) }
+      guard DocumentBase(text.string) == nil || RevisionReference(text.string) != nil else {
+        throw WireError(place, "is the base of a document; write with merge, or pass the cursor of the read")
+      }
       throw WireError(
         place,
         "must be a cursor from a response, such as \"000000000000000e-12\", or a revision without quotes, such as 12")

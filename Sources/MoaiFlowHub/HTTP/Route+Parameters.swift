@@ -15,6 +15,9 @@ extension Route {
 
   private func schema(of name: String) -> StateValue {
     if name == "include", path.hasSuffix("/concerns") { return JSONSchema.Field.text("", of: ["events"]).schema }
+    if name == "as", path.hasSuffix("/history") {
+      return JSONSchema.Field.text("", of: HistoryForm.allCases.map(\.rawValue)).schema
+    }
     return Route.querySchemas[name] ?? Route.text
   }
 

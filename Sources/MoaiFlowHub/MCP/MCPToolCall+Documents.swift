@@ -2,7 +2,7 @@ import HTTPTypes
 import MoaiCRDT
 import MoaiFlow
 
-// How the tools that write shared state use documents (decision 0043).
+// How the tools that write shared state use documents (decision 0044).
 extension MCPToolCall {
   /// Turns the arguments of a write into those of a document write. Nil if the write must stay a plain one.
   func documentWrite(_ write: StateObject) async -> StateObject? {
@@ -65,7 +65,8 @@ extension MCPToolCall {
       failure.detail = failure.detail.replacing(/^\/edits/, with: "/ops").replacing(/^\/merge/, with: "/value")
       throw failure
     }
-    return describing(includesValue ? response.setting("overwrote", to: []) : response.removing("repeated"))
+    guard includesValue else { return describing(response.removing("repeated")) }
+    return describing(response.setting("overwrote", to: []).removing("value_base"))
   }
 
   /// Settles a kept write, and responds as to a write of the tool's key.
@@ -125,7 +126,7 @@ extension MCPToolCall {
     } else if let id = failure.notes["conflict_id"] {
       advice = """
         Nothing was written. To apply the rest of your write and keep the stored version of these parts, call \
-        state_update with conflict_id \(id) and settle "stored". Then edit those parts if you still need to
+        state_update with conflict_id \(id) and settle "stored". To change those parts afterwards, read them first
         """
     }
     // `state_set` was released with this code and with the field `changed`.

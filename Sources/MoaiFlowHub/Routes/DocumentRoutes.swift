@@ -12,7 +12,7 @@ extension Route {
       ],
       answers: ResponseSchema(
         fields: [.key, .revision, .version, .cursor, .flag("changed").required, .flag("repeated")]
-          + DocumentResult.form.answered + StateReading.valueFields)
+          + DocumentResult.form.answered + StateReading.valueFields + [.text("value_base")])
     ) { request, hub in
       try await merge(request, hub)
     },
@@ -67,6 +67,8 @@ extension Route {
     for field in aftermath.reading?.json.objectValue?.fields ?? [] {
       response = response.setting(field.name, to: field.value)
     }
+    // `base` names the value that was sent. An edit of the returned value needs another base.
+    if let base = aftermath.reading?.base.text { response = response.setting("value_base", to: StateValue(base)) }
     if outcome.isRepeat { response = response.setting("repeated", to: true) }
     let cursor = Cursor(epoch: swarm.epoch, revision: outcome.revision)
     return .json(.object(response.setting("cursor", to: StateValue(cursor.description))))

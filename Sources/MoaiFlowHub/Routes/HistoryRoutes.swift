@@ -14,7 +14,11 @@ extension Route {
       query.asPatches = try request.query.choice("as", of: HistoryForm.self) == .patch
       guard case .history(let page) = try await hub.answer(.history(query), of: hub.swarm(of: request), to: request)
       else { throw Problem.mismatch }
-      return .json(page.json)
+      guard query.asPatches, let fields = page.json.objectValue else { return .json(page.json) }
+      let changes = (fields["changes"]?.arrayValue ?? []).map { change in
+        change["patch"] == nil ? change : change.objectValue.map { .object($0.removing("delta")) } ?? change
+      }
+      return .json(.object(fields.setting("changes", to: .array(changes))))
     },
     Route(
       .get, "\(swarm)/tasks/{task}/history", "List the changes of a task, newest first", needs: .read,
@@ -75,7 +79,7 @@ extension Route {
 }
 
 /// How a history shows a document write: with its patch and its delta, or with its patch alone.
-private enum HistoryForm: String, CaseIterable {
+enum HistoryForm: String, CaseIterable {
   case delta, patch
 }
 

@@ -134,6 +134,7 @@ extension WireObject {
   package func changeContent() throws(WireError) -> StateChange.Content {
     if try flag("deleted") { return .deleted }
     if let value = object["value"] { return .value(value) }
+    if object["delta"] == nil, object["patch"] != nil { return .operations([]) }
     let delta = try object("delta")
     if let value = delta.object["replace"] { return .value(value) }
     return .operations(

@@ -8,7 +8,7 @@ extension MCPTool {
       name: "state_get",
       description: """
         Read a shared value or document, and the base for your next write. Pass path to read one part, such as \
-        "/todos/id=3", or "" to get a text as plain text.
+        "/todos/id=3". For a text, pass path "" to get it only once, as plain text.
         """,
       method: .get, path: "state/{state_key}", effect: .reads,
       arguments: [
@@ -43,10 +43,11 @@ extension MCPTool {
       description: """
         Edit a shared document (JSON or text) without sending all of it. Other agents' edits are kept. The ops apply \
         together. These need no read: {"op":"replace_text","path":"/notes","old":"text that occurs once","new":"…"}, \
-        {"op":"append","path":"/log","value":…} for a list or text, {"op":"insert","path":"/todos/id=3","value":…}, \
-        {"op":"move","from":"/a/2","path":"/a/0"}, {"op":"increment","path":"/n","by":1}. {"op":"set","path":"/a/b",\
-        "value":…} and {"op":"remove","path":…} need "old" (the value you saw) or base, unless the path is new. Omit \
-        path if the whole value is a text. For a counter key: {"op":"increment","by":1}. For a set key: \
+        {"op":"append","path":"/log","value":…} for a list or text, {"op":"insert","path":"/todos/id=3","value":…} \
+        before an item, {"op":"move","from":"/a/2","path":"/a/0"}, {"op":"increment","path":"/n","by":1}. \
+        {"op":"set","path":"/a/b","value":…} and {"op":"remove","path":…} need "old" (the value you saw) or base, \
+        unless the path is new. Omit path if the whole value is a text. For a counter key: \
+        {"op":"increment","by":1}. For a set key: \
         {"op":"add","element":"x"}, or "remove".
         """,
       method: .post, path: "state/{state_key}/ops", effect: .adds,
