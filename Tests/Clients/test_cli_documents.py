@@ -319,3 +319,16 @@ def test_an_edit_creates_an_absent_key(shell):
     shell.use_editor("""echo '{"a": 1}' >"$1" """)
     shell.state("edit", "plan")
     assert shell.value() == {"a": 1}
+
+
+def test_merge_keeps_the_spelling_of_numbers_the_line_endings_and_the_byte_order_mark(tmp_path):
+    files = ['{\n  "a": 1.50,\n  "b": [1e3, 0.12345678901234567890123],\n  "c": ' + n + "\n}\n" for n in "112"]
+    files[1] = "\ufeff" + files[1].replace("\n", "\r\n")
+    merged, _ = Shell(tmp_path).merge_files(".json", *files)
+    lines = ["\ufeff{", '  "a": 1.50,', '  "b": [', "    1e3,", "    0.12345678901234567890123", "  ],", '  "c": 2', "}"]
+    assert merged == "\r\n".join([*lines, ""])
+
+
+def test_converted_line_endings_do_not_conflict(tmp_path):
+    merged, _ = Shell(tmp_path).merge_files(".txt", "one\ntwo\n", "ONE\r\ntwo\r\n", "one\nTWO\n")
+    assert merged == "ONE\r\nTWO\r\n"

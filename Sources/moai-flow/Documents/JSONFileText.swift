@@ -1,12 +1,13 @@
 import MoaiCRDT
 import MoaiFlow
 
-/// Writes a value as an indented JSON file. It keeps the indentation and the order of fields that other files have,
-/// because a value itself sorts its fields.
+/// Writes a value as an indented JSON file. It keeps the indentation, the order of fields and the spelling of numbers
+/// that other files have, because a value does not record them.
 struct JSONFileText {
   /// The field names of the objects at one place. All items of a list share a place.
   private final class Layout {
     var ranks: [UTF8String: Int] = [:]
+    var numbers: [StateValue: String] = [:]
     var children: [UTF8String?: Layout] = [:]
 
     func child(_ name: UTF8String?) -> Layout {
@@ -43,6 +44,12 @@ struct JSONFileText {
         }
         if object.ranks[name] == nil { object.ranks[name] = object.ranks.count }
         next = object.child(name)
+      case "-", "0"..."9":
+        let digits = json[index...].prefix { "+-.eE0123456789".utf8.contains($0) }
+        if let number = try? JSONParser().parse(Array(digits)), next.numbers[number] == nil {
+          next.numbers[number] = String(decoding: digits, as: UTF8.self)
+        }
+        index += digits.count - 1
       case "{": open.append(next)
       case "[":
         open.append(next)
@@ -76,7 +83,7 @@ struct JSONFileText {
         write(field.value, layout.child(field.name), margin: inner, to: &text)
       }
       text += margin + "}"
-    default: text += JSONWriter.text(value)
+    default: text += layout.numbers[value] ?? JSONWriter.text(value)
     }
   }
 }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Foundation
 import MoaiFlow
 
 /// `moai-flow merge`: the three-way merge of documents, on files.
@@ -6,7 +7,7 @@ struct MergeCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "merge", abstract: "Merge two versions of a JSON or text file.",
     discussion: """
-      Prints the merged file, and changes none of the three. Files that end with .json are merged as JSON, and printed \
+      Prints the merged file as UTF-8, and changes none of the three. Files that end with .json are merged as JSON, and printed \
       with their fields in the order of OURS. Other files are merged as text. On a conflict, prints each conflict to \
       standard error and exits with 1.
 
@@ -29,7 +30,11 @@ struct MergeCommand: AsyncParsableCommand {
   func run() async throws {
     let files = [base, ours, theirs].map { InputFile(path: $0) }
     let isJSON = files.contains { $0.path.lowercased().hasSuffix(".json") }
-    let texts = try files.map { try $0.text(limit: MergeCommand.limits.bytes) }
+    let saved = try files.map { try $0.text(limit: MergeCommand.limits.bytes) }
+    // An editor that converts all line endings has not changed the lines.
+    let isCRLF = saved.map { $0.contains("\r\n") }
+    let isMixed = saved.contains { $0.contains("\r\n") && $0.contains { $0 == "\n" } }
+    let texts = isMixed ? saved : saved.map { $0.replacing("\r\n", with: "\n") }
     let values = try zip(files, texts).map { file, text -> StateValue in
       guard isJSON else { return StateValue(text) }
       do { return try JSONParser(limits: MergeCommand.limits).parse(text) } catch {
@@ -47,6 +52,17 @@ struct MergeCommand: AsyncParsableCommand {
       throw Failure(.no, outcome.conflicts.count == 1 ? "1 conflict" : "\(outcome.conflicts.count) conflicts")
     }
     let text = isJSON ? JSONFileText(like: Array(texts.dropFirst())).text(of: merged) : merged.stringValue ?? ""
-    try Terminal.write(Array(text.utf8))
+    let needsCRLF = !isMixed && (isCRLF[0] == isCRLF[1] ? isCRLF[2] : isCRLF[1])
+    try Terminal.write(byteOrderMark + (needsCRLF ? text.replacing("\n", with: "\r\n") : text).utf8)
+  }
+
+  /// The UTF-8 mark that OURS begins with, if any. Reading the text has removed it.
+  private var byteOrderMark: [UInt8] {
+    let mark: [UInt8] = [0xEF, 0xBB, 0xBF]
+    let url = URL(filePath: ours).resolvingSymlinksInPath()
+    guard (try? url.resourceValues(forKeys: [.isRegularFileKey]))?.isRegularFile == true,
+      let start = try? FileHandle(forReadingFrom: url).read(upToCount: mark.count)
+    else { return [] }
+    return start.elementsEqual(mark) ? mark : []
   }
 }
