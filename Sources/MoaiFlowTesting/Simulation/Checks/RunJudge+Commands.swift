@@ -7,7 +7,11 @@ extension RunJudge {
   /// Acknowledged means stored and counted once; unknown means at most once; failed means not stored.
   mutating func judgeCommands(_ era: SimulatedDisk.Era, _ chronicle: Chronicle) {
     let effects = chronicle.effects
-    let stored = Dictionary(grouping: chronicle.entries.indices, by: { chronicle.entries[$0].entry.id })
+    // A patch that was overtaken has no effect, and its ID stays free for the next attempt.
+    let decided = chronicle.entries.indices.filter { index in
+      !(chronicle.entries[index].entry.followsDocumentRules && chronicle.entries[index].outcome.result.isOvertaken)
+    }
+    let stored = Dictionary(grouping: decided, by: { chronicle.entries[$0].entry.id })
     for id in seen.commandOrder {
       guard let command = seen.commands[id] else { continue }
       let revisions = effects[id] ?? []
@@ -20,10 +24,14 @@ extension RunJudge {
         judge(outcome, of: id, command, chronicle, isStored: stored[id] != nil)
       case .failed(let error) where chronicle.isLast && stored[id] != nil && !seen.copied.contains(id):
         violation("Journal", "command \(id.low) failed (\(error)), and is stored at \(stored[id]?.first ?? 0)")
+      case .failed(.trimmed(let reason)) where seen.documentIntents[id] != nil && chronicle.isLast:
+        guard !seen.hasRestored, chronicle.model.horizon == 0 else { break }
+        violation("§4.15", "the base of command \(id.low) was refused although all history is kept: \(reason)")
       default: break
       }
     }
     for id in stored.keys.sorted(by: { $0.low < $1.low }) where seen.commands[id] == nil && !seen.waits.contains(id) {
+      if seen.documentIntents[id] != nil { continue }
       // The swarm itself sends some.
       if let index = stored[id]?.first, chronicle.entries[index].entry.author == .journal { continue }
       if stored[id]?.allSatisfy({ isCounterAnswer(at: $0, chronicle) }) == true { continue }

@@ -141,6 +141,7 @@ struct Chronicle {
   var decided: Set<ProposalID> = []
   var naive = NaiveRewind()
   var ledger: WorkLedger
+  var documents = DocumentLedger()
 
   func accepted(_ replica: ReplicaID, at revision: Revision) -> UInt64 {
     accepted[replica]?.last { $0.revision <= revision }?.number ?? 0
@@ -224,7 +225,14 @@ extension RunJudge {
     judgePlan(of: entry, at: revision, inherited: chronicle.era.inherited, epoch: chronicle.era.epoch, before)
     let applied = chronicle.replay.apply(
       entry, revision: revision, appendedAt: stored.appendedAt, payloadHash: stored.payload.simulationHash)
+    RunJudge.inform(&chronicle.model, of: entry, applied.outcome, in: chronicle.replay)
     let verdict = chronicle.model.apply(entry, appendedAt: stored.appendedAt)
+    if verdict.isEffective {
+      let cursor = Cursor(epoch: chronicle.era.epoch, revision: revision)
+      for (rule, text) in chronicle.documents.take(entry, at: cursor, from: before, to: chronicle.model, seen) {
+        violation(rule, "entry \(revision): \(text)")
+      }
+    }
     chronicle.entries.append((entry, verdict, applied.outcome))
     let broken = chronicle.ledger.take(
       entry, applied.outcome, time: chronicle.model.time, outage: chronicle.model.outage, members: before.members)
@@ -264,6 +272,17 @@ extension RunJudge {
         violation("model", "\(key) after entry \(revision): \(text)")
       }
       judgeReturns(of: key, in: entry, before, chronicle.model, &vanished)
+    }
+  }
+
+  /// Gives the model what it cannot work out: the result of a rewind, and whether a kept write went with its key.
+  private static func inform(_ model: inout PlainModel, of entry: Entry, _ outcome: Outcome, in replay: SwarmState) {
+    model.rewound = nil
+    switch (entry.command, outcome.result) {
+    case (.state(.rewind), .state):
+      model.rewound = Dictionary(uniqueKeysWithValues: entry.keys.compactMap(replay.reading).map { ($0.key, $0) })
+    case (_, .refused(.document(.unknownConflict(let id)))) where model.horizon >= id: model.keptWrites.remove(id)
+    default: break
     }
   }
 
@@ -356,6 +375,7 @@ extension CheckpointUpdate {
 extension Entry {
   /// The keys that the entry writes, each once.
   var keys: [StateKey] {
+    if case .state(.rewind(let rewind)) = command { return rewind.effects.map(\.key) }
     let writes = writes
     var keys: [StateKey] = []
     for write in writes where !keys.contains(write.key) { keys.append(write.key) }

@@ -99,6 +99,10 @@ struct PlainModel {
   /// Keys that the last entry changed without naming them.
   var unnamed: [StateKey] { expired + decided }
   var settings = SwarmSettings()
+  /// The IDs of the refused document writes that are kept.
+  var keptWrites: Set<Revision> = []
+  /// If the next entry is a rewind that the swarm accepted, the keys that it left.
+  var rewound: [StateKey: StateReading]?
   /// The milliseconds by which the last entry extended leases.
   private(set) var outage: Int64?
   private(set) var followsCorrectedRules = false
@@ -166,8 +170,9 @@ struct PlainModel {
       return first.hash == entry.requestHash ? .repeated(first.verdict) : .mismatch
     }
     if case .agent(.fail) = entry.command, delay > 1_000 { return .agent(.unchanged) }
-    let verdict = decide(entry)
-    if verdict != .refused(.replica) {
+    let verdict = decideDocuments(entry) ?? decide(entry)
+    if verdict.isEffective, let id = entry.envelope?.settles { keptWrites.remove(id) }
+    if verdict != .refused(.replica), verdict != .refused(.changedSincePlanned) || !entry.followsDocumentRules {
       remembered[name] = Remembered(
         author: entry.author, time: time, hash: entry.requestHash, verdict: verdict, revision: revision)
     }
@@ -239,7 +244,7 @@ struct PlainModel {
       case .success(let verdicts): return .accepted(verdicts)
       case .failure(let reason): return .refused(reason)
       }
-    case .state(.rewind): return .refused(.other)
+    case .state(.rewind(let rewind)): return follow(rewind, by: entry.author)
     case .journal(.trim(let to)):
       if to >= revision { return .refused(.notThere) }
       horizon = max(horizon, to)
@@ -350,6 +355,10 @@ extension PlainModel {
       !writers.contains(where: { PlainModel.matches($0.text.string, writer.agent.name.string) })
     {
       throw .notAllowed
+    }
+    if let patch = write.document {
+      if let plain = try plainWrite(for: patch, of: write) { try apply(plain, by: &writer) }
+      return
     }
     if let condition = write.condition, condition != keys[write.key]?.revision ?? 0 { throw .conditionFailed }
     let base = write.base ?? write.condition ?? revision

@@ -32,7 +32,7 @@ indirect enum PlainVerdict: Equatable {
     case conditionFailed, typeMismatch, strategyMismatch, counterOverflow, valueTooLarge, tooManySiblings, notAllowed
     case boundExceeded, clockAhead, replica, agent, task, message, consensus, reservation, question, futureBase,
       baseTrimmed,
-      changedSincePlanned,
+      changedSincePlanned, document,
       notThere, limit,
       other
   }
@@ -92,6 +92,7 @@ indirect enum PlainVerdict: Equatable {
     case (.refused(.reservation), .refused(.reservation)): true
     case (.question(let expected), .question(let found)): expected == found
     case (.refused(.question), .refused(.question)): true
+    case (.refused(.document), .refused(.document)): true
     case (.agent(let expected), .agent(let found)): expected == found
     case (.refused(.agent), .refused(.agent)): true
     case (.settings, .settings), (.settings, .journal): true

@@ -21,7 +21,7 @@ package struct SimulationPlan: Sendable {
     self.seed = seed
     self.hubs = hubs
     var random = SplitMix64(seed: seed)
-    let character = RunCharacter(hubs: hubs, using: &random)
+    let character = RunCharacter(hubs: hubs, hasDocuments: seed % 7 == 6, using: &random)
     let base = 30 + random.below(random.below(4) == 0 ? 200 : 80)
     // What comes with work comes on top.
     let count = character.hasWork ? base * 3 / 2 : base
@@ -104,6 +104,9 @@ package enum StepKind: Sendable, Hashable, CaseIterable {
   case vote
   /// One of several hubs is cut off from the journal for some seconds.
   case partition
+  /// An agent writes a document and settles its conflicts, or takes back another agent's edits.
+  case editDocument
+  case rewindDocuments
 }
 
 /// What kind of trouble a run is about: every run has a few kinds, so that each also meets the quiet ones.
@@ -114,7 +117,7 @@ struct RunCharacter {
   private var weights: [(kind: StepKind, weight: Int)]
   private let sum: Int
 
-  init(hubs: Int, using random: inout SplitMix64) {
+  init(hubs: Int, hasDocuments: Bool, using random: inout SplitMix64) {
     longestGap = [2, 20, 100, 400][random.below(4)]
     func maybe(_ weight: Int) -> Int { random.below(3) == 0 ? weight : 0 }
     weights = [
@@ -147,6 +150,13 @@ struct RunCharacter {
     if hasWork, aside.below(2) == 0 { weights += [(.planTasks, 10), (.ask, 12)] }
     if hubs > 1, aside.below(2) == 0 { weights += [(.partition, 3)] }
     if hasWork, aside.below(2) == 0 { weights += [(.maintainTasks, 14)] }
+    if hasDocuments {
+      // Enough of the run must be about documents for their writes to meet.
+      let others = weights.reduce(0) { $0 + $1.weight }
+      weights += [
+        (.editDocument, others), (.rewindDocuments, others / 12), (.crash, others / 20), (.restart, others / 30),
+      ]
+    }
     sum = weights.reduce(0) { $0 + $1.weight }
   }
 

@@ -84,6 +84,9 @@ final class RunLog: Sendable {
     var ballots: Set<Ballot> = []
     /// Proposals as they were read.
     var proposals: [SeenProposal] = []
+    /// What each document write, settlement and rewind meant to do.
+    var documentIntents: [CommandID: DocumentIntent] = [:]
+    var rewinds: [Cursor: RewindReport] = [:]
     var digest = StableHash()
   }
 
@@ -105,6 +108,9 @@ final class RunLog: Sendable {
   }
 
   var all: Seen { seen.withLock { $0 } }
+
+  func note(_ intent: DocumentIntent, of id: CommandID) { seen.withLock { $0.documentIntents[id] = intent } }
+  func note(_ report: RewindReport, at cursor: Cursor) { seen.withLock { $0.rewinds[cursor] = report } }
 
   func violation(_ rule: String, _ text: String) {
     seen.withLock { $0.violations.append(SimulationViolation(rule: rule, text: text)) }

@@ -162,7 +162,7 @@ final class SimulatedAgent: Sendable {
     learn(reading)
   }
 
-  private func read(_ key: StateKey, at: RevisionReference?) async -> StateReading? {
+  func read(_ key: StateKey, at: RevisionReference?) async -> StateReading? {
     guard let answer = try? await link.answer(.value(key, at: at)), case .value(let reading) = answer else {
       return nil
     }

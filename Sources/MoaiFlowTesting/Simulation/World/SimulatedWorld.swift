@@ -10,6 +10,7 @@ final class SimulatedWorld: Sendable {
   let courier = Courier()
   let coordinator = SwarmCoordinator(clock: SimulatedClock())
   let agents: [SimulatedAgent]
+  let editors: [SimulatedEditor]
   let pollers: [SimulatedReader]
   let followers: [SimulatedReader]
   let devices: [SimulatedDevice]
@@ -49,6 +50,7 @@ final class SimulatedWorld: Sendable {
     let courier = courier
     func link() -> SimulatedLink { SimulatedLink(hosts: hosts, courier: courier, seed: random.next()) }
     agents = Workload.agents.map { SimulatedAgent(name: $0, link: link(), log: log) }
+    editors = agents.map { SimulatedEditor($0, log: log) }
     workers = Workload.workers.map {
       SimulatedWorker(SimulatedAgent(name: $0, link: link(), log: log), wall: { wall.now })
     }
@@ -186,6 +188,8 @@ final class SimulatedWorld: Sendable {
     case .vote:
       if dice.below(3) == 0 { try? await host(&dice).running?.swarm.tickIfDue(now: disk.time.now) }
       await voters[dice.below(voters.count)].vote(dice)
+    case .editDocument: await editors[dice.below(editors.count)].edit(dice)
+    case .rewindDocuments: await editors[dice.below(editors.count)].rewind(agent.name, dice)
     case .partition: await partition(&dice)
     case .backUp: await attempt { try await self.disk.backUp() }
     case .restoreBackup: await restoreBackup(dice)

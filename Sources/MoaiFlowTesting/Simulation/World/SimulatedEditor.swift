@@ -1,0 +1,119 @@
+import MoaiCRDT
+import MoaiFlow
+import Synchronization
+
+/// An agent that writes documents: with whole values and with edits, from old bases, and after its own merged writes.
+final class SimulatedEditor: Sendable {
+  /// The value that the agent has of a key, and the bases that it may send for it.
+  private struct Copy {
+    let value: StateValue
+    let base: DocumentBase
+    /// The cursor of its last write, which is ambiguous if that write was merged.
+    var cursor: Cursor?
+  }
+
+  private let agent: SimulatedAgent
+  private let log: RunLog
+  private let clock = SimulatedClock()
+  private let copies = Mutex<[String: Copy]>([:])
+
+  init(_ agent: SimulatedAgent, log: RunLog) {
+    self.agent = agent
+    self.log = log
+  }
+
+  private var state: StateSynchronizer {
+    StateSynchronizer(connection: agent.link, coordinator: SwarmCoordinator(clock: clock), agent: agent.name)
+  }
+
+  func edit(_ dice: SplitMix64) async {
+    var workload = Workload(random: dice)
+    var documents = DocumentWorkload(random: SplitMix64(seed: workload.random.next()))
+    let name = workload.pick(DocumentWorkload.keys)
+    let key = StateKey(simulated: name)
+    var copy = workload.chance(60) ? copies.withLock { $0.removeValue(forKey: name) } : nil
+    if copy == nil, let reading = await agent.read(key, at: nil) {
+      copy = Copy(value: reading.value, base: workload.chance(80) ? reading.base : .cursor(reading.cursor))
+    }
+    guard let copy else {
+      let first = DocumentWrite(.value(DocumentWorkload.firstValue(of: name)))
+      _ = await send(WriteRequest(key, document: first), DocumentIntent(from: nil, to: nil), &workload)
+      return
+    }
+    await clock.pass(workload.below(150))
+    if workload.chance(20) { return await writeWithoutBase(key, &documents, &workload) }
+    let edits = documents.edits(of: copy.value)
+    let value = DocumentWorkload.applying(edits, to: copy.value)
+    var write = DocumentWrite(workload.chance(50) ? .value(value) : .edits(edits), base: copy.base)
+    if workload.chance(10) { write.base = .value(copy.value) }
+    if let cursor = copy.cursor, workload.chance(20) { write = DocumentWrite(.value(value), base: .cursor(cursor)) }
+    let intent = DocumentIntent(from: copy.value, to: value)
+    guard let (outcome, epoch) = await send(WriteRequest(key, document: write), intent, &workload) else { return }
+    if case .state(let state) = outcome.result, let result = state.keys.first, let base = result.document?.base {
+      let cursor = result.changed ? Cursor(epoch: epoch, revision: outcome.revision) : nil
+      copies.withLock { $0[name] = Copy(value: value, base: base, cursor: cursor) }
+    }
+    if case .refused(.document(.conflict(let refused))) = outcome.result, let id = refused.id {
+      await settle(id, intent, &workload)
+    }
+  }
+
+  /// Appends, or now and then changes a field with a plain write, which has no patch.
+  private func writeWithoutBase(_ key: StateKey, _ documents: inout DocumentWorkload, _ workload: inout Workload) async
+  {
+    guard key.description == "doc/text" || workload.chance(75) else {
+      let put = WriteRequest(key, .operations([.put(field: "plain", .int(Int64(workload.below(1_000))))]))
+      _ = await send(put, DocumentIntent(from: nil, to: nil), &workload)
+      return
+    }
+    let edit = documents.append(to: key.description)
+    let intent = DocumentIntent(from: nil, to: edit.json)
+    let outcome = await send(WriteRequest(key, document: DocumentWrite(.edits([edit]))), intent, &workload)?.outcome
+    if case .refused(.document(.conflict(let refused)))? = outcome?.result {
+      log.violation("§4.16", "an append was refused: \(refused.conflicts)")
+    }
+  }
+
+  private func send(
+    _ write: WriteRequest, _ intent: DocumentIntent, _ workload: inout Workload
+  ) async -> (outcome: Outcome, epoch: Epoch)? {
+    let id = workload.commandID()
+    log.note(intent, of: id)
+    await agent.submit(Request(author: agent.name, id: id, body: .write([write])), &workload)
+    guard case .answered(let outcome, let epoch)? = log.all.commands[id]?.result else { return nil }
+    return (outcome, epoch)
+  }
+
+  /// A settlement may also replace the stored parts that the agent was shown, and nothing else.
+  private func settle(_ conflict: Revision, _ refused: DocumentIntent, _ workload: inout Workload) async {
+    guard let kept = try? await state.conflict(conflict) else { return }
+    await clock.pass(workload.below(300))
+    let settlement = workload.pick([Settlement.prefer(.stored), .prefer(.written), .prefer(.written), .discard])
+    var intent = refused
+    intent.isWhole = false
+    for shown in kept.conflicts where settlement == .prefer(.written) {
+      intent.removed.formUnion(DocumentWorkload.markers(in: shown.stored))
+      intent.added.formUnion(DocumentWorkload.markers(in: shown.written))
+    }
+    // After a restore, the ID may be that of another write.
+    for _ in 0...workload.below(2) where !log.all.hasRestored {
+      let id = workload.commandID()
+      log.note(intent, of: id)
+      _ = try? await state.settle(conflict, settlement, id: id)
+    }
+  }
+
+  func rewind(_ target: AgentID, _ dice: SplitMix64) async {
+    var workload = Workload(random: dice)
+    guard let status = try? await agent.link.status() else { return }
+    let since = max(status.horizon, status.revision - Revision(workload.below(25)))
+    let request = RewindRequest(
+      .agent(target, since: .cursor(Cursor(epoch: status.epoch, revision: since))), keys: [GlobPattern("doc/*")],
+      isPartial: true)
+    let id = workload.commandID()
+    for attempt in 0..<5 { log.note(DocumentIntent(from: nil, to: nil), of: id.attempt(attempt)) }
+    if let report = try? await state.rewind(request, id: id), let revision = report.revision {
+      log.note(report, at: Cursor(epoch: status.epoch, revision: revision))
+    }
+  }
+}
