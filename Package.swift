@@ -151,7 +151,7 @@ let package = Package(
       name: "MoaiCRDTTests", dependencies: ["MoaiCRDT", "MoaiFlowTesting"], swiftSettings: features),
     .testTarget(
       name: "MoaiFlowTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting"],
-      exclude: ["Consensus/votes.txt", "StoredForms/stored-forms.txt"], swiftSettings: features),
+      exclude: ["Consensus/votes.txt", "Documents/Cases", "StoredForms/stored-forms.txt"], swiftSettings: features),
     .testTarget(
       name: "MoaiFlowSQLiteTests",
       dependencies: [

@@ -88,6 +88,27 @@ struct EventfulSwarm {
     }
   }
 
+  /// A fourth swarm with the entries of version 6: each kind of patch, two kept writes and a settlement.
+  init(documents: Void) throws {
+    writesReleasedVersions = false
+    let key = try StateKey("doc")
+    let first: StateValue = ["list": [1, 2], "text": "a\nb\n", "deep": ["gone": true]]
+    let second: StateValue = ["list": [1, 3, 2], "text": "a\nB\n", "deep": [:]]
+    func write(_ patch: PatchWrite, at revision: Revision, _ envelope: DocumentEnvelope = DocumentEnvelope()) {
+      apply(.state(.write([KeyWrite(key: key, patch, at: revision)])), envelope: envelope)
+    }
+    write(PatchWrite(type: .map, patch: DocumentPatch(from: nil, to: first)), at: 0)
+    let conflict = MergeConflict(key: key, path: .root, reason: .changed, base: 1, stored: 2, written: 3, agent: ben)
+    let refusal = DocumentEnvelope(refusal: .init(conflicts: [conflict], count: 1, kept: [1, 2, 3]))
+    for _ in 0..<2 { write(PatchWrite(type: .map, patch: DocumentPatch(from: first, to: first)), at: 1, refusal) }
+    var merged = PatchWrite(type: .map, patch: DocumentPatch(from: first, to: second))
+    let origin = DocumentBase.Token(isSent: false, revision: 1, hash: 7, scope: nil)
+    merged.sent = .init(hash: 8, scope: 9, recipe: .init(origin: origin, patch: merged.patch))
+    merged.report = DocumentResult(isMerged: true, dropped: [conflict], droppedCount: 1)
+    write(merged, at: 1, DocumentEnvelope(settles: 2))
+    write(merged, at: 1)
+  }
+
   /// The revision of the next entry.
   private var next: Revision { harness.core.revision + 1 }
   private var epoch: Epoch { harness.core.epoch }
@@ -95,12 +116,13 @@ struct EventfulSwarm {
   @discardableResult
   private mutating func apply(
     _ command: Command, by agent: String = "ann", after wait: Int64 = 10, version: UInt64? = nil,
-    cause: FailureCause? = nil
+    cause: FailureCause? = nil, envelope: DocumentEnvelope? = nil
   ) -> Outcome {
     harness.now += wait
     let isNew = Entry(author: ann, id: CommandID(high: 0, low: 0), requestHash: 0, command: command).followsSessionRules
     let version = writesReleasedVersions && isNew ? version ?? (command.removesAhead ? 1 : 0) : version
-    let outcome = harness.apply(command, by: agent, hash: UInt64(next), version: version, cause: cause)
+    let outcome = harness.apply(
+      command, by: agent, hash: UInt64(next), version: version, cause: cause, envelope: envelope)
     steps.append(
       Step(
         entry: harness.journal.last!, outcome: outcome, changes: harness.changes.last!, chain: harness.core.chain))

@@ -12,6 +12,8 @@ extension Refusal {
     let task = TaskID(epoch: Epoch(7), revision: 12)
     let proposal = ProposalID(epoch: Epoch(7), revision: 13)
     let question = QuestionID(epoch: Epoch(7), revision: 15)
+    let conflict = MergeConflict(
+      key: key, path: .root, index: 2, line: 3, reason: .changed, base: 1, stored: 2, written: nil, agent: ann)
     return [
       .idempotencyMismatch, .settings(.limit("too much")), .journal(.notThere(9, head: 3)),
       .journal(.notFirst(after: 4)), .journal(.answerTrimmed(horizon: 8)),
@@ -41,7 +43,9 @@ extension Refusal {
       .task(.circular(TaskID(epoch: Epoch(7), revision: 12, index: 3))), .question(.unknown(question)),
       .question(.over(question)), .question(.notAsked(question, ann)), .question(.notAsker(question, ann)),
       .question(.noSuchChoice(question)), .question(.tooMany(limit: 1_000)), .question(.notDue(question)),
-      .reservation(.notPerson(ann)), .task(.duplicateName(task)),
+      .reservation(.notPerson(ann)), .task(.duplicateName(task)), .document(.unknownConflict(9)),
+      .document(.hasSiblings(key)), .document(.unknownPath(key, try DocumentPath(checking: "/a/id=1"))),
+      .document(.conflict(RefusedMerge(id: 9, conflicts: [conflict], conflictCount: 3))),
     ]
   }
 }
