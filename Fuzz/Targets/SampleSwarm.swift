@@ -125,6 +125,7 @@ struct SampleSwarm {
     try await fillTasks(swarm)
     try await fillMail(swarm)
     try await fillVotes(swarm)
+    try await fillDocuments(swarm)
   }
 
   /// Proposals of every kind, voted on, decided, and left to time.
@@ -194,6 +195,17 @@ struct SampleSwarm {
   }
 
   /// What an offline replica asks of a journal, refused deltas among it.
+  private static func fillDocuments(_ swarm: Swarm) async throws {
+    let alice = try await swarm.join(as: "alice").state
+    let bob = try await swarm.join(as: "bob").state
+    try await alice.merge("doc", ["list": [["id": 1], 2], "text": "a\nb\n", "n": 0], base: nil)
+    let base = try await alice.read("doc")?.base
+    try await alice.merge("doc", ["list": [["id": 1, "x": 1], 2, 3], "text": "A\nb\n", "n": 1], base: base)
+    try await bob.merge("doc", ["list": [["id": 1]], "text": "a\nb\nc\n", "n": 0], base: base)
+    for number in [2, 3] as [StateValue] { _ = try? await bob.edit("doc", [.set("/n", to: number)], base: base) }
+    if let kept = try await bob.conflicts().writes.first { try await bob.settle(kept.id, .prefer(.written)) }
+  }
+
   private static func fillOffline(_ swarm: Swarm) async throws {
     let ids = Counter(0xA0)
     let sources = Replica.Sources(now: { 1_700_000_000_000 }, newID: { ReplicaID(UInt64(ids.next())) })
