@@ -128,7 +128,8 @@ def test_json_files_merge_at_any_depth_in_the_layout_of_ours(local):
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_a_json_file_from_windows_merges_with_others(local, encoding):
     ours = '{\r\n  "a": "é",\r\n  "b": 1\r\n}'.encode(encoding)
-    assert json.loads(local.merge_files(".JSON", '{"a":1,"b":1}', ours, '{"a":1,"b":2}')[0]) == {"a": "é", "b": 2}
+    merged, _ = local.merge_files(".JSON", '{"a":1,"b":1}', ours, '{"a":1,"b":2}')
+    assert json.loads(merged.encode()) == {"a": "é", "b": 2}
 
 
 @pytest.mark.parametrize("form", ["{}\n{}\n", "{}\r\n{}\r\n", "{}\n{}", "e\u0301 \t\n{} and {}\n\n"], ids=repr)
@@ -325,8 +326,8 @@ def test_merge_keeps_the_spelling_of_numbers_the_line_endings_and_the_byte_order
     files = ['{\n  "a": 1.50,\n  "b": [1e3, 0.12345678901234567890123],\n  "c": ' + n + "\n}\n" for n in "112"]
     files[1] = "\ufeff" + files[1].replace("\n", "\r\n")
     merged, _ = Shell(tmp_path).merge_files(".json", *files)
-    lines = ["\ufeff{", '  "a": 1.50,', '  "b": [', "    1e3,", "    0.12345678901234567890123", "  ],", '  "c": 2', "}"]
-    assert merged == "\r\n".join([*lines, ""])
+    lines = ["\ufeff{", '  "a": 1.50,', '  "b": [', "    1e3,", "    0.12345678901234567890123", "  ],", '  "c": 2']
+    assert merged == "\r\n".join([*lines, "}", ""])
 
 
 def test_converted_line_endings_do_not_conflict(tmp_path):
