@@ -333,3 +333,10 @@ def test_merge_keeps_the_spelling_of_numbers_the_line_endings_and_the_byte_order
 def test_converted_line_endings_do_not_conflict(tmp_path):
     merged, _ = Shell(tmp_path).merge_files(".txt", "one\ntwo\n", "ONE\r\ntwo\r\n", "one\nTWO\n")
     assert merged == "ONE\r\nTWO\r\n"
+
+
+def test_merge_prints_its_outcome_as_json(tmp_path):
+    shell = Shell(tmp_path)
+    shell.merge_files(".json", "[1]", "[2]", "[3]", status=1)
+    output, _ = shell.run("moai-flow", "merge", "base.json", "ours.json", "theirs.json", "--json", status=1)
+    assert [conflict["written"] for conflict in json.loads(output)["conflicts"]] == [[3]]

@@ -24,6 +24,8 @@ struct MergeCommand: AsyncParsableCommand {
   @Argument(help: "The second version.", completion: .file())
   var theirs: String
 
+  @OptionGroup var output: OutputOptions
+
   /// Indented JSON takes more bytes than the same value in a swarm.
   private static let limits = JSONLimits(bytes: 16 << 20, depth: ValueLimits.default.depth)
 
@@ -45,12 +47,14 @@ struct MergeCommand: AsyncParsableCommand {
     }
     let outcome = DocumentMerge().merge(
       base: isJSON && texts[0].isEmpty ? nil : values[0], stored: values[1], written: values[2])
+    if output.json { try output.write(MergeOutcome.form.json(of: outcome)) }
     guard let merged = outcome.value else {
-      for conflict in outcome.conflicts {
+      for conflict in outcome.conflicts where !output.json {
         for line in DiffText.lines(of: conflict, labels: ["base", "ours", "theirs"]) { Terminal.writeError(line) }
       }
       throw Failure(.no, outcome.conflicts.count == 1 ? "1 conflict" : "\(outcome.conflicts.count) conflicts")
     }
+    guard !output.json else { return }
     let text = isJSON ? JSONFileText(like: Array(texts.dropFirst())).text(of: merged) : merged.stringValue ?? ""
     let needsCRLF = !isMixed && (isCRLF[0] == isCRLF[1] ? isCRLF[2] : isCRLF[1])
     try Terminal.write(byteOrderMark + (needsCRLF ? text.replacing("\n", with: "\r\n") : text).utf8)
