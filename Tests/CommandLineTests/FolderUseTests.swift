@@ -31,7 +31,8 @@ import Testing
     ("reservations", []), ("questions", []), ("answer", [task, "yes"]),
     ("tasks change", [task, "--title", "x"]), ("tasks retry", [task]), ("tasks unassign", [task]),
     ("tasks note", [task, "x"]),
-    ("status", []), ("search", ["x"]), ("prune", ["--yes"]),
+    ("status", []), ("search", ["x"]), ("prune", ["--yes"]), ("state conflicts", []),
+    ("state settle", ["1", "--discard"]),
   ]
 
   /// What others of their options make commands that only find something.
@@ -48,7 +49,8 @@ import Testing
     ("state set", ["k", "1"]), ("state incr", ["n"]), ("state add", ["s", "x"]), ("state put", ["m", "f", "1"]),
     ("memory store", ["n", "k", "1"]), ("swarms create", ["work"]), ("agents register", ["bob"]), ("tasks add", ["x"]),
     ("ask", ["why?"]), ("reserve", ["a.swift"]), ("tasks plan", [#"[{"payload": 1}]"#]),
-    ("state set", ["k", "1", "--if-revision", "0"]),
+    ("state set", ["k", "1", "--if-revision", "0"]), ("state merge", ["k", "1"]),
+    ("state update", ["k", #"{"op": "increment", "path": "/n"}"#]),
   ]
 
   /// Commands that make a folder, but are tried elsewhere, and those that take none.
@@ -57,7 +59,7 @@ import Testing
     "crash", "child-writer", "where", "init", "doctor", "hook", "guard", "open", "move", "run", "land",
     "attempts list", "attempts show", "attempts restore", "attempts prune", "demo run", "stop", "notify", "revert",
     "runs list", "runs show", "runs log", "runs send", "runs stop", "runs retry", "runs report", "runs saved",
-    "runs restore", "runs prune",
+    "runs restore", "runs prune", "merge", "state edit",
   ]
 
   private let folder: TemporaryFolder

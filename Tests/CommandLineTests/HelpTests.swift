@@ -149,6 +149,7 @@ struct HelpTests {
       state                   Read, write and watch shared state.
       memory                  Store and retrieve named values in namespaces.
       replicas                Manage offline replicas and their rejected writes.
+      merge                   Merge two versions of a JSON or text file.
       resolve                 Resolve conflicting versions of a key.
 
     MESSAGE AND VOTE SUBCOMMANDS:

@@ -43,7 +43,7 @@ struct StateWriteTests {
   func getAnswersTheReading() throws {
     try moai("state", "set", "config", #"{"b": [1, 1.0], "a": null}"#, "--type", "map")
     let json = try moai("state", "get", "config", "--json").json()
-    #expect(json.fieldNames == Self.readingFields)
+    #expect(json.fieldNames == (Self.readingFields + ["base"]).sorted())
     #expect(json["value"] == ["a": .null, "b": [1, 1.0]])
     #expect(json["strategy"] == "lww")
     let cursor = try #require(json["cursor"]?.stringValue)
@@ -121,7 +121,7 @@ struct StateWriteTests {
     try moai("state", "set", "k", "2")
     try moai("state", "set", "k", "3", "--base", "1", "--agent", "bob")
     let json = try moai("state", "get", "k", "--json").json()
-    #expect(json.fieldNames == (Self.readingFields + ["siblings"]).sorted())
+    #expect(json.fieldNames == (Self.readingFields + ["base", "siblings"]).sorted())
     #expect(json["strategy"] == "vector")
     #expect(json["siblings"]?.arrayValue?.count == 1)
   }

@@ -135,7 +135,10 @@ import Testing
     for (tool, arguments, problem) in [
       ("read_inbox", #"{"ack": "ID"}"#, "/ack: must be an array"),
       ("read_inbox", #"{"ack": ["ID"]}"#, "/ack/0: must be the id of a message"),
-      ("state_get", #"{"key": "a"}"#, "/key: there is no such field here, only at, field, max_bytes, state_key"),
+      (
+        "state_get", #"{"key": "a"}"#,
+        "/key: there is no such field here, only at, field, max_bytes, path, start, state_key"
+      ),
       (
         "task_complete", #"{"token": "\#(token)", "messages": [{"to": "ann", "text": "a"}]}"#,
         "/messages/0/text: there is no such field here, only body, "

@@ -59,7 +59,7 @@ import Testing
     let tools = try #require(answers[3]?["result"]?["tools"])
     let shown = (tools.arrayValue ?? []).compactMap { $0.objectValue?.removing("outputSchema").removing("_meta") }
     func tokens(_ tools: [StateObject]) -> Int { StateValue.array(tools.map { .object($0) }).encodedSize / 4 }
-    #expect(shown.count >= 25 && tokens(shown) <= 7_100, "\(tokens(shown))")
+    #expect(shown.count >= 25 && tokens(shown) <= 7_200, "\(tokens(shown))")
     // What clients load at once is what every agent needs.
     let core = (tools.arrayValue ?? []).filter { $0["_meta"]?["anthropic/alwaysLoad"] == true }
     let needed = core.compactMap { $0.objectValue?.removing("outputSchema").removing("_meta") }

@@ -10,7 +10,7 @@ import Testing
   private static let omitted: [String: Set<String>] = [
     "task_add": ["name", "not_before", "plan", "trace_context"], "task_list": ["order", "plan"], "wait": ["include"],
     "task_change": ["if_revision", "max_attempts", "name", "not_before", "plan", "trace_context"], "release": ["force"],
-    "state_set": ["replace", "share", "strategy"], "state_update": ["base", "crdt_type", "strategy"],
+    "state_set": ["replace", "share", "strategy"], "state_update": ["crdt_type", "strategy"],
     "state_delete": ["base"], "state_changes": ["limit", "origins"], "state_explain": ["element", "field", "limit"],
     "state_sync": ["quorum"], "memory_store": ["persistent"], "propose": ["f", "fallback", "participation"],
     "vote": ["signature"], "send_message": ["reply_within_ms", "routed"], "read_inbox": ["reply_to"],
@@ -18,7 +18,8 @@ import Testing
   ]
   /// Arguments that a tool's handler uses itself.
   private static let handled: [String: Set<String>] = [
-    "task_claim": ["task"], "task_complete": ["next"], "task_list": ["brief", "task"], "state_get": ["field"],
+    "task_claim": ["task"], "task_complete": ["next"], "task_list": ["brief", "task"], "state_get": ["field", "start"],
+    "state_update": ["conflict_id", "settle"],
     "read_inbox": ["ack", "after", "show"],
   ]
 

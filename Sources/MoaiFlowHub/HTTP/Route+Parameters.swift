@@ -15,6 +15,7 @@ extension Route {
 
   private func schema(of name: String) -> StateValue {
     if name == "include", path.hasSuffix("/concerns") { return JSONSchema.Field.text("", of: ["events"]).schema }
+    if name == "before", path.hasSuffix("/conflicts") { return ["type": "integer", "minimum": 0] }
     if name == "as", path.hasSuffix("/history") {
       return JSONSchema.Field.text("", of: HistoryForm.allCases.map(\.rawValue)).schema
     }

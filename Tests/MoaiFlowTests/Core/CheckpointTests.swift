@@ -56,12 +56,14 @@ import Testing
 
   @Test("§10.1 everything that a swarm can have comes back from a checkpoint, and is compared by these tests")
   func everythingComesBack() async throws {
-    let swarm = try EventfulSwarm()
-    let tables = Set(swarm.core.fingerprint.tables.keys.map(\.table))
+    let swarms = [try EventfulSwarm(), try EventfulSwarm(documents: ())]
+    let tables = Set(swarms.flatMap { $0.core.fingerprint.tables.keys.map(\.table) })
     #expect(tables == Set(SwarmState.tables.flatMap(\.numbers)).subtracting([CheckpointTable.commandsByID]))
-    let journal = try await journal(swarm.steps.map(\.entry), epoch: swarm.core.epoch)
-    try await journal.save(swarm.core.wholeCheckpoint())
-    #expect(try await SwarmState.loading(from: journal).fingerprint == swarm.core.fingerprint)
+    for swarm in swarms {
+      let journal = try await journal(swarm.steps.map(\.entry), epoch: swarm.core.epoch)
+      try await journal.save(swarm.core.wholeCheckpoint())
+      #expect(try await SwarmState.loading(from: journal).fingerprint == swarm.core.fingerprint)
+    }
   }
 
   @Test("§10.1 task numbers, notes, vote options and failure reports come back from a checkpoint")
