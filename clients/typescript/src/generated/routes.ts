@@ -181,7 +181,7 @@ export interface Routes {
     response: Responses.ChangesPage;
   };
   "GET ~/conflicts": {
-    query: {before?: number | string; limit?: number; stateKey?: string};
+    query: {before?: number; limit?: number; stateKey?: string};
     response: {conflicts: Array<Responses.KeptWrite>; next: number | null};
   };
   "GET ~/conflicts/{conflict}": {path: {conflict: string}; response: Responses.KeptWrite};
