@@ -122,8 +122,9 @@ export class StateReader {
 
   /** Lists the rejected document writes that wait to be settled, newest first. Their conflicts are shortened. */
   conflicts({stateKey, signal}: ReadOptions&{stateKey?: string} = {}): AsyncIterable<KeptWrite> {
-    return paginateBack(async query => {
-      const {conflicts, next} = await this.api.call("GET ~/conflicts", {query: {...query, stateKey}}, {signal});
+    return paginateBack(async ({before, limit}) => {
+      const query = {before: before === undefined ? undefined : Number(before), limit, stateKey};
+      const {conflicts, next} = await this.api.call("GET ~/conflicts", {query}, {signal});
       return {conflicts, next: next?.toString() ?? null};
     }, page => page.conflicts);
   }
