@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What an entry with document writes does to the swarm's kept writes (rule §4.17).
+/// The effect of an entry with document writes on the swarm's kept writes (rule §4.17).
 package struct DocumentEnvelope: Sendable, Hashable {
   package struct Refused: Sendable, Hashable {
     let conflicts: [MergeConflict]

@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What to do with a kept write (rule §4.17).
+/// A decision about a kept write (rule §4.17).
 @nonexhaustive
 public enum Settlement: Sendable, Hashable {
   /// Applies the write, with one side winning every conflict that was reported. Its other changes apply in any case.

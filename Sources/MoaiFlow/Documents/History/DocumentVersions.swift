@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What one entry did to a key, as a link to the key's previous version.
+/// The change that one entry made to a key, as a link to the key's previous version.
 struct DocumentLink: Sendable {
   let revision: Revision
   let author: AgentID

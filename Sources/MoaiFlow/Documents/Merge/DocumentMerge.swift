@@ -8,7 +8,7 @@
 /// Objects merge field by field, lists item by item, and texts by lines and then by words. The cost is close to linear
 /// in the size of the values. Where comparing would cost more, the merge reports a conflict.
 public struct DocumentMerge: Sendable, Hashable {
-  /// What to do if both sides made the same change.
+  /// The rule for a change that both sides made.
   @nonexhaustive
   public enum SameChange: String, Sendable, CaseIterable {
     /// It counts once, except that a changed number is a conflict, because each side may have added to it.

@@ -11,7 +11,7 @@ public enum DocumentEdit: Sendable, Hashable {
   case remove(String, old: StateValue? = nil)
   /// Adds an item to the end of a list, or a string to the end of a text. An absent value becomes a list.
   case append(StateValue, to: String)
-  /// Inserts an item before the one that the path selects.
+  /// Inserts an item before the item that the path selects.
   case insert(StateValue, at: String)
   /// Removes a part, and then inserts it into a list or adds it as a new field.
   case move(from: String, to: String)

@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What a document write did, in addition to its ``KeyResult``.
+/// The result of a document write, in addition to its ``KeyResult``.
 public struct DocumentResult: Sendable, Hashable {
   /// The base for your next write. It names the value that you sent, not the merged value. Nil after edits without a
   /// base, because you have not seen the value.

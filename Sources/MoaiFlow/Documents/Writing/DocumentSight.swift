@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What the author of a document write had seen, as far as its base tells.
+/// The value that the author of a document write had seen, as far as its base tells.
 struct DocumentSight: Sendable, Hashable {
   /// Nil if the author had seen no value.
   var value: StateValue?
