@@ -86,7 +86,7 @@ extension CopyLink {
         return
       }
       let error = failure ?? .unreachable("the hub did not open the copies on its stream")
-      for id in active { members[id]?.endWaits(with: error) }
+      for id in active.sorted() { members[id]?.endWaits(with: error) }
     case let error?:
       for id in active.sorted() { stop(id, .failed(error)) }
     }

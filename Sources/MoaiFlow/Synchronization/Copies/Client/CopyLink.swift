@@ -24,7 +24,7 @@ package actor CopyLink {
     }
 
     func endWaits(with error: SwarmError) {
-      for waiter in exchange(&waiters, with: [:]).values { waiter.end(.ended(error)) }
+      for (_, waiter) in exchange(&waiters, with: [:]).sorted(by: { $0.key < $1.key }) { waiter.end(.ended(error)) }
     }
   }
 

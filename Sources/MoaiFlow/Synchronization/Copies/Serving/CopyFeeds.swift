@@ -41,7 +41,7 @@ struct CopyFeeds: Sendable {
 
   /// Ends every stream. After an overflow, their clients connect again.
   mutating func endAll(_ end: (Mailbox<CopyNews>) -> Void) {
-    for stream in streams.values { end(stream.mailbox) }
+    for (_, stream) in streams.sorted(by: { $0.key < $1.key }) { end(stream.mailbox) }
     keys = [:]
   }
 
