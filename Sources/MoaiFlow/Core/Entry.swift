@@ -99,7 +99,7 @@ public struct Entry: Sendable, Hashable {
   /// The same entry under the rules for documents.
   func with(_ envelope: DocumentEnvelope) -> Entry {
     var entry = self
-    entry.version = envelope.isAboutCopies ? Entry.copyRulesVersion : max(version, Entry.documentRulesVersion)
+    entry.version = envelope.needsCopyRules ? Entry.copyRulesVersion : max(version, Entry.documentRulesVersion)
     entry.boxedEnvelope = envelope == DocumentEnvelope() ? nil : .value(envelope)
     return entry
   }
@@ -150,10 +150,12 @@ extension Entry {
     writer.fixed64(requestHash)
     command.encode(into: &writer)
     if let failureCause { writer.byte(failureCause.rawValue) }
+    guard command.canHaveEnvelope else { return writer.bytes }
     if followsDocumentRules { (envelope ?? DocumentEnvelope()).encode(into: &writer) }
     if followsCopyRules {
       writer.maybe(envelope?.copyEdit) { $0.encode(into: &$1) }
       writer.maybe(copyCommand) { $0.encode(into: &$1) }
+      if let verdicts = envelope?.verdicts, !verdicts.isEmpty { writer.list(verdicts) { $0.encode(into: &$1) } }
     }
     return writer.bytes
   }
@@ -177,12 +179,20 @@ extension Entry {
     if case .agent(.fail) = command, version == Entry.sessionRulesVersion, !reader.isAtEnd {
       failureCause = try FailureCause(from: &reader)
     }
-    var envelope = version >= Entry.documentRulesVersion ? try DocumentEnvelope.decode(from: &reader) : nil
-    if version == Entry.copyRulesVersion {
+    let hasEnvelope = version >= Entry.documentRulesVersion && command.canHaveEnvelope
+    var envelope = hasEnvelope ? try DocumentEnvelope.decode(from: &reader) : nil
+    if hasEnvelope, version == Entry.copyRulesVersion {
       envelope?.copyEdit = try reader.maybe("entry.copy", CopyEditStamp.init(from:))
       envelope?.copyCommand = try reader.maybe("entry.copies", CopyCommand.init(from:))
       guard (envelope?.copyCommand != nil) == (command == .journal(.tick)) else {
         throw reader.failure(.malformed("a command about copies must come with a tick"), "entry.copies")
+      }
+      if !reader.isAtEnd {
+        envelope?.verdicts = try reader.list("entry.verdicts", SchemaVerdict.decode)
+        guard envelope?.verdicts.isEmpty == false, command.writesThatMayBeDocuments != nil else {
+          throw reader.failure(
+            .malformed("only an entry that writes can list verdicts, at least one"), "entry.verdicts")
+        }
       }
     }
     try reader.finish("entry")
@@ -203,6 +213,17 @@ extension Entry {
 extension Command {
   fileprivate var movesHorizon: Bool { if case .journal(.trim) = self { true } else { false } }
   fileprivate var resumes: Bool { if case .journal(.resumed) = self { true } else { false } }
+
+  /// Settings end with optional fields, so nothing can follow them.
+  fileprivate var canHaveEnvelope: Bool { if case .settings = self { false } else { true } }
+
+  fileprivate var setsDocumentPolicies: Bool {
+    if case .settings(.replace(let settings)) = self {
+      settings.policies.contains(where: \.describesDocuments)
+    } else {
+      false
+    }
+  }
 
   fileprivate var addsTasks: Bool {
     switch self {
@@ -261,6 +282,7 @@ extension Command {
   }
 
   fileprivate func allows(_ version: UInt64) -> Bool {
+    if setsDocumentPolicies { return version == Entry.copyRulesVersion }
     if version == Entry.copyRulesVersion, self == .journal(.tick) { return true }
     if version >= Entry.documentRulesVersion, writesThatMayBeDocuments != nil { return true }
     if (writesThatMayBeDocuments ?? delta?.writes ?? []).contains(where: { $0.patchWrite != nil }) { return false }
@@ -273,6 +295,7 @@ extension Command {
   /// The default version: the oldest that can express the command, so that older hubs can read it if possible.
   fileprivate var version: UInt64 {
     if writesThatMayBeDocuments?.contains(where: { $0.patchWrite != nil }) == true { return Entry.documentRulesVersion }
+    if setsDocumentPolicies { return Entry.copyRulesVersion }
     if needsWorkerRules { return Entry.workerRulesVersion }
     if hasSessionRules || needsCorrectedRules { return Entry.sessionRulesVersion }
     return movesHorizon ? HorizonRelease.deletions.rawValue : 0

@@ -94,8 +94,8 @@ package struct SwarmState: Sendable {
       outcome = Outcome(revision: revision, result: result)
       if let envelope = entry.envelope { close(envelope, after: result) }
       if !state.losses.isEmpty { assignLosses(after: entry.envelope?.copyEdit) }
-      // A delta that came out of order, and a patch that was overtaken, are sent again under the same ID.
-      if !result.isReplicaRefusal, !(result.isOvertaken && entry.followsDocumentRules) {
+      // A delta that came out of order, and a patch or verdict that was overtaken, are sent again under the same ID.
+      if !result.isReplicaRefusal, !result.needsValidation, !(result.isOvertaken && entry.followsDocumentRules) {
         remembered.remember(
           .init(requestHash: entry.requestHash, outcome: outcome, time: time), as: key, deadlines: &deadlines)
       }

@@ -26,6 +26,8 @@ struct Transaction {
   var isCopyEdit = false
   /// The edits that the writes so far have hidden or ignored.
   var losses: [LostWrite] = []
+  /// The entry's verdicts on the values of keys with a schema.
+  var verdicts: [SchemaVerdict] = []
 
   private var buffers: TransactionBuffers
   /// When so many inverses are noted, those that are not needed go.

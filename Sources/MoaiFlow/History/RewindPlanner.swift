@@ -86,7 +86,13 @@ struct RewindPlanner: Sendable {
         if counterfactual.overflown.contains(key) { throw RewindReport.Obstacle.bound }
         let document = try documents[key]?.get()
         let wanted = document.map(\.record) ?? counterfactual.record(of: key)
-        effects.append(try comparison.effect(on: key, leadingTo: wanted, reach: course.reach))
+        let effect = try comparison.effect(on: key, leadingTo: wanted, reach: course.reach)
+        let violations = comparison.violations(of: key, as: wanted)
+        guard violations.isEmpty else {
+          blocked.append(.init(key: key, obstacle: .bound, violations: violations))
+          continue
+        }
+        effects.append(effect)
         conflicts += document?.conflicts ?? []
       } catch {
         blocked.append(.init(key: key, obstacle: error))

@@ -49,7 +49,7 @@ public struct RewindReport: Sendable, Hashable {
   public enum Obstacle: Error, Sendable, Hashable {
     /// The key was deleted by a write that would be taken back, and created anew since.
     case recreated
-    /// A counter, or an agent's share of it, would leave what it may hold.
+    /// A counter, or an agent's share of it, would leave its bounds, or a value would break its schema.
     case bound
     /// The value would take more bytes, or more parts would come back, than one entry or key may hold.
     case tooLarge
@@ -60,6 +60,13 @@ public struct RewindReport: Sendable, Hashable {
   public struct Blocked: Sendable, Hashable {
     public let key: StateKey
     public let obstacle: Obstacle
+    /// How the rewound value would break the key's schema. The obstacle is ``Obstacle/bound`` then.
+    public internal(set) var violations: [SchemaViolation] = []
+
+    /// The obstacle in words.
+    public var reason: String {
+      violations.isEmpty ? obstacle.description : "the result would break the key's schema: \(violations.summary)"
+    }
   }
 
   /// A write that was made after reading what is taken back. It is kept.

@@ -150,6 +150,9 @@ extension SwarmMachine {
     let entry = Entry(author: request.author, via: request.via, id: id, requestHash: hash, command: command)
       .reportingLosses()
     if let envelope = request.envelope { return .new(entry.with(envelope.value)) }
+    if let key = core.settings.settings.firstWithSchema(of: command.keysWithNewValues) {
+      return .known(Outcome(revision: 0, result: .refused(.state(.notValidated(key)))))
+    }
     return .new(writesOversizedValue(entry) ? entry.followingCorrectedRules() : entry)
   }
 
@@ -233,6 +236,10 @@ extension SwarmMachine {
         field: place ?? "/writes",
         "one request can have at most \(StatePlanner.keyLimit) writes, not \(writes.count); split it")
     }
+    if isDeferred {
+      let keys = writes.lazy.filter { $0.content != .delete }.map(\.key)
+      if let key = core.settings.settings.firstWithSchema(of: keys) { throw .refused(.state(.notValidated(key))) }
+    }
     let planner = StatePlanner(
       state: core.state, agents: core.agents, settings: core.settings.settings, epoch: epoch, head: core.revision,
       horizon: horizon)
@@ -282,5 +289,12 @@ extension SwarmState {
         .conditionFailed(write.key, current: state.keys[slot].record.isDeleted ? 0 : state.keys[slot].revision))
     }
     return nil
+  }
+}
+
+extension Command {
+  /// The keys that the command writes at once, without those that it deletes.
+  fileprivate var keysWithNewValues: some Sequence<StateKey> {
+    (writesThatMayBeDocuments ?? []).lazy.filter { if case .delete = $0.content { false } else { true } }.map(\.key)
   }
 }

@@ -67,7 +67,8 @@ extension SwarmSettings {
       writer.string(policy.pattern.text.string)
       writer.byte(policy.type?.tag ?? 0)
       writer.byte(policy.strategy?.tag ?? 0)
-      writer.bool(policy.writers != nil)
+      writer.byte(
+        (policy.writers == nil ? 0 : PolicyFlag.writers) | (policy.describesDocuments ? PolicyFlag.documents : 0))
       if let writers = policy.writers {
         writer.count(writers.count)
         for pattern in writers { writer.string(pattern.text.string) }
@@ -75,6 +76,9 @@ extension SwarmSettings {
       writer.optional(policy.bounds.minimum)
       writer.optional(policy.bounds.maximum)
       writer.optional(policy.idleMilliseconds)
+      guard policy.describesDocuments else { continue }
+      policy.merge.json.encode(into: &writer)
+      writer.maybe(policy.schema) { $0.json.encode(into: &$1) }
     }
     // Signed, so that whatever was submitted can be read again; applying decides what may be set.
     writer.signed(Int64(limits.valueBytes))
@@ -98,7 +102,11 @@ extension SwarmSettings {
       let type = try reader.optionalType("policy.crdt_type")
       let strategy = try reader.optionalStrategy("policy.strategy")
       var writers: [GlobPattern]?
-      if try reader.bool("policy.writers") {
+      let flags = try reader.byte("policy.writers")
+      guard flags <= PolicyFlag.writers | PolicyFlag.documents else {
+        throw reader.failure(.malformed("\(flags) has an unknown flag"), "policy.writers")
+      }
+      if flags & PolicyFlag.writers != 0 {
         var patterns: [GlobPattern] = []
         for _ in 0..<(try reader.count("policy.writers")) {
           patterns.append(GlobPattern(try reader.string("policy.writer")))
@@ -111,6 +119,7 @@ extension SwarmSettings {
         KeyPolicy(
           pattern: pattern, type: type, strategy: strategy, writers: writers, bounds: bounds,
           idleMilliseconds: try reader.optionalSigned("policy.idle_ms")))
+      if flags & PolicyFlag.documents != 0 { try policies[policies.count - 1].readDocumentFields(from: &reader) }
     }
     let valueBytes = try reader.signed("settings.value_bytes")
     let siblings = try reader.signed("settings.siblings")
@@ -137,6 +146,25 @@ extension SwarmSettings {
     }
     guard topology != TopologyPlan() else {
       throw reader.failure(.malformed("the default topology must be left out"), "topology")
+    }
+  }
+}
+
+/// The bits that say which optional fields a stored policy has.
+private enum PolicyFlag {
+  static let writers: UInt8 = 1
+  static let documents: UInt8 = 2
+}
+
+extension KeyPolicy {
+  fileprivate mutating func readDocumentFields(from reader: inout ByteReader) throws(DecodingFailure) {
+    let rules = try StateValue(from: &reader)
+    do { merge = try MergeRules(json: rules) } catch {
+      throw reader.failure(.malformed(error.description), "policy.merge")
+    }
+    if try reader.bool("policy.schema") { schema = KeySchema(stored: try StateValue(from: &reader)) }
+    guard describesDocuments else {
+      throw reader.failure(.notCanonical("empty rules must be left out"), "policy.merge")
     }
   }
 }

@@ -19,8 +19,15 @@ public struct SwarmSettings: Sendable, Hashable {
     self.topology = topology
   }
 
-  func policy(for key: StateKey) -> KeyPolicy? {
+  package func policy(for key: StateKey) -> KeyPolicy? {
     policies.first { $0.pattern.matches(key.name) }
+  }
+
+  var hasSchemas: Bool { policies.contains { $0.schema != nil } }
+
+  /// The first of some keys that has a schema.
+  func firstWithSchema(of keys: some Sequence<StateKey>) -> StateKey? {
+    hasSchemas ? keys.first { policy(for: $0)?.schema != nil } : nil
   }
 }
 
@@ -36,6 +43,10 @@ public struct KeyPolicy: Sendable, Hashable {
   public var bounds: CounterBounds
   /// Milliseconds of journal time after which a key that nobody changed is deleted (rule §4.1); nil: it stays.
   public var idleMilliseconds: Int64?
+  /// How particular parts of a document merge (rule §3.11).
+  public var merge = MergeRules()
+  /// What the value must meet after every write (rule §4.19). A new schema leaves stored values as they are.
+  public var schema: KeySchema?
 
   public init(
     pattern: GlobPattern, type: CRDTType? = nil, strategy: KeyStrategy? = nil, writers: [GlobPattern]? = nil,
@@ -48,6 +59,15 @@ public struct KeyPolicy: Sendable, Hashable {
     self.bounds = bounds
     self.idleMilliseconds = idleMilliseconds
   }
+
+  /// A policy for documents.
+  public init(pattern: GlobPattern, merge: MergeRules, schema: KeySchema? = nil) {
+    self.init(pattern: pattern)
+    self.merge = merge
+    self.schema = schema
+  }
+
+  var describesDocuments: Bool { !merge.isEmpty || schema != nil }
 
   /// What the coordinator joins was written by those who may, or is refused before.
   func allows(_ agent: AgentID) -> Bool {

@@ -25,6 +25,10 @@ public enum StateRefusal: Error, Sendable, Hashable {
   case baseTrimmed(StateKey, base: Revision, horizon: Revision)
   /// The counter would cross a bound of its policy, or touch what is reserved for replicas that are away (rule §4.6).
   case boundExceeded(StateKey, sum: Int64, CounterBounds, reserved: CounterRight)
+  /// The value would not meet the key's schema (rule §4.19). At most ten violations are listed.
+  case schemaViolation(StateKey, [SchemaViolation])
+  /// The key has a schema, and this way of writing cannot be checked against it.
+  case notValidated(StateKey)
 }
 
 extension StateRefusal {
@@ -33,7 +37,7 @@ extension StateRefusal {
     case .conditionFailed(let key, _), .typeMismatch(let key, _, _), .strategyMismatch(let key, _),
       .counterOverflow(let key), .valueTooLarge(let key, _), .tooManySiblings(let key, _), .notAllowed(let key, _),
       .futureBase(let key, _), .changedSincePlanned(let key), .baseTrimmed(let key, _, _),
-      .boundExceeded(let key, _, _, _):
+      .boundExceeded(let key, _, _, _), .schemaViolation(let key, _), .notValidated(let key):
       key
     }
   }
@@ -45,7 +49,7 @@ extension StateRefusal: FacetRefusal, CustomStringConvertible {
     "condition_failed": .conditionFailed, "type_mismatch": .conflict, "strategy_mismatch": .conflict,
     "counter_overflow": .conflict, "value_too_large": .tooLarge, "too_many_siblings": .conflict,
     "not_allowed": .notAllowed, "future_revision": .malformed, "changed_since_planned": .conflict, "trimmed": .gone,
-    "bound_exceeded": .conflict,
+    "bound_exceeded": .conflict, "schema_violation": .invalid, "not_validated": .conflict,
   ]
 
   var refusal: Refusal { .state(self) }
@@ -76,6 +80,13 @@ extension StateRefusal: FacetRefusal, CustomStringConvertible {
       """
     case .boundExceeded(let key, let sum, let bounds, let reserved):
       "\(key): the counter cannot be \(sum): it must be \(bounds)\(reserved.isEmpty ? "" : "; \(reserved) is reserved")"
+    case .schemaViolation(let key, let violations):
+      "\(key): the result would break the key's schema, so nothing was written: \(violations.summary)"
+    case .notValidated(let key):
+      """
+      \(key): the key has a schema, which cannot be checked for a vote, a question, an offline replica or a copy that \
+      is not a document; write the key directly, or use a document copy
+      """
     }
   }
 
@@ -92,6 +103,8 @@ extension StateRefusal: FacetRefusal, CustomStringConvertible {
     case .changedSincePlanned: "changed_since_planned"
     case .baseTrimmed: "trimmed"
     case .boundExceeded: "bound_exceeded"
+    case .schemaViolation: "schema_violation"
+    case .notValidated: "not_validated"
     }
   }
 }
@@ -137,6 +150,10 @@ extension StateRefusal {
       writer.optional(bounds.maximum)
       writer.signed(reserved.down)
       writer.signed(reserved.up)
+    case .schemaViolation(_, let violations):
+      writer.byte(17)
+      writer.list(violations) { $0.encode(into: &$1) }
+    case .notValidated: writer.byte(18)
     }
   }
 
@@ -166,6 +183,8 @@ extension StateRefusal {
       let down = try reader.signed("refusal.reserved")
       self = .boundExceeded(
         key, sum: sum, bounds, reserved: CounterRight(down: down, up: try reader.signed("refusal.reserved")))
+    case 17: self = .schemaViolation(key, try reader.list("refusal.violations", SchemaViolation.decode))
+    case 18: self = .notValidated(key)
     case let tag: throw reader.failure(.malformed("\(tag) is not a refusal"), "refusal")
     }
   }
@@ -199,6 +218,11 @@ extension StateRefusal {
         key, sum: try fields.integer("sum"),
         CounterBounds(minimum: try fields.optionalInteger("min"), maximum: try fields.optionalInteger("max")),
         reserved: reserved)
+    case "schema_violation":
+      let violations = try SchemaViolation.list.read(
+        try fields.required("violations"), fields.place.appending("violations"))
+      self = .schemaViolation(key, violations)
+    case "not_validated": self = .notValidated(key)
     default: return nil
     }
   }
@@ -223,7 +247,8 @@ extension StateRefusal {
       members.add("min", bounds.minimum.map { .int($0) })
       members.add("max", bounds.maximum.map { .int($0) })
       members.add("reserved", reserved.json)
-    case .counterOverflow, .changedSincePlanned: break
+    case .schemaViolation(_, let violations): members.add("violations", SchemaViolation.list.write(violations))
+    case .counterOverflow, .changedSincePlanned, .notValidated: break
     }
     return members
   }

@@ -45,7 +45,7 @@ extension StateTable {
     -> Int?
   {
     if !settings.policies.isEmpty, let policy = settings.policy(for: write.key) {
-      guard policy.allows(agents[origin.author]), !policy.bounds.isBounded else { return nil }
+      guard policy.allows(agents[origin.author]), !policy.bounds.isBounded, policy.schema == nil else { return nil }
     }
     guard let slot = keys.slot(of: write.key),
       let changed = keys[slot].record.apply(write, from: origin, limit: settings.limits.valueBytes, agents)

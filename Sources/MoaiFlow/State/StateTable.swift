@@ -21,6 +21,16 @@ struct StateTable: Sendable {
   mutating func apply(
     _ writes: [KeyWrite], in transaction: inout Transaction, settings: SwarmSettings, agents: Agents
   ) throws(StateRefusal) -> AppliedWrites {
+    let premises = premises(of: writes, settings: settings)
+    let applied = try applyIgnoringSchemas(writes, in: &transaction, settings: settings, agents: agents)
+    try requireVerdicts(for: premises, in: transaction)
+    return applied
+  }
+
+  /// Only a ``WriteRehearsal`` may skip the schemas.
+  mutating func applyIgnoringSchemas(
+    _ writes: [KeyWrite], in transaction: inout Transaction, settings: SwarmSettings, agents: Agents
+  ) throws(StateRefusal) -> AppliedWrites {
     if writes.count == 1 {
       return .one(try apply(writes[0], in: &transaction, settings: settings, agents: agents))
     }

@@ -70,16 +70,16 @@ extension Swarm {
     return await results(of: requests, queued)
   }
 
-  /// A request that queued no entry is a retry, was rejected, or has documents to merge. It runs again by itself, because that also checks
-  /// whether this hub lags behind the journal.
+  /// A request that queued no entry is a retry, was rejected, or has values to merge or validate. It runs again
+  /// by itself, because that also checks whether this hub lags behind the journal.
   private nonisolated func results(
     of requests: [Request], _ queued: [Promise<Result<Aftermath, SwarmError>>?]
   ) async -> [Result<Outcome, SwarmError>] {
     var results: [Result<Outcome, SwarmError>] = []
     results.reserveCapacity(requests.count)
     for (request, promise) in zip(requests, queued) {
-      if let promise {
-        results.append(await promise.value.map(\.outcome))
+      if let result = await promise?.value.map(\.outcome), (try? result.get())?.result.needsValidation != true {
+        results.append(result)
       } else {
         do throws(SwarmError) { results.append(.success(try await perform(request))) } catch {
           results.append(.failure(error))
@@ -187,14 +187,20 @@ extension Swarm: SwarmConnection {
 
   public nonisolated func perform(_ request: Request) async throws(SwarmError) -> Outcome {
     let id = request.id ?? options.makeCommandID()
-    if request.hasDocuments { return try await performDocuments(of: request, id: id, readsBack: false).outcome }
-    return try await drive(RequestOperation(request, id: id)).outcome
+    if !request.hasDocuments {
+      let outcome = try await drive(RequestOperation(request, id: id)).outcome
+      guard outcome.result.needsValidation else { return outcome }
+    }
+    return try await performDocuments(of: request, id: id, readsBack: false).outcome
   }
 
   public nonisolated func performAndLook(_ request: Request) async throws(SwarmError) -> Aftermath {
     let id = request.id ?? options.makeCommandID()
-    if request.hasDocuments { return try await performDocuments(of: request, id: id, readsBack: true) }
-    return try await drive(RequestOperation(request, id: id, readsBack: true))
+    if !request.hasDocuments {
+      let aftermath = try await drive(RequestOperation(request, id: id, readsBack: true))
+      guard aftermath.outcome.result.needsValidation else { return aftermath }
+    }
+    return try await performDocuments(of: request, id: id, readsBack: true)
   }
 
   public func send(

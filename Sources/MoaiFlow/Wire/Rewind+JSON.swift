@@ -150,8 +150,8 @@ extension RewindReport.Change {
 extension RewindReport.Blocked {
   fileprivate static let form = JSONRecord<RewindReport.Blocked>(
     .field("state_key", \.key, .key), .field("code", \.obstacle, .obstacle),
-    .field("detail", \.obstacle.description, .string)
-  ) { key, obstacle, _ in RewindReport.Blocked(key: key, obstacle: obstacle) }
+    .field("detail", \.reason, .string), .some("violations", \.violations, list: SchemaViolation.list)
+  ) { key, obstacle, _, violations in RewindReport.Blocked(key: key, obstacle: obstacle, violations: violations) }
 }
 
 extension JSONForm where Value == RewindReport.Obstacle {

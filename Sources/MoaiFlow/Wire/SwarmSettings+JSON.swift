@@ -13,8 +13,8 @@ extension SwarmSettings {
     .init(name: "topology", schema: TopologyPlan.asked),
   ]
 
-  /// `{policies: [{pattern, crdt_type?, strategy?, writers?, min?, max?, retention?: {idle_ms}}], limits: {value_bytes,
-  /// siblings, replica_idle_ms, task_aging_ms?, retire_after_ms?, …}, retention?: {history_ms?, history_entries?}, topology?: {kind, center?, width}}`.
+  /// `{policies: [{pattern, crdt_type?, strategy?, writers?, min?, max?, retention?: {idle_ms}, merge?, schema?}],
+  /// limits: {value_bytes, siblings, replica_idle_ms, task_aging_ms?, retire_after_ms?, …}, retention?: {history_ms?, history_entries?}, topology?: {kind, center?, width}}`.
   public var json: StateValue { fields.json }
 
   static let fieldNames: Set<UTF8String> = ["policies", "limits", "retention", "topology"]
@@ -43,11 +43,15 @@ extension SwarmSettings {
   /// Reads settings. What is left out has its default; a field that is unknown or not supported yet is refused.
   public init(json: StateValue) throws(WireError) {
     try self.init(inForce: json)
+    for (index, policy) in policies.enumerated() {
+      guard let schema = policy.schema else { continue }
+      _ = try KeySchema(schema.json, at: JSONPointer("policies").appending(index).appending("schema"))
+    }
     guard let center = topology.center, center.isSystemAuthor else { return }
     throw WireError(JSONPointer("topology").appending("center"), "\"\(center)\" is reserved")
   }
 
-  /// The same for those that a swarm has, whomever they name.
+  /// Reads the settings that a swarm already has. It accepts any agent as the center, and any schema.
   init(inForce json: StateValue) throws(WireError) {
     let fields = try WireObject(json, at: .root, allowing: SwarmSettings.fieldNames, planned: ["quorum"])
     var policies: [KeyPolicy] = []
@@ -72,7 +76,7 @@ extension KeyPolicy {
   fileprivate static func described(as object: ([JSONSchema.Field]) -> StateValue) -> [JSONSchema.Field] {
     [
       .text("pattern").required, .crdtType, .strategy, .texts("writers"), .number("min"), .number("max"),
-      .init(name: "retention", schema: object([.number("idle_ms")])),
+      .init(name: "retention", schema: object([.number("idle_ms")])), .object("merge"), .anything("schema"),
     ]
   }
 
@@ -93,12 +97,15 @@ extension KeyPolicy {
       retention.add("idle_ms", integer: idleMilliseconds)
       fields.add("retention", retention.json)
     }
+    if !merge.isEmpty { fields.add("merge", merge.json) }
+    fields.add("schema", schema?.json)
     return fields.json
   }
 
   init(json: StateValue, at place: JSONPointer) throws(WireError) {
     let fields = try WireObject(
-      json, at: place, allowing: ["pattern", "crdt_type", "strategy", "writers", "min", "max", "retention"])
+      json, at: place,
+      allowing: ["pattern", "crdt_type", "strategy", "writers", "min", "max", "retention", "merge", "schema"])
     var writers: [GlobPattern]?
     if let given = try fields.elements("writers", atMost: ListLimit.names) {
       guard given.count <= KeyPolicy.writerLimit else {
@@ -114,6 +121,8 @@ extension KeyPolicy {
       type: try fields.choice("crdt_type", of: CRDTType.self),
       strategy: try fields.choice("strategy", of: KeyStrategy.self), writers: writers,
       bounds: try KeyPolicy.bounds(in: fields), idleMilliseconds: try KeyPolicy.idle(in: fields))
+    if let rules = fields.optional("merge") { merge = try MergeRules(json: rules, at: place.appending("merge")) }
+    schema = fields.optional("schema").map(KeySchema.init(stored:))
   }
 
   private static func bounds(in fields: WireObject) throws(WireError) -> CounterBounds {

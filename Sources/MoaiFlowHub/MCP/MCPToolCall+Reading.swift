@@ -9,6 +9,7 @@ extension MCPToolCall {
   private static let outlineLimit = 40
 
   mutating func getState() async throws -> StateObject {
+    if take("schema") == true { return try await getSchema() }
     if let name = take("field")?.stringValue { return try await getField(name) }
     let start = try fields.optionalInteger("start", in: 0...Int64(Int32.max)).map(Int.init)
     _ = take("start")
@@ -38,6 +39,18 @@ extension MCPToolCall {
       budget.whole = #"too large to show. Pass path "" to read it in parts, or a larger max_bytes"#
     }
     return reading
+  }
+
+  /// The schema and the merge rules of the key's policy. The key need not exist.
+  private mutating func getSchema() async throws -> StateObject {
+    try allowOnly(["state_key"], because: "cannot be combined with schema")
+    let key = try StateKey(try fields.text("state_key").string)
+    let policy = try await backend.swarm.settings().settings.policy(for: key)
+    budget.whole = "too large to show. Pass a larger max_bytes"
+    let response = StateObject.empty.setting("state_key", to: .string(key.name))
+      .setting("schema", to: policy?.schema?.json ?? .null)
+    guard let rules = policy?.merge, !rules.isEmpty else { return response }
+    return response.setting("merge", to: rules.json)
   }
 
   private mutating func getField(_ name: String) async throws -> StateObject {

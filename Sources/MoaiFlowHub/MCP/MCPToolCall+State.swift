@@ -141,6 +141,10 @@ extension MCPToolCall {
   /// Adds to a failed condition what changed, so that the model can decide without another read.
   func explaining(_ failure: MCPFailure, of arguments: StateValue) async -> MCPFailure {
     if failure.code == "merge_conflict" { return await explainingConflict(failure, of: arguments) }
+    if failure.code == "schema_violation" {
+      let advice = "; correct the write and send it again. state_get with schema: true shows the whole schema"
+      return MCPFailure(code: failure.code, detail: failure.detail + advice, hasNextStep: true)
+    }
     guard failure.code == "condition_failed" else { return failure }
     for write in [arguments] + (arguments["writes"]?.arrayValue ?? []) {
       guard let key = write["state_key"], let seen = write["if_revision"] ?? write["base"],

@@ -24,12 +24,18 @@ struct MergeCommand: AsyncParsableCommand {
   @Argument(help: "The second version.", completion: .file())
   var theirs: String
 
+  @Option(
+    help: ArgumentHelp(
+      #"Rules for parts of a JSON file, as in a key policy, such as '{"/updated_at": "last"}'."#, valueName: "json"))
+  var rules: String?
+
   @OptionGroup var output: OutputOptions
 
   /// Indented JSON takes more bytes than the same value in a swarm.
   private static let limits = JSONLimits(bytes: 16 << 20, depth: ValueLimits.default.depth)
 
   func run() async throws {
+    let rules = try mergeRules()
     let files = [base, ours, theirs].map { InputFile(path: $0) }
     let isJSON = files.contains { $0.path.lowercased().hasSuffix(".json") }
     let saved = try files.map { try $0.text(limit: MergeCommand.limits.bytes) }
@@ -46,7 +52,7 @@ struct MergeCommand: AsyncParsableCommand {
       }
     }
     let outcome = DocumentMerge().merge(
-      base: isJSON && texts[0].isEmpty ? nil : values[0], stored: values[1], written: values[2])
+      base: isJSON && texts[0].isEmpty ? nil : values[0], stored: values[1], written: values[2], rules: rules)
     if output.json { try output.write(MergeOutcome.form.json(of: outcome)) }
     guard let merged = outcome.value else {
       for conflict in outcome.conflicts where !output.json {
@@ -58,6 +64,13 @@ struct MergeCommand: AsyncParsableCommand {
     let text = isJSON ? JSONFileText(like: Array(texts.dropFirst())).text(of: merged) : merged.stringValue ?? ""
     let needsCRLF = !isMixed && (isCRLF[0] == isCRLF[1] ? isCRLF[2] : isCRLF[1])
     try Terminal.write(byteOrderMark + (needsCRLF ? text.replacing("\n", with: "\r\n") : text).utf8)
+  }
+
+  private func mergeRules() throws -> MergeRules {
+    guard let rules else { return MergeRules() }
+    do { return try MergeRules(json: try JSONParser().parse(rules)) } catch {
+      throw Failure(.usage, "--rules: \(error)")
+    }
   }
 
   /// The UTF-8 mark that OURS begins with, if any. Reading the text has removed it.

@@ -104,7 +104,7 @@ struct RewindText {
     text.add("")
     text.add("Cannot be rewound:")
     for key in report.blocked.prefix(RewindText.keyLimit) {
-      text.add("\(Terminal.bold(key.key.description.harmless)): \(key.obstacle)", indentation: 2)
+      text.add("\(Terminal.bold(key.key.description.harmless)): \(key.reason.harmless)", indentation: 2)
     }
     addRest(report.blocked.count - RewindText.keyLimit, indentation: 2, to: &text)
   }

@@ -8,15 +8,16 @@ struct SwarmsSettings: SwarmCommand {
     abstract: "Replace a swarm's settings.",
     discussion: """
       The file has this format, where ? marks an optional field: {"policies": [{"pattern", "crdt_type"?, "strategy"?, \
-      "writers"?, "min"?, "max"?, "retention"?: {"idle_ms"}}], "limits"?: {"value_bytes"?, "siblings"?, \
-      "replica_idle_ms"?, "task_aging_ms"?, "retire_after_ms"?, "finished_tasks"?, "finished_task_ms"?, \
+      "writers"?, "min"?, "max"?, "retention"?: {"idle_ms"}, "merge"?, "schema"?}], "limits"?: {"value_bytes"?, \
+      "siblings"?, "replica_idle_ms"?, "task_aging_ms"?, "retire_after_ms"?, "finished_tasks"?, "finished_task_ms"?, \
       "finished_task_bytes"?}, "retention"?: {"history_ms"?, "history_entries"?}, \
       "topology"?: {"kind", "center"?, "width"?}}.
 
       Omitted settings are reset to their defaults. Existing keys keep their type and strategy.
 
       "min" and "max" set the bounds of counters. "idle_ms" deletes keys that have not changed for that long. The \
-      top-level "retention" deletes older history.
+      top-level "retention" deletes older history. "merge" gives parts of a document a rule, such as \
+      {"/updated_at": "last"}, and "schema" is a JSON Schema that every new value must meet.
 
       Example:
         moai-flow swarms settings research settings.json

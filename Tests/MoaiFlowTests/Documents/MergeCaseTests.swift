@@ -67,7 +67,7 @@ struct MergeCase: Sendable, CustomTestStringConvertible {
     let edits = try #require(try example.value("edits")?.arrayValue).map { try DocumentEdit(json: $0, at: .root) }
     let result = try DocumentWrite(.edits(edits), merge: example.merge).evaluate(
       on: try example.value("stored"), of: try StateKey("doc"), seeing: DocumentSight(value: try example.value("base")),
-      choices: [:],
+      rules: MergeRules(), choices: [:],
       field: "")
     try example.expect(
       MergeOutcome(

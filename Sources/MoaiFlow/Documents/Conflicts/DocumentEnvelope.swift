@@ -13,16 +13,19 @@ package struct DocumentEnvelope: Sendable, Hashable {
   package var settles: Revision?
   /// Set if the entry only records a conflict.
   package var refusal: Refused?
-  /// Set if the entry is the edit of a copy. Only entries of version 7 have this and the next field.
+  /// Set if the entry is the edit of a copy. Only entries of version 7 have this and the next fields.
   package var copyEdit: CopyEditStamp?
   package var copyCommand: CopyCommand?
+  /// For the written keys that have a schema.
+  var verdicts: [SchemaVerdict] = []
 
-  var isAboutCopies: Bool { copyEdit != nil || copyCommand != nil }
+  var needsCopyRules: Bool { copyEdit != nil || copyCommand != nil || !verdicts.isEmpty }
 }
 
 extension SwarmState {
   /// Decides what an entry's envelope can decide before the command applies.
   mutating func open(_ envelope: DocumentEnvelope, of entry: Entry, in transaction: inout Transaction) throws {
+    transaction.verdicts = envelope.verdicts
     if let edit = envelope.copyEdit { try admit(edit, of: entry) }
     if let command = envelope.copyCommand { try apply(command, by: entry.author) }
     if let id = envelope.settles, conflicts[id] == nil { throw DocumentRefusal.unknownConflict(id) }

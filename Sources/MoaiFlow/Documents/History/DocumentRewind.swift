@@ -84,7 +84,8 @@ struct DocumentRewind {
       let before = try? step.patch.reversed.applied(to: after)
       if covered.contains(step.revision) {
         var merger = Merger(sameChange: .accept) { _ in .stored }
-        merger.removalKeepsAdditions = true
+        merger.isRewind = true
+        merger.rules = end.settings.settings.policy(for: key)?.merge ?? MergeRules()
         rewound = merger.merge(after, rewound, before)
         for finding in merger.dropped.prefix(max(0, RewindReport.dependentLimit - conflicts.count)) {
           conflicts.append(finding.item.shortened)

@@ -11,6 +11,8 @@ struct DocumentSnapshot: Sendable {
   let unchangedSince: Revision
   /// The type that the key has, or that its policy gives it.
   let type: CRDTType?
+  /// The rules of its policy.
+  let rules: MergeRules
   let agents: Agents
   let horizon: Revision
 
@@ -21,9 +23,11 @@ extension SwarmMachine {
   func snapshot(of key: StateKey) -> DocumentSnapshot {
     let row = core.state.keys.slot(of: key).map { core.state.keys[$0] }
     let record = row?.record.isDeleted == false ? row?.record : nil
+    let policy = core.settings.settings.policy(for: key)
     return DocumentSnapshot(
       key: key, record: record, revision: record == nil ? 0 : row?.revision ?? 0,
       unchangedSince: row?.revision ?? horizon,
-      type: record?.header.type ?? core.settings.settings.policy(for: key)?.type, agents: core.agents, horizon: horizon)
+      type: record?.header.type ?? policy?.type, rules: policy?.merge ?? MergeRules(), agents: core.agents,
+      horizon: horizon)
   }
 }

@@ -32,8 +32,12 @@ public struct DocumentMerge: Sendable, Hashable {
   ///   - base: the version that both sides started from, or nil if both created the value.
   ///   - stored: the earlier side. Its insertions come first.
   ///   - written: the later side.
-  public func merge(base: StateValue?, stored: StateValue, written: StateValue) -> MergeOutcome {
+  ///   - rules: how particular parts merge, as in a ``KeyPolicy``.
+  public func merge(base: StateValue?, stored: StateValue, written: StateValue, rules: MergeRules = MergeRules())
+    -> MergeOutcome
+  {
     var merger = Merger(sameChange: sameChange) { [prefer] _ in prefer }
+    merger.rules = rules
     let value = merger.merge(base, stored, written)
     return MergeOutcome(
       value: merger.conflictCount == 0 ? value : .none, conflicts: merger.conflicts.map(\.item),

@@ -6,6 +6,7 @@ package struct MergeRequest: Sendable {
   package let stored: StateValue
   package let written: StateValue
   package let merge: DocumentMerge
+  package var rules: MergeRules?
 
   package init(base: StateValue?, stored: StateValue, written: StateValue, merge: DocumentMerge) {
     self.base = base
@@ -19,6 +20,7 @@ package struct MergeRequest: Sendable {
     .field("written", \.written, .anything),
     .all(of: \.merge, DocumentMerge.form)
   ) { MergeRequest(base: $0, stored: $1, written: $2, merge: $3) }
+  .adding(\.rules) { .optional("merge", $0, MergeRules.form) }
 
   /// Checks the values against the limits of a swarm, and merges them.
   package func outcome() async throws(SwarmError) -> MergeOutcome {
@@ -26,7 +28,7 @@ package struct MergeRequest: Sendable {
     try stored.checkAsDocument(field: "/stored")
     try written.checkAsDocument(field: "/written")
     return await MergeLane.run(bytes: max(base?.encodedSize ?? 0, stored.encodedSize, written.encodedSize)) {
-      merge.merge(base: base, stored: stored, written: written)
+      merge.merge(base: base, stored: stored, written: written, rules: rules ?? MergeRules())
     }
   }
 }

@@ -1,11 +1,13 @@
 import MoaiCRDT
 
 extension Merger {
-  /// Merges lists item by item, with moves. Returns nil unless every item of each list has its own `id`.
+  /// Merges lists item by item, with moves. Returns nil unless every item of each list has its own `id`, or its
+  /// own value in the field that a rule names.
   mutating func mergeByID(_ base: [StateValue], _ stored: [StateValue], _ written: [StateValue]) -> [StateValue]? {
-    guard let baseIDs = base.itemIDs, let storedIDs = stored.itemIDs, let writtenIDs = written.itemIDs else {
-      return nil
-    }
+    let field = rule.itemField
+    guard let baseIDs = base.itemIDs(in: field), let storedIDs = stored.itemIDs(in: field),
+      let writtenIDs = written.itemIDs(in: field)
+    else { return nil }
     // From here on, an ID is its position in `ids`.
     var ids: [StateValue] = []
     var numbers: [StateValue: Int] = [:]

@@ -24,7 +24,7 @@ extension Merger {
       written = withoutDoubtfulShifts(written, from: sides.base, to: sides.written)
     }
     let regions = MergeRegion.regions(
-      of: sides, stored: stored, written: written, kind: kind, removalKeepsAdditions: removalKeepsAdditions)
+      of: sides, stored: stored, written: written, kind: kind, removalKeepsAdditions: isRewind)
     var result: [StateValue] = []
     var done = 0
     for (index, region) in regions.enumerated() {

@@ -13,8 +13,9 @@ struct Merger {
   let sameChange: DocumentMerge.SameChange
   /// Returns the side that wins a conflict, or nil to report it.
   let choose: (MergeConflict) -> MergeConflict.Side?
-  /// For a rewind: a removal leaves what the stored side has added inside the removed part, or right after it.
-  var removalKeepsAdditions = false
+  var rules = MergeRules()
+  /// In a rewind, a removal leaves what the stored side has added inside the removed part, or right after it.
+  var isRewind = false
   /// For a copy, whose edit never repeats an earlier one. Equal insertions then both stay. Equal new numbers and equal
   /// changes of a list's items conflict, because both sides may have taken one job from a queue.
   var countsRepeats = false
@@ -28,7 +29,7 @@ struct Merger {
   var diff = SequenceDiff()
   /// The bytes that may still be compared to pair edited lines.
   var pairingBudget = 12_000_000
-  private var path: [UTF8String] = []
+  private(set) var path: [UTF8String] = []
   private var steps: [PathStep] = []
   private var pathRoom = DocumentPatch.pathBytesLimit
 
@@ -39,6 +40,15 @@ struct Merger {
 
   /// Nil is an absent value.
   mutating func merge(_ base: StateValue?, _ stored: StateValue?, _ written: StateValue?) -> StateValue? {
+    if let rule, base != written, base != stored {
+      switch rule {
+      // A rewind must not replace a later write.
+      case .last: return isRewind ? stored : written
+      case .whole: return mergeIndivisible(base, stored, written)
+      case .sum, .set: if let combined = combine(base, stored, written, by: rule) { return combined }
+      case .key: break
+      }
+    }
     // Comparing the objects first would compare their deepest fields once for each level.
     if case .object(let base) = base, case .object(let stored) = stored, case .object(let written) = written {
       if base.sharesStorage(with: written) { return .object(stored) }
@@ -53,10 +63,16 @@ struct Merger {
     case (.string(let base), .string(let stored), .string(let written))
     where base.hasLineBreak || base.count == 0 && stored.hasLineBreak && written.hasLineBreak:
       return .string(mergeText(base, stored, written))
-    case (let base?, _, .none) where removalKeepsAdditions:
+    case (let base?, _, .none) where isRewind:
       if let empty = base.emptied, stored?.emptied == empty { return merge(base, stored, empty) }
     default: break
     }
+    return mergeIndivisible(base, stored, written)
+  }
+
+  private mutating func mergeIndivisible(_ base: StateValue?, _ stored: StateValue?, _ written: StateValue?)
+    -> StateValue?
+  {
     guard stored == written else {
       let reason: MergeConflict.Reason = stored == .none || written == .none ? .removed : .changed
       return conflict(reason, base, stored, written) == .stored ? stored : written

@@ -156,10 +156,13 @@ extension StateValue {
 
 extension [StateValue] {
   /// The items' IDs, or nil unless every item has a different one.
-  var itemIDs: [StateValue]? {
+  var itemIDs: [StateValue]? { itemIDs(in: "id") }
+
+  /// The items' values of a field, or nil unless every item has a different one.
+  func itemIDs(in field: UTF8String) -> [StateValue]? {
     var ids: [StateValue] = []
     for item in self {
-      guard let id = item.itemID else { return nil }
+      guard let id = item.objectValue?[field] else { return nil }
       ids.append(id)
     }
     return Set(ids).count == count ? ids : nil

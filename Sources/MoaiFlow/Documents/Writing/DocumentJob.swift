@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// The writes of a request with documents, or of the kept request that a settlement repeats.
+/// The writes of a request with documents or schemas, or of the kept request that a settlement repeats.
 struct DocumentJob: Sendable {
   let writes: [WriteRequest]
   /// The completion or leased write that carries the writes, if any.
@@ -14,8 +14,11 @@ struct DocumentJob: Sendable {
   /// Set if the only write is the edit of a copy. ``sights`` then has the value that the edit began with.
   var copyEdit: CopyEditStamp?
 
-  /// The keys of the document writes, in the order in which writers wait for them.
-  var keys: [StateKey] { writes.filter { $0.document != nil }.map(\.key).sorted() }
+  /// The keys whose writers take turns, in the order in which they wait: the documents, or all keys if there are none.
+  var keys: [StateKey] {
+    let documents = writes.filter { $0.document != nil }
+    return Set((documents.isEmpty ? writes : documents).map(\.key)).sorted()
+  }
   var lease: LeaseToken? { command?.token }
 
   func body(with writes: [WriteRequest]) -> Request.Body { command.map { .task($0, writes: writes) } ?? .write(writes) }

@@ -17,6 +17,8 @@ struct DocumentPlanner: Sendable {
     let envelope: DocumentEnvelope
     /// The values that the author sent, where they differ from the merged ones.
     var sent: [StateKey: StateValue] = [:]
+    /// Whether a written key has a schema.
+    var needsValidation = false
   }
 
   func plan() async throws(SwarmError) -> Plan {
@@ -32,8 +34,10 @@ struct DocumentPlanner: Sendable {
       let base = try await base(of: document, versions, stored: stored)
       sights[write.key] = base.sight
       let bytes = max(versions.snapshot.size, document.size)
-      let evaluation = try await MergeLane.run(bytes: bytes) { [job] () throws(SwarmError) in
-        try document.evaluate(on: stored, of: write.key, seeing: base.sight, choices: job.choices, field: field)
+      let evaluation = try await MergeLane.run(bytes: bytes) {
+        [job, rules = versions.snapshot.rules] () throws(SwarmError) in
+        try document.evaluate(
+          on: stored, of: write.key, seeing: base.sight, rules: rules, choices: job.choices, field: field)
       }
       let authors = try await versions.authors(for: evaluation, since: base.token?.revision)
       conflicts += evaluation.conflicts.map(authors.naming)

@@ -35,7 +35,7 @@ extension DocumentWrite {
   ///
   /// - Parameter choices: the sides that a settlement chose, by ``MergeConflict/withoutPosition``.
   func evaluate(
-    on stored: StateValue?, of key: StateKey?, seeing sight: DocumentSight,
+    on stored: StateValue?, of key: StateKey?, seeing sight: DocumentSight, rules: MergeRules,
     choices: [MergeConflict: MergeConflict.Side],
     field: String
   ) throws(SwarmError) -> DocumentEvaluation {
@@ -44,6 +44,7 @@ extension DocumentWrite {
       conflict.key = key
       return choices.isEmpty ? prefer : choices[conflict.withoutPosition] ?? choices[conflict.ownChange] ?? prefer
     }
+    merger.rules = rules
     merger.countsRepeats = sight.isFromCopy
     var sight = sight
     var value = stored
@@ -81,7 +82,8 @@ extension DocumentWrite {
   /// Checks the write and merges it without a swarm, for simulations and fuzzing. Returns nil after a conflict.
   package func preview(on stored: StateValue?, seeing base: StateValue?) throws(SwarmError) -> StateValue? {
     try check(field: "")
-    let evaluation = try evaluate(on: stored, of: nil, seeing: DocumentSight(value: base), choices: [:], field: "")
+    let evaluation = try evaluate(
+      on: stored, of: nil, seeing: DocumentSight(value: base), rules: MergeRules(), choices: [:], field: "")
     return evaluation.conflictCount == 0 ? evaluation.value : nil
   }
 

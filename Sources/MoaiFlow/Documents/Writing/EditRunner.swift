@@ -107,7 +107,14 @@ struct EditRunner {
     mergePending()
     guard selectsTheSamePart(path), let target = try? target(path, in: stored), target.value != value else { return }
     work += (target.value?.encodedSize ?? 0) / 4
-    let side = merger.within(path, target.steps) { $0.conflict(.changed, value, target.value, value) }
+    let side: MergeConflict.Side = merger.within(path, target.steps) { merger in
+      switch merger.rule {
+      case .last: .written
+      // The write adds nothing and removes nothing.
+      case .sum, .set: .stored
+      default: merger.conflict(.changed, value, target.value, value)
+      }
+    }
     if side == .written { stored = target.replacing(with: value, in: stored) }
   }
 
@@ -147,7 +154,7 @@ struct EditRunner {
       return target.replacing(with: moved, in: root)
     case _ where isItem && target.value == nil: throw target.failure(.notFound)
     case .append(let value, _):
-      try checkID(of: value, isNewIn: target.value, at: target.path, target.steps)
+      guard try isNew(value, in: target.value, at: target.path, target.steps) else { return root }
       return target.replacing(with: try target.appending(value), in: root)
     case .increment(_, let amount): return target.replacing(with: try target.adding(amount), in: root)
     case .replaceText(let old, let new, _):
@@ -164,19 +171,26 @@ struct EditRunner {
   private func insert(_ item: StateValue, at target: EditTarget, in root: StateValue?) throws(EditFailure)
     -> StateValue?
   {
-    try checkID(
-      of: item, isNewIn: target.parent, at: target.path.prefix(target.steps.count - 1), target.steps.dropLast())
-    return target.inserting(item, in: root)
+    let list = target.path.prefix(target.steps.count - 1)
+    return try isNew(item, in: target.parent, at: list, target.steps.dropLast())
+      ? target.inserting(item, in: root) : root
   }
 
-  /// A second item with the same ID would make both unreachable by their ID.
-  private func checkID(of item: StateValue, isNewIn list: StateValue?, at path: DocumentPath, _ steps: [PathStep])
-    throws(EditFailure)
+  /// False if the list is a set that has the item already.
+  ///
+  /// - Throws: if the list has an item with the same ID, because both would become unreachable by their ID.
+  private func isNew(_ item: StateValue, in list: StateValue?, at path: DocumentPath, _ steps: [PathStep])
+    throws(EditFailure) -> Bool
   {
-    guard let id = item.itemID, let items = list?.arrayValue, let index = items.firstIndex(where: { $0.itemID == id })
-    else { return }
+    guard let items = list?.arrayValue else { return true }
+    let rule = merger.rules.rule(at: path.segments)
+    if rule == .set { return !items.contains(item) }
+    let field = rule.itemField
+    guard let id = item.objectValue?[field], let index = items.firstIndex(where: { $0.objectValue?[field] == id })
+    else { return true }
     throw EditFailure(
-      reason: .exists, path: path.appending(ListSelector.segment(of: item, at: index)), steps: steps + [.index(index)])
+      reason: .exists, path: path.appending(ListSelector.segment(of: items[index], at: index)),
+      steps: steps + [.index(index)])
   }
 
   /// The new value of a part of the stored value, after a set or a removal that gave the old value or nothing.
@@ -188,6 +202,9 @@ struct EditRunner {
       if hasIndex, old != nil, target.value != old, target.value != new {
         return merger.conflict(.changed, old, target.value, new) == .stored ? target.value : new
       }
+      if merger.rule == .last { return new }
+      // Without an old value, a sum cannot tell what the author meant to add.
+      if old == nil, target.value == new, merger.rule == .sum { return new }
       if old != nil || target.value == nil || target.value == new { return merger.merge(old, target.value, new) }
       return merger.conflict(.unseen, nil, target.value, new) == .stored ? target.value : new
     }

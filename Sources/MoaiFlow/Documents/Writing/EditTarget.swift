@@ -94,7 +94,7 @@ extension EditTarget {
       guard case (let sum, false) = left.addingReportingOverflow(right) else { throw failure(.wrongType) }
       return .int(sum)
     }
-    let terms = [number, amount].compactMap { $0.doubleValue ?? $0.intValue.map(Double.init) }
+    let terms = [number, amount].compactMap(\.approximateNumber)
     guard terms.count == 2, let sum = StateValue(finite: terms[0] + terms[1]) else { throw failure(.wrongType) }
     return sum
   }

@@ -1,7 +1,8 @@
 import MoaiCRDT
 
 // A document write takes its keys' turn, merges off the actor, and appends a conditional entry. If another hub or a
-// plain write changed a key meanwhile, it merges again under the same command ID (rule §4.14).
+// plain write changed a key meanwhile, it merges again under the same command ID (rule §4.14). Any write of a
+// key with a schema takes this path too, and is validated off the actor (rule §4.19).
 extension Swarm {
   /// How often one call merges before it fails with `busy`, which a client retries.
   static let mergeAttempts = 64
@@ -40,7 +41,13 @@ extension Swarm {
         return try await drive(RequestOperation(request, id: id, readsBack: readsBack))
       }
       var planned = Request(author: request.author, via: request.via, id: request.id, body: plan.body)
+      planned.demands = request.hasDocuments ? [] : request.demands
       planned.envelope = .value(plan.envelope)
+      if plan.needsValidation {
+        var envelope = plan.envelope
+        envelope.verdicts = try await drive(RehearsalOperation(planned, id: id, hash: hash))?.verdicts() ?? []
+        planned.envelope = .value(envelope)
+      }
       let aftermath = try await drive(RequestOperation(planned, id: id, hash: hash, readsBack: readsBack))
       if aftermath.outcome.result.isOvertaken { continue }
       documentCache.note(plan, by: request.author, aftermath.outcome)
@@ -56,7 +63,7 @@ extension Swarm {
     guard let snapshots = try await drive(SnapshotOperation(job: job, request: request, id: id, hash: hash)) else {
       return nil
     }
-    let versions = snapshots.map { snapshot in
+    let versions = snapshots.documents.map { snapshot in
       DocumentVersions(snapshot: snapshot, journal: journal, cache: documentCache) { revision throws(SwarmError) in
         try await self.replay(to: revision)
       }
@@ -64,7 +71,11 @@ extension Swarm {
     let planner = DocumentPlanner(
       author: request.author, job: job, versions: Dictionary(versions.map { ($0.snapshot.key, $0) }) { $1 },
       fits: { [options] in options.refusal(ofBytes: $0) == nil })
-    do throws(SwarmError) { return try await planner.plan() } catch {
+    do throws(SwarmError) {
+      var plan = try await planner.plan()
+      plan.needsValidation = snapshots.hasSchema && plan.envelope.refusal == nil
+      return plan
+    } catch {
       throw await machineError(error, of: id, by: request.author)
     }
   }
@@ -103,6 +114,12 @@ extension Swarm {
 
 /// Takes a snapshot of each document key of a job. The result is nil if the request's outcome is already known.
 private struct SnapshotOperation: LocalOperation {
+  struct Snapshots: Sendable {
+    let documents: [DocumentSnapshot]
+    /// Whether any key of the job has a schema.
+    let hasSchema: Bool
+  }
+
   let job: DocumentJob
   let request: Request
   let id: CommandID
@@ -111,7 +128,7 @@ private struct SnapshotOperation: LocalOperation {
   var agent: AgentID? { request.author }
 
   mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
-    [DocumentSnapshot]?
+    Snapshots?
   > {
     if let stopped = swarm.stopped { throw stopped }
     if try swarm.knownOutcome(of: request, id, hash) != nil { return .done(nil) }
@@ -124,7 +141,8 @@ private struct SnapshotOperation: LocalOperation {
       }
       snapshots.append(snapshot)
     }
-    return .done(snapshots)
+    let hasSchema = swarm.core.settings.settings.firstWithSchema(of: job.writes.lazy.map(\.key)) != nil
+    return .done(Snapshots(documents: snapshots, hasSchema: hasSchema))
   }
 
   private func check(

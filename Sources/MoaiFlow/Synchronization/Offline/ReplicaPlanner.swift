@@ -54,6 +54,9 @@ struct ReplicaPlanner {
     if let policy, !policy.allows(state.agent) {
       throw .invalid(field: "\(field)/state_key", "the policy of \(request.key) does not let \(state.agent) write it")
     }
+    if policy?.schema != nil, request.content != .delete {
+      throw .invalid(field: "\(field)/state_key", StateRefusal.notValidated(request.key).description)
+    }
     let view = state.view(of: request.key)
     let content: KeyWrite.Content
     switch request.content {

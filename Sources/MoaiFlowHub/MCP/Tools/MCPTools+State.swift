@@ -14,6 +14,7 @@ extension MCPTool {
       arguments: [
         stateKey, text("path"), number("start", about: "The first line or list item, to read a long one in parts."),
         text("field"), revision("at", about: "Read the value as it was at this revision."),
+        flag("schema", about: "Read the key's JSON Schema instead."),
       ], isCore: true,
       handler: { try await $0.getState() }),
     MCPTool(

@@ -118,6 +118,7 @@ extension PlainVerdict.Reason {
     case .baseTrimmed: self = .baseTrimmed
     case .changedSincePlanned: self = .changedSincePlanned
     case .boundExceeded: self = .boundExceeded
+    case .schemaViolation, .notValidated: self = .other
     @unknown default: self = .other
     }
   }

@@ -1,0 +1,129 @@
+import MoaiCRDT
+
+/// How a part of a document merges if both sides changed it (rule §3.11).
+@nonexhaustive
+public enum MergeRule: Sendable, Hashable {
+  /// The later write wins. Use it for a timestamp.
+  case last
+  /// Each side's difference from the base counts. An absent or null number is 0.
+  case sum
+  /// A list keeps both sides' additions and removals, and has each item once.
+  case set
+  /// The part is indivisible, so different changes anywhere inside it conflict.
+  case whole
+  /// A list merges item by item, and this field identifies an item in place of `id`.
+  case key(String)
+}
+
+/// The ``MergeRule``s for the parts of a document, by path.
+///
+///     let rules = try MergeRules(["/updated_at": .last, "/usage/*": .sum, "/tasks": .key("name")])
+///
+/// A path is a JSON Pointer in which `*` matches any one field or list item. If several paths match a part, the one
+/// that first has a name where the others have `*` decides.
+public struct MergeRules: Sendable, Hashable {
+  private struct Entry: Sendable, Hashable {
+    let path: DocumentPath
+    let rule: MergeRule
+  }
+
+  /// The most rules for one document. Each part that both sides changed is compared with all of them.
+  public static let limit = 256
+  private static let pathBytesLimit = 512
+  private static let wildcard: UTF8String = "*"
+  private static let words: [UTF8String: MergeRule] = ["last": .last, "sum": .sum, "set": .set, "whole": .whole]
+
+  /// In the order of precedence.
+  private var entries: [Entry] = []
+
+  /// No rules.
+  public init() {}
+
+  /// - Throws: if a path is invalid, or if there are more than ``limit`` rules.
+  public init(_ rules: [String: MergeRule]) throws(WireError) {
+    let fields = rules.map { StateObject.Field(UTF8String($0.key), $0.value.json) }
+    try self.init(json: .object(StateObject(ascending: fields.sorted { $0.name < $1.name })))
+  }
+
+  public var isEmpty: Bool { entries.isEmpty }
+
+  func rule(at path: [UTF8String]) -> MergeRule? {
+    entries.first { $0.path.segments.count == path.count && MergeRules.matches($0.path, startOf: path) }?.rule
+  }
+
+  private static func matches(_ pattern: DocumentPath, startOf path: [UTF8String]) -> Bool {
+    zip(pattern.segments, path).allSatisfy { $0 == wildcard || $0 == $1 }
+  }
+}
+
+// MARK: - JSON
+
+extension MergeRules {
+  /// Reads rules such as `{"/updated_at": "last", "/tasks": {"key": "name"}}`.
+  public init(json: StateValue, at place: JSONPointer = .root) throws(WireError) {
+    guard let object = json.objectValue else { throw WireError(place, "must be an object, not \(json.kindName)") }
+    guard object.count <= MergeRules.limit else {
+      throw WireError(place, "must have at most \(MergeRules.limit) rules, not \(object.count)")
+    }
+    for field in object.fields {
+      guard field.name.count <= MergeRules.pathBytesLimit else {
+        throw WireError(place, "a rule's path must have at most \(MergeRules.pathBytesLimit) bytes")
+      }
+      let place = place.appending(field.name.string)
+      guard let path = DocumentPath(field.name.string) else {
+        throw WireError(place, #"a rule's path must start with "/", as in "/usage/*"; write ~ as ~0"#)
+      }
+      entries.append(Entry(path: path, rule: try MergeRules.rule(json: field.value, at: place)))
+    }
+    for outer in entries where outer.rule.mergesAsOnePart {
+      let inner = entries.first { entry in
+        entry.path.segments.count > outer.path.segments.count && entry.path.segments.starts(with: outer.path.segments)
+      }
+      guard let inner else { continue }
+      throw WireError(
+        place.appending(inner.path.description),
+        "this rule can never apply, because the rule \(outer.rule.json) merges \"\(outer.path)\" as one part")
+    }
+    entries.sort { left, right in
+      left.path.segments.lexicographicallyPrecedes(right.path.segments) { left, right in
+        left != MergeRules.wildcard && (right == MergeRules.wildcard || left < right)
+      }
+    }
+  }
+
+  private static func rule(json: StateValue, at place: JSONPointer) throws(WireError) -> MergeRule {
+    if let word = json.text, let rule = words[word] { return rule }
+    if json.objectValue?.count == 1, let field = json["key"]?.stringValue, field.utf8.count <= pathBytesLimit {
+      return .key(field)
+    }
+    throw WireError(place, #"must be "last", "sum", "set", "whole" or {"key": FIELD}"#)
+  }
+
+  public var json: StateValue {
+    let fields = entries.map { StateObject.Field(UTF8String($0.path.description), $0.rule.json) }
+    return .object(StateObject(ascending: fields.sorted { $0.name < $1.name }))
+  }
+
+  static let form = JSONForm<MergeRules>(schema: ["type": "object"], write: \.json) { json, place throws(WireError) in
+    try MergeRules(json: json, at: place)
+  }
+}
+
+extension MergeRule {
+  fileprivate var json: StateValue {
+    switch self {
+    case .last: "last"
+    case .sum: "sum"
+    case .set: "set"
+    case .whole: "whole"
+    case .key(let field): ["key": StateValue(field)]
+    }
+  }
+
+  fileprivate var mergesAsOnePart: Bool { self == .last || self == .whole || self == .set }
+}
+
+extension MergeRule? {
+  /// The field that identifies the items of a list with this rule.
+  var itemField: UTF8String { if case .key(let field)? = self { UTF8String(field) } else { "id" } }
+}
