@@ -200,7 +200,7 @@ bench-retention: setup ## measure disk and memory use over 500,000 tasks, with r
 	PYTHONPATH=clients/python/src python3 -B Tools/bench-retention .build/release/moai-flow
 
 .PHONY: bench-documents
-bench-documents: setup ## measure documents, or only PART=disk, scaling, old-base, worst or writers
+bench-documents: setup ## measure documents, or only PART=disk, scaling, old-base, worst, schemas or writers
 	@ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || Tools/apt-install.sh postgresql
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=Tools/peers python3 -B Tools/bench-documents .build/release/moai-flow $(PART)

@@ -1,0 +1,62 @@
+"""What a key's schema adds to a small edit, and how long the costliest schemas take."""
+
+import json
+import urllib.request
+
+from .hub import STATE, Hub, encode
+from .report import Options, Report, ms
+
+ITEM = {
+    "type": "object",
+    "properties": {
+        "id": {"type": "integer", "minimum": 0},
+        "title": {"type": "string", "maxLength": 80, "pattern": "^[a-z ]+$"},
+        "due": {"anyOf": [{"type": "string", "format": "date-time"}, {"type": "null"}]},
+    },
+    "required": ["id", "title"],
+}
+MODEL = {"properties": {"items": {"type": "array", "items": {"$ref": "#/$defs/Item"}}}, "$defs": {"Item": ITEM}}
+ITEM_BYTES = 75
+
+DOUBLING = {f"n{level}": {"allOf": [{"$ref": f"#/$defs/n{level + 1}"}] * 2} for level in range(40)} | {"n40": {}}
+COSTLY = {
+    "a pattern that backtracks elsewhere": {"pattern": "^(a+)+$"},
+    "a pattern with many states": {"pattern": "a{0,200}b"},
+    "references that double 40 times": {"$ref": "#/$defs/n0", "$defs": DOUBLING},
+}
+
+
+def set_schemas(hub: Hub, schemas: dict[str, object]) -> None:
+    policies = [{"pattern": key, "schema": schema} for key, schema in schemas.items()]
+    url = f"http://127.0.0.1:{hub.port}/v1/swarms/default"
+    request = urllib.request.Request(url, encode({"policies": policies}), {"Content-Type": "application/json"})
+    request.method = "PUT"
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as response:
+        json.load(response)
+
+
+async def cpu_per_edit(hub: Hub, key: str, size: int, edits: int) -> float:
+    items = [
+        {"id": n, "title": "write the release notes", "due": "2030-01-02T03:04:05Z"} for n in range(size // ITEM_BYTES)
+    ]
+    await hub.client.write(key, merge={"items": items, "count": 0})
+    start = hub.cpu_seconds()
+    for _ in range(edits):
+        await hub.client.write(key, edits=[{"op": "increment", "path": "/count", "by": 1}])
+    return (hub.cpu_seconds() - start) / edits
+
+
+async def measure(hub: Hub, options: Options, report: Report) -> None:
+    set_schemas(hub, {"typed*": MODEL})
+    report.table("The hub's CPU time for a small edit", "no schema", "schema")
+    for size in (5_000, 50_000, 500_000):
+        times = [await cpu_per_edit(hub, f"{kind}{size}", size, options.count(20)) for kind in ("plain", "typed")]
+        report.row(f"{size // 1_000} kB", *map(ms, times))
+
+    report.table(f"Costly schemas, with a string of {options.worst_bytes >> 10} KiB", "hub CPU", "refused by")
+    for name, schema in COSTLY.items():
+        set_schemas(hub, {"costly": schema})
+        start = hub.cpu_seconds()
+        body = encode({"agent_id": "ann", "merge": "a" * (options.worst_bytes - 3) + "!"})
+        response = await hub.client.request(f"{STATE}/costly/merge", body)
+        report.row(name, ms(hub.cpu_seconds() - start), response["violations"][0]["rule"])
