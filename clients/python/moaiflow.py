@@ -63,21 +63,24 @@ import threading
 import time
 import traceback
 import types
+import typing
 import urllib.parse
 import uuid
 import weakref
 import zlib
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Generator, Hashable, Iterable, Iterator, Mapping, Sequence
 from copy import deepcopy
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
+from types import UnionType
 from typing import (
     Any, Generic, IO, Literal, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
 
 __all__ = [
     "Answer", "Batch", "Change", "CopyChange", "Discarded", "DocumentWrite", "Draft", "Edit", "EditRejected", "Hub",
-    "HubError", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict", "Merged", "NotTheHub",
-    "Reading", "Resolution", "State", "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired",
-    "TaskFailure", "TaskNotCompleted", "Unreachable", "WaitEnded", "Work", "Written", "ballot",
+    "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict",
+    "MergeRule", "Merged", "NotTheHub", "Reading", "Resolution", "SchemaViolation", "State", "StateReader",
+    "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Unreachable",
+    "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
 
 __version__ = "0.4.0"
@@ -211,8 +214,10 @@ class _PolicyBase(TypedDict):
 class Policy(_PolicyBase, total=False):
     crdt_type: CRDTType
     max: int
+    merge: dict[str, Any]
     min: int
     retention: dict[str, Any]
+    schema: Any
     strategy: KeyStrategy
     writers: list[str]
 
@@ -254,6 +259,12 @@ class Conflict(_ConflictBase, total=False):
     state_key: str
     stored: Any
     written: Any
+
+
+class Violation(TypedDict):
+    message: str
+    path: str
+    rule: str
 
 
 class _DuplicateBase(TypedDict):
@@ -1672,6 +1683,29 @@ class MergeConflict(HubError):
         self.conflict_count: int = problem.get("conflict_count", len(self.conflicts))
 
 
+class SchemaViolation(HubError):
+    """The value after a write would break the schema of its key's policy, so nothing was written."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        self.key: str = problem.get("state_key", "")
+        # Each has the `path` in the value, the schema's `rule` and a `message`.
+        self.violations: list[Violation] = problem.get("violations", [])
+
+
+class InvalidDocument(ValueError):
+    """The value of a typed copy, or an edit of it, does not fit the copy's type. The copy keeps working."""
+
+    def __init__(self, message: str, key: str, value: JSON) -> None:
+        super().__init__(message, key, value)
+        self.key = key
+        # The copy's value as plain JSON, without the invalid edit.
+        self.value = value
+
+    def __str__(self) -> str:
+        return str(self.args[0])
+
+
 class TaskExpired(HubError):
     """The task finished, and the hub has since removed it with its result."""
 
@@ -1704,6 +1738,8 @@ class EditRejected(Exception):
         # The id under which the hub keeps a conflicting edit for `State.settle`, and its first 20 conflicts.
         self.conflict_id: int | None = None
         self.conflicts: list[Conflict] = []
+        # The parts of the merged value that would have broken the key's schema.
+        self.violations: list[Violation] = []
         # Up to 100 later edits that were also rejected since the previous flush.
         self.others: list[EditRejected] = []
 
@@ -2458,6 +2494,8 @@ def _error_class(problem: dict[str, JSON]) -> type[HubError]:
         return TaskExpired
     if problem["code"] == "merge_conflict":
         return MergeConflict
+    if problem["code"] == "schema_violation":
+        return SchemaViolation
     return LeaseLost if problem["code"] == "lease_lost" else HubError
 
 
@@ -3567,6 +3605,7 @@ def _rejection_of(edit: _PendingEdit, rejection: dict[str, JSON]) -> EditRejecte
     error.patch = edit.patch
     error.conflict_id = rejection.get("conflict_id")
     error.conflicts = rejection.get("conflicts", [])
+    error.violations = rejection.get("violations", [])
     return error
 
 
@@ -4917,6 +4956,244 @@ def _close_copies(copies: Sequence[SynchronizedCopy[Any]]) -> None:
         raise errors[0]
 
 
+# _policies.py: Turns a model and the merge rules in its annotations into a key policy, and adds a policy to a swarm's
+# list.
+
+_RuleName = Literal["last", "sum", "set", "whole"]
+# Carries a rule through pydantic's schema generation, which resolves aliases, generics and nested types.
+_RULE_KEYWORD = "x-moaiflow-merge"
+_NAMED_SCHEMAS = ("$defs", "properties", "patternProperties")
+_NESTED_SCHEMAS = (
+    "anyOf", "oneOf", "allOf", "not", "items", "prefixItems", "additionalProperties", "propertyNames", "contentSchema")
+# pydantic emits its own names for the constraints of a union, and for those that follow a validator.
+_CONSTRAINT_KEYWORDS = {
+    "ge": "minimum", "gt": "exclusiveMinimum", "le": "maximum", "lt": "exclusiveMaximum", "multiple_of": "multipleOf",
+    "max_digits": "x-max_digits", "decimal_places": "x-decimal_places"}
+
+
+@dataclass(frozen=True)
+class MergeRule:
+    """Says how concurrent edits of a field merge, as in `tokens: Annotated[int, MergeRule("sum")]`. See `policy_for`.
+
+    With "last", the later write wins. With "sum", the changes of a number add up. With "set", a list is unordered and
+    unique. With "whole", the parts of a value do not merge. `MergeRule(key="name")` matches a list's items by a field.
+    """
+
+    name: _RuleName | None = None
+    _: KW_ONLY
+    # The field's name in the stored value, which is its alias if it has one.
+    key: str | None = None
+
+    def __post_init__(self) -> None:
+        is_named = self.name in get_args(_RuleName) and self.key is None
+        if not (is_named or (self.name is None and isinstance(self.key, str))):
+            raise ValueError(f'a merge rule is "last", "sum", "set", "whole" or key="FIELD", not {self!r}')
+
+    def __get_pydantic_core_schema__(self, source: Any, handler: Any) -> dict[str, Any]:
+        # pydantic adds the rule to this schema's metadata, which a recursive model shares with all its other uses.
+        schema = handler(source)
+        metadata = schema.get("metadata", {})
+        return {**schema, "metadata": {name: list(x) if isinstance(x, list) else x for name, x in metadata.items()}}
+
+    def __get_pydantic_json_schema__(self, schema: Any, handler: Any) -> dict[str, JSON]:
+        generated: dict[str, JSON] = handler(schema)
+        # The model's other schemas, such as the one in a tool's definition, stay as they are.
+        if not isinstance(handler.generate_json_schema, _PolicySchemas):
+            return generated
+        return generated | {_RULE_KEYWORD: self.name or {"key": self.key}}
+
+
+def policy_for(pattern: str, model: type[Any]) -> Policy:
+    """Returns the policy that gives keys the schema and the `MergeRule` annotations of a model. It needs pydantic 2.
+
+    `model` is a pydantic model or a dataclass. A `set` field merges as a set. Pass the result to `Swarm.set_policy`.
+
+    Raises:
+        TypeError: A rule does not fit its field, or a policy cannot express it.
+    """
+    try:
+        pydantic = importlib.import_module("pydantic")
+        generator = importlib.import_module("pydantic.json_schema").GenerateJsonSchema
+    except ImportError as error:
+        raise ImportError(f"policy_for needs pydantic 2 ({error}); run: pip install 'pydantic>=2'") from error
+    # The validation schema describes the values that the model can read, so fields with defaults may be absent.
+    schema = pydantic.TypeAdapter(model).json_schema(
+        mode="validation", schema_generator=type("Generator", (_PolicySchemas, generator), {}))
+    rules = _RuleFinder(model.__name__, schema).rules()
+    return cast(Policy, {"pattern": pattern, "merge": rules, "schema": _standard_schema(schema)})
+
+
+class _PolicySchemas:
+    """A mixin for pydantic's schema generator, where the usual schema would refuse values that the model reads."""
+
+    def tagged_union_schema(self, schema: Any) -> dict[str, JSON]:
+        generated: dict[str, JSON] = cast(Any, super()).tagged_union_schema(schema)
+        # If a function selects the member, a value can fit the schemas of several members.
+        if callable(schema["discriminator"]) and "oneOf" in generated:
+            generated["anyOf"] = generated.pop("oneOf")
+        return generated
+
+
+class _RuleFinder:
+    def __init__(self, model: str, schema: dict[str, JSON]) -> None:
+        self._model = model
+        self._root = schema
+        # The definitions that enclose the current path, and those that were found inside themselves.
+        self._enclosing: list[str] = []
+        self._recursive: set[str] = set()
+        self._annotated: list[str] = []
+        self._keyed: set[str] = set()
+
+    def rules(self) -> dict[str, JSON]:
+        return {path: rule for path, rule in self._find(self._root, "").items() if rule is not None}
+
+    def _find(self, schema: JSON, path: str) -> dict[str, JSON]:
+        """Returns every path that the schema declares, with its rule or None."""
+        if not isinstance(schema, dict) or schema.get("type") == "null":
+            return {}
+        rule = schema.get(_RULE_KEYWORD)
+        if rule is None:
+            return {path: "set"} if schema.get("uniqueItems") else self._find_inside(schema, path)
+        self._check(rule, schema, path)
+        self._annotated.append(path)
+        if not isinstance(rule, dict):
+            return {path: rule}
+        # Only the items of a keyed list merge further.
+        self._keyed.add(path)
+        return self._find_inside(schema, path) | {path: rule}
+
+    def _find_inside(self, schema: dict[str, JSON], path: str) -> dict[str, JSON]:
+        if "$ref" in schema:
+            return self._find_in_definition(schema["$ref"], path)
+        if choices := _schema_choices(schema):
+            return self._combine([self._find(choice, path) for choice in choices])
+        count = len(self._annotated)
+        found = self._find_in_parts(schema, path)
+        if schema.get("type") != "array" or path in self._keyed or self._has_item_ids(schema):
+            return found | {path: None}
+        if len(self._annotated) > count:
+            raise self._error(
+                self._annotated[count], "the hub cannot tell the items of its list apart",
+                'give the items an id field, or give the list MergeRule(key="FIELD")')
+        return {path: None}
+
+    def _has_item_ids(self, schema: dict[str, JSON]) -> bool:
+        return all("id" in item.get("properties", ()) for item in self._variants(schema.get("items")))
+
+    def _find_in_parts(self, schema: dict[str, JSON], path: str) -> dict[str, JSON]:
+        named = [*schema.get("properties", {}).items(), *enumerate(schema.get("prefixItems", []))]
+        others = [schema.get("items"), schema.get("additionalProperties")]
+        others += schema.get("patternProperties", {}).values()
+        found = self._combine([self._find(other, f"{path}/*") for other in others])
+        if named and any(found.values()):
+            raise self._error(path, "its rules for extra fields would also apply to its named fields", "use a dict")
+        for name, part in named:
+            inner = self._find(part, f"{path}/{_escape_segment(str(name))}")
+            if name == "*" and any(inner.values()):
+                raise self._error(path, "a rule for its field * would apply to all fields", "rename the field")
+            found |= inner
+        return found
+
+    def _find_in_definition(self, reference: str, path: str) -> dict[str, JSON]:
+        if reference in self._enclosing:
+            self._recursive.add(reference)
+            return {}
+        count = len(self._annotated)
+        self._enclosing.append(reference)
+        found = self._find(self._definition(reference), path)
+        self._enclosing.pop()
+        if reference in self._recursive and len(self._annotated) > count:
+            name = reference.rpartition("/")[2]
+            raise self._error(
+                self._annotated[count], f"{name} contains itself, so the rule has no fixed path",
+                "remove the rule, or move its field to a model that is not recursive")
+        self._recursive.discard(reference)
+        return found
+
+    def _combine(self, choices: list[dict[str, JSON]]) -> dict[str, JSON]:
+        found: dict[str, JSON] = {}
+        for choice in choices:
+            for path, rule in choice.items():
+                if found.setdefault(path, rule) != rule:
+                    raise self._error(
+                        path, "the members of a union merge it differently",
+                        'give it one rule in all of them, or give the union MergeRule("whole")')
+        return found
+
+    def _check(self, rule: JSON, schema: dict[str, JSON], path: str) -> None:
+        variants = self._variants(schema)
+        kinds = {variant.get("type") for variant in variants}
+        if rule == "sum" and not kinds <= {"integer", "number"}:
+            raise self._error(path, "only numbers add up", "make it an int or a float")
+        if rule == "sum" and schema.get("default"):
+            raise self._error(path, "each agent's first edit would add the default again", "make the default 0")
+        if (rule == "set" or isinstance(rule, dict)) and kinds != {"array"}:
+            raise self._error(path, "its rule is for lists", "make it a list, or remove the rule")
+        if isinstance(rule, dict):
+            for item in (item for variant in variants for item in self._variants(variant.get("items", {}))):
+                if rule["key"] not in (names := item.get("properties", [rule["key"]])):
+                    raise self._error(path, f"its items store no field {rule['key']}", f"use one of {', '.join(names)}")
+
+    def _variants(self, schema: JSON, visited: tuple[str, ...] = ()) -> list[dict[str, JSON]]:
+        """The members of a union, without None."""
+        if not isinstance(schema, dict):
+            return [{}]
+        if reference := schema.get("$ref"):
+            return [] if reference in visited else self._variants(self._definition(reference), (*visited, reference))
+        if choices := _schema_choices(schema):
+            return [variant for choice in choices for variant in self._variants(choice, visited)]
+        return [] if schema.get("type") == "null" else [schema]
+
+    def _definition(self, reference: str) -> JSON:
+        return self._root.get("$defs", {}).get(reference.removeprefix("#/$defs/"), {})
+
+    def _error(self, path: str, problem: str, advice: str) -> TypeError:
+        return TypeError(f"{self._model} cannot have a merge rule at {path or 'its root'}, because {problem}; {advice}")
+
+
+def _schema_choices(schema: dict[str, JSON]) -> list[JSON]:
+    return [choice for keyword in ("anyOf", "oneOf", "allOf") for choice in schema.get(keyword, [])]
+
+
+def _standard_schema(schema: JSON) -> JSON:
+    """Removes the merge rules, and corrects the parts of pydantic's output that are not JSON Schema."""
+    if not isinstance(schema, dict):
+        return list(map(_standard_schema, schema)) if isinstance(schema, list) else schema
+    standard = {}
+    for name, part in schema.items():
+        if name in _NAMED_SCHEMAS:
+            standard[name] = {field: _standard_schema(each) for field, each in part.items()}
+        elif name in _NESTED_SCHEMAS:
+            standard[name] = _standard_schema(part)
+        elif name in _CONSTRAINT_KEYWORDS:
+            keyword = _CONSTRAINT_KEYWORDS[name]
+            # JSON Schema has no bounds for dates or digits, so only the model checks them.
+            is_expressible = keyword not in schema and isinstance(part, (int, float))
+            standard[keyword if is_expressible else f"x-{name}"] = part
+        elif name != _RULE_KEYWORD and (name != "default" or _is_finite(part)):
+            standard[name] = part
+    return standard
+
+
+def _is_finite(value: JSON) -> bool:
+    if isinstance(value, (dict, list)):
+        return all(map(_is_finite, value.values() if isinstance(value, dict) else value))
+    return not isinstance(value, float) or math.isfinite(value)
+
+
+def _with_policy(policies: list[Policy], policy: Policy) -> list[Policy]:
+    """A key uses its first matching policy, so the policy must come before any whose pattern covers its own."""
+    pattern = policy["pattern"]
+    others = [each for each in policies if each["pattern"] != pattern]
+    covering = (index for index, each in enumerate(policies) if _covers_pattern(each["pattern"], pattern))
+    index = next(covering, len(others))
+    return [*others[:index], policy, *others[index:]]
+
+
+def _covers_pattern(broad: str, narrow: str) -> bool:
+    return re.fullmatch(".*".join(map(re.escape, re.split(r"\*+", broad))), narrow, re.DOTALL) is not None
+
+
 # _task_retries.py: Decides when a task is retried after its handler has failed.
 
 # Seconds by which the hub's clock may fall behind the worker's during a retry delay.
@@ -5679,6 +5956,9 @@ class Draft(Generic[_Value]):
             raise AttributeError(_READ_ONLY)
         self._value = value
 
+    def _edited(self) -> JSON:
+        return self._value
+
     def _close(self, frozen: _Value) -> None:
         self._value = frozen
         self._is_open = False
@@ -5754,6 +6034,715 @@ class _Sealer:
         return _FrozenList(items)
 
 
+# _dataclass_loading.py: Builds dataclasses from JSON and checks their types, with only the standard library.
+
+# Takes a value and its path, and raises ValueError if the value does not fit.
+_Loader = Callable[[JSON, str], Any]
+
+_TEXT_PARSERS: dict[object, Callable[[str], object]] = {
+    # Python 3.10 does not read the suffix Z.
+    datetime.datetime: lambda text: datetime.datetime.fromisoformat(text.replace("Z", "+00:00")),
+    datetime.time: lambda text: datetime.time.fromisoformat(text.replace("Z", "+00:00")),
+    datetime.date: datetime.date.fromisoformat,
+    uuid.UUID: uuid.UUID,
+}
+
+
+class _DataclassLoaders:
+    def __init__(self) -> None:
+        # A dataclass can contain itself.
+        self._classes: dict[type, _Loader] = {}
+
+    def loader(self, hint: Any) -> _Loader:
+        """Raises TypeError if the type is not supported."""
+        kind = typing.get_origin(hint) or hint
+        arguments = get_args(hint)
+        if hint is Any or hint is object:
+            return lambda value, _: deepcopy(value)
+        if isinstance(hint, typing.NewType):
+            return self.loader(hint.__supertype__)
+        if kind is typing.Union or kind is UnionType:
+            return _union_loader([self.loader(argument) for argument in arguments])
+        if kind is Literal or isinstance(hint, enum.EnumMeta):
+            return _choice_loader(arguments or list(hint))
+        if hint in (str, int, float, bool, type(None)) or hint in _TEXT_PARSERS:
+            return lambda value, path: _load_scalar(hint, value, path)
+        if kind is tuple and arguments and arguments[-1] is not Ellipsis:
+            return _tuple_loader([self.loader(argument) for argument in arguments])
+        if kind in (list, tuple, set, frozenset, Sequence):
+            return _items_loader(list if kind is Sequence else kind, self.loader(arguments[0] if arguments else Any))
+        if kind in (dict, Mapping):
+            names, values = arguments or (str, Any)
+            return _dict_loader(self.loader(names), self.loader(values))
+        if isinstance(hint, type) and dataclasses.is_dataclass(hint):
+            return self._classes.get(hint) or self._class_loader(hint)
+        raise TypeError(f"a dataclass in a copy cannot have a field of type {hint!r}; use a pydantic model")
+
+    def _class_loader(self, model: type[Any]) -> _Loader:
+        loaders: dict[str, _Loader] = {}
+        fields = dataclasses.fields(model)
+
+        def load(value: JSON, path: str) -> Any:
+            if not isinstance(value, dict):
+                raise _misfit(value, path, "an object")
+            for each in fields:
+                is_required = each.default is dataclasses.MISSING and each.default_factory is dataclasses.MISSING
+                if each.init and is_required and each.name not in value:
+                    raise ValueError(f"{path}/{each.name}: the field is required")
+            found = {name: each(value[name], f"{path}/{name}") for name, each in loaders.items() if name in value}
+            late = {each.name: found.pop(each.name) for each in fields if not each.init and each.name in found}
+            instance = model(**found)
+            for name, item in late.items():
+                object.__setattr__(instance, name, item)
+            return instance
+
+        self._classes[model] = load
+        try:
+            hints = typing.get_type_hints(model)
+        except NameError as error:
+            raise TypeError(f"the types of {model.__name__} must be defined at module level: {error}") from error
+        loaders.update({each.name: self.loader(hints[each.name]) for each in fields})
+        return load
+
+
+def _load_scalar(kind: type, value: JSON, path: str) -> object:
+    if type(value) is kind:
+        return value
+    if (kind is float and type(value) is int) or (kind is int and type(value) is float and value.is_integer()):
+        return kind(value)
+    if kind in _TEXT_PARSERS and isinstance(value, str):
+        with contextlib.suppress(ValueError):
+            return _TEXT_PARSERS[kind](value)
+    raise _misfit(value, path, "None" if kind is type(None) else kind.__name__)
+
+
+def _choice_loader(choices: Sequence[Any]) -> _Loader:
+    stored = [choice.value if isinstance(choice, enum.Enum) else choice for choice in choices]
+
+    def load(value: JSON, path: str) -> Any:
+        for choice, each in zip(choices, stored, strict=True):
+            if _is_same(each, value):
+                return choice
+        raise _misfit(value, path, f"one of {stored!r}")
+
+    return load
+
+
+def _union_loader(loaders: list[_Loader]) -> _Loader:
+    def load(value: JSON, path: str) -> Any:
+        fitting = []
+        problems = []
+        for each in loaders:
+            try:
+                fitting.append(each(value, path))
+            except ValueError as error:
+                problems.append(str(error))
+        if not fitting:
+            raise ValueError(", or ".join(problems))
+        return max(fitting, key=lambda loaded: _closeness(loaded, value))
+
+    return load
+
+
+def _closeness(loaded: Any, value: JSON) -> int:
+    """Prefers the dataclass that knows the most fields, and a value that needs no conversion."""
+    if dataclasses.is_dataclass(loaded):
+        return sum(each.name in value for each in dataclasses.fields(loaded))
+    return type(loaded) is type(value)
+
+
+def _items_loader(kind: Callable[[Any], object], item: _Loader) -> _Loader:
+    def load(value: JSON, path: str) -> object:
+        if not isinstance(value, list):
+            raise _misfit(value, path, "a list")
+        return kind(item(each, f"{path}/{index}") for index, each in enumerate(value))
+
+    return load
+
+
+def _tuple_loader(items: list[_Loader]) -> _Loader:
+    def load(value: JSON, path: str) -> object:
+        if not isinstance(value, list) or len(value) != len(items):
+            raise _misfit(value, path, f"a list of {len(items)} items")
+        return tuple(item(value[index], f"{path}/{index}") for index, item in enumerate(items))
+
+    return load
+
+
+def _dict_loader(name_loader: _Loader, item: _Loader) -> _Loader:
+    def load_name(name: str, path: str) -> object:
+        try:
+            return name_loader(name, path)
+        except ValueError:
+            # JSON stores a number as a string when it is a name.
+            with contextlib.suppress(ValueError):
+                return name_loader(json.loads(name), path)
+            raise
+
+    def load(value: JSON, path: str) -> object:
+        if not isinstance(value, dict):
+            raise _misfit(value, path, "an object")
+        paths = {name: f"{path}/{_escape_segment(name)}" for name in value}
+        return {load_name(name, paths[name]): item(each, paths[name]) for name, each in value.items()}
+
+    return load
+
+
+def _misfit(value: JSON, path: str, expected: str) -> ValueError:
+    return ValueError(f"{path or 'the value'}: expected {expected}, but found {value!r:.60}")
+
+
+# _model_types.py: Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass.
+
+_ModelClass = type[Any]
+_SHOWN_PROBLEMS = 5
+
+
+class _ModelType:
+    """Does not import pydantic. A program that has a model has imported it already."""
+
+    def __init__(self, key: str, model: _ModelClass) -> None:
+        self._key = key
+        self.model = model
+        self._adapter = None
+        if hasattr(model, "__pydantic_validator__"):
+            self._adapter = sys.modules["pydantic"].TypeAdapter(model)
+        elif dataclasses.is_dataclass(model):
+            self._load_dataclass = _DataclassLoaders().loader(model)
+        else:
+            raise TypeError(f"the type of a copy must be a pydantic 2 model or a dataclass, not {model.__name__}")
+
+    def read(self, stored: JSON) -> Any:
+        """Returns a new instance, or raises InvalidDocument."""
+        try:
+            return self.load(stored)
+        except (TypeError, ValueError) as error:
+            message = (
+                f"the value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)}); "
+                "assign a valid one to draft.value in an edit, or correct the key")
+            raise InvalidDocument(message, self._key, stored) from error
+
+    def refusal(self, error: Exception, stored: JSON) -> InvalidDocument:
+        message = (
+            f"the edit of {self._key} was discarded, because it is not a valid {self.model.__name__} "
+            f"({_describe_invalid(error)})")
+        return InvalidDocument(message, self._key, stored)
+
+    def load(self, value: JSON) -> Any:
+        if self._adapter is None:
+            return self._load_dataclass(value, "")
+        # A strict model accepts a string for a datetime only from JSON.
+        return self._adapter.validate_json(_encode_json(value))
+
+    def dump(self, instance: Any, *, checks_types: bool) -> JSON:
+        """`load` checks the rest, but pydantic's would convert a field of the wrong type instead of refusing it."""
+        if not isinstance(instance, self.model):
+            raise TypeError(f"draft.value is a {type(instance).__name__}")
+        if self._adapter is None:
+            return _dump_dataclass(instance)
+        return self._adapter.dump_python(
+            instance, mode="json", by_alias=True, round_trip=True, warnings="error" if checks_types else False)
+
+
+def _dump_dataclass(value: Any) -> JSON:
+    if isinstance(value, enum.Enum):
+        return _dump_dataclass(value.value)
+    if value is None or isinstance(value, (str, int, float)):
+        return value
+    if isinstance(value, datetime.datetime):
+        return value.isoformat()
+    if isinstance(value, (list, tuple, set, frozenset)):
+        return list(map(_dump_dataclass, value))
+    if isinstance(value, Mapping):
+        names = [name if isinstance(name, str) else json.dumps(name) for name in map(_dump_dataclass, value)]
+        return dict(zip(names, map(_dump_dataclass, value.values()), strict=True))
+    if dataclasses.is_dataclass(type(value)):
+        return {each.name: _dump_dataclass(getattr(value, each.name)) for each in dataclasses.fields(value)}
+    return _to_json(value)
+
+
+def _describe_invalid(error: Exception) -> str:
+    if not isinstance(error, getattr(sys.modules.get("pydantic_core"), "ValidationError", ())):
+        return " ".join(str(error).split())
+    invalid: Any = error
+    problems = [
+        ("".join(f"/{_escape_segment(str(name))}" for name in each["loc"]) or "the value") + f": {each['msg']}"
+        for each in invalid.errors()]
+    rest = len(problems) - _SHOWN_PROBLEMS
+    return "; ".join(problems[:_SHOWN_PROBLEMS]) + (f"; and {rest} more" if rest > 0 else "")
+
+
+# _model_fields.py: Describes the fields of pydantic models and dataclasses in the same way.
+
+@dataclass(frozen=True)
+class _ModelField:
+    attribute: str
+    # The field's name in a dump, and the names under which the model reads it, in order of preference.
+    dumped_name: str
+    stored_names: tuple[str, ...]
+    default: Any
+    default_factory: Any
+    # The field that identifies the items, if this field is a list.
+    item_key: str
+
+    def has_default(self, instance: object) -> bool:
+        """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
+        value = getattr(instance, self.attribute, None)
+        kind: object = type(value)
+        if self.default_factory is not kind:
+            return kind is type(self.default) and bool(value == self.default)
+        fields = _model_fields(kind)
+        if fields is None:
+            return isinstance(value, (list, dict, set, frozenset, tuple)) and not value
+        return all(each.has_default(value) for each in fields)
+
+
+@functools.lru_cache(maxsize=1000)
+def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
+    """Returns None for any other class."""
+    if hasattr(model, "__pydantic_validator__"):
+        fields = getattr(model, "__pydantic_fields__", None) or getattr(model, "model_fields", {})
+        return tuple(_pydantic_field(model, name, info) for name, info in fields.items())
+    if not dataclasses.is_dataclass(model):
+        return None
+    try:
+        hints = typing.get_type_hints(model, include_extras=True)
+    except NameError:
+        hints = {}
+    return tuple(
+        _ModelField(
+            each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]))
+        for each in dataclasses.fields(model))
+
+
+def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
+    config = getattr(model, "model_config", None) or getattr(model, "__pydantic_config__", {})
+    alias = (info.validation_alias or info.alias) if config.get("validate_by_alias", True) else None
+    paths = [getattr(choice, "path", [choice]) for choice in getattr(alias, "choices", [alias or name])]
+    if any(len(path) > 1 for path in paths):
+        raise TypeError(f"a copy cannot write {model.__name__}.{name}, because it has an AliasPath; use a nested model")
+    by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
+    return _ModelField(
+        name, info.serialization_alias or info.alias or name, (*(path[0] for path in paths), *by_name), info.default,
+        info.default_factory, _item_key([*info.metadata, info.annotation]))
+
+
+def _item_key(annotations: Iterable[object]) -> str:
+    pending = list(annotations)
+    for each in pending:
+        if isinstance(each, MergeRule) and each.key:
+            return each.key
+        pending += get_args(each)
+    return "id"
+
+
+# _model_parts.py: A snapshot of a model instance, which links each of its objects to that object's JSON.
+
+class _Shape(enum.Enum):
+    SCALAR = enum.auto()
+    # A model or a dataclass, whose stored form can have fields that it does not know.
+    MODEL = enum.auto()
+    DICT = enum.auto()
+    LIST = enum.auto()
+    SET = enum.auto()
+
+
+class _Part:
+    """One value in an instance. Where a custom serializer hides the objects, `instance` is None."""
+
+    __slots__ = (
+        "_defaults", "children", "content", "dumped", "fields", "instance", "item_key", "place", "shape", "stored")
+
+    def __init__(self, instance: Any, dumped: JSON, item_key: str = "id") -> None:
+        while getattr(instance, "__pydantic_root_model__", False):
+            instance = instance.root
+        if hasattr(instance, "get_secret_value") and dumped != instance.get_secret_value():
+            raise TypeError(f"a copy would store a {type(instance).__name__} as asterisks; use a str")
+        self.instance = instance
+        self.dumped = dumped
+        self.item_key = item_key
+        # By their names or indexes in `dumped`.
+        self.children: dict[Any, _Part] = {}
+        self.fields: dict[str, _ModelField] = {}
+        self._defaults: Container[str] = ()
+        # The part of the stored value that this was read from, and its name or index there.
+        self.stored = _ABSENT
+        self.place: Any = None
+        # It is equal for equal values, whatever the order of a set or the spelling of a number.
+        self.content: Hashable
+        self.shape: _Shape
+        if isinstance(dumped, dict):
+            self._add_fields()
+            self.content = frozenset((name, child.content) for name, child in self.children.items())
+        elif isinstance(dumped, list):
+            self._add_items()
+            contents = tuple(child.content for child in self.children.values())
+            self.content = ("set", frozenset(contents)) if self.shape is _Shape.SET else ("list", contents)
+        else:
+            self.shape = _Shape.SCALAR
+            self.content = (isinstance(dumped, bool), dumped)
+
+    @property
+    def is_container(self) -> bool:
+        """Whether the identity of its instance shows where the program has moved it."""
+        return self.shape is _Shape.MODEL or isinstance(self.instance, (dict, list, set))
+
+    def stored_name(self, name: str, stored: Mapping[str, JSON]) -> str:
+        """The name under which the model reads a child from `stored`."""
+        names = self.fields[name].stored_names if name in self.fields else (name,)
+        return next((each for each in names if each in stored), names[0])
+
+    def has_default(self, name: str) -> bool:
+        return name in self._defaults
+
+    def descendants(self) -> Iterator[_Part]:
+        yield self
+        for child in self.children.values():
+            yield from child.descendants()
+
+    def _add_fields(self) -> None:
+        model: Any = type(self.instance)
+        fields = _model_fields(model)
+        self.shape = _Shape.DICT if fields is None else _Shape.MODEL
+        self.fields = {each.dumped_name: each for each in fields or ()}
+        self._defaults = {name for name, each in self.fields.items() if each.has_default(self.instance)}
+        objects = {name: getattr(self.instance, each.attribute, None) for name, each in self.fields.items()}
+        if isinstance(self.instance, Mapping) and len(self.instance) == len(self.dumped):
+            objects = dict(zip(self.dumped, self.instance.values(), strict=True))
+        for name, item in self.dumped.items():
+            item_key = self.fields[name].item_key if name in self.fields else self.item_key
+            self.children[name] = _Part(objects.get(name), item, item_key)
+
+    def _add_items(self) -> None:
+        self.shape = _Shape.SET if isinstance(self.instance, (set, frozenset)) else _Shape.LIST
+        is_sequence = self.shape is _Shape.SET or isinstance(self.instance, (list, tuple, collections.deque))
+        objects = self.instance if is_sequence and len(self.instance) == len(self.dumped) else [None] * len(self.dumped)
+        items = [_Part(each, item, self.item_key) for each, item in zip(objects, self.dumped, strict=True)]
+        if self.shape is _Shape.SET:
+            items.sort(key=lambda item: json.dumps(item.dumped, sort_keys=True))
+        self.children = dict(enumerate(items))
+
+
+# _model_sources.py: Finds the part of a stored value that each part of a model instance was read from.
+
+# A field's value that more items share says little about any of them. The limit keeps the pairing linear.
+_MAX_SHARING_ITEMS = 16
+
+
+def _bind_stored(part: _Part, stored: JSON) -> None:
+    """Sets `stored` and `place` in the part and its descendants. A part that came from a default gets neither."""
+    part.stored = stored
+    if isinstance(part.dumped, dict) and isinstance(stored, dict):
+        places: dict[JSON, JSON] = _stored_names(part, stored)
+    elif isinstance(part.dumped, list) and isinstance(stored, list):
+        places = _stored_indexes(part, stored)
+    else:
+        return
+    for name, place in places.items():
+        part.children[name].place = place
+        _bind_stored(part.children[name], stored[place])
+
+
+def _stored_names(part: _Part, stored: dict[str, JSON]) -> dict[str, str]:
+    is_converted = isinstance(part.instance, dict) and any(type(name) is not str for name in part.instance)
+    if is_converted and len(stored) == len(part.children) and stored.keys() != part.children.keys():
+        # A name such as a datetime has several spellings, but a dict keeps its order.
+        return dict(zip(part.children, stored, strict=True))
+    names = {name: part.stored_name(name, stored) for name in part.children}
+    return {name: place for name, place in names.items() if place in stored}
+
+
+def _stored_indexes(part: _Part, stored: list[JSON]) -> dict[int, int]:
+    """A set has no order, and a validator can sort or filter a list."""
+    items = list(part.children.values())
+    is_ordered = part.shape is _Shape.LIST and len(items) == len(stored)
+    if _agrees_with_stored(part, stored):
+        return {index: index for index in part.children}
+    kinds = {type(item.instance) for item in items} & _TEXT_PARSERS.keys()
+    pairs = _pair_by_traits(list(map(_loaded_traits, items)), [_stored_traits(item, kinds) for item in stored])
+    # Items without a rare trait are paired in order.
+    loaded_rest = [index for index in part.children if index not in pairs]
+    stored_rest = sorted(set(range(len(stored))) - set(pairs.values()))
+    if len(loaded_rest) == len(stored_rest) and (is_ordered or len(loaded_rest) == 1):
+        pairs.update(zip(loaded_rest, stored_rest, strict=True))
+    return pairs
+
+
+def _agrees_with_stored(item: _Part, stored: JSON) -> bool:
+    if isinstance(item.dumped, dict) and isinstance(stored, dict):
+        names = _stored_names(item, stored)
+        return all(
+            _agrees_with_stored(child, stored[names[name]]) if name in names else item.has_default(name)
+            for name, child in item.children.items())
+    if isinstance(item.dumped, list) and isinstance(stored, list):
+        return len(item.children) == len(stored) and all(map(_agrees_with_stored, item.children.values(), stored))
+    kinds = {type(item.instance)} & _TEXT_PARSERS.keys()
+    return bool(item.dumped == stored or (kinds and item.instance in _stored_traits(stored, kinds)))
+
+
+def _loaded_traits(item: _Part) -> set[Hashable]:
+    if isinstance(item.dumped, dict):
+        names = (name for name in item.children if not item.has_default(name))
+        return {(item.stored_name(name, {}), item.children[name].content) for name in names}
+    return {item.instance if type(item.instance) in _TEXT_PARSERS else item.content}
+
+
+def _stored_traits(stored: JSON, kinds: set[type]) -> set[Hashable]:
+    traits = _loaded_traits(_Part(None, stored))
+    for kind in kinds if isinstance(stored, str) else ():
+        with contextlib.suppress(ValueError):
+            traits.add(_TEXT_PARSERS[kind](stored))
+    return traits
+
+
+def _pair_by_traits(firsts: Sequence[set[Hashable]], seconds: Sequence[set[Hashable]]) -> dict[int, int]:
+    """Pairs the indexes of items that share a trait. Those that share the most go first, and then the nearest."""
+    owners = collections.defaultdict(list)
+    for index, traits in enumerate(seconds):
+        for trait in traits:
+            owners[trait].append(index)
+    candidates = {
+        (first, second) for first, traits in enumerate(firsts) for trait in traits
+        if len(owners[trait]) <= _MAX_SHARING_ITEMS for second in owners[trait]}
+    pairs: dict[int, int] = {}
+    taken: set[int] = set()
+    ranked = ((-len(firsts[one] & seconds[other]), abs(one - other), one, other) for one, other in candidates)
+    for *_, first, second in sorted(ranked):
+        if first not in pairs and second not in taken:
+            pairs[first] = second
+            taken.add(second)
+    return pairs
+
+
+# _model_edits.py: The draft of a typed copy. It repeats in the stored value what the program has changed in an
+# instance.
+
+class _TypedDraft(Draft[_Value]):
+    """`_value` stays the stored value, so the copy treats both kinds of draft alike."""
+
+    __slots__ = ("_before", "_checks_types", "_instance", "_type")
+
+    def __init__(self, model: _ModelType, stored: JSON) -> None:
+        super().__init__(stored)
+        self._type = model
+        self._instance: Any = _ABSENT
+        self._before: _Part | None = None
+        self._checks_types = True
+
+    @property
+    def value(self) -> _Value:
+        if self._instance is _ABSENT:
+            self._read()
+        instance: _Value = self._instance
+        return instance
+
+    @value.setter
+    def value(self, value: _Value) -> None:
+        if not self._is_open:
+            raise AttributeError(_READ_ONLY)
+        # An assignment can create the document, or repair it.
+        with contextlib.suppress(InvalidDocument):
+            if self._instance is _ABSENT:
+                self._read()
+        self._instance = value
+
+    def _read(self) -> None:
+        instance = self._type.read(self._value)
+        try:
+            self._before = self._snapshot(instance)
+        except ValueError:
+            # The model itself gives a field a value of another type, in a default or a validator.
+            self._checks_types = False
+            self._before = self._snapshot(instance)
+        self._instance = instance
+
+    def _edited(self) -> JSON:
+        if self._instance is _ABSENT:
+            return self._value
+        try:
+            after = self._snapshot(self._instance)
+            before = self._before or _Part(None, self._value)
+            _bind_stored(before, self._value)
+            rewriter = _Rewriter(before, after, omits_defaults=True)
+            value = _Sealer().seal(rewriter.write(after, before))
+            with contextlib.suppress(TypeError, ValueError):
+                loaded = self._type.load(value)
+                if not rewriter.has_omitted or _model_classes(self._snapshot(loaded)) == _model_classes(after):
+                    return value
+            # A union can need defaults to select its member, and a repair can need unknown fields to go.
+            value = _Sealer().seal(_Rewriter(before, after, omits_defaults=False).write(after, self._before))
+            self._type.load(value)
+            return value
+        except (TypeError, ValueError, RecursionError) as error:
+            raise self._type.refusal(error, self._value) from error
+
+    def _snapshot(self, instance: object) -> _Part:
+        return _Part(instance, self._type.dump(instance, checks_types=self._checks_types))
+
+    def _close(self, frozen: _Value) -> None:
+        super()._close(frozen)
+        self._instance = _ABSENT
+        self._before = None
+
+
+class _Rewriter:
+    """Compares an instance with its earlier snapshot, and changes only the differing parts of the stored value."""
+
+    def __init__(self, before: _Part, after: _Part, *, omits_defaults: bool) -> None:
+        self._omits_defaults = omits_defaults
+        self.has_omitted = False
+        self._origins = {id(part.instance): part for part in before.descendants() if part.is_container}
+        self._kept = {id(part.instance) for part in after.descendants() if part.shape is _Shape.MODEL}
+
+    def write(self, new: _Part, replaced: _Part | None) -> JSON:
+        """`replaced` was in this place before. Returns _ABSENT if that was a default, and is unchanged."""
+        old = self._origin(new, replaced)
+        if old is not None and old.stored is _ABSENT and old is replaced and old.content == new.content:
+            return _ABSENT
+        # A validator can build a container from any JSON value.
+        if old is not None and old.stored is not _ABSENT and not _is_stored_alike(old):
+            if old.content == new.content:
+                return old.stored
+            old = None
+        if new.shape is _Shape.SCALAR:
+            return new.dumped
+        if isinstance(new.dumped, dict):
+            return self._write_fields(new, old)
+        if old is None or old.stored is _ABSENT:
+            return [self.write(item, None) for item in new.children.values()]
+        return self._write_items(new, old)
+
+    def _origin(self, new: _Part, replaced: _Part | None) -> _Part | None:
+        is_in_place = replaced is not None and replaced.instance is new.instance
+        if not is_in_place and new.is_container and id(new.instance) in self._origins:
+            return self._origins[id(new.instance)]
+        # An object that has moved elsewhere takes its unknown fields with it.
+        if replaced is None or (not is_in_place and id(replaced.instance) in self._kept):
+            return None
+        return replaced if _can_replace(new, replaced) else None
+
+    def _write_fields(self, new: _Part, old: _Part | None) -> JSON:
+        olds = old.children if old else {}
+        is_stored = old is not None and old.stored is not _ABSENT
+        stored = old.stored if old and is_stored else {}
+        fields = dict(stored)
+        # Without an instance, the old part is raw JSON, so a name that the model lacks is an unknown field.
+        is_raw = old is not None and old.shape is not new.shape
+        for name in () if is_raw else olds.keys() - new.children.keys():
+            fields.pop(olds[name].place, None)
+        for name, child in new.children.items():
+            place = new.stored_name(name, stored)
+            before = olds.get(place if is_raw else name)
+            value = self.write(child, before or (_empty_object() if is_raw else None))
+            if value is _ABSENT and is_stored:
+                continue
+            if value is _ABSENT or before is None:
+                if old is not None and self._omits_defaults and new.has_default(name):
+                    self.has_omitted = True
+                    continue
+                value = self.write(child, None) if value is _ABSENT else value
+            fields[before.place if before and before.place is not None else place] = value
+        is_same = is_stored and len(fields) == len(stored) and all(
+            stored.get(name, _ABSENT) is value for name, value in fields.items())
+        return stored if is_same else fields
+
+    def _write_items(self, new: _Part, old: _Part) -> JSON:
+        sources = self._item_sources(new, old)
+        changed: dict[int, JSON] = {}
+        items = []
+        for index, item in new.children.items():
+            source = sources.get(index)
+            value = self.write(item, source if source and source.stored is not _ABSENT else None)
+            items.append(value)
+            if source and source.place is not None:
+                changed[source.place] = value
+        if new.shape is _Shape.SET and old.content == new.content:
+            return old.stored
+        if new.shape is _Shape.SET:
+            added = [item for index, item in enumerate(items) if index not in sources or sources[index].place is None]
+            return [changed[place] for place in sorted(changed)] + added
+        if list(map(sources.get, new.children)) != list(old.children.values()):
+            return items
+        # No item has moved, so the stored order stays, even if a validator sorts the list.
+        if old.content == new.content and all(value is old.stored[place] for place, value in changed.items()):
+            return old.stored
+        if len(changed) < len(items):
+            return items
+        return [changed.get(place, item) for place, item in enumerate(old.stored)]
+
+    def _item_sources(self, new: _Part, old: _Part) -> dict[int, _Part]:
+        """Finds the earlier version of each item: the same object, or else the removed item that it was made from."""
+        news = dict(new.children)
+        olds = dict(old.children)
+        sources: dict[int, _Part] = {}
+
+        def pair_equal(identify: Callable[[_Part], Hashable]) -> None:
+            waiting = collections.defaultdict[Hashable, collections.deque[int]](collections.deque)
+            for index, item in olds.items():
+                waiting[identify(item)].append(index)
+            waiting.pop(None, None)
+            for index, item in list(news.items()):
+                if indexes := waiting.get(identify(item)):
+                    sources[index] = olds.pop(indexes.popleft())
+                    del news[index]
+
+        pair_equal(lambda item: id(item.instance) if item.is_container else None)
+        pair_equal(lambda item: item.content)
+        pair_equal(lambda item: _key_of_item(item, new.item_key))
+        unkeyed = [
+            {index: item for index, item in side.items() if _key_of_item(item, new.item_key) is None}
+            for side in (news, olds)]
+        return sources | _similar_items(*unkeyed)
+
+
+def _empty_object() -> _Part:
+    part = _Part(None, {})
+    part.stored = {}
+    return part
+
+
+def _model_classes(root: _Part) -> collections.Counter[type]:
+    return collections.Counter(type(part.instance) for part in root.descendants() if part.shape is _Shape.MODEL)
+
+
+def _is_stored_alike(part: _Part) -> bool:
+    """Whether the part and its stored value are both objects or both lists."""
+    return any(isinstance(part.dumped, kind) and isinstance(part.stored, kind) for kind in (dict, list))
+
+
+def _can_replace(new: _Part, old: _Part) -> bool:
+    """Another member of a union does not take over the unknown fields."""
+    if new.shape is _Shape.MODEL and old.shape is _Shape.MODEL:
+        return isinstance(new.instance, type(old.instance)) or isinstance(old.instance, type(new.instance))
+    if old.instance is not None and _Shape.MODEL in (new.shape, old.shape):
+        return False
+    return all(isinstance(new.dumped, kind) == isinstance(old.dumped, kind) for kind in (dict, list))
+
+
+def _key_of_item(item: _Part, key: str) -> Hashable:
+    if not isinstance(item.dumped, dict):
+        return None
+    children = (child for name, child in item.children.items() if item.stored_name(name, {}) == key)
+    return next((child.content for child in children if child.dumped is not None), None)
+
+
+def _similar_items(news: dict[int, _Part], olds: dict[int, _Part]) -> dict[int, _Part]:
+    """`model_copy` and `replace` make new objects. Such an item keeps at least half of the values that were set."""
+    known = {name for item in news.values() for name in item.children}
+
+    def traits(item: _Part) -> set[Hashable]:
+        names = (name for name in item.children if name in known and not item.has_default(name))
+        return {(name, item.children[name].content) for name in names}
+
+    new_indexes = list(news)
+    old_items = list(olds.values())
+    new_traits = list(map(traits, news.values()))
+    old_traits = list(map(traits, old_items))
+    return {
+        new_indexes[first]: old_items[second] for first, second in _pair_by_traits(new_traits, old_traits).items()
+        if 2 * len(new_traits[first] & old_traits[second]) >= len(old_traits[second])}
+
+
 # _sync/copies.py: A local copy of one key, which stays synchronized in the background.
 
 _DRAFT_TIMEOUT = 30
@@ -5766,9 +6755,13 @@ class SynchronizedCopy(Generic[_Value]):
     After a permanent error, such as a deleted swarm, `value`, `edit` and `flush` raise that error.
     """
 
-    def __init__(self, client: _StreamingClient, swarm: str, agent: str, key: str, type: _CopyKind) -> None:
-        if type not in get_args(_CopyKind):
-            raise ValueError(f"the type must be document, counter, set, map or register, not {type!r}")
+    def __init__(
+        self, client: _StreamingClient, swarm: str, agent: str, key: str, type: _CopyKind | _ModelClass
+    ) -> None:
+        self._model = _ModelType(key, type) if inspect.isclass(type) else None
+        kind = "document" if self._model else cast(_CopyKind, type)
+        if kind not in get_args(_CopyKind):
+            raise ValueError(f"the type must be document, counter, set, map or register, or a model, not {type!r}")
         if not isinstance(key, str):
             raise TypeError(f"a key must be a string, not {key!r}")
         if client._consistency.level == "stale":
@@ -5776,10 +6769,10 @@ class SynchronizedCopy(Generic[_Value]):
         # A request that cannot be encoded would stop the client's other copies.
         _encode_json([agent, key])
         self.key = key
-        self.type: _CopyKind = type
+        self.type: _CopyKind = kind
         self._client = client
         self._process = os.getpid()
-        self._live = _LiveCopy(agent, key, type)
+        self._live = _LiveCopy(agent, key, kind)
         self._edits = self._live.state.edits
         self._is_closing = False
         self._has_stopped = False
@@ -5811,9 +6804,13 @@ class SynchronizedCopy(Generic[_Value]):
 
     @property
     def value(self) -> _Value:
-        """The latest known value with your own edits, without a request. It is read-only, so use `edit`."""
+        """The latest known value with your own edits, without a request. It is read-only, so use `edit`.
+
+        A typed copy returns a new instance each time, and changing that instance has no effect. It raises
+        `InvalidDocument` while the value does not fit the type.
+        """
         self._check_error()
-        value: _Value = self._edits.value
+        value: _Value = self._model.read(self._edits.value) if self._model else self._edits.value
         return value
 
     @property
@@ -5842,10 +6839,11 @@ class SynchronizedCopy(Generic[_Value]):
     def _draft(self) -> Iterator[Draft[_Value]]:
         with self._lock:
             opened = self._edits.begin_draft()
-        draft = Draft(self._edits.or_empty(opened.before))
+        before = self._edits.or_empty(opened.before)
+        draft: Draft[_Value] = _TypedDraft(self._model, before) if self._model else Draft(before)
         try:
             yield draft
-            edited = draft._value
+            edited = draft._edited()
             sealer = _Sealer()
             after = sealer.seal(list(edited) if self.type == "set" and isinstance(edited, (set, frozenset)) else edited)
             self._check_process()
@@ -6361,12 +7359,18 @@ class State(StateReader, _DocumentWriter):
     @overload
     def copy(self, key: str, type: Literal["document", "register"] = ...) -> SynchronizedCopy[JSON]: ...
 
-    def copy(self, key: str, type: _CopyKind = "document") -> SynchronizedCopy[JSON]:
+    @overload
+    def copy(self, key: str, type: type[_Value]) -> SynchronizedCopy[_Value]: ...
+
+    def copy(self, key: str, type: _CopyKind | _ModelClass = "document") -> SynchronizedCopy[JSON]:
         """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
 
         A document is any JSON value, and the hub merges concurrent edits of its fields, lists and texts. An absent key
         reads as {}, or for the other types as 0, [], {} or None. A key of another type raises `HubError`. Close the
         copy when you are done, or use it as a context manager.
+
+        Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
+        sends only what you changed, and keeps the stored fields that the type does not know.
         """
         swarm = self._swarm
         copy: SynchronizedCopy[JSON] = SynchronizedCopy(swarm.hub, swarm.name, self.agent, key, type)
@@ -7586,6 +8590,8 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
 
 _LogKind = Literal["conflict", "message"]
 _TopologyKind = Literal["mesh", "star", "ring", "hierarchical", "adaptive"]
+# The fields of a swarm's status that are settings.
+_SETTINGS = ("policies", "limits", "retention", "quorum", "topology")
 
 
 class Swarm:
@@ -7780,16 +8786,28 @@ class Swarm:
 
     def set_topology(self, kind: _TopologyKind, *, center: str | None = None, width: int | None = None) -> None:
         """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
-        status = dict(self.status())
-        settings = {name: status[name] for name in status if name in ("policies", "limits", "retention", "quorum")}
-        settings["topology"] = _without_none(kind=kind, center=center, width=width)
-        self._call("PUT", "", settings, key=_idempotency_key(), has="epoch")
+        self._change_settings(self.status(), topology=_without_none(kind=kind, center=center, width=width))
+
+    def set_policy(self, policy: Policy) -> None:
+        """Adds a key policy, or replaces the one with the same pattern, and keeps all other settings.
+
+        The policy goes before any with a broader pattern. Needs the admin role. This reads and then replaces the
+        settings, so it can undo a change that another program makes to them at the same moment.
+        """
+        status = self.status()
+        policies = _with_policy(status["policies"], policy)
+        if policies != status["policies"]:
+            self._change_settings(status, policies=policies)
 
     def path(self, sender: str, recipient: str) -> list[str] | None:
         """Returns the route from one agent to another along the topology's links, or None if there is no route."""
         query = {"from": sender, "to": recipient, "limit": 1}
         response: Topology = self._call("GET", "/topology", query=query, has="shape")
         return response.get("path")
+
+    def _change_settings(self, status: SwarmStatus, **changes: JSON) -> None:
+        settings = {name: value for name, value in status.items() if name in _SETTINGS}
+        self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
 
     def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
         return self.hub._call(method, self._path + path, body, **options)
@@ -7973,15 +8991,16 @@ class Hub(_StreamingClient):
 
     def merge(
         self, stored: JSON, written: JSON, *, base: JSON = _OMITTED, prefer: _Side | None = None,
-        same_change: _SameChange | None = None,
+        same_change: _SameChange | None = None, rules: Mapping[str, JSON] | None = None,
     ) -> MergeOutcome:
         """Merges two versions of a JSON value or a text, without a swarm. The result has a `value` or `conflicts`.
 
         `base` is the value that both versions started from. Omit it if both created the value. `stored` is the earlier
-        version, whose insertions come first. `prefer` and `same_change` work as in `State.merge`.
+        version, whose insertions come first. `prefer` and `same_change` work as in `State.merge`. `rules` gives
+        paths a merge rule, as the `merge` of a key policy does.
         """
         body = _unless_omitted(base=base, stored=stored, written=written)
-        body |= _without_none(prefer=prefer, same_change=same_change)
+        body |= _without_none(prefer=prefer, same_change=same_change, merge=None if rules is None else dict(rules))
         with _needing_documents():
             return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
 

@@ -9,7 +9,11 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 SETUP = """
 from datetime import datetime
-from moaiflow import AsyncMember, DocumentWrite, Edit, Hub, Lease, Member, StateVersion, Swarm
+from dataclasses import dataclass
+from moaiflow import AsyncMember, DocumentWrite, Edit, Hub, Lease, Member, MergeRule, StateVersion, Swarm
+
+@dataclass
+class Note: text: str
 
 def handle(task: Lease[str]) -> str: return task.payload
 def takes_payload(payload: str) -> None: ...
@@ -46,6 +50,9 @@ ann.state.copy("k", <"set"|"list">)
 ann.state.copy("k", "counter").value + <1|"1">
 ann.state.copy("k", "counter").value <==|=> 1
 with (await bob.state.copy("k", "map")).edit() as draft: draft.value = <{}|[]>
+ann.state.copy("k", Note).value.<text|txt>
+with (await bob.state.copy("k", Note)).edit() as note: note.value.text = <"a"|1>
+MergeRule(<"sum"|"add">)
 swarm.state.sync("k")[<"responders"|"responses">]
 swarm.state.explain("k")["reading"][<"agent_id"|"agent">]
 (swarm.state.sync("k")["result"] or swarm.state.explain("k")["reading"])["version"] + <1|"1">

@@ -37,9 +37,11 @@ from ._encoding import ballot
 from ._errors import (
     EditRejected,
     HubError,
+    InvalidDocument,
     LeaseLost,
     MergeConflict,
     NotTheHub,
+    SchemaViolation,
     TaskExpired,
     TaskFailure,
     TaskNotCompleted,
@@ -48,6 +50,7 @@ from ._errors import (
 )
 from ._models import JSON as JSON
 from ._models import Answer, Batch, Change, Lease, Reading, Written
+from ._policies import MergeRule, policy_for
 from ._sync.copies import SynchronizedCopy
 from ._sync.hub import Hub
 from ._sync.member import Member
@@ -60,18 +63,18 @@ from ._versions import Discarded, Resolution, StateVersion
 __all__ = [
     "Answer", "AsyncHub", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState", "AsyncStateReader",
     "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncWork", "Batch", "Change", "CopyChange", "Discarded", "DocumentWrite",
-    "Draft", "Edit", "EditRejected", "Hub", "HubError", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader",
-    "MergeConflict", "Merged", "NotTheHub", "Reading", "Resolution", "State", "StateReader", "StateVersion", "Swarm",
-    "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Unreachable", "WaitEnded", "Work", "Written",
-    "ballot",
+    "Draft", "Edit", "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory",
+    "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "Reading", "Resolution", "SchemaViolation",
+    "State", "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure",
+    "TaskNotCompleted", "Unreachable", "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
 
 __version__ = "0.4.0"
 
 # Tracebacks and pickles use the public names, as they do with the single file.
 for _class in (
-    Answer, Batch, Change, CopyChange, Discarded, EditRejected, HubError, Lease, LeaseLost, MergeConflict, Merged,
-    NotTheHub, Reading, Resolution, StateVersion, TaskExpired, TaskFailure, TaskNotCompleted, Unreachable, WaitEnded,
-    Written,
+    Answer, Batch, Change, CopyChange, Discarded, EditRejected, HubError, InvalidDocument, Lease, LeaseLost,
+    MergeConflict, Merged, MergeRule, NotTheHub, Reading, Resolution, SchemaViolation, StateVersion, TaskExpired,
+    TaskFailure, TaskNotCompleted, Unreachable, WaitEnded, Written,
 ):
     _class.__module__ = __name__

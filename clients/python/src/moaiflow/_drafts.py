@@ -40,6 +40,9 @@ class Draft(Generic[_Value]):
             raise AttributeError(_READ_ONLY)
         self._value = value
 
+    def _edited(self) -> JSON:
+        return self._value
+
     def _close(self, frozen: _Value) -> None:
         self._value = frozen
         self._is_open = False

@@ -216,4 +216,5 @@ def _rejection_of(edit: _PendingEdit, rejection: dict[str, JSON]) -> EditRejecte
     error.patch = edit.patch
     error.conflict_id = rejection.get("conflict_id")
     error.conflicts = rejection.get("conflicts", [])
+    error.violations = rejection.get("violations", [])
     return error

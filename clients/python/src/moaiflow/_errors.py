@@ -8,7 +8,7 @@ import traceback
 from typing import Any
 
 from ._models import JSON
-from .types import Conflict, Operation, Task
+from .types import Conflict, Operation, Task, Violation
 
 _log = logging.getLogger("moaiflow")
 
@@ -57,6 +57,29 @@ class MergeConflict(HubError):
         self.conflict_count: int = problem.get("conflict_count", len(self.conflicts))
 
 
+class SchemaViolation(HubError):
+    """The value after a write would break the schema of its key's policy, so nothing was written."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        self.key: str = problem.get("state_key", "")
+        # Each has the `path` in the value, the schema's `rule` and a `message`.
+        self.violations: list[Violation] = problem.get("violations", [])
+
+
+class InvalidDocument(ValueError):
+    """The value of a typed copy, or an edit of it, does not fit the copy's type. The copy keeps working."""
+
+    def __init__(self, message: str, key: str, value: JSON) -> None:
+        super().__init__(message, key, value)
+        self.key = key
+        # The copy's value as plain JSON, without the invalid edit.
+        self.value = value
+
+    def __str__(self) -> str:
+        return str(self.args[0])
+
+
 class TaskExpired(HubError):
     """The task finished, and the hub has since removed it with its result."""
 
@@ -89,6 +112,8 @@ class EditRejected(Exception):
         # The id under which the hub keeps a conflicting edit for `State.settle`, and its first 20 conflicts.
         self.conflict_id: int | None = None
         self.conflicts: list[Conflict] = []
+        # The parts of the merged value that would have broken the key's schema.
+        self.violations: list[Violation] = []
         # Up to 100 later edits that were also rejected since the previous flush.
         self.others: list[EditRejected] = []
 

@@ -14,7 +14,7 @@ import zlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from ._errors import HubError, LeaseLost, MergeConflict, NotTheHub, TaskExpired
+from ._errors import HubError, LeaseLost, MergeConflict, NotTheHub, SchemaViolation, TaskExpired
 from ._models import JSON, _Event
 from ._retry import _AttemptFailed, _excerpt
 
@@ -174,6 +174,8 @@ def _error_class(problem: dict[str, JSON]) -> type[HubError]:
         return TaskExpired
     if problem["code"] == "merge_conflict":
         return MergeConflict
+    if problem["code"] == "schema_violation":
+        return SchemaViolation
     return LeaseLost if problem["code"] == "lease_lost" else HubError
 
 

@@ -131,8 +131,10 @@ class _PolicyBase(TypedDict):
 class Policy(_PolicyBase, total=False):
     crdt_type: CRDTType
     max: int
+    merge: dict[str, Any]
     min: int
     retention: dict[str, Any]
+    schema: Any
     strategy: KeyStrategy
     writers: list[str]
 
@@ -174,6 +176,12 @@ class Conflict(_ConflictBase, total=False):
     state_key: str
     stored: Any
     written: Any
+
+
+class Violation(TypedDict):
+    message: str
+    path: str
+    rule: str
 
 
 class _DuplicateBase(TypedDict):

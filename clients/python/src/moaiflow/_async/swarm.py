@@ -11,11 +11,13 @@ from typing import TYPE_CHECKING, Any, Literal, cast
 from .._encoding import _idempotency_key, _query_flag, _quote, _task_path, _timestamp, _without_none
 from .._errors import HubError, TaskExpired, TaskNotCompleted, _log
 from .._models import JSON, _TaskRef
+from .._policies import _with_policy
 from ..types import (
     AgentHistory,
     AgentStatus,
     LogEntry,
     Overview,
+    Policy,
     Proposal,
     ProposalSummary,
     Question,
@@ -39,6 +41,8 @@ if TYPE_CHECKING:
 
 _LogKind = Literal["conflict", "message"]
 _TopologyKind = Literal["mesh", "star", "ring", "hierarchical", "adaptive"]
+# The fields of a swarm's status that are settings.
+_SETTINGS = ("policies", "limits", "retention", "quorum", "topology")
 
 
 class AsyncSwarm:
@@ -233,16 +237,28 @@ class AsyncSwarm:
 
     async def set_topology(self, kind: _TopologyKind, *, center: str | None = None, width: int | None = None) -> None:
         """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
-        status = dict(await self.status())
-        settings = {name: status[name] for name in status if name in ("policies", "limits", "retention", "quorum")}
-        settings["topology"] = _without_none(kind=kind, center=center, width=width)
-        await self._call("PUT", "", settings, key=_idempotency_key(), has="epoch")
+        await self._change_settings(await self.status(), topology=_without_none(kind=kind, center=center, width=width))
+
+    async def set_policy(self, policy: Policy) -> None:
+        """Adds a key policy, or replaces the one with the same pattern, and keeps all other settings.
+
+        The policy goes before any with a broader pattern. Needs the admin role. This reads and then replaces the
+        settings, so it can undo a change that another program makes to them at the same moment.
+        """
+        status = await self.status()
+        policies = _with_policy(status["policies"], policy)
+        if policies != status["policies"]:
+            await self._change_settings(status, policies=policies)
 
     async def path(self, sender: str, recipient: str) -> list[str] | None:
         """Returns the route from one agent to another along the topology's links, or None if there is no route."""
         query = {"from": sender, "to": recipient, "limit": 1}
         response: Topology = await self._call("GET", "/topology", query=query, has="shape")
         return response.get("path")
+
+    async def _change_settings(self, status: SwarmStatus, **changes: JSON) -> None:
+        settings = {name: value for name, value in status.items() if name in _SETTINGS}
+        await self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
 
     async def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
         return await self.hub._call(method, self._path + path, body, **options)

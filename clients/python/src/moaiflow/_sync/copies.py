@@ -4,11 +4,12 @@
 from __future__ import annotations
 
 import contextlib
+import inspect
 import os
 import threading
 import time
 from collections.abc import Generator, Callable, Iterator
-from typing import TYPE_CHECKING, Generic, get_args
+from typing import TYPE_CHECKING, Generic, cast, get_args
 
 from .._copy_changes import CopyChange, _ChangeQueue
 from .._drafts import Draft, _Sealer, _Value
@@ -16,6 +17,8 @@ from .._encoding import _encode_json
 from .._errors import EditRejected, Unreachable, _log
 from .._frozen import _READ_ONLY
 from .._live_copy import _LiveCopy
+from .._model_edits import _TypedDraft
+from .._model_types import _ModelClass, _ModelType
 from .._models import JSON
 from .._operations import _CopyKind
 from .._waits import _EXIT_TIMEOUT, _Waits
@@ -33,9 +36,13 @@ class SynchronizedCopy(Generic[_Value]):
     After a permanent error, such as a deleted swarm, `value`, `edit` and `flush` raise that error.
     """
 
-    def __init__(self, client: _StreamingClient, swarm: str, agent: str, key: str, type: _CopyKind) -> None:
-        if type not in get_args(_CopyKind):
-            raise ValueError(f"the type must be document, counter, set, map or register, not {type!r}")
+    def __init__(
+        self, client: _StreamingClient, swarm: str, agent: str, key: str, type: _CopyKind | _ModelClass
+    ) -> None:
+        self._model = _ModelType(key, type) if inspect.isclass(type) else None
+        kind = "document" if self._model else cast(_CopyKind, type)
+        if kind not in get_args(_CopyKind):
+            raise ValueError(f"the type must be document, counter, set, map or register, or a model, not {type!r}")
         if not isinstance(key, str):
             raise TypeError(f"a key must be a string, not {key!r}")
         if client._consistency.level == "stale":
@@ -43,10 +50,10 @@ class SynchronizedCopy(Generic[_Value]):
         # A request that cannot be encoded would stop the client's other copies.
         _encode_json([agent, key])
         self.key = key
-        self.type: _CopyKind = type
+        self.type: _CopyKind = kind
         self._client = client
         self._process = os.getpid()
-        self._live = _LiveCopy(agent, key, type)
+        self._live = _LiveCopy(agent, key, kind)
         self._edits = self._live.state.edits
         self._is_closing = False
         self._has_stopped = False
@@ -78,9 +85,13 @@ class SynchronizedCopy(Generic[_Value]):
 
     @property
     def value(self) -> _Value:
-        """The latest known value with your own edits, without a request. It is read-only, so use `edit`."""
+        """The latest known value with your own edits, without a request. It is read-only, so use `edit`.
+
+        A typed copy returns a new instance each time, and changing that instance has no effect. It raises
+        `InvalidDocument` while the value does not fit the type.
+        """
         self._check_error()
-        value: _Value = self._edits.value
+        value: _Value = self._model.read(self._edits.value) if self._model else self._edits.value
         return value
 
     @property
@@ -109,10 +120,11 @@ class SynchronizedCopy(Generic[_Value]):
     def _draft(self) -> Iterator[Draft[_Value]]:
         with self._lock:
             opened = self._edits.begin_draft()
-        draft = Draft(self._edits.or_empty(opened.before))
+        before = self._edits.or_empty(opened.before)
+        draft: Draft[_Value] = _TypedDraft(self._model, before) if self._model else Draft(before)
         try:
             yield draft
-            edited = draft._value
+            edited = draft._edited()
             sealer = _Sealer()
             after = sealer.seal(list(edited) if self.type == "set" and isinstance(edited, (set, frozenset)) else edited)
             self._check_process()

@@ -161,15 +161,16 @@ class Hub(_StreamingClient):
 
     def merge(
         self, stored: JSON, written: JSON, *, base: JSON = _OMITTED, prefer: _Side | None = None,
-        same_change: _SameChange | None = None,
+        same_change: _SameChange | None = None, rules: Mapping[str, JSON] | None = None,
     ) -> MergeOutcome:
         """Merges two versions of a JSON value or a text, without a swarm. The result has a `value` or `conflicts`.
 
         `base` is the value that both versions started from. Omit it if both created the value. `stored` is the earlier
-        version, whose insertions come first. `prefer` and `same_change` work as in `State.merge`.
+        version, whose insertions come first. `prefer` and `same_change` work as in `State.merge`. `rules` gives
+        paths a merge rule, as the `merge` of a key policy does.
         """
         body = _unless_omitted(base=base, stored=stored, written=written)
-        body |= _without_none(prefer=prefer, same_change=same_change)
+        body |= _without_none(prefer=prefer, same_change=same_change, merge=None if rules is None else dict(rules))
         with _needing_documents():
             return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
 

@@ -9,8 +9,10 @@ from collections.abc import Generator, Sequence
 from typing import TYPE_CHECKING, Literal, cast, overload
 
 from .._documents import _with_base_references
+from .._drafts import _Value
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
+from .._model_types import _ModelClass
 from .._models import JSON, Batch, Change, Reading, Written
 from .._older_hubs import _needing_copies, _needing_documents
 from .._operations import _CopyKind
@@ -183,12 +185,18 @@ class State(StateReader, _DocumentWriter):
     @overload
     def copy(self, key: str, type: Literal["document", "register"] = ...) -> SynchronizedCopy[JSON]: ...
 
-    def copy(self, key: str, type: _CopyKind = "document") -> SynchronizedCopy[JSON]:
+    @overload
+    def copy(self, key: str, type: type[_Value]) -> SynchronizedCopy[_Value]: ...
+
+    def copy(self, key: str, type: _CopyKind | _ModelClass = "document") -> SynchronizedCopy[JSON]:
         """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
 
         A document is any JSON value, and the hub merges concurrent edits of its fields, lists and texts. An absent key
         reads as {}, or for the other types as 0, [], {} or None. A key of another type raises `HubError`. Close the
         copy when you are done, or use it as a context manager.
+
+        Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
+        sends only what you changed, and keeps the stored fields that the type does not know.
         """
         swarm = self._swarm
         copy: SynchronizedCopy[JSON] = SynchronizedCopy(swarm.hub, swarm.name, self.agent, key, type)

@@ -12,11 +12,13 @@ from typing import TYPE_CHECKING, Any, Literal, cast
 from .._encoding import _idempotency_key, _query_flag, _quote, _task_path, _timestamp, _without_none
 from .._errors import HubError, TaskExpired, TaskNotCompleted, _log
 from .._models import JSON, _TaskRef
+from .._policies import _with_policy
 from ..types import (
     AgentHistory,
     AgentStatus,
     LogEntry,
     Overview,
+    Policy,
     Proposal,
     ProposalSummary,
     Question,
@@ -40,6 +42,8 @@ if TYPE_CHECKING:
 
 _LogKind = Literal["conflict", "message"]
 _TopologyKind = Literal["mesh", "star", "ring", "hierarchical", "adaptive"]
+# The fields of a swarm's status that are settings.
+_SETTINGS = ("policies", "limits", "retention", "quorum", "topology")
 
 
 class Swarm:
@@ -234,16 +238,28 @@ class Swarm:
 
     def set_topology(self, kind: _TopologyKind, *, center: str | None = None, width: int | None = None) -> None:
         """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
-        status = dict(self.status())
-        settings = {name: status[name] for name in status if name in ("policies", "limits", "retention", "quorum")}
-        settings["topology"] = _without_none(kind=kind, center=center, width=width)
-        self._call("PUT", "", settings, key=_idempotency_key(), has="epoch")
+        self._change_settings(self.status(), topology=_without_none(kind=kind, center=center, width=width))
+
+    def set_policy(self, policy: Policy) -> None:
+        """Adds a key policy, or replaces the one with the same pattern, and keeps all other settings.
+
+        The policy goes before any with a broader pattern. Needs the admin role. This reads and then replaces the
+        settings, so it can undo a change that another program makes to them at the same moment.
+        """
+        status = self.status()
+        policies = _with_policy(status["policies"], policy)
+        if policies != status["policies"]:
+            self._change_settings(status, policies=policies)
 
     def path(self, sender: str, recipient: str) -> list[str] | None:
         """Returns the route from one agent to another along the topology's links, or None if there is no route."""
         query = {"from": sender, "to": recipient, "limit": 1}
         response: Topology = self._call("GET", "/topology", query=query, has="shape")
         return response.get("path")
+
+    def _change_settings(self, status: SwarmStatus, **changes: JSON) -> None:
+        settings = {name: value for name, value in status.items() if name in _SETTINGS}
+        self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
 
     def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
         return self.hub._call(method, self._path + path, body, **options)

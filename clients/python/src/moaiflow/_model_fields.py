@@ -1,0 +1,74 @@
+"""Describes the fields of pydantic models and dataclasses in the same way."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import typing
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Any, get_args
+
+from ._policies import MergeRule
+
+
+@dataclass(frozen=True)
+class _ModelField:
+    attribute: str
+    # The field's name in a dump, and the names under which the model reads it, in order of preference.
+    dumped_name: str
+    stored_names: tuple[str, ...]
+    default: Any
+    default_factory: Any
+    # The field that identifies the items, if this field is a list.
+    item_key: str
+
+    def has_default(self, instance: object) -> bool:
+        """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
+        value = getattr(instance, self.attribute, None)
+        kind: object = type(value)
+        if self.default_factory is not kind:
+            return kind is type(self.default) and bool(value == self.default)
+        fields = _model_fields(kind)
+        if fields is None:
+            return isinstance(value, (list, dict, set, frozenset, tuple)) and not value
+        return all(each.has_default(value) for each in fields)
+
+
+@functools.lru_cache(maxsize=1000)
+def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
+    """Returns None for any other class."""
+    if hasattr(model, "__pydantic_validator__"):
+        fields = getattr(model, "__pydantic_fields__", None) or getattr(model, "model_fields", {})
+        return tuple(_pydantic_field(model, name, info) for name, info in fields.items())
+    if not dataclasses.is_dataclass(model):
+        return None
+    try:
+        hints = typing.get_type_hints(model, include_extras=True)
+    except NameError:
+        hints = {}
+    return tuple(
+        _ModelField(
+            each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]))
+        for each in dataclasses.fields(model))
+
+
+def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
+    config = getattr(model, "model_config", None) or getattr(model, "__pydantic_config__", {})
+    alias = (info.validation_alias or info.alias) if config.get("validate_by_alias", True) else None
+    paths = [getattr(choice, "path", [choice]) for choice in getattr(alias, "choices", [alias or name])]
+    if any(len(path) > 1 for path in paths):
+        raise TypeError(f"a copy cannot write {model.__name__}.{name}, because it has an AliasPath; use a nested model")
+    by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
+    return _ModelField(
+        name, info.serialization_alias or info.alias or name, (*(path[0] for path in paths), *by_name), info.default,
+        info.default_factory, _item_key([*info.metadata, info.annotation]))
+
+
+def _item_key(annotations: Iterable[object]) -> str:
+    pending = list(annotations)
+    for each in pending:
+        if isinstance(each, MergeRule) and each.key:
+            return each.key
+        pending += get_args(each)
+    return "id"

@@ -1,0 +1,95 @@
+"""Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass."""
+
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import enum
+import json
+import sys
+from collections.abc import Mapping
+from typing import Any
+
+from ._dataclass_loading import _DataclassLoaders
+from ._encoding import _encode_json
+from ._errors import InvalidDocument
+from ._models import JSON
+from ._patches import _escape_segment
+from ._values import _to_json
+
+_ModelClass = type[Any]
+_SHOWN_PROBLEMS = 5
+
+
+class _ModelType:
+    """Does not import pydantic. A program that has a model has imported it already."""
+
+    def __init__(self, key: str, model: _ModelClass) -> None:
+        self._key = key
+        self.model = model
+        self._adapter = None
+        if hasattr(model, "__pydantic_validator__"):
+            self._adapter = sys.modules["pydantic"].TypeAdapter(model)
+        elif dataclasses.is_dataclass(model):
+            self._load_dataclass = _DataclassLoaders().loader(model)
+        else:
+            raise TypeError(f"the type of a copy must be a pydantic 2 model or a dataclass, not {model.__name__}")
+
+    def read(self, stored: JSON) -> Any:
+        """Returns a new instance, or raises InvalidDocument."""
+        try:
+            return self.load(stored)
+        except (TypeError, ValueError) as error:
+            message = (
+                f"the value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)}); "
+                "assign a valid one to draft.value in an edit, or correct the key")
+            raise InvalidDocument(message, self._key, stored) from error
+
+    def refusal(self, error: Exception, stored: JSON) -> InvalidDocument:
+        message = (
+            f"the edit of {self._key} was discarded, because it is not a valid {self.model.__name__} "
+            f"({_describe_invalid(error)})")
+        return InvalidDocument(message, self._key, stored)
+
+    def load(self, value: JSON) -> Any:
+        if self._adapter is None:
+            return self._load_dataclass(value, "")
+        # A strict model accepts a string for a datetime only from JSON.
+        return self._adapter.validate_json(_encode_json(value))
+
+    def dump(self, instance: Any, *, checks_types: bool) -> JSON:
+        """`load` checks the rest, but pydantic's would convert a field of the wrong type instead of refusing it."""
+        if not isinstance(instance, self.model):
+            raise TypeError(f"draft.value is a {type(instance).__name__}")
+        if self._adapter is None:
+            return _dump_dataclass(instance)
+        return self._adapter.dump_python(
+            instance, mode="json", by_alias=True, round_trip=True, warnings="error" if checks_types else False)
+
+
+def _dump_dataclass(value: Any) -> JSON:
+    if isinstance(value, enum.Enum):
+        return _dump_dataclass(value.value)
+    if value is None or isinstance(value, (str, int, float)):
+        return value
+    if isinstance(value, datetime.datetime):
+        return value.isoformat()
+    if isinstance(value, (list, tuple, set, frozenset)):
+        return list(map(_dump_dataclass, value))
+    if isinstance(value, Mapping):
+        names = [name if isinstance(name, str) else json.dumps(name) for name in map(_dump_dataclass, value)]
+        return dict(zip(names, map(_dump_dataclass, value.values()), strict=True))
+    if dataclasses.is_dataclass(type(value)):
+        return {each.name: _dump_dataclass(getattr(value, each.name)) for each in dataclasses.fields(value)}
+    return _to_json(value)
+
+
+def _describe_invalid(error: Exception) -> str:
+    if not isinstance(error, getattr(sys.modules.get("pydantic_core"), "ValidationError", ())):
+        return " ".join(str(error).split())
+    invalid: Any = error
+    problems = [
+        ("".join(f"/{_escape_segment(str(name))}" for name in each["loc"]) or "the value") + f": {each['msg']}"
+        for each in invalid.errors()]
+    rest = len(problems) - _SHOWN_PROBLEMS
+    return "; ".join(problems[:_SHOWN_PROBLEMS]) + (f"; and {rest} more" if rest > 0 else "")
