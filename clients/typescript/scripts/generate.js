@@ -134,6 +134,7 @@ const RESPONSE_TYPES = {
   AgentEvent: ["GET ~/agents/{agent}/history", "events"],
   Explanation: ["GET ~/state/{state_key}/explain"],
   RewindReport: ["POST ~/rewind"],
+  Violation: ["POST ~/rewind", "blocked", "violations"],
   Contribution: ["POST ~/state/{state_key}/sync", "contributions"],
   LogEntry: ["GET ~/log", "entries"],
   LogOutcome: ["GET ~/log", "entries", "outcome"],

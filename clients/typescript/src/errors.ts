@@ -1,4 +1,4 @@
-import type {AppliedOperation, DocumentConflict, ErrorCode, Problem, TaskRecord} from "./generated/responses.js";
+import type {AppliedOperation, DocumentConflict, ErrorCode, Problem, TaskRecord, Violation} from "./generated/responses.js";
 
 /** The base class of the client's errors. An aborted call rejects with its signal's `reason` instead. */
 export class MoaiFlowError extends Error {
@@ -35,6 +35,13 @@ export class MergeConflict extends HubError {
   readonly conflictCount = this.problem.conflictCount ?? this.conflicts.length;
 }
 
+/** The value after a write would break the schema of its key's policy. The rejected request changed nothing. */
+export class SchemaViolation extends HubError {
+  override name = "SchemaViolation";
+  readonly key = this.problem.stateKey ?? "";
+  readonly violations: readonly Violation[] = this.problem.violations ?? [];
+}
+
 /** The task has finished, but the hub has since removed it and its result. */
 export class TaskExpiredError extends HubError {
   override name = "TaskExpiredError";
@@ -63,11 +70,12 @@ export class EditRejectedError extends MoaiFlowError {
   /**
    * @param operations The edit of a counter, set, map or register. It is empty for a document.
    * @param conflictId Pass it to `state.settle`. It is undefined if the hub has not kept the edit.
+   * @param violations The parts of the merged value that would have broken the key's schema.
    */
   constructor(
       readonly key: string, readonly code: ErrorCode, readonly detail: string,
       readonly operations: readonly AppliedOperation[], readonly conflictId?: number,
-      readonly conflicts: readonly DocumentConflict[] = []) {
+      readonly conflicts: readonly DocumentConflict[] = [], readonly violations: readonly Violation[] = []) {
     super(`the hub rejected an edit of "${key}" with ${code}: ${detail}`);
   }
 }
@@ -95,6 +103,7 @@ export class UnreachableError extends MoaiFlowError {
 export function errorFor(problem: Problem, request: string): HubError {
   if (problem.code === "unknown_task" && problem.expired) return new TaskExpiredError(problem, request);
   if (problem.code === "merge_conflict") return new MergeConflict(problem, request);
+  if (problem.code === "schema_violation") return new SchemaViolation(problem, request);
   return problem.code === "lease_lost" ? new LeaseLostError(problem, request) : new HubError(problem, request);
 }
 

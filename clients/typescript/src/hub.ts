@@ -9,6 +9,7 @@ import {LockReader} from "./locks.js";
 import {Member} from "./member.js";
 import {MemoryReader} from "./memory.js";
 import type {HubOptions, ReadOptions, WriteOptions} from "./options.js";
+import {KeyPolicy, setPolicy} from "./policies.js";
 import {QuestionReader} from "./questions.js";
 import {detectConflicts, Resolution, resolve, StateVersion, Strategy} from "./resolution.js";
 import type {Query, Result} from "./route-types.js";
@@ -144,6 +145,14 @@ export class Swarm {
   /** Returns one page of the journal, oldest first. With `before`, it is newest first. */
   log({signal, ...query}: Query<"GET ~/log"> = {}): Promise<Result<"GET ~/log">> {
     return this.api.call("GET ~/log", {query}, {signal});
+  }
+
+  /**
+   * Adds a key policy, or replaces the one with the same pattern, and keeps all other settings. The policy goes before
+   * any with a broader pattern. This reads and then replaces the settings, so call it from one program at a time.
+   */
+  setPolicy(policy: KeyPolicy, options: ReadOptions = {}): Promise<void> {
+    return setPolicy(this.api, policy, options);
   }
 
   /** Returns the topology with one page of its agents. With `from` and `to`, returns the path between two agents. */

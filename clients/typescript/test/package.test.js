@@ -19,6 +19,7 @@ const PAGES = {
   synchronization: "docs/StateSynchronization.md",
   copies: "docs/Copies.md",
   documents: "docs/Documents.md",
+  typed: "docs/TypedDocuments.md",
   readme: "clients/typescript/README.md"
 };
 

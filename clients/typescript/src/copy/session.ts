@@ -193,10 +193,10 @@ export class CopySession {
 
   private noteRejection({rejection, operations}: NonNullable<Outcome["rejected"]>): EditRejectedError {
     const {transport} = this.api;
-    const {code, detail, conflictId, conflicts: exact = []} = rejection;
+    const {code, detail, conflictId, conflicts: exact = [], violations} = rejection;
     const plain = () => withPlainNumbers(exact as unknown as Json) as unknown as DocumentConflict[];
     const conflicts = transport.exactFloats ? exact : plain();
-    const error = new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts);
+    const error = new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations);
     this.rejection ??= error;
     transport.warn(error.message);
     return error;

@@ -54,4 +54,10 @@ export interface MergeVersions {
   written: unknown;
 }
 
-export type MergeOptions = ReadOptions&Pick<DocumentOptions, "prefer"|"sameChange">;
+/** How concurrent edits of a path merge. `{key}` names the field that identifies a list's items. */
+export type MergeRule = "last"|"sum"|"set"|"whole"|{key: string};
+
+export interface MergeOptions extends ReadOptions, Pick<DocumentOptions, "prefer"|"sameChange"> {
+  /** Gives paths a rule, as the `merge` of a key policy does. In a path, `*` matches any field or item. */
+  rules?: Readonly<Record<string, MergeRule>>;
+}

@@ -115,9 +115,10 @@ export async function updateDocument(
 
 export async function mergeVersions(api: Api, versions: MergeVersions, options: MergeOptions): Promise<MergeOutcome> {
   const {originals} = api.transport;
-  const {signal, ...fields} = options;
+  const {signal, rules, ...fields} = options;
   const body = {
     ...fields,
+    merge: rules,
     base: originals.restore(versions.base),
     stored: originals.restore(versions.stored),
     written: originals.restore(versions.written, valueOf(originals.ofValue(versions.base))),

@@ -104,6 +104,7 @@ export const OPAQUE_FIELDS: ReadonlySet<string> = new Set([
   "replica",
   "reservation",
   "result",
+  "schema",
   "siblings",
   "status",
   "stored",

@@ -14,9 +14,11 @@ export interface SwarmSettings {
   policies?: ReadonlyArray<{
     crdtType?: "counter" | "set" | "map" | "register";
     max?: number | bigint;
+    merge?: Record<string, unknown>;
     min?: number | bigint;
     pattern: string;
     retention?: {idleMs?: number};
+    schema?: unknown;
     strategy?: "lww" | "vector";
     writers?: ReadonlyArray<string>;
   }>;

@@ -23,9 +23,11 @@ export interface SwarmStatus {
   policies: Array<{
     crdtType?: "counter" | "set" | "map" | "register";
     max?: number | bigint;
+    merge?: Record<string, Json>;
     min?: number | bigint;
     pattern: string;
     retention?: {idleMs?: number};
+    schema?: Json;
     strategy?: "lww" | "vector";
     writers?: Array<string>;
   }>;
@@ -623,7 +625,12 @@ export interface Explanation {
 }
 
 export interface RewindReport {
-  blocked: Array<{code: string; detail: string; stateKey: string}>;
+  blocked: Array<{
+    code: string;
+    detail: string;
+    stateKey: string;
+    violations?: Array<Violation>;
+  }>;
   changes: Array<{
     after?: Json;
     before?: Json;
@@ -642,6 +649,8 @@ export interface RewindReport {
   revision: number | null;
   unchanged: Array<string>;
 }
+
+export interface Violation {message: string; path: string; rule: string}
 
 export interface Contribution {
   agentId: string;
@@ -706,9 +715,11 @@ export interface LogEntry {
     policies: Array<{
       crdtType?: "counter" | "set" | "map" | "register";
       max?: number | bigint;
+      merge?: Record<string, Json>;
       min?: number | bigint;
       pattern: string;
       retention?: {idleMs?: number};
+      schema?: Json;
       strategy?: "lww" | "vector";
       writers?: Array<string>;
     }>;
@@ -770,6 +781,7 @@ export interface LogOutcome {
     to?: string;
     token?: string;
     until?: string | null;
+    violations?: Array<Violation>;
     what?: string;
     why?: string;
   };
@@ -851,6 +863,7 @@ export interface Problem {
   token?: string;
   type: string;
   until?: string | null;
+  violations?: Array<Violation>;
   what?: string;
   why?: string;
 }
@@ -906,6 +919,7 @@ export type ErrorCode =
   | "not_ready"
   | "not_reservable"
   | "not_supported"
+  | "not_validated"
   | "not_yours"
   | "out_of_order"
   | "outcome_unknown"
@@ -919,6 +933,7 @@ export type ErrorCode =
   | "request_timeout"
   | "reservation_lost"
   | "reserved"
+  | "schema_violation"
   | "shutting_down"
   | "stale_base"
   | "strategy_mismatch"

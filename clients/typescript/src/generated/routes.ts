@@ -27,6 +27,7 @@ export interface Routes {
   "POST /v1/merge": {
     body: {
       base?: unknown;
+      merge?: Record<string, unknown>;
       prefer?: "stored" | "written";
       sameChange?: "standard" | "accept" | "refuse";
       stored: unknown;
@@ -721,6 +722,7 @@ export interface Routes {
           to?: string;
           token?: string;
           until?: string | null;
+          violations?: Array<Responses.Violation>;
           what?: string;
           why?: string;
         };

@@ -1,6 +1,6 @@
 // The messages of docs/internals/CopyProtocol.md that the state of a copy reads and writes. Their numbers are exact.
 
-import type {AppliedOperation, DocumentConflict, ErrorCode} from "../../generated/responses.js";
+import type {AppliedOperation, DocumentConflict, ErrorCode, Violation} from "../../generated/responses.js";
 import type {CrdtType} from "../../resolution.js";
 import type {Patch} from "./patch.js";
 
@@ -24,6 +24,7 @@ export interface Rejection {
   detail: string;
   conflictId?: number;
   conflicts?: DocumentConflict[];
+  violations?: Violation[];
 }
 
 export interface Update {
