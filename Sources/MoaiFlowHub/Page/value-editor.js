@@ -30,7 +30,19 @@ class ValueEditor {
 
   /** @param {string} author */
   async save(author) {
-    const submission = this.input.submission();
+    try {
+      await this.write(this.input.submission(), author);
+    } catch (error) {
+      if (!(error instanceof Problem && error.code === "schema_violation")) throw error;
+      this.showViolations(error.body.violations);
+    }
+  }
+
+  /**
+   * @param {Submission} submission
+   * @param {string} author
+   */
+  async write(submission, author) {
     if (this.input.state.strategy !== "merge") return this.replace(submission, author);
     let saved;
     try {
@@ -115,6 +127,15 @@ class ValueEditor {
       return fill(this.conflict);
     });
     this.conflict.append(form);
+    this.conflict.firstElementChild?.scrollIntoView({block: "center"});
+  }
+
+  /** @param {{path: string, message: string}[]} violations */
+  showViolations(violations) {
+    const message = "The result would break this key's schema, so nothing was saved. The result includes any " +
+        "changes made while you were editing. Correct your text, and save again.";
+    const items = violations.map((each) => h("li", {}, h("code", {}, each.path || "The value"), " ", each.message));
+    fill(this.conflict, warning(message), h("ul", {}, items));
     this.conflict.firstElementChild?.scrollIntoView({block: "center"});
   }
 
