@@ -51,6 +51,11 @@ public struct MergeRules: Sendable, Hashable {
     entries.first { $0.path.segments.count == path.count && MergeRules.matches($0.path, startOf: path) }?.rule
   }
 
+  /// Whether a rule applies to the part at this path, or to a part inside it.
+  func hasRule(within path: [UTF8String]) -> Bool {
+    entries.contains { $0.path.segments.count >= path.count && MergeRules.matches($0.path, startOf: path) }
+  }
+
   private static func matches(_ pattern: DocumentPath, startOf path: [UTF8String]) -> Bool {
     zip(pattern.segments, path).allSatisfy { $0 == wildcard || $0 == $1 }
   }

@@ -56,6 +56,10 @@ struct Merger {
     }
     if base == written { return stored }
     if base == stored { return written }
+    // An optional part is often stored as null. If both sides fill it in, the rules inside it must apply.
+    if base?.isNull == true, let empty = stored?.emptied, written?.emptied == empty, rules.hasRule(within: path) {
+      return merge(empty, stored, written)
+    }
     switch (base, stored, written) {
     case (.none, .object(let stored), .object(let written)): return .object(mergeObjects(.empty, stored, written))
     case (.none, .array(let stored), .array(let written)): return .array(mergeLists([], stored, written))
