@@ -67,8 +67,7 @@ extension Refusal {
     .text("state"), .text("proposal"), .text("decision"), .number("members"), .number("needed"), .text("question_id"),
     .text("token"), .text("what"), .text("purpose"), .text("since"), .text("until").orNull, .text("held"),
     .flag("expired"), .number("conflict_id"), .list("conflicts", MergeConflict.form.answered),
-    .number("conflict_count"),
-    .text("path"), .text("copy_id"),
+    .number("conflict_count"), .text("path"), .text("copy_id"), .list("violations", SchemaViolation.form.answered),
   ]
 
   /// `{code, detail, …}`.
