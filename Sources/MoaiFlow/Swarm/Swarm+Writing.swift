@@ -10,7 +10,7 @@ extension Swarm {
   /// produced.
   func enqueue(_ entry: Entry, readsBack: Bool = false) -> Promise<Result<Aftermath, SwarmError>> {
     let result = Promise<Result<Aftermath, SwarmError>>()
-    step { $0.accept(entry, readsBack: readsBack, result.keep) }
+    step { $0.accept(entry, within: WriteRights.current, readsBack: readsBack, result.keep) }
     return result
   }
 
@@ -20,7 +20,9 @@ extension Swarm {
     return await withCheckedContinuation { continuation in
       let replies = ReplyCollector(count: entries.count, continuation)
       step { machine in
-        for (index, entry) in entries.enumerated() { machine.accept(entry) { replies.take($0, at: index) } }
+        for (index, entry) in entries.enumerated() {
+          machine.accept(entry, within: WriteRights.current) { replies.take($0, at: index) }
+        }
       }
     }
   }

@@ -6,7 +6,11 @@ import NIOCore
 /// Keeps agents from acting as the user: those with an `agent` token, and those that the runner has started.
 struct AgentRules {
   private static let header = HTTPField.Name(AttemptRights.header)
-  private static let budgetPrefixes = ["runner/budget/", "runner/task-budget/"]
+  private static let runnerKeys = WriteRights.Restriction(
+    prefix: "runner/", reason: "only the runner may change keys that start with runner/")
+  private static let budgetKeys = ["runner/budget/", "runner/task-budget/"].map {
+    WriteRights.Restriction(prefix: $0, reason: "an agent token may not change a budget; use a host or admin token")
+  }
 
   private let rights: String?
   private let hasAgentToken: Bool
@@ -18,7 +22,18 @@ struct AgentRules {
     guard rights != nil || hasAgentToken else { return nil }
   }
 
-  func check(_ request: HubRequest, for route: Route, at hub: HubContext) async throws {
+  private var writeRights: WriteRights { WriteRights(rights == nil ? AgentRules.budgetKeys : [AgentRules.runnerKeys]) }
+
+  /// Checks a request, and handles it with the caller's rights to write keys.
+  @inline(never)  // Keeps the caller's async frame small.
+  func handle(
+    _ request: HubRequest, for route: Route, at hub: HubContext, _ handler: () async throws -> HubResponse
+  ) async throws -> HubResponse {
+    try await check(request, for: route, at: hub)
+    return try await WriteRights.$current.withValue(writeRights, operation: handler)
+  }
+
+  private func check(_ request: HubRequest, for route: Route, at hub: HubContext) async throws {
     guard route.permission != .none else { return }
     let call = Call(request: request, route: route, hub: hub)
     if let rights {
@@ -32,12 +47,8 @@ struct AgentRules {
     if rights != nil, let kept, kept.agent.description != call.body["agent_id"]?.stringValue {
       throw forbidden("an agent that the runner started may settle only its own conflicts")
     }
-    if rights != nil, call.namesKey(startingWith: ["runner/"], settling: kept) {
-      throw forbidden("only the runner may change keys that start with runner/")
-    }
-    if call.namesKey(startingWith: AgentRules.budgetPrefixes, settling: kept) {
-      throw forbidden("an agent token may not change a budget; use a host or admin token")
-    }
+    // Discarding a kept write changes no key, so the swarm would allow it.
+    if let denial = writeRights.denial(of: kept?.writes.map(\.key) ?? []) { throw denial }
     let isRegistration =
       call.resource == ["agents", "*"] && call.body["capabilities"]?.arrayValue?.contains("person") == true
     guard isRegistration || call.resource == ["questions", "*", "answer"] else { return }
@@ -117,16 +128,5 @@ private struct Call {
   /// The kept write that the request settles, if any.
   func settledWrite() async throws -> KeptWrite? {
     resource == ["conflicts", "*", "settle"] ? try await swarm.state.conflict(try request.conflictID()) : nil
-  }
-
-  /// Writes can be nested in batches, completions, proposals, questions and deltas.
-  func namesKey(startingWith prefixes: [String], settling kept: KeptWrite?) -> Bool {
-    func isCovered(_ key: String?) -> Bool { prefixes.contains { key?.utf8.starts(with: $0.utf8) == true } }
-    func search(_ value: StateValue) -> Bool {
-      isCovered(value["state_key"]?.stringValue)
-        || (value.arrayValue ?? value.objectValue?.fields.map(\.value) ?? []).contains(where: search)
-    }
-    if let kept { return kept.writes.contains { isCovered($0.key.description) } }
-    return route.segments.contains("state_key") ? isCovered(try? request.segment("state_key")) : search(body)
   }
 }

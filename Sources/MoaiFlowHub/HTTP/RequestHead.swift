@@ -100,10 +100,13 @@ extension HubContext {
       // A write counts as a heartbeat by itself.
       if route.method == .get, let agent = caller.token?.agent { await swarms.open(swarm)?.hearReader(agent) }
     }
-    try await AgentRules(for: parsed)?.check(parsed, for: route, at: self)
+    func handle() async throws -> HubResponse {
+      guard let contact else { return try await route.handler(parsed, self) }
+      return try await answerInCluster(parsed, by: route, contact)
+    }
     var answer =
-      if let contact { try await answerInCluster(parsed, by: route, contact) } else {
-        try await route.handler(parsed, self)
+      if let rules = AgentRules(for: parsed) { try await rules.handle(parsed, for: route, at: self, handle) } else {
+        try await handle()
       }
     if route.method == .get {
       answer = try Preconditions(request.headers).judge(answer)

@@ -72,8 +72,12 @@ final class MCPBackend: Sendable {
       headers: [.idempotencyKey: key + request.step], caller: origin.caller,
       body: request.body.map { ByteBuffer(bytes: JSONWriter.bytes($0)) } ?? ByteBuffer(), fields: route.names,
       channel: origin.channel, derivedFrom: request.derivedFrom)
-    try await AgentRules(for: origin)?.check(parsed, for: route, at: hub)
-    guard case .json(.object(let fields)) = try await route.handler(parsed, hub).body else { throw Problem.mismatch }
+    func handle() async throws -> HubResponse { try await route.handler(parsed, hub) }
+    let response =
+      if let rules = AgentRules(for: origin) { try await rules.handle(parsed, for: route, at: hub, handle) } else {
+        try await handle()
+      }
+    guard case .json(.object(let fields)) = response.body else { throw Problem.mismatch }
     return fields
   }
 }

@@ -50,7 +50,7 @@ extension Route {
       let response = try SyncResponse(fields: body)
       let swarm = try await hub.swarm(of: request)
       let id = try request.requestID()
-      let fate = await hub.requests.take(
+      let fate = try await hub.requests.take(
         response, under: try request.commandID(of: agent), to: id, of: agent, in: swarm.name, now: hub.now())
       guard let fate else {
         throw Problem(

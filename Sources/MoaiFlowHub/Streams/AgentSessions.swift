@@ -14,6 +14,7 @@ final class OpenRequests: Sendable {
   }
 
   private struct Open {
+    let key: StateKey
     let answer: SwarmCoordinator.Answering
     /// Milliseconds since 1970.
     let expires: Int64
@@ -36,26 +37,35 @@ final class OpenRequests: Sendable {
 
   /// - Returns: whether there is room.
   func add(
-    _ request: CommandID, to agent: AgentID, in swarm: SwarmName, until expires: Int64, now: Int64,
+    _ request: SyncRequest, to agent: AgentID, in swarm: SwarmName, until expires: Int64, now: Int64,
     _ answer: @escaping SwarmCoordinator.Answering
   ) -> Bool {
     open.withLock { open in
       if open.count >= OpenRequests.limit { open = open.filter { $0.value.expires > now && $0.value.given == nil } }
       guard open.count < OpenRequests.limit else { return false }
-      open[Name(swarm: swarm, request: request, agent: agent)] = Open(answer: answer, expires: expires)
+      open[Name(swarm: swarm, request: request.id, agent: agent)] = Open(
+        key: request.key, answer: answer, expires: expires)
       return true
     }
   }
 
-  /// Takes an agent's answer, once; what is repeated under its id is told the same. One of which nobody knows whether it was written may be
-  /// given again.
+  /// Accepts an agent's response once. A retry with the same ID gets the same result, unless that result is unknown.
   ///
-  /// - Returns: nil: nobody asked this agent, or it has answered, or that is long ago.
+  /// The sync writes the response with the rights of its own caller, so the responder's rights are checked here.
+  ///
+  /// - Returns: nil if the agent has no open request with this ID, or has already responded.
   func take(
     _ response: SyncResponse, under id: CommandID?, to request: CommandID, of agent: AgentID, in swarm: SwarmName,
     now: Int64
-  ) async -> SwarmCoordinator.AnswerFate? {
+  ) async throws(SwarmError) -> SwarmCoordinator.AnswerFate? {
     let name = Name(swarm: swarm, request: request, agent: agent)
+    if response.content != .nothing, let found = open.withLock({ $0[name] }),
+      let denial = WriteRights.current?.denial(of: [found.key])
+    {
+      if found.given == nil { _ = await found.answer(.failure(.declined(denial.description))) }
+      open.withLock { $0[name] = nil }
+      throw denial
+    }
     let fate: Task<SwarmCoordinator.AnswerFate, Never>? = open.withLock { open in
       guard let found = open[name], found.expires > now else { return nil }
       if let given = found.given { return given.id == id && id != nil ? given.fate : nil }
@@ -79,7 +89,7 @@ extension HubContext {
     let now = now()
     let deadline = now + request.timeout.milliseconds
     let expires = deadline + SwarmCoordinator.lateWindow.milliseconds
-    guard requests.add(request.id, to: agent, in: swarm, until: expires, now: now, answer) else { return nil }
+    guard requests.add(request, to: agent, in: swarm, until: expires, now: now, answer) else { return nil }
     return ServerSentEvent.buffer(
       "state_request", id: nil,
       [

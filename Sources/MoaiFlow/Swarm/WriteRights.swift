@@ -1,0 +1,59 @@
+import MoaiCRDT
+
+/// The keys that a caller may not change.
+///
+/// A hub sets ``current`` while it handles a request. The swarm checks each entry before it queues the entry, so the
+/// rights hold for every way of writing a key, including those in which the request names no key.
+package struct WriteRights: Sendable {
+  package struct Restriction: Sendable {
+    let prefix: String
+    let reason: String
+
+    package init(prefix: String, reason: String) {
+      self.prefix = prefix
+      self.reason = reason
+    }
+  }
+
+  /// Nil if the caller may change every key.
+  @TaskLocal package static var current: WriteRights?
+
+  private let restrictions: [Restriction]
+
+  package init(_ restrictions: [Restriction]) { self.restrictions = restrictions }
+
+  /// The error for the first key that the caller may not change, or nil if it may change all.
+  package func denial(of keys: [StateKey]) -> SwarmError? {
+    for key in keys {
+      let name = key.description.utf8
+      if let restriction = restrictions.first(where: { name.starts(with: $0.prefix.utf8) }) {
+        return .denied(restriction.reason)
+      }
+    }
+    return nil
+  }
+}
+
+extension Entry {
+  /// The keys that the entry changes, or that it lets a later decision or a replica change.
+  var affectedKeys: [StateKey] {
+    switch command {
+    case .consensus(.propose(let specification, let writes, _), _):
+      writes.stateKeys + (specification.subject.map { [$0.key] } ?? [])
+    case .question(.ask(_, let writes), _): writes.flatMap(\.stateKeys)
+    case .replica(.reserve(_, let key, _)): [key]
+    default: stateKeys
+    }
+  }
+}
+
+extension SwarmMachine {
+  /// Queues an entry, unless the rights forbid one of its keys.
+  mutating func accept(
+    _ entry: Entry, within rights: WriteRights?, readsBack: Bool = false,
+    _ reply: @escaping @Sendable (Result<Aftermath, SwarmError>) -> Void
+  ) {
+    if let denial = rights?.denial(of: entry.affectedKeys) { return reply(.failure(denial)) }
+    accept(entry, readsBack: readsBack, reply)
+  }
+}
