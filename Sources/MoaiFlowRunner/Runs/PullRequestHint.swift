@@ -14,7 +14,22 @@ struct PullRequestHint: Equatable, Sendable {
     .field("body_file", \.bodyFile, .string)
   ) { PullRequestHint(remote: $0, needsForce: $1, bodyFile: $2) }
 
+  /// Whether the words can only be names of a remote, of branches and of a report.
+  ///
+  /// Any agent can store a run's record, and the user runs the commands. An option, a URL or a refspec would let the
+  /// record choose what they do, and another body file would be published.
+  private func hasOnlyNames(for run: RunRecord) -> Bool {
+    func isName(_ word: String) -> Bool {
+      let bytes = word.utf8
+      guard let first = bytes.first, !"-+./~".utf8.contains(first), !word.contains("..") else { return false }
+      return bytes.allSatisfy { $0 > UInt8(ascii: " ") && !":*^\\".utf8.contains($0) }
+    }
+    return [remote, run.branch, run.baseBranch].compactMap(\.self).allSatisfy(isName)
+      && !bodyFile.hasPrefix("-") && bodyFile.hasSuffix("/report.md")
+  }
+
   func commands(for run: RunRecord) -> [String] {
+    guard hasOnlyNames(for: run) else { return [] }
     var commands: [[String]] = []
     if let remote {
       // If the remote has deleted the branch, its stale tracking ref would make the push fail.
