@@ -12,16 +12,22 @@ package struct HistoryFolder: HistoryIndexStore {
     self.isReadOnly = isReadOnly
   }
 
+  var bytes: Int64 {
+    let names = (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
+    return names.reduce(0) { $0 + FileState(path: "\(path)/\($1)").size }
+  }
+
   package func historyIndex(of swarm: SwarmName) -> any HistoryIndex {
     HistoryFile(folder: path, path: "\(path)/\(swarm).sqlite", isReadOnly: isReadOnly)
   }
 }
 
 extension SQLiteStore: HistoryIndexStore {
-  package func historyIndex(of swarm: SwarmName) -> any HistoryIndex {
-    let folder = URL(fileURLWithPath: file.path).deletingLastPathComponent().path
-    return HistoryFolder(in: folder, isReadOnly: file.isReadOnly).historyIndex(of: swarm)
+  var historyFolder: HistoryFolder {
+    HistoryFolder(in: URL(fileURLWithPath: file.path).deletingLastPathComponent().path, isReadOnly: file.isReadOnly)
   }
+
+  package func historyIndex(of swarm: SwarmName) -> any HistoryIndex { historyFolder.historyIndex(of: swarm) }
 }
 
 /// A swarm's history index in a SQLite file of its own (`docs/internals/SQLite.md`, "The history index").

@@ -48,8 +48,10 @@ public final class SQLiteStore: JournalStore {
     }
   }
 
-  /// Bytes that the file takes on the disk, with its log.
-  public var storedBytes: Int64 { FileState(path: file.path).size + FileState(path: file.path + "-wal").size }
+  /// The size of the database, its write-ahead log and the history indexes.
+  public var storedBytes: Int64 {
+    FileState(path: file.path).size + FileState(path: file.path + "-wal").size + historyFolder.bytes
+  }
 
   /// Opens a folder that is there without writing into it or locking it, beside the store that may hold it. Every method
   /// that writes throws `.readOnly`.

@@ -192,13 +192,19 @@ extension Swarm {
   /// The time of the last entry, in milliseconds since 1970. Deadlines use it, and it never moves backwards.
   package var journalTime: Int64 { machine.core.time }
 
-  /// The number of tasks in each state, and the number of failed agents.
-  package func load() -> (tasks: [(state: TaskState, count: Int)], failedAgents: Int) {
+  /// The counts that a hub reports as metrics.
+  package struct Load: Sendable {
+    package let tasks: [(state: TaskState, count: Int)]
+    package let failedAgents: Int
+    package let copies: Int
+    package let openConflicts: Int
+  }
+
+  package func load() -> Load {
     let counts = machine.core.tasks.counts
-    let agents = machine.core.roster.rows.rows
-    return (
-      TaskState.allCases.map { ($0, counts[$0] ?? 0) },
-      agents.reduce(0) { $0 + ($1.record.isRegistered && $1.record.failure != nil ? 1 : 0) }
-    )
+    return Load(
+      tasks: TaskState.allCases.map { ($0, counts[$0] ?? 0) },
+      failedAgents: machine.core.roster.rows.rows.count { $0.record.isRegistered && $0.record.failure != nil },
+      copies: machine.core.copies.records.count, openConflicts: machine.core.conflicts.order.count)
   }
 }

@@ -12,6 +12,12 @@ extension HubContext {
     if let bytes = configuration.storedBytes?() {
       text.add(Series("moai_flow_stored_bytes", []), .gauge, Double(bytes))
     }
+    if let bytes = configuration.scratchFolder.flatMap(SystemResources.freeBytes(in:)) {
+      text.add(Series("moai_flow_disk_free_bytes", []), .gauge, Double(bytes))
+    }
+    if let bytes = SystemResources.residentBytes {
+      text.add(Series("process_resident_memory_bytes", []), .gauge, Double(bytes))
+    }
     var statuses: [SwarmStatus] = []
     var failed = await swarms.failed.count
     for swarm in await swarms.running {
@@ -28,19 +34,17 @@ extension HubContext {
         text.add(Series(name, [("swarm", "\(swarm)")] + labels), .counter, value(statistics))
       }
     }
-    var loads: [(swarm: String, tasks: [(state: TaskState, count: Int)], failedAgents: Int)] = []
+    var loads: [(swarm: String, load: Swarm.Load)] = []
     for swarm in await swarms.running where caller.sees(swarm.name) {
-      let load = await swarm.load()
-      loads.append(("\(swarm.name)", load.tasks, load.failedAgents))
+      loads.append(("\(swarm.name)", await swarm.load()))
     }
-    for load in loads {
+    for (swarm, load) in loads {
       for (state, count) in load.tasks {
-        let labels = [("swarm", load.swarm), ("state", state.rawValue)]
-        text.add(Series("moai_flow_tasks", labels), .gauge, Double(count))
+        text.add(Series("moai_flow_tasks", [("swarm", swarm), ("state", state.rawValue)]), .gauge, Double(count))
       }
     }
-    for load in loads {
-      text.add(Series("moai_flow_agents_failed", [("swarm", load.swarm)]), .gauge, Double(load.failedAgents))
+    for (name, value) in HubContext.loadGauges {
+      for (swarm, load) in loads { text.add(Series(name, [("swarm", swarm)]), .gauge, Double(value(load))) }
     }
     for (name, value) in HubContext.swarmGauges {
       for status in statuses { text.add(Series(name, [("swarm", "\(status.name)")]), .gauge, Double(value(status))) }
@@ -54,6 +58,12 @@ extension HubContext {
     ("moai_flow_proposals_decided_total", [("decision", "rejected")], { Double($0.rejected) }),
     ("moai_flow_proposals_decided_total", [("decision", "timeout")], { Double($0.timeouts) }),
     ("moai_flow_proposals_seconds_total", [], { Double($0.totalMilliseconds) / 1_000 }),
+  ]
+
+  private static let loadGauges: [(String, @Sendable (Swarm.Load) -> Int)] = [
+    ("moai_flow_agents_failed", { $0.failedAgents }),
+    ("moai_flow_copies", { $0.copies }),
+    ("moai_flow_conflicts_open", { $0.openConflicts }),
   ]
 
   private static let swarmGauges: [(String, @Sendable (SwarmStatus) -> Int64)] = [
