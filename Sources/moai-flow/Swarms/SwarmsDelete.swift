@@ -30,6 +30,7 @@ struct SwarmsDelete: SwarmCommand {
 
   func run() async throws {
     let name = try swarm.swarmName()
+    try await refuseIfMoved(name)
     let place = try await target.place()
     guard
       try confirmation.isGiven(for: "Delete \(name) with all its history?", doing: "deleting \(name)")
@@ -40,5 +41,24 @@ struct SwarmsDelete: SwarmCommand {
     }
     if output.json { return try output.write(["deleted": true]) }
     Terminal.note("\(name) is deleted")
+  }
+
+  /// After `move`, a folder has the original of a swarm, and leads to the live swarm on the servers. Either could be
+  /// meant.
+  private func refuseIfMoved(_ name: SwarmName) async throws {
+    guard try target.hubURL() == nil, let folder = try? target.namedFolder(), !folder.contains("://"),
+      let servers = ServersNote(folder: folder).servers, SQLiteStore.isThere(in: folder),
+      let store = try? await SQLiteStore(readingFrom: folder)
+    else { return }
+    let names = try? await store.swarms()
+    try? await store.close()
+    guard names?.contains(name) == true else { return }
+    throw Failure(
+      .usage,
+      """
+      nothing was deleted: \(folder) has an old copy of \(name), and the live swarm is on \(servers.harmless). To \
+      delete the live swarm, pass its hub with --hub. To delete all old copies, delete the swarms.sqlite* files and \
+      the history folder there
+      """)
   }
 }
