@@ -58,7 +58,7 @@ public struct HubConfiguration: Sendable {
   public var tokens: TokenFile?
   /// Where a copy of the store stands while it is handed out; nil: the system's folder for temporary files.
   public var scratchFolder: String?
-  /// Copies all swarms into one new file, for a store that is no `BackupStore`. Nil: such a hub makes no backups.
+  /// Copies all swarms into one new file. If nil, the hub makes backups only if its store is a `BackupStore`.
   public var writeBackup: (@Sendable (_ store: any JournalStore, _ path: String) async throws(JournalError) -> Void)?
   /// How many bytes the store takes on the disk, if anybody knows.
   public var storedBytes: (@Sendable () -> Int64)?

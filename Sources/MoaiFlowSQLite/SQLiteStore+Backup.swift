@@ -39,6 +39,13 @@ extension SQLiteStore: BackupStore {
   public func backup(
     to path: String, progress: @escaping @Sendable (SQLiteBackup.Progress) -> Void = { _ in }
   ) async throws(JournalError) -> SQLiteBackup {
+    try await backup(to: path, requiresTokens: false, progress: progress)
+  }
+
+  /// - Parameter requiresTokens: whether the backup gets a `TokenMark`.
+  package func backup(
+    to path: String, requiresTokens: Bool, progress: @escaping @Sendable (SQLiteBackup.Progress) -> Void = { _ in }
+  ) async throws(JournalError) -> SQLiteBackup {
     let target = try DatabaseFile(backupAt: path, makesFolder: true)
     try target.requireFree()
     let lock = try DraftLock(target)
@@ -59,6 +66,7 @@ extension SQLiteStore: BackupStore {
                 try cancellation.check()
                 progress(step)
               }
+              if requiresTokens { try TokenMark.set(in: copy) }
               try confirm()
             }
             return SQLiteBackup(

@@ -9,6 +9,20 @@ extension SQLiteStore {
   ///
   /// - Throws: `.invalid` if there is such a file already, or the folder; what the store throws for a swarm that cannot be read.
   public static func backup(of store: any JournalStore, to path: String) async throws(JournalError) -> SQLiteBackup {
+    try await backup(collecting: store, to: path, requiresTokens: false)
+  }
+
+  /// Backs up any store, and records whether its hub requires tokens.
+  package static func backup(of store: any JournalStore, to path: String, requiresTokens: Bool)
+    async throws(JournalError) -> SQLiteBackup
+  {
+    if let store = store as? SQLiteStore { return try await store.backup(to: path, requiresTokens: requiresTokens) }
+    return try await backup(collecting: store, to: path, requiresTokens: requiresTokens)
+  }
+
+  private static func backup(collecting store: any JournalStore, to path: String, requiresTokens: Bool)
+    async throws(JournalError) -> SQLiteBackup
+  {
     let folder = path + ".swarms"
     // Nobody should wait for the swarms to hear this.
     for place in [path, folder] where FileManager.default.fileExists(atPath: place) {
@@ -32,7 +46,7 @@ extension SQLiteStore {
       for name in names {
         do { _ = try await collection.copy(name, from: store) } catch .noSuchSwarm { continue }
       }
-      let backup = try await collection.backup(to: path)
+      let backup = try await collection.backup(to: path, requiresTokens: requiresTokens)
       try await collection.close()
       return backup
     } catch {

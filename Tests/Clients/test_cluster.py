@@ -394,6 +394,32 @@ class TwoHubs(ClusterTests):
             history = run("state", "history", "k", "--json", "--data", f"{folder.name}/{place}")
             self.assertEqual(len(json.loads(history)["changes"]), 3, history)
 
+    def test_moved_swarms_keep_their_protection(self) -> None:
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        other = Servers()
+        self.addCleanup(other.close)
+        data = ["--data", folder.name + "/a"]
+
+        def run(*words: str) -> subprocess.CompletedProcess:
+            command = [os.environ["MOAI_FLOW"], *words]
+            return subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
+
+        run("state", "set", "k", "1", "--agent", "ann", *data)
+        token = run("token", "create", "--role", "admin", *data).stdout.strip()
+        self.assertEqual(run("move", "--from", data[1], "--to", other.url).returncode, 0)
+        serve = ["serve", "--engine", other.url, "--port", "0"]
+        self.assertIn("came from a hub with tokens", run(*serve, "--data", folder.name + "/b").stderr)
+
+        with subprocess.Popen([os.environ["MOAI_FLOW"], *serve, *data], stdout=subprocess.PIPE, text=True) as hub:
+            try:
+                url = hub.stdout.readline().split()[-1]
+                refusal = run("swarms", "delete", "default", "--yes", "--token", token, *data)
+                self.assertIn("nothing was deleted", refusal.stderr)
+                self.assertEqual(run("state", "get", "k", "--hub", url, "--token", token).stdout, "1\n")
+            finally:
+                hub.terminate()
+
     def test_a_move_beside_writers(self) -> None:
         """It says that the copy lacks what they wrote meanwhile, and what to do"""
         folder = tempfile.TemporaryDirectory()

@@ -49,14 +49,15 @@ struct BackupCommandTests {
     try await store.close()
   }
 
-  @Test("who restores or moves swarms without their tokens is told, since the new hub would let everybody in")
+  @Test("restore and move say that the tokens stayed behind")
   func tokensStayBehind() throws {
     try moai("token", "create", "--role", "admin").expectSuccess()
     let (file, other, moved) = (folder.path + "/b.sqlite", folder.path + "/other", folder.path + "/moved")
     try moai("backup", file).expectSuccess()
     let restored = try moai("restore", file, "--data", other)
     #expect(restored.status == 0 && restored.errors.contains("copy the original tokens.json to \(other)/tokens.json"))
-    // Nobody needed a token there.
+    // Deleting the empty token file turns authentication off.
+    try FileManager.default.removeItem(atPath: other + "/tokens.json")
     #expect(try !moai("move", "--from", other, "--to", folder.path + "/open").errors.contains("tokens"))
     #expect(try moai("move", "--from", moai.folder, "--to", moved).errors.contains("\(moved)/tokens.json"))
     // A folder whose swarms are gone may still have them.

@@ -47,6 +47,13 @@ final class AccessControl: Sendable {
       contents.stamp = file?.stamp
       contents.tokens = tokens.map { AccessControl.needed($0) } ?? .notNeeded
     }
+    if let file, tokens?.isEmpty == true {
+      logger.warning(
+        """
+        the token file lists no tokens, so the hub rejects every caller; copy the original file over it, or run \
+        'moai-flow token create --role admin \(file.option)'. To allow every caller, delete the file and restart the hub
+        """, metadata: ["file": "\(file.path)"])
+    }
   }
 
   private static func needed(_ tokens: [AccessToken]) -> Tokens {

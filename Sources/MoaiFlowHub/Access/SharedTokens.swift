@@ -7,7 +7,7 @@ public import MoaiFlow
 /// Beside the file stands which tokens it had in common with the others last, so that each knows what is new and what was revoked, also
 /// after a pause.
 public actor SharedTokens {
-  private static let note = "tokens"
+  package static let note = "tokens"
 
   private let file: TokenFile
   private let notes: any SharedNotes

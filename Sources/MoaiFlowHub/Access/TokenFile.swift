@@ -58,6 +58,11 @@ public struct TokenFile: Sendable {
     return (token, secret)
   }
 
+  /// Creates the file without tokens, unless it exists. A hub then rejects every caller until it has a token.
+  package func require() throws(HubFileError) {
+    if !FileManager.default.fileExists(atPath: path) { try change { _ in } }
+  }
+
   /// How long an expired token is still listed, in milliseconds: a week.
   private static let grace: Int64 = 7 * 24 * 60 * 60 * 1_000
 

@@ -402,8 +402,8 @@ actor HubSwarms {
   /// - Throws: 501 if the store makes no copies.
   func backup(to path: String) async throws(Problem) {
     do throws(JournalError) {
-      if let store = store as? any BackupStore { return try await store.writeBackup(to: path) }
       if let writeBackup { return try await writeBackup(store, path) }
+      if let store = store as? any BackupStore { return try await store.writeBackup(to: path) }
     } catch {
       throw Problem(error)
     }

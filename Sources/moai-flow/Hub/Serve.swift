@@ -155,10 +155,13 @@ struct Serve: AsyncParsableCommand {
     if case .relaxed(let why) = store.durability {
       logger.warning("the last writes may be lost if the power fails", metadata: ["reason": "\(why)"])
     }
-    configuration.writeBackup = { store, path throws(JournalError) in
-      _ = try await SQLiteStore.backup(of: store, to: path)
+    configuration.writeBackup = { [tokenPath = settings.tokens.path] store, path throws(JournalError) in
+      _ = try await SQLiteStore.backup(of: store, to: path, requiresTokens: FileKind(at: tokenPath) != .none)
     }
-    if let store = store as? SQLiteStore { configuration.storedBytes = { store.storedBytes } }
+    if let store = store as? SQLiteStore {
+      try await TokenRequirement.adopt(from: store, into: settings.tokens)
+      configuration.storedBytes = { store.storedBytes }
+    }
     if settings.nats != nil {
       configuration.historyIndexes = HistoryFolder(in: settings.data)
       logger.notice("synchronized tokens with the NATS servers", metadata: ["auth": "\(settings.shownAuth)"])
@@ -225,7 +228,10 @@ struct Serve: AsyncParsableCommand {
       do {
         let store = try await NATSStore.open(nats) { logger.warning("\($0)") }
         do {
-          if let notes = store as? any SharedNotes { try await SharedTokens(tokens, notes).synchronise() }
+          if let notes = store as? any SharedNotes {
+            try await SharedTokens(tokens, notes).synchronise()
+            try await TokenRequirement.enforce(notes, on: tokens)
+          }
           return store
         } catch let error as JournalError {
           try? await store.close()

@@ -41,8 +41,8 @@ struct BackupCommand: SwarmCommand {
     case .folder(let folder):
       try write(
         try await folder.reading { store in
-          if let store = store as? SQLiteStore { return try await store.backup(to: file) }
-          return try await SQLiteStore.backup(of: store, to: file)
+          try await SQLiteStore.backup(
+            of: store, to: file, requiresTokens: try await TokenRequirement.holds(for: store, at: folder.path))
         })
     }
   }

@@ -60,6 +60,9 @@ struct MoveCommand: AsyncParsableCommand {
       let names = try await source.swarms()
       let wanted = try swarm.map { [try SwarmName($0)] } ?? names
       let isReplaced = try await requireRoom(for: wanted, in: target)
+      // This comes first, so that an interrupted move leaves no unprotected swarm.
+      let requiresTokens = try await TokenRequirement.holds(for: source, at: folder)
+      if requiresTokens { try await TokenRequirement.impose(on: target, at: HomeFolder.expanding(to)) }
       if isReplaced { try await target.delete(.default) }
       var moved: [(name: SwarmName, revision: Revision)] = []
       for name in wanted {
@@ -73,7 +76,7 @@ struct MoveCommand: AsyncParsableCommand {
       try await source.close()
       try await target.close()
       try show(moved)
-      noteTokens()
+      if requiresTokens, !to.contains("://") { TokenFile(folder: HomeFolder.expanding(to)).noteAbsence() }
       guard late.isEmpty else { throw MoveCommand.incomplete(late, at: to) }
     } catch {
       try? await source.close()
@@ -107,12 +110,6 @@ struct MoveCommand: AsyncParsableCommand {
       others with --swarm
       """
     throw Failure(.no, "nothing was moved: \(to) already has \(names); \(way)")
-  }
-
-  /// Servers keep the tokens for all their hubs; a folder has its own.
-  private func noteTokens() {
-    let isOpen = !from.contains("://") && FileKind(at: TokenFile(folder: HomeFolder.expanding(from)).path) == .none
-    if !to.contains("://"), !isOpen { TokenFile(folder: HomeFolder.expanding(to)).noteAbsence() }
   }
 
   static func incomplete(_ names: [String], at place: String) -> Failure {

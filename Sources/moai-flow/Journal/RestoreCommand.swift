@@ -15,7 +15,8 @@ struct RestoreCommand: SwarmCommand {
 
       If a swarm in the backup is damaged, the command restores it unchanged, prints its name and exits with 3.
 
-      Backups do not include tokens. Copy tokens.json or create new tokens before you serve the folder.
+      Backups do not include tokens. If the original had tokens, a hub on the new folder rejects every caller until \
+      you copy tokens.json or create new tokens.
 
       Example:
         moai-flow restore /backups/monday.sqlite --data ./swarm-data-2
@@ -41,6 +42,7 @@ struct RestoreCommand: SwarmCommand {
     }
     ServersNote(folder: folder).remove()
     let restored = try await DataFolder(path: folder).reading { try await ListedSwarm.all(in: $0) }
+    try await RestoreCommand.requireTokensIfMarked(in: DataFolder(path: folder))
     if output.json {
       var fields = WireFields()
       fields.add("folder", text: folder)
@@ -53,5 +55,13 @@ struct RestoreCommand: SwarmCommand {
     }
     TokenFile(folder: folder).noteAbsence()
     try restored.requireIntact()
+  }
+
+  private static func requireTokensIfMarked(in folder: DataFolder) async throws {
+    guard try await folder.reading({ try await ($0 as? SQLiteStore)?.hasTokenMark() == true }) else { return }
+    try await folder.writing { store in
+      guard let store = store as? SQLiteStore else { return }
+      try await TokenRequirement.adopt(from: store, into: TokenFile(folder: folder.path))
+    }
   }
 }

@@ -69,13 +69,21 @@ extension TokenFile {
     """
   }
 
-  /// Says of a folder into which swarms were brought that their tokens stayed behind: a hub without any lets everybody in.
+  /// Tells the user what a hub will do on a folder that has just received swarms without their tokens.
   func noteAbsence() {
-    guard TargetOptions.value(nil, or: "MOAI_FLOW_AUTH") == nil, FileKind(at: path) == .none else { return }
-    Terminal.note(
-      """
-      tokens were not copied, so a hub on this folder allows all requests; to require tokens, copy the original \
-      tokens.json to \(path) or run 'moai-flow token create'
-      """)
+    guard TargetOptions.value(nil, or: "MOAI_FLOW_AUTH") == nil else { return }
+    if FileKind(at: path) == .none {
+      Terminal.note(
+        """
+        tokens were not copied, so a hub on this folder allows all requests; to require tokens, copy the original \
+        tokens.json to \(path) or run 'moai-flow token create'
+        """)
+    } else if (try? read())?.isEmpty == true {
+      Terminal.note(
+        """
+        the original required tokens, so a hub on this folder rejects every caller; copy the original tokens.json to \
+        \(path), or run 'moai-flow token create'. To allow every caller, delete that file
+        """)
+    }
   }
 }
