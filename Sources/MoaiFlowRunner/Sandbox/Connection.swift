@@ -1,5 +1,6 @@
 import CMoaiSystem
 import Foundation
+import MoaiFlowWorkspace
 
 /// A blocking socket, which closes when it is released. A read, a write or a connection attempt waits at most 30 s.
 final class Connection: Sendable {
@@ -25,6 +26,20 @@ final class Connection: Sendable {
       return
     }
     return nil
+  }
+
+  /// Starts a program whose standard input and output are the other end of the connection.
+  static func toChild(_ command: [String], environment: [String: String]) -> (Connection, ChildProcess)? {
+    var ends: [CInt] = [-1, -1]
+    // Linux and macOS import `SOCK_STREAM` with different types. Its value is 1 on both.
+    guard socketpair(AF_UNIX, 1, 0, &ends) == 0, let own = Connection(ends[0]) else { return nil }
+    defer { close(ends[1]) }
+    _ = fcntl(ends[1], F_SETFD, FD_CLOEXEC)
+    var options = ChildProcess.Options()
+    options.environment = environment
+    options.descriptors = [STDIN_FILENO: ends[1], STDOUT_FILENO: ends[1]]
+    options.isDetached = true
+    return (try? ChildProcess(command, options)).map { (own, $0) }
   }
 
   deinit { close(descriptor) }

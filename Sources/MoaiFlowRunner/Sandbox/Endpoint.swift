@@ -20,8 +20,24 @@ package struct Endpoint: Hashable, Sendable, LosslessStringConvertible {
     self.init("\(host):\(parts.port ?? (parts.scheme == "https" ? 443 : 80))")
   }
 
+  /// The servers of all HTTP URLs in a list, such as the value of `GOPROXY`.
+  static func all(in text: String) -> [Endpoint] {
+    text.matches(of: /https?:\/\/[^\s,|]+/).compactMap { Endpoint(url: String($0.0)) }
+  }
+
   package var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
   var isLoopback: Bool { ["localhost", "127.0.0.1", "::1"].contains(host) }
+
+  /// False for a name without a domain, and for the top-level domains that only private networks use (RFC 6762,
+  /// appendix G).
+  var hasPublicName: Bool {
+    let labels = host.split(separator: ".")
+    let reserved = [
+      "intranet", "internal", "private", "corp", "home", "lan", "local", "localdomain", "localhost", "arpa",
+    ]
+    guard labels.count > 1, let domain = labels.last else { return false }
+    return domain.first?.isLetter == true && !reserved.contains(String(domain))
+  }
 
   /// Empty if the name cannot be resolved.
   var addresses: [SocketAddress] {

@@ -15,40 +15,47 @@ struct WebProxy: Sendable {
         ? Endpoint(head.target) : head.target.hasPrefix("http://") ? Endpoint(url: head.target) : nil
     else { return client.respond(400, "Bad Request") }
     let addresses = endpoint.addresses
-    guard allowed.contains(endpoint) || addresses.allSatisfy(\.isOnInternet) else {
+    // In many companies only the proxy can resolve public names. It can also resolve private ones.
+    guard
+      allowed.contains(endpoint) || (addresses.isEmpty ? endpoint.hasPublicName : addresses.allSatisfy(\.isOnInternet))
+    else {
       let text =
         "The sandbox blocks \(endpoint), which is a local or private address. To allow it, pass --allow-host \(endpoint)"
       onRefusal(text)
       return client.respond(403, text)
     }
-    let upstream = upstream(for: endpoint, variable: isTunnel ? "https_proxy" : "http_proxy")
-    guard let server = Connection(to: upstream.flatMap(Endpoint.init(url:))?.addresses ?? addresses) else {
-      return client.respond(502, "Cannot reach \(endpoint)")
-    }
     // The client's next request may be for another host, so a connection serves only one.
     head.headers =
       head.headers.filter { !$0.name.hasPrefix("proxy-") && $0.name != "connection" }
       + (isTunnel ? [] : [("connection", "close")])
-    if let upstream {
-      if let url = URLComponents(string: upstream), let user = url.user {
-        head.headers.append(
-          ("proxy-authorization", "Basic " + Data("\(user):\(url.password ?? "")".utf8).base64EncodedString()))
+    do throws(UpstreamProxy.Unreachable) {
+      if let upstream = try UpstreamProxy(for: endpoint, isTunnel: isTunnel, environment: environment) {
+        try upstream.withConnection(toward: endpoint) { connection in
+          guard upstream.kind != .socks else { return relay(head, from: client, to: connection) }
+          if let authorization = upstream.authorization { head.headers.append(("proxy-authorization", authorization)) }
+          connection.write(head.bytes)
+          client.pump(connection)
+        }
+      } else if let server = Connection(to: addresses) {
+        relay(head, from: client, to: server)
+      } else {
+        client.respond(502, "Cannot reach \(endpoint)")
       }
-      server.write(head.bytes)
-    } else if isTunnel {
-      client.write(Array("HTTP/1.1 200 OK\r\n\r\n".utf8))
-    } else {
-      head.target = "/" + head.target.dropFirst("http://".count).drop { $0 != "/" }.dropFirst()
-      server.write(head.bytes)
+    } catch {
+      onRefusal(error.reason)
+      client.respond(502, error.reason)
     }
-    client.pump(server)
   }
 
-  private func upstream(for endpoint: Endpoint, variable: String) -> String? {
-    let exceptions = (environment["no_proxy"] ?? environment["NO_PROXY"] ?? "").lowercased().split { ", ".contains($0) }
-    guard let url = environment[variable] ?? environment[variable.uppercased()], !url.isEmpty,
-      !exceptions.contains(where: { $0 == "*" || ".\(endpoint.host)".hasSuffix(".\($0.drop(while: "*.".contains))") })
-    else { return nil }
-    return url.contains("://") ? url : "http://" + url
+  /// Serves a request through a connection to the server itself.
+  private func relay(_ head: RelayedHead, from client: Connection, to server: Connection) {
+    if head.method == "CONNECT" {
+      client.write(Array("HTTP/1.1 200 OK\r\n\r\n".utf8))
+    } else {
+      var direct = head
+      direct.target = "/" + head.target.dropFirst("http://".count).drop { $0 != "/" }.dropFirst()
+      server.write(direct.bytes)
+    }
+    client.pump(server)
   }
 }
