@@ -78,6 +78,7 @@ extension ClaudeDialogue {
     try codex.receive(
       lines: """
         {"id": "initialize 0", "result": {}}
+        {"id": "config/read 0", "result": {}}
         {"id": "thread/start 0", "result": {"thread": {"id": "t"}}}
         {"id": "turn/start 1", "result": {"turn": {"id": "u"}}}
         """)
@@ -121,7 +122,7 @@ extension ClaudeDialogue {
     "Claude Code's endings are classified by is_error and terminal_reason",
     arguments: [
       ("billing_error", "api_error", "needsUser"), ("server_error", "api_error", "unavailable"),
-      ("rate_limit", "api_error", "unavailable"), ("invalid_request", "api_error", "failed"),
+      ("rate_limit", "api_error", "unavailable"), ("invalid_request", "api_error", "rejected"),
       ("", "max_turns", "failed"),
       ("", "budget_exhausted", "capReached"), ("", "a_new_reason", "failed"),
     ])
@@ -150,6 +151,42 @@ extension ClaudeDialogue {
       )
     }
     #expect(codex.state.usage == Usage(microdollars: 2 * (120 + 40 + 100), tokens: 220))
+  }
+
+  @Test("tokens that Codex writes to the cache cost a quarter more")
+  func codexCacheWrites() throws {
+    var codex = try startedCodex()
+    let last = #"{"inputTokens": 100, "cachedInputTokens": 40, "cacheWriteInputTokens": 20}"#
+    try codex.notify("thread/tokenUsage/updated", #""turnId": "u", "tokenUsage": {"total": 1, "last": \#(last)}"#)
+    #expect(codex.state.usage.microdollars == 170)
+  }
+
+  @Test("Codex starts only the MCP servers that the command line or --allow-mcp names")
+  func codexServers() throws {
+    var allowing = turn
+    allowing.allowedServers = ["docs"]
+    var codex = CodexDialogue(allowing, choice: try AgentChoice("codex", option: ""), model: nil, price: nil)
+    let flags = #"{"name": {"type": "sessionFlags"}, "config": {"mcp_servers": {"swarm": {}}}}"#
+    let servers = #"{"swarm": {}, "docs": {}, "my.mail": {}}"#
+    try codex.receive(
+      lines: """
+        {"id": "initialize 0", "result": {}}
+        {"id": "config/read 0", "result": {"config": {"mcp_servers": \(servers)}, "layers": [\(flags)]}}
+        """)
+    #expect(codex.state.outgoing.last?["params"]?["config"] == ["mcp_servers": ["my.mail": ["enabled": false]]])
+    #expect(codex.command.contains("features.apps=false"))
+  }
+
+  @Test("Codex opens no thread if it cannot list its MCP servers")
+  func codexWithoutSettings() throws {
+    var codex = CodexDialogue(turn, choice: try AgentChoice("codex", option: ""), model: nil, price: nil)
+    try codex.receive(
+      lines: """
+        {"id": "initialize 0", "result": {}}
+        {"id": "config/read 0", "error": {"message": "unknown method"}}
+        """)
+    #expect(codex.sentMethods.last == "config/read")
+    #expect(codex.state.ending == .failed("rejected config/read: unknown method"))
   }
 
   @Test("a message that misses Codex's turn starts the next one", arguments: [false, true])

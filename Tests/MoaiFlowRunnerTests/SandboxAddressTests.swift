@@ -25,6 +25,25 @@ import Testing
     arguments: ["172.32.0.1", "100.128.0.1", "198.51.100.1", "2001:db8::1", "64:ff9b::198.51.100.1"])
   func allowed(address: String) throws { #expect(try isPublic(address)) }
 
+  @Test("a name that only the user's proxy can resolve must have a public domain")
+  func publicNames() {
+    let names = ["wiki", "wiki.corp", "git.shop.internal", "printer.local.", "10.1", "example.com", "corp.example.org"]
+    #expect(names.filter { Endpoint("\($0):443")?.hasPublicName == true } == ["example.com", "corp.example.org"])
+  }
+
+  @Test(
+    "a registry's URL loses its credentials, and nothing else",
+    arguments: [
+      ("https://ann:p@ss/word@a.test/simple", "https://a.test/simple"),
+      ("https://a.test,https://ann:key@b.test|direct", "https://a.test,https://b.test|direct"),
+      ("shop=https://key@a.test https://ann:key@b.test", "shop=https://a.test https://b.test"),
+      ("https://a.test/@shop/", "https://a.test/@shop/"), ("ann:key@a.test", "a.test"),
+    ])
+  func registries(value: String, passed: String) {
+    #expect(AgentEnvironment.filter(["GOPROXY": value], for: .command, passing: []) == ["GOPROXY": passed])
+    #expect(AgentEnvironment.filter(["GOPROXY": value], for: .command, passing: ["GO*"]) == ["GOPROXY": value])
+  }
+
   @Test("an endpoint needs a plain host and a port")
   func endpoints() {
     #expect(["DB.local:5432", "[::1]:80"].map { Endpoint($0)?.description } == ["db.local:5432", "[::1]:80"])

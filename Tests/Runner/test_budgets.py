@@ -104,6 +104,15 @@ class Commands(BudgetTest):
         self.assertEqual(self.landed(), [task])
 
 
+class FirstResponse(BudgetTest):
+    def test_an_unknown_error_before_the_first_response_costs_no_attempt_and_no_budget(self):
+        task = self.add("one", "--attempts", "1")
+        agent = self.acp("first('error') and fail('Accept the new terms'); spend(0.25); write('one.txt')")
+        output = self.run_tasks(agent, "--budget", "9", "--task-budget", "2", "--pause", "1s")
+        self.assertIn("Budget used: $0.25 of $9.00.", output)
+        self.assertEqual(self.landed(), [task])
+
+
 @pytest.mark.slow
 class ReportedUsage(BudgetTest):
     def test_an_agent_is_cancelled_at_its_cap_and_resumed(self):

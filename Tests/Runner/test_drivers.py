@@ -81,9 +81,22 @@ class Endings(RunnerTest):
         self.assertEqual([gap >= 2 for gap in self.gaps()], [True, True])
         self.assertEqual(self.landed(), [task])
 
+    def test_a_crash_or_silence_before_the_first_response_costs_no_attempt(self):
+        task = self.add("one", "--attempts", "1")
+        script = "import time; first('crash') and os._exit(3); first('silence') and time.sleep(600); write('x')"
+        output = self.run_tasks(self.acp(script), "--pause", "1s", "--stall", "3s")
+        self.assertRegex(output, r"(?s)before its model responded.*exited with 3.*was silent")
+        self.assertEqual(self.landed(), [task])
+
+    def test_a_refusal_is_a_response_and_costs_an_attempt(self):
+        task = self.add("one", "--attempts", "1")
+        agent = self.acp("raise TurnEnded({'result': {'stopReason': 'refusal'}})")
+        self.assertIn("refused the task", self.run_tasks(agent, status=1))
+        self.assertEqual(self.task(task)["state"], "dead")
+
     def test_three_quick_failures_pause_the_agent(self):
         self.add("one", "--attempts", "5")
-        runner = self.start_runner(self.acp("fail('Something new')"))
+        runner = self.start_runner(self.acp("say('Working'); fail('Something new')"))
         self.wait_for_output(runner, "failed quickly three times in a row. Paused until")
         self.assertEqual(len(self.prompts()), 3)
 

@@ -94,6 +94,8 @@ package struct ACPDialogue: Dialogue {
         $0 + result.at("_meta", "quota", "token_count", $1).quantity
       }
       if reported > 0, contextSize == 0 { state.usage = state.usage.adding(Usage(microdollars: nil, tokens: reported)) }
+      // Each other reason, such as a refusal, comes from the model.
+      if result.at("stopReason") != "cancelled" { state.hasResponse = true }
       switch result.at("stopReason").string {
       case "end_turn" where !unsent.isEmpty && !isCancelled, "cancelled" where !unsent.isEmpty && !isCancelled: prompt()
       case "end_turn": state.ending = .finished
@@ -141,6 +143,7 @@ package struct ACPDialogue: Dialogue {
       state.hasResponse = true
       message += update.at("content").contentText
       if message.utf8.count > RunnerLimits.transcriptEntry { endMessage() }
+    case "agent_thought_chunk", "plan": state.hasResponse = true
     case "tool_call", "tool_call_update":
       endMessage()
       state.hasResponse = true
@@ -165,6 +168,7 @@ package struct ACPDialogue: Dialogue {
     if !isPrompting { state.expectsMore = false }
     let growth = Usage(microdollars: total).since(Usage(microdollars: cost)).microdollars
     // The protocol reports only the size of the context. Each model call reads all of it, which gives an estimate.
+    if growth ?? 0 > 0 { state.hasResponse = true }
     let isNewCall = growth ?? 0 > 0 || size != contextSize && state.hasResponse
     state.usage = state.usage.adding(Usage(microdollars: growth, tokens: isNewCall ? size : nil))
   }
@@ -188,6 +192,7 @@ package struct ACPDialogue: Dialogue {
   }
 
   private mutating func decide(_ request: StateValue) -> StateValue {
+    state.hasResponse = true
     let call = merge(request.at("toolCall"))
     let isAllowed = allows(call)
     if !isAllowed { state.add(.denied, Self.text(of: call)) }

@@ -27,8 +27,14 @@ package struct AgentTurn: Sendable {
   /// Claude Code's deny rules and instructions from those settings.
   var deniedTools: [String] = []
   var localInstructions: String?
-  /// The MCP servers from Codex's settings that must not start.
-  var disabledServers: [String] = []
+  /// The user's MCP servers that the agent may use.
+  package var allowedServers: [String] = []
+  /// A file with Claude Code's definitions of those servers.
+  var serverFile: String?
+  /// Whether Claude Code can refresh its login.
+  var hasRefreshableLogin = false
+  /// Whether the model has responded in an earlier turn, which used a part of the time limit.
+  var followsResponse = false
   /// Whether the runner's sandbox replaces the client's own.
   var isSandboxed = false
   /// Whether the agent receives the messages that people send to its run.
@@ -65,6 +71,7 @@ struct TurnResult: Sendable {
   /// The agent's last message.
   var reply = ""
   var report = AgentReport()
+  var hasResponse = false
 }
 
 package enum TurnEnding: Equatable, Sendable {
@@ -73,6 +80,10 @@ package enum TurnEnding: Equatable, Sendable {
   case limitReached(until: Int64?)
   /// The provider is overloaded or unreachable.
   case unavailable(String)
+  /// The provider answered a request with an error that can be about the request or about the account.
+  case rejected(String)
+  /// The client failed for an unknown reason before the model's first response.
+  case unanswered(String)
   /// No task can run until the user acts, for example by logging in. The text says what to do.
   case needsUser(String)
   /// The agent has spent the turn's cap.

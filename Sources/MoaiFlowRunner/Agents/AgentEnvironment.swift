@@ -8,12 +8,14 @@ enum AgentEnvironment {
     "GOROOT", "CC", "CXX", "DISABLE_TELEMETRY", "DISABLE_AUTOUPDATER", "DISABLE_ERROR_REPORTING", "DO_NOT_TRACK", "CI",
     "NO_COLOR", "FORCE_COLOR", "CFLAGS", "CXXFLAGS", "LDFLAGS", "RUSTFLAGS", "RUSTUP_TOOLCHAIN", "GOFLAGS",
     "GOTOOLCHAIN", "CGO_ENABLED", "PYENV_VERSION", "PYTHONDONTWRITEBYTECODE", "PIP_CERT", "GIT_SSL_CAINFO",
-    "DEVELOPER_DIR", "SDKROOT", "TOOLCHAINS", "MACOSX_DEPLOYMENT_TARGET",
+    "DEVELOPER_DIR", "SDKROOT", "TOOLCHAINS", "MACOSX_DEPLOYMENT_TARGET", "GOPRIVATE", "GONOPROXY", "GONOSUMDB",
+    "GOSUMDB", "GOINSECURE", "PIP_NO_INDEX", "PIP_TRUSTED_HOST",
   ]
-  /// These name package registries. They pass unless they contain a password.
+  /// These name package registries. They pass without their credentials, because a tool that lacks the variable would
+  /// look for private packages in its public registry.
   static let registries = [
-    "PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL", "UV_INDEX_URL", "UV_DEFAULT_INDEX", "GOPROXY", "npm_config_registry",
-    "NPM_CONFIG_REGISTRY",
+    "PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL", "UV_INDEX", "UV_INDEX_URL", "UV_EXTRA_INDEX_URL", "UV_DEFAULT_INDEX",
+    "GOPROXY", "npm_config_registry", "NPM_CONFIG_REGISTRY", "YARN_REGISTRY", "YARN_NPM_REGISTRY_SERVER",
   ]
   private static let prefixes = ["LC_", "XDG_", "MOAI_FLOW_", "GIT_AUTHOR_", "GIT_COMMITTER_"]
   /// These locate toolchains and certificates, as in `JAVA_HOME` and `GOPATH`.
@@ -29,14 +31,32 @@ enum AgentEnvironment {
     -> [String: String]
   {
     let cloud = ClientLogin(kind, environment: environment)?.cloud?.prefixes ?? []
-    let own =
-      kind == .claude ? ["ANTHROPIC_", "CLAUDE_", "OTEL_"] + cloud : kind == .codex ? ["OPENAI_", "CODEX_"] : []
-    let passedPrefixes = passed.filter { $0.hasSuffix("*") }.map { String($0.dropLast()) }
-    return environment.filter { name, value in
-      if registries.contains(name), !value.contains("@") { return true }
+    let allowedPrefixes = prefixes + prefixes(of: kind) + cloud
+    var kept = environment.filter { name, _ in
       guard !sessionNames.contains(name) else { return false }
-      return names.contains(name.uppercased()) || passed.contains(name) || suffixes.contains(where: name.hasSuffix)
-        || (prefixes + own + passedPrefixes).contains(where: name.hasPrefix)
+      return names.contains(name.uppercased()) || isNamed(name, by: passed) || suffixes.contains(where: name.hasSuffix)
+        || allowedPrefixes.contains(where: name.hasPrefix)
     }
+    for name in registries where kept[name] == nil { kept[name] = environment[name].map(removingCredentials) }
+    return kept
+  }
+
+  /// The prefixes of a client's own variables.
+  static func prefixes(of kind: AgentChoice.Kind) -> [String] {
+    kind == .claude ? ["ANTHROPIC_", "CLAUDE_", "OTEL_"] : kind == .codex ? ["OPENAI_", "CODEX_"] : []
+  }
+
+  /// The registries that lose their credentials in the filter.
+  static func registriesWithCredentials(in environment: [String: String], passing passed: [String]) -> [String] {
+    registries.filter { environment[$0].map(removingCredentials) != environment[$0] && !isNamed($0, by: passed) }
+  }
+
+  private static func isNamed(_ name: String, by passed: [String]) -> Bool {
+    passed.contains { $0 == name || $0.hasSuffix("*") && name.hasPrefix($0.dropLast()) }
+  }
+
+  /// A password can contain `@` or `/`, a path can have a scope such as `/@shop`, and the value can be a list of URLs.
+  private static func removingCredentials(_ urls: String) -> String {
+    urls.replacing(/(^|:\/\/)(?:(?!:\/\/)\S)*[^\/\s]@/) { String($0.1) }
   }
 }

@@ -7,6 +7,7 @@ package struct ClaudeDialogue: Dialogue {
   package var state = DialogueState()
   private let choice: AgentChoice
   private let earlierTotals: Usage
+  private let hasRefreshableLogin: Bool
   /// The tokens of each model call, by the ID of its message. They count until a result gives the exact total.
   private var calls: [String: (input: Int64, output: Int64)] = [:]
   private var currentCall = ""
@@ -21,8 +22,11 @@ package struct ClaudeDialogue: Dialogue {
 
   /// - Parameter hasSandbox: whether the programs that Claude Code's sandbox needs are installed.
   package init(_ turn: AgentTurn, choice: AgentChoice, model: String?, hasSandbox: Bool) {
-    (self.choice, earlierTotals) = (choice, turn.conversation?.totals ?? .zero)
-    var tools = ["mcp__swarm"]
+    self.choice = choice
+    earlierTotals = turn.conversation?.totals ?? .zero
+    hasRefreshableLogin = turn.hasRefreshableLogin
+    // In the names of its tools, Claude Code replaces other characters of a server's name.
+    var tools = (["swarm"] + turn.allowedServers).map { "mcp__" + $0.replacing(/[^A-Za-z0-9_-]/, with: "_") }
     if turn.permissions == .run || turn.permissions == .all { tools.append("Bash") }
     if turn.permissions == .all { tools += ["WebFetch", "WebSearch"] }
     let isSandboxed = hasSandbox && turn.permissions != .all
@@ -44,6 +48,9 @@ package struct ClaudeDialogue: Dialogue {
       "--allowedTools=\(tools.joined(separator: ","))", "--settings=\(JSONWriter.text(settings))",
       "--strict-mcp-config", "--mcp-config=\(JSONWriter.text(["mcpServers": servers]))",
     ]
+    if let file = turn.serverFile { command.append("--mcp-config=\(file)") }
+    // The user's allow rules would otherwise let a reviewer edit files and run commands.
+    if turn.permissions == .read { command.append("--tools=Read,Grep,Glob") }
     if let id = turn.conversation?.id { command.append("--resume=\(id)") }
     if let text = turn.localInstructions { command.append("--append-system-prompt=\(text)") }
     if let model { command.append("--model=\(model)") }
@@ -86,16 +93,20 @@ package struct ClaudeDialogue: Dialogue {
       if state.ending == .finished { state.ending = nil }
       let totals = state.conversation?.totals ?? earlierTotals
       state.conversation = message.at("session_id").stringValue.map { Conversation(id: $0, totals: totals) }
-      if message.at("mcp_servers").elements.contains(where: { $0.at("status") == "failed" }) {
-        state.add(.note, "The swarm's tools did not start. The agent works without them.")
+      for server in message.at("mcp_servers").elements where server.at("status") == "failed" {
+        let name = server.at("name").string
+        let tools = name == "swarm" ? "The swarm's tools" : "The tools of \(name)"
+        state.add(.note, "\(tools) did not start. The agent works without them.")
       }
     case "background_tasks_changed": receiveBackgroundTasks(message.at("tasks").elements)
     case "api_retry":
       error = message.at("error").string
       state.retry = (error, state.progress)
       state.add(.note, "Claude Code retries a request that failed (\(error)).")
-      // The first retry may refresh a token. The other nine would take three minutes.
-      if error == "authentication_failed", message.at("attempt").quantity >= 2 { state.ending = apiFailure("") }
+      // With a key that cannot be refreshed, the other retries would only take three minutes.
+      if error == "authentication_failed", message.at("attempt").quantity >= 2, !hasRefreshableLogin {
+        state.ending = apiFailure("")
+      }
     default: break
     }
   }
@@ -121,6 +132,7 @@ package struct ClaudeDialogue: Dialogue {
 
   private mutating func receiveStreamEvent(_ event: StateValue) {
     if event.at("type") == "message_start" {
+      state.hasResponse = true
       currentCall = event.at("message", "id").string
       count(event.at("message", "usage"), of: currentCall)
     } else if event.at("type") == "message_delta" {
@@ -202,13 +214,14 @@ package struct ClaudeDialogue: Dialogue {
 
   private func apiFailure(_ text: String, status: Int64? = nil) -> TurnEnding {
     switch error {
+    // If the token server refuses a refresh, Claude Code sends no request and reports no status.
+    case "authentication_failed" where hasRefreshableLogin && status == 401:
+      .unavailable("Claude Code could not refresh its login (\(text)); if that continues, \(choice.loginAdvice)")
     case "authentication_failed": .needsUser("Claude Code cannot authenticate; \(choice.loginAdvice)")
     case "billing_error": .needsUser("Claude Code's account has no credit; add credit, and run the command again")
     case _ where isAtUsageLimit: .limitReached(until: resetTime)
     case _ where status == 403 || status == 404: .needsUser("Claude Code cannot use the model: \(text)")
-    case _ where status == 400 && text.concernsAccount:
-      .needsUser("the provider refuses Claude Code's account: \(text)")
-    case _ where error == "invalid_request" || status == 400: .failed("sent a request that was rejected: \(text)")
+    case _ where error == "invalid_request" || status == 400: .rejected(text)
     default: .unavailable(text)
     }
   }

@@ -5,6 +5,8 @@ import MoaiFlowWorkspace
 
 /// Runs a coding-agent client, and connects its standard streams to a ``Dialogue``.
 struct ClientAgent: AgentDriver {
+  private static let serverFile = "servers.json"
+
   let choice: AgentChoice
   let settings: AgentSettings
 
@@ -18,67 +20,106 @@ struct ClientAgent: AgentDriver {
     if choice.kind == .acp { commands.environment["GEMINI_CLI_TRUST_WORKSPACE"] = "true" }
     let login = ClientLogin(choice.kind, environment: commands.environment)
     commands.grants.variables = Set(commands.environment.keys)
-    if let sandbox = commands.sandbox { try login?.grant(&commands.grants, in: sandbox, checkout: turn.folder) }
+    // An ACP agent keeps its own sessions in an allowed path.
+    if turn.permissions == .read { commands.grants.writing = choice.kind == .acp ? .allowedPaths : .scratchOnly }
+    let localTurn = try localized(turn, login: login, commands: &commands)
+    defer { if localTurn.serverFile != nil { unlink(commands.slot.path(ClientAgent.serverFile)) } }
+    var sharedLogin: SharedLogin?
+    if let sandbox = commands.sandbox, let login {
+      let home = ClientHome(for: login, in: sandbox, checkout: turn.folder)
+      try home.prepare(&commands.grants, arguments: choice.text, allowedServers: localTurn.allowedServers)
+      sharedLogin = home.makeSharedLogin()
+    }
+    defer { do { try sharedLogin?.end() } catch { commands.log?.add(.note, "The login was not saved: \(error)") } }
     var exchange = Exchange(
-      dialogue: dialogue(for: localized(turn, login: login, sandbox: commands.sandbox), in: commands.environment),
-      pipes: try MessagePipes(),
-      cap: turn.cap, stall: settings.stall, log: commands.log, takesMessages: turn.takesMessages)
+      dialogue: dialogue(for: localTurn, in: commands.environment), pipes: try MessagePipes(), cap: turn.cap,
+      stall: settings.stall, log: commands.log, takesMessages: turn.takesMessages)
     var ending: TurnEnding
     do {
+      try sharedLogin?.begin(stop: commands.stop)
       let command = settings.wrapping(exchange.dialogue.command)
       let result = try commands.run(
         command, in: turn.folder, as: "agent", pipes: exchange.pipes.clientEnds, timeout: turn.timeout
-      ) { exchange.step() }
+      ) {
+        sharedLogin?.step(hasResponse: exchange.dialogue.state.hasResponse)
+        return exchange.step()
+      }
       exchange.drain()
       ending = exchange.ending ?? .failed(result.failure?.summary ?? "exited without a result")
-      if result.ending == .timedOut, let failure = result.failure {
-        ending = exchange.outage ?? .failed(failure.summary)
-      } else if case .failed(let summary) = ending, !exchange.dialogue.state.hasResponse, !exchange.hasStalled {
-        ending = endingBeforeResponse(summary, turn, exchange.dialogue.state, errors: result.log)
+      let isTimedOut = result.ending == .timedOut
+      if isTimedOut, let failure = result.failure { ending = exchange.outage ?? .failed(failure.summary) }
+      // Earlier turns can leave too little time for a response.
+      if !exchange.dialogue.state.hasResponse, !(isTimedOut && turn.followsResponse) {
+        ending = endingBeforeResponse(
+          ending, turn, exchange.dialogue.state, wasStopped: isTimedOut || exchange.hasStalled, errors: result.log)
       }
+      // Another client may have spent the refresh token a moment earlier.
+      if case .needsUser(let advice) = ending, sharedLogin?.wasReplaced == true { ending = .unavailable(advice) }
     } catch let aborted as AttemptAborted {
       exchange.drain()
       ending = .aborted(aborted.outcome)
     }
     let state = exchange.dialogue.state
-    var usage = state.usage
-    switch ending {
-    // The provider has rejected the first request, or none was sent. Otherwise each probe would use up a reservation.
-    case .limitReached, .unavailable, .needsUser, .cannotResume: if !state.hasResponse { usage = usage.adding(.zero) }
-    default: break
-    }
+    // Without a response, the cost is zero and not unknown. Otherwise each probe would use up a reservation.
+    let isFree = !state.hasResponse && ending != .finished && ending != .capReached
     return TurnResult(
-      ending: ending, usage: usage, conversation: state.conversation, reply: state.reply,
-      report: AgentReport(reply: state.reply))
+      ending: ending, usage: isFree ? state.usage.adding(.zero) : state.usage, conversation: state.conversation,
+      reply: state.reply, report: AgentReport(reply: state.reply), hasResponse: state.hasResponse)
   }
 
   /// The turn as the client sees it, with the user's local settings.
-  private func localized(_ turn: AgentTurn, login: ClientLogin?, sandbox: Sandbox?) -> AgentTurn {
+  private func localized(_ turn: AgentTurn, login: ClientLogin?, commands: inout CommandRunner) throws -> AgentTurn {
     var turn = turn
-    if choice.kind == .claude {
+    turn.allowedServers = turn.permissions == .read ? [] : settings.allowedServers
+    if choice.kind == .claude, let login {
       let rules = SmallFile.json("\(turn.project)/.claude/settings.local.json")?.at("permissions") ?? .null
       // No person can answer a prompt, so a rule that asks must deny. In a settings file, `/path` starts at the project.
       turn.deniedTools = ["deny", "ask"].flatMap { rules.at($0).elements }.map(\.string).flatMap { rule in
         [rule, rule.replacing("(/\(turn.project)/", with: "(./").replacing(/\(\/(?!\/)/, with: "(./")]
       }
       turn.localInstructions = SmallFile.text("\(turn.project)/CLAUDE.local.md")?.prefix(bytes: 64 << 10)
+      turn.hasRefreshableLogin = login.isRefreshable
+      turn.serverFile = try writeClaudeServers(of: turn, login: login, commands: &commands)
     }
-    if turn.toolServer.isEmpty { turn.disabledServers = login?.toolServers(in: turn.folder) ?? [] }
-    turn.isSandboxed = sandbox != nil
-    turn.folder = sandbox?.root ?? FileKind.real(turn.folder) ?? turn.folder
+    turn.isSandboxed = commands.sandbox != nil
+    turn.folder = commands.sandbox?.root ?? FileKind.real(turn.folder) ?? turn.folder
     return turn
   }
 
-  /// A client that cannot even start a conversation would use up the attempts of every task.
-  private func endingBeforeResponse(_ summary: String, _ turn: AgentTurn, _ state: DialogueState, errors: String)
-    -> TurnEnding
+  /// Returns the file's path for the client. A definition can contain a key, which must not be on the command line.
+  private func writeClaudeServers(of turn: AgentTurn, login: ClientLogin, commands: inout CommandRunner) throws
+    -> String?
   {
-    if turn.conversation != nil { return .cannotResume }
-    guard state.conversation == nil else { return .failed(summary) }
-    let reason = BoundedLog.excerpt(of: errors, bytes: 600).oneLine(bytes: 300)
-    return .needsUser(
-      CommandFailure(summary: summary, log: errors).text(about: "\(choice) did not start: it")
-        + (reason.isEmpty ? "" : ": \(reason)"))
+    guard !turn.allowedServers.isEmpty else { return nil }
+    let servers = login.claudeServers(named: turn.allowedServers, project: turn.project)
+    for name in turn.allowedServers where servers[name] == nil {
+      commands.log?.add(.note, "Claude Code has no MCP server named \(name).")
+    }
+    let file = commands.slot.path(ClientAgent.serverFile)
+    try PrivateFiles.write(JSONWriter.bytes(["mcpServers": .object(servers)]), to: file)
+    let mount = Mount.readable(file, at: commands.sandbox == nil ? file : "/run/moai/\(ClientAgent.serverFile)")
+    commands.grants.mounts.append(mount)
+    return mount.target
+  }
+
+  /// A failure before the model's first response would happen to every task, whatever its message says.
+  ///
+  /// - Parameter wasStopped: whether the runner ended the client, because of `--stall` or `--timeout`.
+  private func endingBeforeResponse(
+    _ ending: TurnEnding, _ turn: AgentTurn, _ state: DialogueState, wasStopped: Bool, errors: String
+  ) -> TurnEnding {
+    let excerpt = BoundedLog.excerpt(of: errors, bytes: 600).oneLine(bytes: 300)
+    switch ending {
+    case .failed(let summary) where wasStopped: return .unanswered("\(choice) \(summary)")
+    case .failed, .rejected:
+      // The stored conversation may be the cause. A new one shows that.
+      if turn.conversation != nil { return .cannotResume }
+    default: break
+    }
+    guard case .failed(let summary) = ending else { return ending }
+    let reason = excerpt.isEmpty ? "" : ": \(excerpt)"
+    guard state.conversation == nil else { return .unanswered("\(choice) \(summary)\(reason)") }
+    return .needsUser(CommandFailure(summary: summary, log: errors).text(about: "\(choice) did not start: it") + reason)
   }
 
   private func dialogue(for turn: AgentTurn, in environment: [String: String]) -> any Dialogue {

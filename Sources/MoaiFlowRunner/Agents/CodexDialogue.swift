@@ -3,6 +3,9 @@ package import MoaiFlow
 
 /// Drives Codex through `codex app-server`. `codex exec` cannot be steered, and reports its usage only at the end.
 package struct CodexDialogue: Dialogue {
+  /// The name by which `--allow-mcp` allows the connected apps of a ChatGPT account.
+  private static let appsName = "apps"
+
   package let command: [String]
   package var state = DialogueState()
   private let turn: AgentTurn
@@ -25,6 +28,8 @@ package struct CodexDialogue: Dialogue {
   private var background = BackgroundWork()
   /// Whether the main agent has ended its turn, and subagents still work.
   private var isWaiting = false
+  /// Whether Codex has retried a request since the model last responded.
+  private var isRetrying = false
 
   package init(_ turn: AgentTurn, choice: AgentChoice, model: String?, price: TokenPrice?) {
     (self.turn, self.choice, self.price, unsent) = (turn, choice, price, [turn.prompt])
@@ -33,6 +38,9 @@ package struct CodexDialogue: Dialogue {
     // Without a trust level, Codex would store one for the clone in the user's configuration. In an untrusted
     // folder it would ignore AGENTS.md. The project's hooks stay off, because they would register a second agent.
     var settings = ["projects={\(toml(turn.folder))={trust_level=\"trusted\"}}", "features.hooks=false"]
+    // Each of these adds MCP servers, whose tools Codex calls without approval when its own sandbox is off.
+    settings += ["features.plugins=false", "features.skill_mcp_dependency_install=false"]
+    if !turn.allowedServers.contains(Self.appsName) { settings.append("features.apps=false") }
     // The app server takes a model only as a setting.
     var arguments = ShellWord.words(of: choice.text).flatMap {
       $0.hasPrefix("--model=") ? ["--model", String($0.dropFirst(8))] : [$0]
@@ -41,7 +49,6 @@ package struct CodexDialogue: Dialogue {
       arguments[index...index + 1] = ["-c", "model=\(toml(arguments[index + 1]))"]
     }
     if let model { settings.append("model=\(toml(model))") }
-    settings += turn.disabledServers.map { "mcp_servers.\($0).enabled=false" }
     if let program = turn.toolServer.first {
       settings += [
         "command=\(toml(program))", "args=\(JSONWriter.text(StateValue(strings: turn.toolServer.dropFirst())))",
@@ -89,7 +96,10 @@ package struct CodexDialogue: Dialogue {
     case "item/started": receiveItem(parameters.at("item"), in: thread, isComplete: false)
     case "item/completed": receiveItem(parameters.at("item"), in: thread, isComplete: true)
     case "error":
-      if parameters.at("willRetry") == true { state.retry = (parameters.at("error", "message").string, state.progress) }
+      if parameters.at("willRetry") == true {
+        state.retry = (parameters.at("error", "message").string, state.progress)
+        isRetrying = true
+      }
       state.add(.note, "Codex: \(parameters.at("error", "message").string)")
     case "turn/started" where thread != threadID.string: subagents.turnDidStart(parameters.at("turn", "id"), in: thread)
     case "turn/completed" where thread == threadID.string: turnDidEnd(parameters.at("turn"))
@@ -111,16 +121,8 @@ package struct CodexDialogue: Dialogue {
     case _ where failure != nil: state.ending = .failed("rejected \(method): \(failure ?? "")")
     case "initialize":
       state.notify("initialized")
-      let sandbox: StateValue =
-        turn.isSandboxed || turn.permissions == .all
-        ? "danger-full-access" : turn.permissions == .read ? "read-only" : "workspace-write"
-      // With "untrusted", Codex asks before each command.
-      var fields = StateObject.empty.setting("cwd", to: StateValue(turn.folder)).setting("sandbox", to: sandbox)
-        .setting("approvalPolicy", to: turn.permissions == .edit ? "untrusted" : "never")
-      if let id = turn.conversation?.id {
-        fields = fields.setting("threadId", to: StateValue(id)).setting("excludeTurns", to: true)
-      }
-      state.request(turn.conversation == nil ? "thread/start" : "thread/resume", .object(fields))
+      state.request("config/read", ["cwd": StateValue(turn.folder), "includeLayers": true])
+    case "config/read": openThread(disabling: unwantedServers(in: message.at("result")))
     case "thread/start", "thread/resume":
       state.conversation = Conversation(id: message.at("result", "thread", "id").string)
       startTurn()
@@ -130,6 +132,37 @@ package struct CodexDialogue: Dialogue {
       for text in exchange(&unsent, with: []) { steer(text) }
     default: break
     }
+  }
+
+  /// The MCP servers in all of Codex's settings, except those that the command line or `--allow-mcp` names.
+  private mutating func unwantedServers(in settings: StateValue) -> [String] {
+    func servers(in layer: StateValue) -> [String] {
+      layer.at("config", "mcp_servers").objectValue?.fields.map(\.name.string) ?? []
+    }
+    let all = servers(in: settings)
+    for name in turn.allowedServers where name != Self.appsName && !all.contains(name) {
+      state.add(.note, "Codex has no MCP server named \(name).")
+    }
+    let named = settings.at("layers").elements.filter { $0.at("name", "type") == "sessionFlags" }.flatMap(servers)
+    return all.filter { !named.contains($0) && !turn.allowedServers.contains($0) }
+  }
+
+  private mutating func openThread(disabling servers: [String]) {
+    let sandbox: StateValue =
+      turn.isSandboxed || turn.permissions == .all
+      ? "danger-full-access" : turn.permissions == .read ? "read-only" : "workspace-write"
+    // With "untrusted", Codex asks before each command. The runner's sandbox alone would leave a reviewer the network.
+    let asks = turn.permissions == .edit || turn.permissions == .read && turn.isSandboxed
+    var fields = StateObject.empty.setting("cwd", to: StateValue(turn.folder)).setting("sandbox", to: sandbox)
+      .setting("approvalPolicy", to: asks ? "untrusted" : "never")
+    if !servers.isEmpty {
+      let disabled = servers.reduce(StateObject.empty) { $0.setting(UTF8String($1), to: ["enabled": false]) }
+      fields = fields.setting("config", to: ["mcp_servers": .object(disabled)])
+    }
+    if let id = turn.conversation?.id {
+      fields = fields.setting("threadId", to: StateValue(id)).setting("excludeTurns", to: true)
+    }
+    state.request(turn.conversation == nil ? "thread/start" : "thread/resume", .object(fields))
   }
 
   private mutating func steer(afterTurn text: String) {
@@ -177,8 +210,16 @@ package struct CodexDialogue: Dialogue {
     let (input, output) = (last.at("inputTokens").quantity, last.at("outputTokens").quantity)
     // A provider that reports no usage must not look free.
     guard input + output > 0 else { return }
-    let cost = price?.microdollars(input: input, cached: last.at("cachedInputTokens").quantity, output: output)
+    didRespond()
+    let cost = price?.microdollars(
+      input: input, cached: last.at("cachedInputTokens").quantity, written: last.at("cacheWriteInputTokens").quantity,
+      output: output)
     state.usage = state.usage.adding(Usage(microdollars: cost, tokens: input + output))
+  }
+
+  private mutating func didRespond() {
+    state.hasResponse = true
+    isRetrying = false
   }
 
   private mutating func receiveItem(_ item: StateValue, in thread: String, isComplete: Bool) {
@@ -188,9 +229,10 @@ package struct CodexDialogue: Dialogue {
     switch item.at("type").string {
     case "agentMessage" where isComplete:
       let text = item.at("text").string
-      state.hasResponse = true
+      didRespond()
       if isMain { state.reply = text } else { subagents.record(text, from: thread) }
       return state.add(.text, text)
+    case "agentMessage", "reasoning": return didRespond()
     case "subAgentActivity" where item.at("kind") == "started":
       return subagents.didSpawn(item.at("agentThreadId").string, name: item.at("agentPath").stringValue)
     case "collabAgentToolCall" where endsMainCall: return subagents.mainToolCallDidEnd()
@@ -211,7 +253,7 @@ package struct CodexDialogue: Dialogue {
       result = item.at("error", "message").stringValue ?? item.at("result").contentText
     default: return
     }
-    state.hasResponse = true
+    didRespond()
     if endsMainCall { subagents.mainToolCallDidEnd() }
     if isComplete {
       state.runningTools.remove(item.at("id").string)
@@ -252,6 +294,7 @@ package struct CodexDialogue: Dialogue {
     // The information is a name, or an object with one field that has an HTTP status.
     let detail = info.objectValue?.fields.first
     let status = detail?.value.at("httpStatusCode").intValue
+    let body = try? JSONParser().parse(Array(text.utf8))
     switch info.stringValue ?? detail?.name.string ?? "" {
     case _ where error.isNull: return .interrupted
     case _ where text.contains("Quota exceeded") || status == 402:
@@ -264,7 +307,12 @@ package struct CodexDialogue: Dialogue {
     case "rateLimitExceeded", "serverOverloaded", "internalServerError", "flexUnavailable", "httpConnectionFailed",
       "responseStreamConnectionFailed", "responseStreamDisconnected", "responseTooManyFailedAttempts":
       return .unavailable(text)
-    case _ where text.concernsAccount: return .needsUser("the provider refuses Codex's account or model: \(text)")
+    case "badRequest", "apiKeySpendLimitExceeded", "projectSpendLimitExceeded", "organizationSpendLimitExceeded":
+      return .rejected(text)
+    // Codex passes on the body of a response with the status 400.
+    case _ where body != nil:
+      return .rejected(body?.at("error", "message").stringValue ?? body?.at("detail").stringValue ?? text)
+    case _ where isRetrying: return .unavailable(text)
     default: return .failed("ended with an error: \(text)")
     }
   }

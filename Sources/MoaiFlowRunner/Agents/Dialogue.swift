@@ -33,7 +33,7 @@ package struct DialogueState: Sendable {
   package var progress = 0
   /// The last error after which the client retried, and ``progress`` at that time.
   var retry: (error: String, progress: Int)?
-  /// Whether the model has responded in this turn.
+  /// Whether the model has begun to respond in this turn. No earlier failure is the task's fault.
   package var hasResponse = false
   /// Whether a usage report or a response may still arrive, although the turn has ended. The input stays open briefly.
   package var expectsMore = false
@@ -69,14 +69,6 @@ package struct DialogueState: Sendable {
     let error: StateValue = ["code": .int(-32_601), "message": "Method not found"]
     outgoing.append(
       result.map { ["jsonrpc": "2.0", "id": id, "result": $0] } ?? ["jsonrpc": "2.0", "id": id, "error": error])
-  }
-}
-
-extension String {
-  /// Whether an error with the status 400 is about the account or the model, so that every task would get it.
-  var concernsAccount: Bool {
-    lowercased().contains(
-      /usage limit|spend(ing)? limit|billing|credit balance|organization .*disabled|model.* not supported/)
   }
 }
 

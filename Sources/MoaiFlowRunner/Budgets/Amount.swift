@@ -82,6 +82,9 @@ package struct Usage: Equatable, Sendable, CustomStringConvertible {
 
 /// A model's prices, in dollars for a million tokens.
 package struct TokenPrice: Equatable, Sendable {
+  /// Providers that report cache writes charge this many times the price of input for them.
+  private static let cacheWriteFactor = 1.25
+
   private let input: Double
   private let output: Double
   private let cached: Double
@@ -93,10 +96,12 @@ package struct TokenPrice: Equatable, Sendable {
     (input, output, cached) = (prices[0], prices[1], prices.count == 3 ? prices[2] : prices[0])
   }
 
-  /// - Parameter input: includes the cached tokens.
-  func microdollars(input: Int64, cached: Int64, output: Int64) -> Int64 {
+  /// - Parameter input: includes the tokens that were read from the cache and those that were written to it.
+  func microdollars(input: Int64, cached: Int64, written: Int64, output: Int64) -> Int64 {
     let cached = min(cached, input)
-    let cost = Double(input - cached) * self.input + Double(cached) * self.cached + Double(output) * self.output
+    let written = min(written, input - cached)
+    let fresh = Double(input - cached - written) + Double(written) * TokenPrice.cacheWriteFactor
+    let cost = fresh * self.input + Double(cached) * self.cached + Double(output) * self.output
     return Int64(min(cost.rounded(.up), Double(Amount.largest)))
   }
 }

@@ -13,6 +13,9 @@ struct AgentCall: Sendable {
   var template: AgentTurn
   private var gateway: HubGateway?
   private var conversation: Conversation?
+  private var hasResponse = false
+  /// Whether a new conversation has replaced one in which the provider rejected a request.
+  private var hasRestarted = false
   /// The last turn, until the hub knows its cost.
   private var unsettled: (result: TurnResult, reservation: SharedBudget.Reservation?, elapsed: Duration)?
 
@@ -66,7 +69,7 @@ struct AgentCall: Sendable {
       case .cannotResume:
         conversation = nil
         commands.log?.add(.note, "The conversation cannot be resumed, so a new one starts.")
-      case .limitReached, .unavailable: return (.limitReached, "", elapsed)
+      case .limitReached, .unavailable, .rejected, .unanswered: return (.limitReached, "", elapsed)
       case .needsUser(let advice): throw AttemptAborted(outcome: .halted(context.redactor.redact(advice)))
       case .aborted(let outcome): throw AttemptAborted(outcome: outcome)
       case .failed(let summary):
@@ -109,6 +112,7 @@ struct AgentCall: Sendable {
     var capped = turn
     capped.project = context.project.repository.checkout.root
     capped.cap = reservation?.amount
+    capped.followsResponse = hasResponse
     commands.log?.add(.prompt, turn.prompt)
     let start = SuspendingClock.now
     var result: TurnResult
@@ -118,7 +122,8 @@ struct AgentCall: Sendable {
       result = TurnResult(ending: .aborted(.halted("\(error)")), usage: .zero)
     }
     let elapsed = SuspendingClock.now - start
-    if case .unavailable(let message) = result.ending { result.ending = .unavailable(context.redactor.redact(message)) }
+    hasResponse = hasResponse || result.hasResponse
+    result.ending = reviewed(result, log: commands.log)
     let isUnknown = reservation.map { result.usage[$0.amount.unit] == nil } ?? (result.usage == Usage())
     commands.log?.charge(result.usage, isUnknown: isUnknown)
     if let reservation, isUnknown {
@@ -128,11 +133,27 @@ struct AgentCall: Sendable {
     if result.ending == .capReached, reservation.map({ result.usage[$0.amount.unit] == 0 }) != false {
       result.ending = .failed("reached a spending limit of its own")
     }
-    if case .unavailable(let message) = result.ending {
-      commands.log?.add(.note, "The provider is unavailable: \(message)")
-    }
     unsettled = (result, reservation, elapsed)
     return (result, elapsed)
+  }
+
+  /// Redacts and logs a provider's error, and decides what a rejection after the model's first response means.
+  private mutating func reviewed(_ result: TurnResult, log: AttemptLog?) -> TurnEnding {
+    func noted(_ label: String, _ message: String) -> String {
+      let text = context.redactor.redact(message)
+      log?.add(.note, "\(label): \(text)")
+      return text
+    }
+    switch result.ending {
+    case .unavailable(let message): return .unavailable(noted("The provider is unavailable", message))
+    case .unanswered(let message): return .unanswered(noted("The model did not respond", message))
+    case .rejected(let message):
+      let text = noted("The provider rejected a request", message)
+      guard result.hasResponse else { return .rejected(text) }
+      // If the account is at fault, the first request of a new conversation is rejected too.
+      return exchange(&hasRestarted, with: true) ? .failed("sent a request that was rejected: \(text)") : .cannotResume
+    default: return result.ending
+    }
   }
 
   /// Charges the last turn to the budgets, and starts or ends the pause that its ending calls for.
@@ -142,7 +163,7 @@ struct AgentCall: Sendable {
       try await context.budget?.settle(reservation, usage: turn.result.usage, by: worker.agent, stop: stop)
     }
     try await retryingHub(stop) { _ in
-      try await account.learn(from: turn.result.ending, after: turn.elapsed, by: worker.agent)
+      try await account.learn(from: turn.result.ending, of: task, after: turn.elapsed, by: worker.agent)
     }
   }
 }

@@ -7,6 +7,8 @@ struct SharedPause: Sendable {
   enum Cause: String {
     case usageLimit = "The provider's usage limit is reached."
     case outage = "The provider is unavailable."
+    case rejection = "The provider rejected the agent's first request."
+    case noResponse = "The agent failed before its model responded."
     case quickFailures = "The agent failed quickly three times in a row."
   }
 
@@ -36,7 +38,9 @@ struct SharedPause: Sendable {
     else { return nil }
     guard !pause.isProbing else { return "One attempt tests whether the provider accepts requests again." }
     let time = Date(timeIntervalSince1970: Double(end / 1_000)).ISO8601Format(.init(timeZone: .current))
-    return "\(reading.value.at("cause").string) Paused until \(time). To resume earlier: moai-flow state delete \(key)"
+    let cause = reading.value.at("cause").string
+    let error = reading.value.at("error").stringValue.map { " The error was \"\($0.harmless)\"." } ?? ""
+    return "\(cause) Paused until \(time).\(error) To resume earlier: moai-flow state delete \(key)"
   }
 
   /// Whether a claimed task may start. After a pause, only the first caller gets true, and becomes the probe.
@@ -50,14 +54,14 @@ struct SharedPause: Sendable {
   }
 
   /// - Parameter time: the provider's reset time. Without a plausible one, the pause lasts for `--pause`.
-  func begin(_ cause: Cause, until time: Int64?, by agent: AgentID) async throws {
+  func begin(_ cause: Cause, error: String? = nil, until time: Int64?, by agent: AgentID) async throws {
     let now = now
     let end = time.flatMap { now + 1...now + SharedPause.longest ~= $0 ? $0 : nil } ?? now + length
-    _ = try await write(Pause(until: end), cause: cause, by: agent, ifRevision: nil)
+    _ = try await write(Pause(until: end), cause: cause, error: error, by: agent, ifRevision: nil)
   }
 
-  func begin(_ cause: Cause, for duration: Duration, by agent: AgentID) async throws {
-    try await begin(cause, until: now + min(length, duration.milliseconds), by: agent)
+  func begin(_ cause: Cause, error: String, for duration: Duration, by agent: AgentID) async throws {
+    try await begin(cause, error: error, until: now + min(length, duration.milliseconds), by: agent)
   }
 
   /// Lets the other attempts start, after an agent has ended without reaching the limit.
@@ -76,15 +80,17 @@ struct SharedPause: Sendable {
   }
 
   /// Returns false if the key has changed since `revision`.
-  private func write(_ pause: Pause?, cause: Cause = .usageLimit, by agent: AgentID, ifRevision revision: Revision?)
+  private func write(
+    _ pause: Pause?, cause: Cause = .usageLimit, error message: String? = nil, by agent: AgentID,
+    ifRevision revision: Revision?
+  )
     async throws -> Bool
   {
     let state = StateSynchronizer(connection: reader.connection, coordinator: reader.coordinator, agent: agent)
-    do {
-      if let pause {
-        let value: StateValue = [
-          "until": .int(pause.until), "probing": .bool(pause.isProbing), "cause": StateValue(cause.rawValue),
-        ]
+    let value = pause.map { SharedPause.record(of: $0, cause: cause, error: message) }
+    // Swift 6.3 crashes on the pattern below if it infers the error's type.
+    do throws(any Error) {
+      if let value {
         _ = try await state.set(key, to: value, ifRevision: revision, type: .register)
       } else {
         _ = try await state.delete(key, ifRevision: revision)
@@ -93,5 +99,12 @@ struct SharedPause: Sendable {
     } catch SwarmError.refused(.state(.conditionFailed)) {
       return false
     }
+  }
+
+  private static func record(of pause: Pause, cause: Cause, error: String?) -> StateValue {
+    var record = StateObject.empty.setting("until", to: .int(pause.until))
+      .setting("probing", to: .bool(pause.isProbing)).setting("cause", to: StateValue(cause.rawValue))
+    if let error { record = record.setting("error", to: StateValue(error)) }
+    return .object(record)
   }
 }

@@ -8,8 +8,16 @@ import MoaiFlowWorkspace
 struct Sandbox: Sendable {
   /// The access that one command has beyond the profile.
   struct Grants: Sendable {
+    /// What a command can change besides its scratch folders.
+    enum Writing { case checkoutAndAllowedPaths, allowedPaths, scratchOnly }
+
     var mounts: [Mount] = []
+    /// Files and folders that the command can read at their own paths.
+    var paths: [String] = []
     var endpoints: Set<Endpoint> = []
+    /// Variables that can name another proxy than the user's.
+    var proxyVariables: [String: String] = [:]
+    var writing = Writing.checkoutAndAllowedPaths
     /// Variables that pass the filter.
     var variables: Set<String> = []
     var hub: HubGateway?
@@ -29,6 +37,7 @@ struct Sandbox: Sendable {
   private let passed: [String]
   private let endpoints: Set<Endpoint>
   private let mounts: [Mount]
+  private let toolchains: Toolchains
 
   init(_ repository: ProjectRepository, settings: RunnerSettings, slots: SlotFolder, submodules: Submodules)
     throws(WorkspaceError)
@@ -44,16 +53,23 @@ struct Sandbox: Sendable {
     passed = settings.agents.passed
     endpoints = Set(
       settings.allowedEndpoints
-        + AgentEnvironment.registries.compactMap { environment[$0].flatMap(Endpoint.init(url:)) })
+        + AgentEnvironment.registries.flatMap { Endpoint.all(in: environment[$0] ?? "") })
     let common = repository.checkout.commonFolder
-    let visible = Toolchains(environment: environment, home: home, project: root).paths(for: settings)
+    toolchains = Toolchains(for: settings, environment: environment, home: home, project: root)
+    let visible = toolchains.paths
     var mounts = visible.map { Mount.readable($0) }
-    // A system folder can contain the runner's own data, and root can read the system's keys.
-    for path in [slots.path, common, environment["XDG_DATA_HOME"] ?? "", "/etc/ssh", "/etc/ssl/private", "/etc/shadow"]
+    // A system folder can contain the data of the runner or of a client, and root can read the system's keys.
+    let data = ["XDG_DATA_HOME", "CLAUDE_CONFIG_DIR", "CODEX_HOME", "CODEX_SQLITE_HOME"].compactMap { environment[$0] }
+    for path in data + [slots.path, common, "/etc/ssh", "/etc/ssl/private", "/etc/shadow"]
     where PathName.relative(path, to: root) == nil
       && visible.contains(where: { PathName.relative(path, to: $0) != nil }) && FileKind(at: path) != .none
     {
       mounts.append(FileKind(at: path) == .folder ? .empty(path) : .readable("/dev/null", at: path))
+    }
+    if let text = toolchains.miseSettings {
+      let copy = PathName.of("mise.toml", in: slots.path)
+      try PrivateFiles.write(text.utf8, to: copy)
+      mounts.append(.readable(copy, at: "\(home)/.config/mise/config.toml"))
     }
     mounts.append(.readable(CurrentProgram.path, at: Sandbox.program))
     mounts += ["objects", "lfs/objects"].map { .readable("\(common)/\($0)", at: "\(Sandbox.gitFolder)/\($0)") }
@@ -102,11 +118,18 @@ struct Sandbox: Sendable {
   ) throws
     -> (command: [String], environment: [String: String], network: SandboxNetwork)
   {
-    let proxy = WebProxy(allowed: endpoints.union(grants.endpoints), environment: userEnvironment, onRefusal: onRefusal)
+    let replaced = Set(grants.proxyVariables.keys.map { $0.lowercased() })
+    let proxyVariables = userEnvironment.filter { !replaced.contains($0.key.lowercased()) }
+      .merging(grants.proxyVariables) { $1 }
+    let proxy = WebProxy(allowed: endpoints.union(grants.endpoints), environment: proxyVariables, onRefusal: onRefusal)
     let network = try SandboxNetwork(in: checkout + ".net", proxy: proxy, hub: grants.hub)
     var variables = AgentEnvironment.filter(environment, for: .command, passing: passed + grants.variables)
       .filter { passed.contains($0.key) || !Sandbox.namesHiddenPlace($0.key) }
     variables.merge(network.environment) { $1 }
+    for name in ["MAVEN_OPTS", "GRADLE_OPTS"] {
+      variables[name] = [variables[name], SandboxNetwork.javaOptions].compactMap(\.self).joined(separator: " ")
+    }
+    variables.merge(toolchains.storeVariables) { passed, _ in passed }
     variables["HOME"] = home
     variables["PATH"] = searchPath
     // Caches and checkouts are on different mounts.
@@ -120,13 +143,35 @@ struct Sandbox: Sendable {
       .writable(checkout + ".tmp", at: "/tmp"), .writable(checkout + ".tmp", at: "/var/tmp"), .writable(own, at: home),
       .writable(checkout, at: root),
     ]
-    let all = scratch + mounts + grants.mounts + [.readable(checkout + ".net", at: Sandbox.socketFolder)]
-    Mount.removeLinks(toward: all, in: scratch)
+    var all = scratch
+    all += mounts.map {
+      grants.writing == .scratchOnly && $0.kind == .writable ? .readable($0.source, at: $0.target) : $0
+    }
+    all += grants.mounts + [.readable(checkout + ".net", at: Sandbox.socketFolder)]
+    for path in Set(toolchains.programPaths + grants.paths + grants.paths.compactMap(FileKind.real)).sorted()
+    where path.first == "/" && !path.contains("/..") && isHidden(path, among: all) {
+      all.append(.readable(path))
+    }
+    Mount.removeLinks(toward: all, in: scratch + grants.mounts.filter { $0.kind == .writable })
     // Bubblewrap would exit on SIGINT before a client has reported its cost. The relay restores the signal.
     let start = ["/bin/sh", "-c", "trap '' INT; exec \"$@\"", "sh"]
-    return (
-      start + arguments(mounting: all) + [Sandbox.program, SandboxRelay.commandName] + command, variables, network
-    )
+    let profile = arguments(mounting: all, readOnly: grants.writing == .checkoutAndAllowedPaths ? [] : [root])
+    return (start + profile + [Sandbox.program, SandboxRelay.commandName] + command, variables, network)
+  }
+
+  /// The variables that a client may take from its own settings. The runner alone connects it to the swarm.
+  func variables(from environment: [String: String], for kind: AgentChoice.Kind) -> [String: String] {
+    AgentEnvironment.filter(environment, for: kind, passing: passed).filter {
+      !Sandbox.namesHiddenPlace($0.key) && !$0.key.hasPrefix("MOAI_FLOW_")
+    }
+  }
+
+  /// Whether a path outside the project needs a mount of its own.
+  private func isHidden(_ path: String, among mounts: [Mount]) -> Bool {
+    let covering = mounts.filter { PathName.relative(path, to: $0.target) != nil }
+    guard let nearest = covering.max(by: { $0.target.utf8.count < $1.target.utf8.count }) else { return true }
+    guard nearest.target != path, PathName.relative(path, to: root) == nil else { return false }
+    return nearest.kind == .empty || nearest.source != nearest.target && FileKind.real(nearest.target) != nearest.source
   }
 
   /// The start of a command line for git, a filter or a merge driver. It has no network, home folder or secrets.
@@ -144,10 +189,12 @@ struct Sandbox: Sendable {
     "\(PathName.folder(of: Sandbox.program)):\(userEnvironment["PATH"] ?? "/usr/bin:/bin")"
   }
 
-  private func arguments(mounting mounts: [Mount]) -> [String] {
+  /// - Parameter readOnly: mounts that become read-only after the mount points in them have been created.
+  private func arguments(mounting mounts: [Mount], readOnly: [String] = []) -> [String] {
     let byDepth = mounts.map { (depth: $0.target.utf8.count, mount: $0) }.sorted { $0.depth < $1.depth }
-    return [bubblewrap] + Bubblewrap.isolation + byDepth.flatMap(\.mount.arguments) + [
-      "--remount-ro", "/", "--chdir", root, "--",
+    let remounts = (readOnly + ["/"]).flatMap { ["--remount-ro", $0] }
+    return [bubblewrap] + Bubblewrap.isolation + byDepth.flatMap(\.mount.arguments) + remounts + [
+      "--chdir", root, "--",
     ]
   }
 
@@ -155,7 +202,7 @@ struct Sandbox: Sendable {
   private static func namesHiddenPlace(_ name: String) -> Bool {
     name.hasPrefix("XDG_") || name.hasSuffix("TMPDIR") || name.uppercased().hasSuffix("_PROXY")
       || [
-        "CARGO_HOME", "GOPATH", "GRADLE_USER_HOME", "PNPM_HOME", "CODEX_HOME", "CLAUDE_CONFIG_DIR",
+        "CARGO_HOME", "GOPATH", "GRADLE_USER_HOME", "PNPM_HOME", "CODEX_HOME", "CODEX_SQLITE_HOME", "CLAUDE_CONFIG_DIR",
         "MOAI_FLOW_DATA", "MOAI_FLOW_HUB",
       ].contains(name)
   }

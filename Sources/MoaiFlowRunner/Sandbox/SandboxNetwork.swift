@@ -7,6 +7,10 @@ import Synchronization
 /// Serves the Unix sockets of one sandboxed command. Each is named after the loopback port at which it appears inside.
 final class SandboxNetwork: Sendable {
   static let hubURL = "http://127.0.0.1:\(hubPort)"
+  /// The proxy as Java's system properties. Maven 3.9 reads them only with the last one.
+  static let javaOptions =
+    ["http", "https"].map { "-D\($0).proxyHost=127.0.0.1 -D\($0).proxyPort=\(proxyPort) " }.joined()
+    + "-Daether.connector.http.useSystemProperties=true"
   private static let proxyPort = 3_129
   private static let hubPort = 3_130
   /// Each connection has a thread. Further ones wait.
@@ -27,7 +31,8 @@ final class SandboxNetwork: Sendable {
     var variables = ["NODE_USE_ENV_PROXY": "1", "MOAI_FLOW_HUB": SandboxNetwork.hubURL].filter {
       hub != nil || $0.key != "MOAI_FLOW_HUB"
     }
-    for name in ["HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy"] {
+    // Yarn 2 and later ignore the usual variables.
+    for name in ["HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy", "YARN_HTTP_PROXY", "YARN_HTTPS_PROXY"] {
       variables[name] = "http://127.0.0.1:\(SandboxNetwork.proxyPort)"
     }
     for name in ["NO_PROXY", "no_proxy"] { variables[name] = "localhost,127.0.0.1,::1" }

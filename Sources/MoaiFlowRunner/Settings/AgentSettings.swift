@@ -16,6 +16,8 @@ package struct AgentSettings: Sendable {
   package var wrapper: String?
   /// The names of further variables that clients inherit.
   package var passed: [String] = []
+  /// The names of the user's MCP servers that working agents may use.
+  package var allowedServers: [String] = []
   package var stall = Duration.seconds(600)
   package var budget: Amount?
   package var taskBudget: Amount?
@@ -39,6 +41,7 @@ package struct AgentSettings: Sendable {
       (.seconds(1)...(.seconds(604_800)) ~= stall, "--stall must be between 1s and 7d"),
       (units.count <= 1, "--budget and --task-budget must both be in dollars, or both in tokens"),
       (budget?.value != 0 && taskBudget?.value != 0, "a budget must be more than zero"),
+      (!allowedServers.contains("swarm"), "agents always get the swarm's tools; remove --allow-mcp swarm"),
       (wrapper?.allSatisfy(\.isWhitespace) != true, "--wrap cannot be empty"),
       (
         !allChoices.contains(where: \.namesCodexProfile),
@@ -70,6 +73,15 @@ package struct AgentSettings: Sendable {
   /// One sentence for each client, which names the login that pays.
   package func billingTexts(in environment: [String: String]) -> [String] {
     Set(allChoices.compactMap { ClientLogin($0.kind, environment: environment)?.billingText }).sorted()
+  }
+
+  /// One sentence for each registry whose credentials agents or sandboxed commands do not get.
+  func registryNotes(in environment: [String: String]) -> [String] {
+    guard isSandboxed || allChoices.contains(where: { $0.kind != .command }) else { return [] }
+    let subject = isSandboxed ? "The sandbox gets" : "Agents get"
+    return AgentEnvironment.registriesWithCredentials(in: environment, passing: passed).map {
+      "\(subject) \($0) without its credentials. To include them, pass --env \($0)."
+    }
   }
 
   func wrapping(_ command: [String]) -> [String] {

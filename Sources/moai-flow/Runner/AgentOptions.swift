@@ -37,6 +37,12 @@ struct AgentOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
+      "Let Claude Code and Codex use your MCP server of this name, or with 'apps' Codex's connected apps. A reviewer "
+        + "gets none. Can be repeated.", valueName: "name"))
+  var allowMcp: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
       "The most that the run may spend, in dollars such as 20, or in tokens such as '5M tokens'.", valueName: "amount"))
   var budget: String?
 
@@ -69,6 +75,7 @@ struct AgentOptions: ParsableArguments {
     ]
     for (key, text) in texts { options.override(key, with: text.map { StateValue($0) }) }
     options.override(.with, with: .array(with.map { StateValue($0) }))
+    options.override(.allowMCP, with: .array(allowMcp.map { StateValue($0) }))
     options.override(.env, with: .array(env.map { StateValue($0) }))
   }
 }
@@ -92,6 +99,7 @@ extension AgentSettings {
       $0 == "me" ? .person : .agent(try AgentChoice($0, option: "--review, unless it is 'me',"))
     }
     (model, wrapper, passed) = (options[.model]?.stringValue, options[.wrap]?.stringValue, options.list(.env))
+    allowedServers = options.list(.allowMCP)
     permissions =
       try value(.permissions, "edit, run or all") { $0 == "read" ? nil : Permissions(rawValue: $0) } ?? permissions
     stall = try options[.stall]?.stringValue.map { try DurationText.duration($0, of: "--stall") } ?? stall
