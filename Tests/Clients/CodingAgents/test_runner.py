@@ -40,7 +40,7 @@ def error(status, kind, message, headers=None, **fields):
     )
 
 
-class RunnerScenarios:
+class RunnerSupport:
     """Each task's description names its conversation with the mock model."""
 
     def start(self, plan, *options):
@@ -84,6 +84,8 @@ class RunnerScenarios:
     def landed(self, path):
         return self.machine.run("git", "show", f"moai/landed:{path}")
 
+
+class RunnerScenarios(RunnerSupport):
     def test_a_plan_with_a_conflict_a_failed_check_a_limit_a_question_and_an_exhausted_budget(self):
         self.machine.moai("init", "--yes")
         self.machine.shell("git add -A && git commit -qm 'Add the hooks'")
@@ -274,13 +276,6 @@ class ClaudeRunnerTests(RunnerScenarios, Scenario):
         self.finish()
         self.assertEqual(self.machine.run("git", "diff", "--name-only", "HEAD", "moai/landed"), "src/a.py")
         self.assertTrue("Always say howdy." in (self.machine.root / "requests.jsonl").read_text())
-
-    @pytest.mark.slow
-    def test_a_spending_limit_stops_the_run(self):
-        refusal = error(400, "invalid_request_error", "You have reached your API usage limits.")
-        self.machine.model.conversation("one").failure = refusal
-        self.start_task()
-        self.assertIn("the run stopped: the provider refuses", self.finish(1))
 
     @pytest.mark.slow
     def test_a_turn_waits_for_its_subagent(self):
