@@ -81,7 +81,7 @@ package struct RunnerProject: Sendable {
 
   /// Differences between the clones and what the user may expect.
   package var notes: [String] {
-    var notes: [String] = []
+    var notes = settings.agents.registryNotes(in: repository.environment)
     if references?.sourceFolders.isEmpty == false {
       notes.append(
         "An editable Python install points at your checkout, so commands get the clone's code through PYTHONPATH.")

@@ -9,7 +9,7 @@ package struct OptionsFile: Equatable, Sendable {
     case model, permissions, wrap, stall, review, price
     case budget, taskBudget = "task-budget"
     case jobs, rounds, checkJobs = "check-jobs", checkRetries = "check-retries"
-    case sandbox, allowPath = "allow-path", allowHost = "allow-host"
+    case sandbox, allowPath = "allow-path", allowHost = "allow-host", allowMCP = "allow-mcp"
     case verify, protectTests = "protect-tests"
     case protect, copy, cache, union, regenerate, capability, with, env
   }
@@ -52,7 +52,7 @@ package struct OptionsFile: Equatable, Sendable {
     case .budget, .taskBudget: isText(value) || value.number != nil ? nil : "a number or a string"
     case .jobs, .rounds, .checkJobs, .checkRetries: value.intValue != nil ? nil : "a whole number"
     case .verify, .protectTests, .sandbox: value.boolValue != nil ? nil : "true or false"
-    case .protect, .copy, .cache, .union, .regenerate, .capability, .with, .env, .allowPath, .allowHost:
+    case .protect, .copy, .cache, .union, .regenerate, .capability, .with, .env, .allowPath, .allowHost, .allowMCP:
       value.arrayValue?.allSatisfy(isText) == true ? nil : "a list of strings"
     }
   }

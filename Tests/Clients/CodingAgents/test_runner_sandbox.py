@@ -23,6 +23,6 @@ class SandboxedCodexTests(test_runner.RunnerScenarios, Scenario):
     usage_limit = test_runner.CodexRunnerTests.usage_limit
 
     def variables(self):
-        # With a stored login, the sandbox shares the client's own folder.
+        # The sandbox gets a copy of a stored login.
         (self.machine.home / ".codex/auth.json").write_text('{"OPENAI_API_KEY": "dummy"}')
         return {}
