@@ -55,7 +55,7 @@ def test_a_task_stays_open_if_its_write_is_invalid(ann):
         member = hub.swarm().join("ann")
         member.add_task("raise")
         (lease,) = member.claim()
-        path = f"tasks/{lease.task_id}/complete"
+        path = f"tasks/{lease.id}/complete"
         assert error(ann.post(path, token=lease.token, writes=[WRITE]))[1] == "schema_violation"
         ok(ann.post(path, token=lease.token))
 
