@@ -66,7 +66,8 @@ struct WorkFolder: Sendable {
     guard PrivateFiles.status(of: recordFile) != nil else { return nil }
     let record = record
     do {
-      guard let record else { throw WorkspaceError(.system, "\(recordFile) is damaged") }
+      guard var record else { throw WorkspaceError(.system, "\(recordFile) is damaged") }
+      record.base = actualBase(insteadOf: record.base)
       try project.submodules.requireUnchanged(in: checkout)
       for path in merge?.conflicts ?? [] { stageIfKept(path) }
       let snapshot = WorkSnapshot(folder: self, record: record)
@@ -88,6 +89,14 @@ struct WorkFolder: Sendable {
       throw AttemptAborted(
         outcome: .failed("cannot store the work in git (\(error)); it is in \(kept)", mayRetry: false))
     }
+  }
+
+  /// An agent may have checked out an older commit. On top of `base`, its folder would revert the commits in between.
+  private func actualBase(insteadOf base: ObjectID) -> ObjectID {
+    guard let fork = try? checkout.innerGit.run(["merge-base", "HEAD", base]), fork != base, fork.isObjectID,
+      (try? checkout.git.isAncestor(fork, of: base)) == true
+    else { return base }
+    return fork
   }
 
   /// Declares that the folder has no unsaved work.
