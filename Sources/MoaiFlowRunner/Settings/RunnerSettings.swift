@@ -18,8 +18,13 @@ package struct RunnerSettings: Sendable {
     }
   }
 
-  static let changelogs = ["CHANGELOG", "CHANGES", "HISTORY"].flatMap { name in
-    ["", ".md", ".rst", ".txt"].map { name + $0 }
+  /// Patterns for any folder and letter case. Without an extension, `changes` and `history` may be programs.
+  static let changelogs =
+    ["changelog", "changes", "history"].flatMap { name in [".md", ".rst", ".txt"].map { inAnyCase(name + $0) } }
+    + [inAnyCase("changelog"), "CHANGES", "Changes", "HISTORY", "History"]
+
+  private static func inAnyCase(_ name: String) -> String {
+    name.map { $0.isLetter ? "[\($0.uppercased())\($0)]" : "\($0)" }.joined()
   }
 
   package var check: String
