@@ -49,18 +49,33 @@ package struct CommitMessage: Sendable {
     [source.map(Trailer.init(source:)), task.map(Trailer.init(task:))].compactMap { $0?.description }
   }
 
-  /// An agent's summary as the body of a message. No line of it counts as a trailer, a revert or the message's end.
+  /// An agent's summary as the body of a message. It closes no issue, mentions nobody and skips no CI.
   package static func body(of summary: String) -> String {
-    let lines = summary.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
-      .flatMap { wrapped(String($0).replacing("\t", with: "  ").harmless) }
-    return lines.map { line in
+    var lines: [String] = []
+    var hasRemainder = false
+    var isInCode = false
+    for raw in summary.inertInCommit.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline) {
+      var line = String(raw).replacing("\t", with: "  ").harmless
       let text = line.drop(while: \.isWhitespace)
-      let key = text.prefix { $0.isLetter || $0.isNumber || $0 == "-" }
-      let isTrailer = key.dropFirst().contains("-") && text[key.endIndex...].drop(while: \.isWhitespace).first == ":"
-      let hasMeaning =
-        ["Moai-", "---", LoggedCommit.revertPrefix].contains(where: text.hasPrefix) || text.contains(">8")
-      return isTrailer || hasMeaning ? "> " + text.replacing(":", with: " -", maxReplacements: 1) : line
-    }.joined(separator: "\n")
+      if text.hasPrefix("```") { isInCode.toggle() }
+      // The end of a wrapped line joins the next line of its paragraph.
+      if hasRemainder, !isInCode, !text.isEmpty, !text.contains(/^(?:[-*+>|#]+ |\d+[.)] |```)/) {
+        line = "\(lines.removeLast()) \(text)"
+      }
+      let parts = wrapped(line)
+      hasRemainder = parts.count > 1
+      lines += parts
+    }
+    return lines.map(defused).joined(separator: "\n")
+  }
+
+  /// Quotes a line that would count as a trailer, a revert or the end of a message.
+  static func defused(_ line: String) -> String {
+    let text = line.drop(while: \.isWhitespace)
+    let key = text.prefix { $0.isLetter || $0.isNumber || $0 == "-" }
+    let isTrailer = key.dropFirst().contains("-") && text[key.endIndex...].drop(while: \.isWhitespace).first == ":"
+    let hasMeaning = ["Moai-", "---", LoggedCommit.revertPrefix].contains(where: text.hasPrefix) || text.contains(">8")
+    return isTrailer || hasMeaning ? "> " + text.replacing(":", with: " -", maxReplacements: 1) : line
   }
 
   /// Commit hooks often limit the length of a line.
@@ -85,7 +100,7 @@ extension CommitMessage {
     }
     self.init(
       text: "\(CommitMessage.subject(title))\n\n\(CommitMessage.body(of: body.joined(separator: "\n")))", task: task,
-      fallbackSubject: submission.subject)
+      fallbackSubject: submission.subject?.inertInCommit)
   }
 
   /// The subject that a summary proposes.
