@@ -1,15 +1,19 @@
 import MoaiFlow
+import MoaiFlowWorkspace
 
-// All text from agents, plans and file names is inside code. Only there does a forge leave links, images, mentions and
-// closing keywords alone.
+// All text from agents, plans and file names passes through ``ReportText``.
 extension RunReport {
   /// GitHub rejects a pull request whose body has more than 65,536 characters.
   private static let bodyBytes = 60_000
 
-  package var markdown: String {
-    let ending =
-      commands.isEmpty ? [] : ["## Open a pull request", RunReport.block(commands.joined(separator: "\n"), as: "sh")]
-    return (sections + ending).joined(separator: "\n\n")
+  /// - Parameter folder: the user's current folder, from which the commands name the body's file.
+  package func markdown(from folder: String) -> String {
+    var report = self
+    if let file = run.pullRequest?.bodyFile {
+      report.run.pullRequest?.bodyFile = PathName.relative(file, to: folder) ?? file
+    }
+    let commands = ReportText.block(report.commands, as: "sh").joined(separator: "\n")
+    return (sections + (report.commands.isEmpty ? [] : ["## Open a pull request", commands])).joined(separator: "\n\n")
   }
 
   /// Writes the file that the `gh pr create` command reads.
@@ -25,53 +29,37 @@ extension RunReport {
   }
 
   private var sections: [String] {
-    let plan = run.plan.map { " of the plan \(RunReport.span($0))" } ?? ""
-    let base = run.baseBranch.map { ", which started from \(RunReport.span($0))" } ?? ""
-    let spending = cost.isKnown ? " It cost \(cost)." : ""
+    let plan = run.plan.map { " of the plan \(ReportText.span($0))" } ?? ""
+    let base = run.baseBranch.map { ", which started from \(ReportText.span($0))" } ?? ""
+    let spending =
+      cost.isKnown ? " These tasks cost \(cost)\(run.number > 1 ? ", including any work in earlier runs" : "")." : ""
     var sections = [
       "# \(headline)",
-      "Run \(run.number)\(plan) \(run.predicate). The work is on \(RunReport.span(run.branch))\(base).\(spending)",
+      "Run \(run.number)\(plan) \(run.predicate). The work is on \(ReportText.span(run.branch))\(base).\(spending)",
     ]
     let requests = requests.map {
-      "- \(RunReport.span($0.text))" + ($0.command.map { "\n  Run \(RunReport.span($0))." } ?? "")
+      "- \(ReportText.line($0.text))" + ($0.command.map { "\n  Run \(ReportText.span($0))." } ?? "")
     }
     if !requests.isEmpty { sections += ["## Needs you"] + requests }
     if !warnings.isEmpty {
-      sections += ["## Warnings", warnings.map { "- \(RunReport.span($0))" }.joined(separator: "\n")]
+      sections += ["## Warnings", warnings.map { "- \(ReportText.line($0))" }.joined(separator: "\n")]
     }
     return sections + (tasks.isEmpty ? [] : ["## Tasks, riskiest first"] + tasks.map(RunReport.section))
   }
 
   private static func section(of task: TaskReport) -> String {
-    let outcome = "**\(task.outcome.words.sentenceCased)**" + (task.commit.map { " \(span($0.abbreviated))" } ?? "")
-    var items = (task.reason.map { ["Reason: \(span($0))"] } ?? []) + task.warnings.map { "**Warning:** \(span($0))" }
+    let commit = task.commit.map { " \(ReportText.span($0.abbreviated))" } ?? ""
+    let outcome = "**\(task.outcome.words.sentenceCased)**\(commit)"
+    var items = task.reason.map { ["Reason: \(ReportText.line($0))"] } ?? []
+    items += task.warnings.map { "**Warning:** \(ReportText.line($0))" }
     if let result = task.result, !result.files.isEmpty {
       let rest = result.size.files > 10 ? " and \(result.size.files - 10) more" : ""
-      items.append("Files: " + result.files.prefix(10).map(span).joined(separator: ", ") + rest)
+      items.append("Files: " + result.files.prefix(10).map(ReportText.span).joined(separator: ", ") + rest)
     }
     let summary = task.result?.summary ?? ""
     return [
-      "### Task \(task.reference): \(span(task.title))", ([outcome] + task.facts).joined(separator: " · "),
-      items.map { "- \($0)" }.joined(separator: "\n"),
-      summary.isEmpty ? "" : block(CommitMessage.body(of: summary), as: "text"),
+      "### Task \(task.reference): \(ReportText.line(task.title))", ([outcome] + task.facts).joined(separator: " · "),
+      items.map { "- \($0)" }.joined(separator: "\n"), summary.isEmpty ? "" : ReportText.quotation(summary),
     ].filter { !$0.isEmpty }.joined(separator: "\n\n")
-  }
-
-  private static func fence(around text: String, atLeast length: Int) -> String {
-    let longest = text.utf8.split { $0 != UInt8(ascii: "`") }.map(\.count).max() ?? 0
-    return String(repeating: "`", count: max(length, longest + 1))
-  }
-
-  private static func span(_ text: String) -> String {
-    let line = text.oneLine(bytes: RunnerLimits.summaryBytes).harmless
-    let fence = fence(around: line, atLeast: 1)
-    let padding = fence.count > 1 || line.isEmpty ? " " : ""
-    return fence + padding + line + padding + fence
-  }
-
-  private static func block(_ text: String, as language: String) -> String {
-    let fence = fence(around: text, atLeast: 3)
-    let lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).map { String($0).harmless }
-    return ([fence + language] + lines + [fence]).joined(separator: "\n")
   }
 }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowRunner
@@ -25,7 +26,8 @@ struct RunsReport: AsyncParsableCommand {
     do { try report.writeBody(to: try AttemptFolder(of: target)) } catch {
       Terminal.note("the file for the pull request's body was not updated: \(Failure(error).message)")
     }
-    try output.json ? output.write(report.json) : Terminal.write(report.markdown)
+    try output.json
+      ? output.write(report.json) : Terminal.write(report.markdown(from: FileManager.default.currentDirectoryPath))
   }
 }
 
