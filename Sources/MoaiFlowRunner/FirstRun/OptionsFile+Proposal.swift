@@ -10,24 +10,21 @@ extension OptionsFile {
   package func proposal(for repository: ProjectRepository) throws(WorkspaceError) -> OptionsFile {
     var options = self
     func propose(_ key: Key, _ value: StateValue?) { if self[key] == nil { options.override(key, with: value) } }
-    if self[.check] == nil {
-      guard
-        let commands = ProjectDetector(folder: PathName.joining(repository.checkout.root, repository.subfolder))
-          .commands
-      else {
-        throw WorkspaceError(
-          .usage,
-          "--check is missing, and no test command was detected; give the command that tests the project, such as --check 'make test'"
-        )
+    let folder = repository.subfolder
+    let commands = ProjectDetector(folder: PathName.joining(repository.checkout.root, folder)).commands
+    propose(.check, commands.map { StateValue(ProjectRepository.placing($0.check, in: folder)) })
+    guard let check = options[.check]?.stringValue else {
+      throw WorkspaceError(
+        .usage,
+        "--check is missing, and no test command was detected; give the command that tests the project, such as --check 'make test'"
+      )
+    }
+    if let commands, commands.isSetupUsed(by: check) {
+      propose(.setup, commands.setup.map { StateValue(ProjectRepository.placing($0, in: folder)) })
+      let caches = commands.caches.map {
+        $0 == "node_modules" ? $0 : PathName.of($0, in: PathName.joining("/", folder))
       }
-      propose(.check, StateValue(repository.inSubfolder(commands.check)))
-      propose(.setup, commands.setup.map { StateValue(repository.inSubfolder($0)) })
-      propose(
-        .cache,
-        StateValue(
-          strings: commands.caches.map {
-            $0 == "node_modules" ? $0 : PathName.of($0, in: PathName.joining("/", repository.subfolder))
-          }))
+      propose(.cache, StateValue(strings: caches))
     }
     if !options.isComplete {
       guard let agent = ["claude", "codex"].first(where: { ProgramPath(repository.environment).find($0) != nil }) else {
@@ -55,39 +52,11 @@ extension OptionsFile {
     Key.allCases.flatMap { key -> [String] in
       guard let value = self[key] else { return [] }
       if let isOn = value.boolValue { return ["--\(isOn ? "" : "no-")\(key.rawValue)"] }
-      return (value.arrayValue ?? [value]).map {
-        "--\(key.rawValue) \(ShellWord.quoted(($0.stringValue ?? $0.line).withoutCredentials))"
+      return (value.arrayValue ?? [value]).map { entry in
+        let text = (entry.stringValue ?? entry.line).withoutCredentials
+        let unit = [.budget, .taskBudget].contains(key) && Double(text) != nil ? " (dollars)" : ""
+        return "--\(key.rawValue) \(ShellWord.quoted(text))\(unit)"
       }
     }
-  }
-}
-
-extension ProjectRepository {
-  /// Rejects a check that was saved for another subproject, because it would pass whatever happens to this one.
-  package func requireOwnCheck(_ saved: String) throws(WorkspaceError) {
-    let words = ShellWord.words(of: saved)
-    guard !subfolder.isEmpty, words.count > 2, words[0] == "cd",
-      !words.contains(where: { "/\($0)/".contains("/\(subfolder)/") }),
-      let other = FileKind.real(PathName.absolute(words[1], from: checkout.root)),
-      ProjectDetector(folder: other).isProject, PathName.relative("\(checkout.root)/\(subfolder)", to: other) == nil
-    else { return }
-    throw WorkspaceError(
-      .usage,
-      "the check in \(OptionsFile.name) tests \(words[1]), but you are in \(subfolder); pass --check for this folder, or start in the top folder to use the saved check"
-    )
-  }
-
-  /// Commands run at the top of a checkout. One that was typed in a monorepo's subproject is meant for that folder.
-  package func inSubfolder(_ command: String) -> String {
-    let words = command.split { $0.isWhitespace || "'\";=&()".contains($0) }.map { $0.trimmingPrefix("./") }
-    func exists(_ word: Substring, in folder: String) -> Bool {
-      FileKind(at: "\(checkout.root)/\(folder)/\(word)") != .none
-    }
-    guard !subfolder.isEmpty, words.first != "cd",
-      !words.contains(where: {
-        ($0 == subfolder || $0.contains { "./".contains($0) }) && exists($0, in: ".") && !exists($0, in: subfolder)
-      })
-    else { return command }
-    return "cd \(ShellWord.quoted(subfolder)) && \(command)"
   }
 }

@@ -8,6 +8,13 @@ struct ProjectCommands: Equatable {
   var check: String
   var setup: String?
   var caches: [String] = []
+  /// The words by which a command selects the environment that the setup creates. Empty if every command uses it.
+  var environmentWords: [String] = []
+
+  /// A check that uses the user's own Python environment has no use for a second one.
+  func isSetupUsed(by check: String) -> Bool {
+    environmentWords.isEmpty || environmentWords.contains { check.contains($0) }
+  }
 }
 
 /// Detects the build tool of a folder.
@@ -17,7 +24,7 @@ struct ProjectDetector {
   var commands: ProjectCommands? { python ?? node ?? compiled ?? cmake ?? make }
 
   var isProject: Bool {
-    has("pyproject.toml", "setup.py", "package.json") || compiled ?? make != nil
+    has("pyproject.toml", "setup.py", "requirements.txt", "manage.py", "package.json") || compiled ?? make != nil
       || text("CMakeLists.txt").lowercased().contains("project(")
   }
 
@@ -67,15 +74,14 @@ struct ProjectDetector {
   private var python: ProjectCommands? {
     let manifest = text("pyproject.toml")
     let isPackage = has("setup.py") || ["[project]", "[build-system]"].contains { manifest.contains($0) }
+    let isPoetry = has("poetry.lock") || manifest.contains("[tool.poetry")
     let hasTests = ["", "/tests", "/test"].contains {
       PrivateFiles.names(in: folder + $0).contains { $0.hasPrefix("test") && $0.hasSuffix(".py") }
     }
     guard
-      isPackage || has("uv.lock") || hasTests && (has("requirements.txt") || node ?? compiled ?? cmake ?? make == nil)
+      isPackage || isPoetry || has("uv.lock", "manage.py")
+        || hasTests && (has("requirements.txt") || node ?? compiled ?? cmake ?? make == nil)
     else { return nil }
-    // Pytest does not find these files by itself.
-    let pytest =
-      "pytest -q" + (has("tests") ? "" : ["tests.py", "test.py"].filter { has($0) }.map { " \($0)" }.joined())
     let extra = testGroup(in: manifest, table: "project.optional-dependencies")
     let group = testGroup(in: manifest, table: "dependency-groups")
     // The commit hook runs the Python of `.venv`, which is the clone's own in the sandbox.
@@ -83,10 +89,22 @@ struct ProjectDetector {
     if has("uv.lock") {
       let tools = hookTool.isEmpty ? "" : " && uv pip install -q\(hookTool)"
       let options = (group.map { " --group \($0)" } ?? "") + (extra.map { " --extra \($0)" } ?? "")
-      let missing = text("uv.lock").contains("name = \"pytest\"") ? "" : " --with pytest"
+      let missing = text("uv.lock").contains("name = \"pytest\"") || usesDjangoRunner ? "" : " --with pytest"
       return ProjectCommands(
-        check: "uv run --no-sync\(missing) python -m \(pytest)", setup: "uv sync --frozen" + options + tools,
-        caches: [".venv"])
+        check: "uv run --no-sync\(missing) python \(testArguments)", setup: "uv sync --frozen" + options + tools,
+        caches: [".venv"], environmentWords: ["uv run", ".venv"])
+    }
+    let pytest = usesDjangoRunner ? "" : " pytest"
+    if isPoetry {
+      let groups = ["test", "tests"].filter { manifest.contains("[tool.poetry.group.\($0)]") }.map { " --with \($0)" }
+      let options = groups.joined() + (extra.map { " --extras \($0)" } ?? "")
+      let tools = (text("poetry.lock").contains("name = \"pytest\"") ? "" : pytest) + hookTool
+      // Poetry installs into the active environment, which must be the clone's own.
+      let activation = "(test -x .venv/bin/pip || python3 -m venv .venv) && . .venv/bin/activate"
+      return ProjectCommands(
+        check: ".venv/bin/python \(testArguments)",
+        setup: "\(activation) && poetry install -n\(options)" + (tools.isEmpty ? "" : " && pip install -q\(tools)"),
+        caches: [".venv"], environmentWords: ["poetry run", ".venv"])
     }
     let tests = [
       "requirements-test.txt", "test-requirements.txt", "tests/requirements.txt", "requirements/tests.txt",
@@ -96,12 +114,29 @@ struct ProjectDetector {
       .joined()
     let packages =
       files + (group.map { " --group \($0)" } ?? "") + (isPackage ? " -e " + (extra.map { "'.[\($0)]'" } ?? ".") : "")
+    let requirements = pytest + hookTool + packages
     // Dependency groups need a recent pip.
     let create = "python3 -m venv \(group == nil ? "" : "--upgrade-deps ").venv"
     return ProjectCommands(
-      check: ".venv/bin/python -m \(pytest)",
-      setup: "(test -x .venv/bin/pip || \(create)) && .venv/bin/pip install -q pytest\(hookTool)\(packages)",
-      caches: [".venv"])
+      check: ".venv/bin/python \(testArguments)",
+      setup:
+        "(test -x .venv/bin/pip || \(create)) && .venv/bin/pip install -q\(requirements.isEmpty ? " django" : requirements)",
+      caches: [".venv"], environmentWords: [".venv"])
+  }
+
+  /// Pytest can test a Django project only with a plugin, which needs the name of the settings.
+  private var usesDjangoRunner: Bool {
+    has("manage.py")
+      && !["pytest.ini", "pyproject.toml", "setup.cfg", "tox.ini"].map(text).contains {
+        $0.contains("pytest") && ($0.contains("DJANGO_SETTINGS_MODULE") || $0.contains("--ds"))
+      }
+  }
+
+  /// The arguments of Python that run the tests.
+  private var testArguments: String {
+    if usesDjangoRunner { return "manage.py test --noinput" }
+    // Pytest does not find these files by itself. It gets no `-q`, because a second one would hide its counts.
+    return "-m pytest" + (has("tests") ? "" : ["tests.py", "test.py"].filter { has($0) }.map { " \($0)" }.joined())
   }
 
   private func testGroup(in manifest: String, table: String) -> String? {

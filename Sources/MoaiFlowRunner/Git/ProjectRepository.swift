@@ -24,6 +24,8 @@ package struct ProjectRepository: Sendable {
   ]
 
   package let checkout: GitCheckout
+  /// The folder in which the command was started. Empty at the top.
+  let startFolder: String
   /// The subproject of a monorepo in which the command was started. Empty at the top.
   let subfolder: String
   /// The environment for all commands that the runner starts.
@@ -36,7 +38,8 @@ package struct ProjectRepository: Sendable {
       throw WorkspaceError(.usage, "\(folder) is not in a git repository; run 'git init' and commit your files")
     }
     self.checkout = checkout
-    let folders = PathName.ancestry(of: FileKind.real(folder) ?? folder).prefix { $0 != checkout.root }
+    let folders = Array(PathName.ancestry(of: FileKind.real(folder) ?? folder).prefix { $0 != checkout.root })
+    startFolder = folders.first.flatMap { PathName.relative($0, to: checkout.root) } ?? ""
     subfolder =
       folders.first { ProjectDetector(folder: $0).isProject }.flatMap { PathName.relative($0, to: checkout.root) } ?? ""
     self.environment = environment.filter { !ProjectRepository.removedVariables.contains($0.key) }

@@ -31,7 +31,7 @@ struct LandingOptions: ParsableArguments {
 
   @Flag(
     inversion: .prefixedNo,
-    help: "A fall in the number of tests or assertions needs a person's approval (default: off).")
+    help: "Fewer tests, fewer assertions or more skipped tests need a person's approval (default: off).")
   var protectTests: Bool?
 
   @Option(
@@ -96,8 +96,8 @@ struct LandingOptions: ParsableArguments {
     // Git runs in the repository's top folder, so a relative path would change its meaning.
     let remote = remote.map { $0.hasPrefix(".") ? FileKind.real($0) ?? $0 : $0 }
     let texts: [OptionsFile.Key: String?] = [
-      .check: check.map(repository.inSubfolder), .into: into, .remote: remote,
-      .setup: setup.map(repository.inSubfolder), .timeout: timeout, .lease: lease,
+      .check: check.map(repository.placing(typed:)), .into: into, .remote: remote,
+      .setup: setup.map(repository.placing(typed:)), .timeout: timeout, .lease: lease,
     ]
     let lists: [OptionsFile.Key: [String]] = [
       .protect: protect, .copy: copy, .cache: cache, .union: union, .regenerate: regenerate, .allowPath: allowPath,
@@ -123,7 +123,8 @@ extension RunnerSettings {
     }
     self.init(check: check)
     branch = options[.into]?.stringValue ?? branch
-    (remote, setup) = (options[.remote]?.stringValue, options[.setup]?.stringValue)
+    remote = options[.remote]?.stringValue
+    setup = options[.setup]?.stringValue.flatMap { $0.isEmpty ? nil : $0 }
     jobs = options[.jobs]?.intValue.map { Int($0) } ?? jobs
     checkJobs = options[.checkJobs]?.intValue.map { Int($0) } ?? checkJobs
     rounds = options[.rounds]?.intValue.map { Int($0) } ?? rounds
