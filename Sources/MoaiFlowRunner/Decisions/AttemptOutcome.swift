@@ -60,7 +60,7 @@ package enum AttemptOutcome: Equatable, Sendable, CustomStringConvertible {
     switch self {
     case .landed(let commit): "landed as \(commit.abbreviated)"
     case .alreadyLanded(let commit): "already landed as \(commit.abbreviated)"
-    case .needsNoChange(let reason): "needs no change: \(reason)"
+    case .needsNoChange(let reason): "needs no change: \(reason.oneLine(bytes: .max))"
     case .failed(let reason, _): "failed: \(reason)"
     case .blocked(_, let reason): "blocked: \(reason)"
     case .paused: "paused until the provider accepts requests again"

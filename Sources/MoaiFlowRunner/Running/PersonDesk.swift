@@ -21,7 +21,7 @@ struct PersonDesk: Sendable {
     var status = try await retryingHub(stop) { try await desk.ask(question, id: $0) }
     let id = status.id
     let way = progress.acceptsTypedAnswers ? "Type your answer here, or run" : "Answer with"
-    progress.note("\(text) \(way): moai-flow answer \(id.revision) yes")
+    progress.note("\(text) \(way): moai-flow answer \(id.revision) yes", tone: .warning)
     progress.setOpen(true, question: id)
     defer { progress.setOpen(false, question: id) }
     while status.state == .open {

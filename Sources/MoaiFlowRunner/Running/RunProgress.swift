@@ -11,10 +11,16 @@ package final class RunProgress: Sendable {
     var questions: [QuestionID] = []
     var acceptsTypedAnswers = false
     var cost = Cost()
+    /// The failures whose output has been shown.
+    var shownFailures: Set<String> = []
   }
+
+  /// The meaning of a line. A terminal shows it as a color.
+  package enum Tone: Sendable { case plain, success, warning, failure, detail }
 
   package struct Event: Sendable {
     package let text: String
+    package var tone = Tone.plain
     /// Whether the table shows the same, so that a terminal need not print it.
     package let isPhase: Bool
   }
@@ -67,14 +73,20 @@ package final class RunProgress: Sendable {
     wakeup.signal()
   }
 
-  package func note(_ text: String) { add(Event(text: text, isPhase: false)) }
+  package func note(_ text: String, tone: Tone = .plain) { add(Event(text: text, tone: tone, isPhase: false)) }
 
-  /// Shows the last lines of a failed command's output.
+  /// Shows a part of a failed command's output. Later rounds and attempts that fail in the same way show nothing.
   func note(_ failure: CommandFailure, of subject: String) {
-    let lines = BoundedLog.excerpt(of: failure.log, bytes: 1_000).split(whereSeparator: \.isNewline).suffix(8)
+    let reason = failure.reason(about: subject)
+    let lines = CommandOutput.excerpt(of: failure)
     guard !lines.isEmpty else { return }
-    note("\(subject) \(failure.summary). Its output ends with:")
-    for line in lines { note("  | \(line.split(separator: "\t").joined(separator: "  "))") }
+    let isNew = state.withLock { state in
+      if state.shownFailures.count == RunProgress.eventLimit { state.shownFailures = [] }
+      return state.shownFailures.insert(reason).inserted
+    }
+    guard isNew else { return }
+    note("\(reason). From its output:", tone: .warning)
+    for line in lines + ["  The whole output is in \(failure.log)"] { note(line, tone: .detail) }
   }
 
   /// Notes why no attempt can start, unless that was already noted. Nil means that one has started.
@@ -87,6 +99,18 @@ package final class RunProgress: Sendable {
     state.withLock { state in
       if state.events.count == RunProgress.eventLimit { state.events.removeFirst(RunProgress.eventLimit / 2) }
       state.events.append(event)
+    }
+  }
+}
+
+extension AttemptPhase {
+  package var tone: RunProgress.Tone {
+    switch state {
+    case .completed: .success
+    case .failed: .failure
+    case .blocked, .needsApproval, .paused, .stopped: .warning
+    case .queued: .detail
+    case .working: .plain
     }
   }
 }

@@ -226,7 +226,7 @@ package final class Runner: Sendable {
     let (outcome, problem) = await production.run()
     log.finish(outcome.phase, outcome: outcome.description, commit: outcome.commit)
     let record = log.record
-    progress.note("\(title): \(outcome)" + (record.cost.isKnown ? " (\(record.cost))" : ""))
+    progress.note("\(title): \(outcome)" + (record.cost.isKnown ? " (\(record.cost))" : ""), tone: outcome.phase.tone)
     if outcome.phase != .failed, !record.denied.isEmpty {
       progress.note("\(title): --permissions denied: \(record.denied.summarized)")
     }

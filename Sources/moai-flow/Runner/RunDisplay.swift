@@ -74,17 +74,40 @@ struct RunDisplay {
     let events = progress.takeEvents().filter { !($0.isPhase && Terminal.isInteractive) }
     let rows = progress.rows
     if !events.isEmpty || rows.isEmpty { try table.clear() }
-    for event in events { try Terminal.write(event.text.harmless) }
-    guard Terminal.isInteractive, !rows.isEmpty else { return }
-    var lines = TextTable("SLOT", "TASK", "PHASE", "ELAPSED")
-    // The slot, the elapsed time and the gaps take 18 columns.
-    let room = max(10, Terminal.width - 18 - rows.reduce(5) { max($0, $1.record.phase.rawValue.count) })
-    for (slot, row) in rows {
-      let (minutes, seconds) = (max(0, TimeText.now - row.startedAt) / 1_000).quotientAndRemainder(dividingBy: 60)
-      let elapsed = "\(minutes):\(seconds < 10 ? "0" : "")\(seconds)"
-      let title = row.title.count > room ? row.title.prefix(room - 1) + "…" : row.title
-      lines.add(["\(slot)", title, row.phase.rawValue, elapsed])
+    for event in events {
+      // A line break in an agent's text must not start a line that looks like the runner's own.
+      let lines = event.text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
+      try Terminal.write(event.tone.styled(lines.map { String($0).harmless }.joined(separator: "\n  | ")))
     }
-    try table.show(lines)
+    guard Terminal.isInteractive, !rows.isEmpty else { return }
+    try table.show(lines: RunDisplay.liveLines(of: rows.map(\.record)))
+  }
+
+  /// One line for each attempt: its task, its phase, its time and its cost so far.
+  private static func liveLines(of records: [AttemptRecord]) -> [String] {
+    var table = TextTable("TASK", "TITLE", "PHASE", "ELAPSED", "COST")
+    // The other columns and the gaps take up to 32 columns.
+    let room = max(10, Terminal.width - 32 - records.reduce(5) { max($0, $1.phase.rawValue.count) })
+    for record in records {
+      let seconds = max(0, TimeText.now - record.startedAt) / 1_000
+      table.add([
+        record.taskNumber.map(String.init) ?? "-", record.title.harmless.cut(to: room), record.phase.rawValue,
+        "\(seconds / 60):\(seconds % 60 < 10 ? "0" : "")\(seconds % 60)", record.cost.isKnown ? "\(record.cost)" : "",
+      ])
+    }
+    let tones = [RunProgress.Tone.plain] + records.map(\.phase.tone)
+    return zip(tones, table.lines(isInteractive: true, width: Terminal.width)).map { $0.styled($1) }
+  }
+}
+
+extension RunProgress.Tone {
+  func styled(_ text: String) -> String {
+    switch self {
+    case .plain: text
+    case .success: Terminal.coloured(text, .green)
+    case .warning: Terminal.coloured(text, .yellow)
+    case .failure: Terminal.coloured(text, .red)
+    case .detail: Terminal.dimmed(text)
+    }
   }
 }

@@ -20,7 +20,14 @@ struct RunSummary {
     saved = Dictionary(((try? SavedAttempt.list(using: project.repository.git)) ?? []).map { ($0.task, $0.id) }) { $1 }
   }
 
-  var lines: [String] { completed + warnings + unfinished + spending + nextSteps }
+  var text: String {
+    (completed + warnings + unfinished + (spending + nextSteps).map(RunSummary.oneLine)).joined(separator: "\n")
+  }
+
+  /// A line break in an agent's text must not start a line that looks like the runner's own.
+  private static func oneLine(_ text: String) -> String {
+    text.split(whereSeparator: \.isNewline).joined(separator: " ").harmless
+  }
 
   var json: StateValue {
     let completed = result.completed.map { entry -> StateValue in
@@ -43,7 +50,7 @@ struct RunSummary {
 
   private var completed: [String] {
     guard !result.completed.isEmpty else { return ["", "This run completed no tasks."] }
-    return section("Completed", result.completed) { id, title, outcome in
+    return section("Completed", result.completed, tone: { _ in .success }) { id, title, outcome in
       let size = tasks.first { $0.status.id == id }?.sizeText.map { " (\($0))" } ?? ""
       return [outcome.commit.map { "\($0.abbreviated)  \(title)\(size)" } ?? "\(title): \(outcome)"]
     }
@@ -51,12 +58,12 @@ struct RunSummary {
 
   private var warnings: [String] {
     let ofTasks = tasks.flatMap { task in task.warnings.map { "\(task.title) (task \(task.reference)): \($0)" } }
-    return section("Warnings", (result.report?.warnings ?? []) + ofTasks) { [$0] }
+    return section("Warnings", (result.report?.warnings ?? []) + ofTasks, tone: { _ in .warning }) { [$0] }
   }
 
   private var unfinished: [String] {
     guard let report = result.report else { return ["", "The hub did not list the remaining tasks."] }
-    return section("Not completed", report.unfinished) { task in
+    return section("Not completed", report.unfinished, tone: \.tone) { task in
       let record = task.status.record
       let state =
         switch task.outcome {
@@ -96,12 +103,22 @@ struct RunSummary {
     return steps.isEmpty ? [] : [""] + steps
   }
 
-  private func section<Entry>(_ heading: String, _ entries: [Entry], lines: (Entry) -> [String]) -> [String] {
+  private func section<Entry>(
+    _ heading: String, _ entries: [Entry], tone: (Entry) -> RunProgress.Tone, lines: (Entry) -> [String]
+  ) -> [String] {
     guard !entries.isEmpty else { return [] }
     let rest = entries.count - RunSummary.listLimit
-    let listed = entries.prefix(RunSummary.listLimit).flatMap(lines) + (rest > 0 ? ["… and \(rest) more"] : [])
-    return ["", "\(heading) (\(entries.count)):"] + listed.map { "  \($0)" }
+    let listed = entries.prefix(RunSummary.listLimit).flatMap { entry in
+      let lines = lines(entry).map(RunSummary.oneLine)
+      return lines.prefix(1).map(tone(entry).styled) + lines.dropFirst()
+    }
+    let ending = rest > 0 ? ["… and \(rest) more"] : []
+    return ["", Terminal.bold("\(heading) (\(entries.count)):")] + (listed + ending).map { "  \($0)" }
   }
+}
+
+extension TaskReport {
+  fileprivate var tone: RunProgress.Tone { outcome == .failed ? .failure : outcome == .blocked ? .warning : .plain }
 }
 
 extension RunnerSettings {

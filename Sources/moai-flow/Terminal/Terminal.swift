@@ -79,6 +79,13 @@ enum Terminal {
     hasColour ? "\u{1B}[2m\(text)\u{1B}[0m" : text
   }
 
+  /// The raw values are the codes of the escape sequences.
+  enum Colour: Int { case red = 31, green, yellow }
+
+  static func coloured(_ text: String, _ colour: Colour) -> String {
+    hasColour ? "\u{1B}[\(colour.rawValue)m\(text)\u{1B}[0m" : text
+  }
+
   static func bold(_ text: String) -> String {
     hasColour ? "\u{1B}[1m\(text)\u{1B}[0m" : text
   }
