@@ -9,6 +9,11 @@ package struct Candidate: Equatable, Sendable {
   /// The changes that could weaken a check, and need a person's approval.
   package var protectedChanges: [FileChange] = []
   package var tests = TestChanges()
+  /// Says that the check passed fewer tests or skipped more than on the tip. It is set after the check.
+  package var weakerCheck: String?
+
+  /// All findings about weakened tests.
+  var testFindings: [String] { [weakerCheck].compactMap(\.self) + tests.findings }
 
   package init(commit: ObjectID, merge: Merge) {
     self.commit = commit

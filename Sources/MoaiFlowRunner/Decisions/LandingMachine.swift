@@ -22,7 +22,7 @@ package struct LandingMachine: Sendable {
   /// The work on top of one tip.
   private struct Trial {
     let tip: ObjectID
-    let build: BuildResult
+    var build: BuildResult
     var failure: (gate: Gate, cause: CommandFailure)?
 
     var candidate: Candidate? { if case .candidate(let candidate) = build { candidate } else { nil } }
@@ -42,6 +42,8 @@ package struct LandingMachine: Sendable {
   private var place = Place.outside
   private var trial: Trial?
   private var passedChecks: Set<String> = []
+  /// A commit that is built again is not checked again, so it must keep the check's finding.
+  private var weakenedCandidates: [ObjectID: Candidate] = [:]
   private var judgements: [Gate: Int] = [:]
   private var priorityWaits = 0
   private var rejectedPushes = 0
@@ -76,6 +78,9 @@ package struct LandingMachine: Sendable {
       let isExplained = result == .empty && submission.noChangeReason != nil
       trial = Trial(
         tip: tip, build: isExplained ? .candidate(Candidate(commit: tip, merge: Merge(tip: tip, tree: tip))) : result)
+      if let commit = trial?.candidate?.commit, let known = weakenedCandidates[commit] {
+        trial?.build = .candidate(known)
+      }
       didBuild()
     case (.readingPriority(let files), .priority(let priority)): didRead(priority, of: files)
     case (.passing(let gate, let candidate), .judged(let verdict)): didJudge(candidate, at: gate, verdict)
@@ -155,6 +160,14 @@ package struct LandingMachine: Sendable {
       judgements[gate, default: 0] += 1
       submission.clearances.append(clearance)
       enter([.recording(submission)] + queueing)
+    case .weakened(let finding, let needsApproval):
+      var candidate = candidate
+      candidate.weakerCheck = finding
+      // Any of the changes may be the cause.
+      if needsApproval { candidate.protectedChanges = candidate.changes }
+      trial?.build = .candidate(candidate)
+      weakenedCandidates[candidate.commit] = candidate
+      didJudge(candidate, at: gate, .passed)
     case .failed(let failure):
       trial?.failure = (gate, failure)
       proceed()
@@ -193,6 +206,7 @@ extension AttemptOutcome {
   static func brokenTarget(_ failure: CommandFailure) -> AttemptOutcome {
     .halted(
       failure.text(about: "the check fails on the target branch itself: it")
-        + "; commit a fix, or have the agents repair it with 'moai-flow run --fix-baseline'")
+        + "; \(failure.advice.map { "\($0); otherwise " } ?? "")commit a fix, or have the agents repair it with 'moai-flow run --fix-baseline'"
+    )
   }
 }

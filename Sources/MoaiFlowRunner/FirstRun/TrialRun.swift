@@ -22,7 +22,11 @@ package struct TrialRun: Sendable {
     do {
       try await onThread {
         try trial.tryPrograms()
-        if try trial.tryCheck() { try trial.tryBrokenCode() }
+        if let fresh = try trial.tryCheck() {
+          let output = try trial.builder.clean.disposableFiles()
+          try trial.tryBrokenCode()
+          try trial.tryReusedClone(expecting: fresh, and: output)
+        }
         try trial.stage.requireWorkingFilters()
         try trial.tryHooks()
       }
@@ -35,17 +39,17 @@ package struct TrialRun: Sendable {
   }
 
   private func problem(_ failure: CommandFailure, of subject: String, remedy: String) -> WorkspaceError {
-    for line in BoundedLog.excerpt(of: failure.log, bytes: 1_500).split(whereSeparator: \.isNewline).suffix(12) {
-      report("  | \(line)")
-    }
+    CommandOutput.excerpt(of: failure).forEach(report)
     project.notes.forEach(report)
     let access =
       project.sandbox == nil
       ? "" : ". If the sandbox hides something that it needs, pass --allow-path, --allow-host or --env"
-    return WorkspaceError(.refused, "\(failure.text(about: subject)); \(remedy)\(access)")
+    let advice = failure.advice.map { "\($0); otherwise " } ?? ""
+    return WorkspaceError(.refused, "\(failure.text(about: subject)); \(advice)\(remedy)\(access)")
   }
 
   private func tryPrograms() throws {
+    try builder.clean.discard()
     try stage.reset(to: commit, head: commit, deleting: .everything(except: project.settings.cached))
     guard project.sandbox != nil else { return }
     let clients = project.settings.agents.allChoices.filter { $0.kind == .claude || $0.kind == .codex }.map(\.name)
@@ -57,27 +61,34 @@ package struct TrialRun: Sendable {
     report("The sandbox starts.")
   }
 
-  /// Returns whether the check passes.
-  private func tryCheck() throws -> Bool {
+  private func checkGoodCode() throws -> CheckRun {
+    var run = CheckRun()
+    _ = try Verdict.ofCheck(retries: project.settings.checkRetries) {
+      run = try builder.check(commit, with: project.settings.check)
+      return run.failure
+    }
+    return run
+  }
+
+  /// Returns nil if the check fails, and the agents are to repair it.
+  private func tryCheck() throws -> TestResults? {
     let settings = project.settings
     report("Running the \(settings.setup == nil ? "" : "setup and the ")check in a clone of \(project.base.label).")
-    guard
-      case .failed(let failure) = try Verdict.ofCheck(
-        retries: settings.checkRetries, { try builder.check(commit, with: settings.check) })
-    else {
-      report("The check passes.")
-      return true
+    let run = try checkGoodCode()
+    guard let failure = run.failure else {
+      report("The check passes\(run.tests.counts.map { " (\($0))" } ?? "").")
+      return run.tests
     }
-    if settings.fixesBaseline { return false }
+    if settings.fixesBaseline { return nil }
     throw problem(
-      failure, of: "the check",
+      builder.namingMissingFiles(in: failure), of: "the check",
       remedy: "correct --setup or --check, or pass --fix-baseline to have an agent repair the tests")
   }
 
   /// Adds a syntax error to every source file that is neither a test nor a part of the build. The check must notice.
   private func tryBrokenCode() throws {
     let git = stage.git
-    let sources = try git.output(["ls-tree", "-r", "-z", commit]).fields.filter { entry in
+    var sources = try git.output(["ls-tree", "-r", "-z", commit]).fields.filter { entry in
       let path = entry.afterTab
       return entry.hasPrefix("100") && TrialRun.sourceExtensions.contains(path.split(separator: ".").last)
         && !project.settings.check.contains(path)
@@ -85,6 +96,10 @@ package struct TrialRun: Sendable {
           path.lowercased().contains($0)
         }
     }
+    // In a monorepo, the tests of another folder must not pass for those of this one.
+    let start = project.repository.startFolder
+    let hasOwnSources = sources.contains { $0.afterTab.hasPrefix("\(start)/") }
+    if hasOwnSources { sources.removeAll { !$0.afterTab.hasPrefix("\(start)/") } }
     guard !sources.isEmpty, project.settings.check != "true" else { return }
     let blob = try git.run(["hash-object", "-w", "--stdin"], input: Array(")( this file is broken on purpose\n".utf8))
     try git.run(
@@ -93,13 +108,36 @@ package struct TrialRun: Sendable {
     let broken = try git.run([
       "commit-tree", "--no-gpg-sign", "-m", "Break the code", "-p", commit, try git.run(["write-tree"]),
     ])
-    guard try builder.check(broken, with: project.settings.check) != nil else {
+    guard try builder.check(broken, with: project.settings.check).failure != nil else {
+      let place = hasOwnSources ? " in \(start.harmless)" : ""
       throw WorkspaceError(
         .refused,
-        "the check also passes when the source files have syntax errors, so it does not test the clone's code; it may use an installed copy or your checkout. Install the project with --setup, or change --check"
+        "the check also passes when the source files\(place) have syntax errors, so it does not test the clone's code; it may test another folder, an installed copy or your checkout. Install the project with --setup, or change --check"
       )
     }
-    report("The check fails on broken code, so it sees the clone.")
+    report("The check catches code that was broken on purpose, as it should.")
+  }
+
+  /// Every later check runs in a reused clone, so it must give the same result there.
+  ///
+  /// - Parameter output: the untracked files that the first check left behind.
+  private func tryReusedClone(expecting fresh: TestResults, and output: [String]) throws {
+    let run = try checkGoodCode()
+    guard run.failure != nil || run.tests.isWeaker(than: fresh) else {
+      return report("The check gives the same result in a reused clone.")
+    }
+    let lost = output.filter { PrivateFiles.status(of: PathName.of($0, in: stage.folder)) == nil }
+    let remedy =
+      lost.isEmpty
+      ? "make --setup rebuild what the check needs, or remove --cache"
+      : "\(lost.summarized.harmless) was not rebuilt, so build it in --setup, or remove --cache"
+    if let failure = run.failure {
+      throw problem(failure, of: "the check passed in a fresh clone, but in a reused one it", remedy: remedy)
+    }
+    throw WorkspaceError(
+      .refused,
+      "the check proves less in a reused clone (\(run.tests.summary)) than in a fresh one (\(fresh.summary)); \(remedy)"
+    )
   }
 
   private func tryHooks() throws {

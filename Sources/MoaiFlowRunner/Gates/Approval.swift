@@ -28,9 +28,11 @@ struct Approval: Sendable {
 
   func ask(about candidate: Candidate) async throws -> Verdict {
     let files = candidate.protectedChanges.map { $0.path.harmless.shortened(bytes: 200) }.summarized
-    let findings = candidate.tests.findings.prefix(5).map { $0.harmless.shortened(bytes: 300) + ". " }.joined()
+    let findings = candidate.testFindings.prefix(5).map { $0.harmless.shortened(bytes: 300) + ". " }.joined()
+    let isWeaker = candidate.weakerCheck != nil && attempt.project.settings.protectsTests
+    let change = isWeaker ? "weakens the tests, and changes" : "changes protected files:"
     let text =
-      "'\(attempt.title.prefix(200))' changes protected files: \(files). \(attempt.project.redactor.redact(findings))"
+      "'\(attempt.title.prefix(200))' \(change) \(files). \(attempt.project.redactor.redact(findings))"
       + "Review it with 'git show \(candidate.commit)'. May this commit land on \(attempt.project.target.name)?"
     return try await attempt.ask(text, choices: ["yes", "no"]).map { $0 == "yes" ? .passed : .refused } ?? .unanswered
   }

@@ -1,23 +1,4 @@
 import MoaiFlow
-import Synchronization
-
-/// The results of the project's check that a run remembers, so that it does not check the same tip again and again.
-final class CheckResults: Sendable {
-  fileprivate struct State {
-    var passed: [ObjectID] = []
-    /// The last tip that passed again after a candidate on it had failed.
-    var confirmed: ObjectID?
-    var redBaseline: (commit: ObjectID, failure: CommandFailure)?
-  }
-
-  fileprivate let state = Mutex(State())
-
-  /// The failing commit on which a run with `--fix-baseline` has started.
-  var redBaseline: (commit: ObjectID, failure: CommandFailure)? {
-    get { state.withLock { $0.redBaseline } }
-    set { state.withLock { $0.redBaseline = newValue } }
-  }
-}
 
 /// Runs checks for an attempt, repeats those that fail, and reports the flaky ones.
 struct Checker: Sendable {
@@ -28,21 +9,44 @@ struct Checker: Sendable {
   private var results: CheckResults { attempt.site.results }
 
   func checkProject(on commit: ObjectID) async throws -> Verdict {
-    if results.state.withLock({ $0.passed.contains(commit) }) { return .passed }
-    let verdict = try await run(settings.check, as: .check, on: commit)
+    if let run = results.latestRun(on: commit), run.failure == nil { return .passed }
+    return try await run(settings.check, as: .check, on: commit)
+  }
+
+  /// Also compares the tests that ran with those on the candidate's parent.
+  func checkProject(on candidate: Candidate) async throws -> Verdict {
+    let verdict = try await checkProject(on: candidate.commit)
     if case .failed = verdict { return verdict }
-    results.state.withLock { $0.passed = $0.passed.suffix(RunnerLimits.slotCount) + [commit] }
-    return verdict
+    guard !candidate.changes.isEmpty, let after = results.latestRun(on: candidate.commit)?.tests,
+      let before = try await tests(on: candidate.merge.tip, mayRun: after.counts != nil), after.isWeaker(than: before)
+    else { return verdict }
+    return .weakened(
+      finding: "The check proves less with this work (\(after.summary)) than without it (\(before.summary))",
+      needsApproval: settings.protectsTests)
+  }
+
+  /// - Parameter mayRun: whether to check a tip that this process has not seen, for example because another runner landed it.
+  private func tests(on tip: ObjectID, mayRun: Bool) async throws -> TestResults? {
+    // With parallel checks, the parent's check may still run. `--timeout` bounds it.
+    while mayRun, results.isRunning(on: tip) {
+      try attempt.stop.throwIfRaised()
+      if attempt.ticket.isSuperseded { throw CommandRunner.Superseded() }
+      try await Task.sleep(for: .milliseconds(100))
+    }
+    if mayRun, results.latestRun(on: tip) == nil {
+      _ = try await onThread { try runOnce(settings.check, as: .check, on: tip, place: " before this work") }
+    }
+    return results.latestRun(on: tip)?.tests
   }
 
   /// Finds out whether a failure is caused by the machine or the target, and not by the work.
   func checkTarget(_ tip: ObjectID, mayReuseResult: Bool) async throws -> Verdict {
-    if results.state.withLock({ $0.redBaseline?.commit == tip || mayReuseResult && $0.confirmed == tip }) {
-      return .passed
-    }
+    if results.redBaseline?.commit == tip || mayReuseResult && results.confirmed == tip { return .passed }
     let verdict = try await run(settings.check, as: .check, on: tip, place: " on the target branch, without this work")
-    if case .failed = verdict { return verdict }
-    results.state.withLock { $0.confirmed = tip }
+    if case .failed(let failure) = verdict {
+      return .failed(try await onThread { builder.namingMissingFiles(in: failure) })
+    }
+    results.confirmed = tip
     return verdict
   }
 
@@ -68,8 +72,10 @@ struct Checker: Sendable {
   /// Blocks until the command has ended.
   func runOnce(_ command: String, as gate: Gate, on commit: ObjectID, place: String) throws -> CommandFailure? {
     attempt.log.add(.note, "Checking \(commit.abbreviated)\(gate == .check ? "" : " with \(gate)")\(place).")
-    let failure = try builder.check(commit, with: command)
-    attempt.log.add(.note, "The check \(failure?.summary ?? "passed")\(place).")
-    return failure
+    func check() throws -> CheckRun { try builder.check(commit, with: command) }
+    let run = try gate == .check ? results.recording(on: commit, check) : check()
+    let counts = run.tests.counts.map { " (\($0))" } ?? ""
+    attempt.log.add(.note, "The check \(run.failure?.summary ?? "passed")\(place)\(counts).")
+    return run.failure
   }
 }

@@ -14,11 +14,19 @@ struct CandidateBuilder: Sendable {
     (self.slot, self.project, self.commands) = (slot, project, commands)
   }
 
+  var clean: CleanCheckout { CleanCheckout(checkout: stage, settings: project.settings, commands: commands) }
+
   /// Runs the setup command and a check on a clean checkout of the commit.
-  func check(_ commit: ObjectID, with command: String) throws -> CommandFailure? {
-    try stage.reset(to: commit, head: commit, deleting: .everything(except: project.settings.cached))
-    return try stage.setUp(commit, with: commands)
-      ?? commands.shell(command, in: stage.folder, as: "check").failure
+  func check(_ commit: ObjectID, with command: String) throws -> CheckRun {
+    if let failure = try clean.prepare(commit, head: commit) { return CheckRun(failure: failure) }
+    return CheckRun(try commands.shell(command, in: stage.folder, as: "check"))
+  }
+
+  /// Adds advice to the failure of the latest check, which ran on code that the user expects to pass.
+  func namingMissingFiles(in failure: CommandFailure) -> CommandFailure {
+    var failure = failure
+    failure.advice = MissingFiles(in: stage, of: project.repository, after: failure).advice
+    return failure
   }
 
   /// - Parameter bases: the commits whose changes are not part of the work.

@@ -51,14 +51,34 @@ struct Checkout: Sendable {
   /// Makes the tracked files equal to `tree`, and shows `head` as the current commit. Unsaved changes are lost.
   func reset(to tree: ObjectID, head: ObjectID, deleting cleaning: Cleaning) throws(WorkspaceError) {
     project.copied.remove(from: folder)
-    if cleaning.command != nil { try project.sandbox?.reset(folder) }
+    if cleaning.command != nil {
+      try project.sandbox?.reset(folder)
+      removePythonManifests()
+    }
     do { try restore(tree, deleting: cleaning) } catch {
       // A command may have left read-only folders or a damaged index.
-      for path in [folder, indexFile] { try PrivateFiles.remove(path) }
+      try delete()
       try restore(tree, deleting: cleaning)
     }
     try project.template.write(to: PathName.of(".git", in: folder), head: head, indexFile: indexFile)
     try project.copied.copy(into: folder)
+  }
+
+  /// The next reset starts from an empty folder.
+  func delete() throws(WorkspaceError) {
+    for path in [folder, indexFile] { try PrivateFiles.remove(path) }
+  }
+
+  /// Makes the next restore give these files a new time, as they have in a fresh clone.
+  ///
+  /// Uv rebuilds a project only if one of them is newer than its last build. It would otherwise keep an outdated
+  /// extension module, and not replace a deleted module.
+  private func removePythonManifests() {
+    let patterns = ["pyproject.toml", "setup.py"].map { ":(glob)**/\($0)" }
+    for name in (try? git.output(["ls-files", "-z", "--"] + patterns).fields) ?? [] {
+      let path = PathName.of(name, in: folder)
+      if PrivateFiles.status(of: folder)?.isFolder == true, PrivateFiles.isInside(path, of: folder) { unlink(path) }
+    }
   }
 
   /// Runs the setup command, if there is one, and then undoes its changes to tracked files.

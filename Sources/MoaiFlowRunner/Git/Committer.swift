@@ -64,10 +64,10 @@ struct Committer: Sendable {
   }
 
   private func runHooks(in hooks: String, on merge: Merge, message: CommitMessage) throws -> CommandFailure? {
-    try stage.reset(to: merge.tree, head: merge.tip, deleting: .everything(except: project.settings.cached))
+    // Hooks often run tools that the setup command installs. If it fails, the check reports that.
+    let clean = CleanCheckout(checkout: stage, settings: project.settings, commands: commands)
+    _ = try clean.prepare(merge.tree, head: merge.tip)
     if project.settings.setup != nil {
-      // Hooks often run tools that the setup command installs. If it fails, the check reports that.
-      _ = try stage.setUp(merge.tree, with: commands)
       try stage.reset(to: merge.tree, head: merge.tip, deleting: .nothing)
       let excluded = try stage.untrackedFiles(["--directory"]).map { CloneTemplate.literal($0) + "\n" }.joined()
       let file = PathName.of(".git/info/exclude", in: stage.folder)

@@ -103,7 +103,7 @@ struct Landing: Sendable {
 
   private func judge(_ candidate: Candidate, at gate: Gate, _ findings: inout Findings) async throws -> Verdict {
     switch (gate, taskCheck, review) {
-    case (.check, _, _): return try await checker.checkProject(on: candidate.commit)
+    case (.check, _, _): return try await checker.checkProject(on: candidate)
     case (.taskCheck, let command?, _):
       let verdict = try await checker.run(command, as: gate, on: candidate.commit)
       if case .failed = verdict { return verdict }
@@ -124,14 +124,14 @@ struct Landing: Sendable {
   /// The result is recorded before the push, so that the report has it even if the runner then crashes.
   private func verify(_ candidate: Candidate, _ findings: Findings) async throws {
     var result = WorkResult(summary: submission.summary)
-    let tests = candidate.tests.findings
+    let tests = candidate.testFindings
     result.testChanges = tests.prefix(RunnerLimits.listLength).map {
       attempt.project.redactor.redact($0).shortened(bytes: 500)
     }
     if tests.count > RunnerLimits.listLength {
       result.testChanges.append("\(tests.count - RunnerLimits.listLength) more changes to tests are not listed")
     }
-    for finding in result.testChanges { attempt.progress.note("\(attempt.title): \(finding)") }
+    for finding in result.testChanges { attempt.progress.note("\(attempt.title): \(finding)", tone: .warning) }
     guard let task = attempt.task else { return }
     result.size = try await onThread { try attempt.git.size(of: candidate.commit, since: candidate.merge.tip) }
     result.files = candidate.changes.prefix(RunnerLimits.listLength).map { $0.path.shortened(bytes: 200) }

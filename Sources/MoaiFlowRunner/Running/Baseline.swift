@@ -127,7 +127,10 @@ struct Baseline: Sendable {
     case .flaky(let failure):
       try await context.run.update { $0.warnings.append(Checker.finding(about: failure, of: .check, on: commit)) }
     case .failed(let failure):
-      guard attempt.project.settings.fixesBaseline else { throw AttemptAborted(outcome: .brokenTarget(failure)) }
+      guard attempt.project.settings.fixesBaseline else {
+        throw AttemptAborted(
+          outcome: .brokenTarget(try await onThread { attempt.builder.namingMissingFiles(in: failure) }))
+      }
       attempt.site.results.redBaseline = (commit, failure)
       attempt.progress.note("The check fails on \(attempt.title). Tasks run one at a time until one makes it pass.")
       try await context.run.update {
