@@ -19,7 +19,7 @@ class FirstRun(RunnerTest):
     def test_options_are_proposed_tried_and_saved(self):
         saved = self.project / "moai-run.json"
         self.assertIn("add --yes", self.first(*self.arguments).text)
-        self.assertIn("so it sees the clone", self.first(*self.arguments, "--dry-run").text)
+        self.assertIn("same result in a reused clone", self.first(*self.arguments, "--dry-run").text)
         self.assertFalse(saved.exists() or self.lines("turns") or self.git(self.project, "branch", "--list", "moai/*"))
         self.assertIn("one: landed", self.first(*self.arguments, "--yes").text)
         self.assertEqual(json.loads(saved.read_text())["check"], "cd svc && make test")
@@ -27,6 +27,30 @@ class FirstRun(RunnerTest):
         self.assertEqual(self.first(folder="").status, 0)
         self.commit_files({"web/Makefile": "test:\n\tfalse\n"})
         self.assertIn("tests svc, but you are in web", self.first(folder="web").text)
+
+    def test_a_typed_check_runs_where_the_shell_would_run_it(self):
+        self.commit_files({"go/go.mod": "", "test/a": "", "tools/job.rb": "", "ci.sh": "", "svc/src/a.py": ""})
+        for folder, check, saved in [
+            ("go", "go test ./...", "cd go && go test ./..."),
+            ("tools", "rake", "cd tools && rake"),
+            ("tools", "sh ci.sh", "sh ci.sh"),
+            ("svc/src", "make test", "cd svc && make test"),
+            ("svc", "cd svc && make test", "cd svc && make test"),
+        ]:
+            self.moai(self.project / folder, "run", "--check", check, "--save")
+            self.assertEqual(json.loads((self.project / "moai-run.json").read_text())["check"], saved)
+
+    @pytest.mark.slow
+    def test_changing_the_check_keeps_and_saves_the_other_options(self):
+        self.commit_files({"svc/Cargo.toml": ""})
+        options = [*self.arguments, "--check", "make -s test"]
+        saved = self.project / "moai-run.json"
+        output = self.first(*options).text
+        self.assertIn("The check runs in the folder svc.\nSpending is unlimited.", output)
+        self.assertFalse(saved.exists())
+        self.assertEqual(self.first(*options, "--yes").status, 0)
+        kept = {"check": "cd svc && make -s test", "cache": ["/svc/target"], "protect-tests": True}
+        self.assertEqual({key: json.loads(saved.read_text())[key] for key in kept}, kept)
 
     def test_each_build_tool_and_the_billed_login_are_detected(self):
         write(self.program.parent / "claude", "")
@@ -39,6 +63,8 @@ class FirstRun(RunnerTest):
             "pytest pre-commit": {"setup.py": "", ".venv/bin/pre-commit": ""},
             "npm ci": {"package.json": package, "package-lock.json": ""},
             "pnpm install": {"package.json": package, "pnpm-lock.yaml": ""},
+            "poetry install": {"pyproject.toml": "[tool.poetry]", "poetry.lock": ""},
+            "manage.py test": {"manage.py": "", "requirements.txt": ""},
             "cargo test": {"Cargo.toml": ""},
             "go test": {"go.mod": ""},
             "swift test": {"Package.swift": ""},
@@ -66,6 +92,8 @@ class FirstRun(RunnerTest):
             return result.text
 
         self.assertIn("--fix-baseline", fails("--check", "false"))
+        self.commit_files({"top.py": ""})
+        self.assertIn("source files in svc", fails("--check", "python3 -B top.py"))
         self.assertIn("does not test the clone's code", fails("--check", f"make -C '{self.project}/svc' test"))
         self.git(self.root, "clone", "-q", "--bare", self.project, "remote")
         self.git(self.root / "remote", "config", "receive.hideRefs", "refs/moai")

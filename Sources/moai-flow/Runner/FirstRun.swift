@@ -17,10 +17,20 @@ struct FirstRun {
     return settings
   }
 
+  /// Whether a person can answer. A background job would be suspended if it read the terminal.
+  private var canAsk: Bool { Terminal.isInteractive && tcgetpgrp(STDIN_FILENO) == getpgrp() }
+
+  /// Whether to propose options. A script that names an agent and a check runs with exactly its own options.
+  func isNeeded(for options: OptionsFile, isAccepted: Bool) -> Bool {
+    let hasSaved = FileKind(at: PathName.of(OptionsFile.name, in: repository.checkout.root)) != .none
+    return !options.isComplete || !hasSaved && (isAccepted || canAsk)
+  }
+
   func propose(_ options: OptionsFile) throws -> OptionsFile {
     let proposal = try options.proposal(for: repository)
     Terminal.note("Proposed options for this project:")
     for line in proposal.lines { Terminal.note("  \(line)") }
+    Terminal.note(try settings(proposal).checkFolderText)
     for line in try settings(proposal).agents.billingTexts(in: ProcessInfo.processInfo.environment) {
       Terminal.note(line)
     }
@@ -47,7 +57,8 @@ struct FirstRun {
       print("Try these options, save them to \(OptionsFile.name), and start? [Y/n] ", terminator: "")
       fflush(nil)
       guard ["", "y", "yes"].contains(readLine()?.lowercased()) else {
-        throw Failure(.no, "nothing was started; to change an option, pass it yourself")
+        throw Failure(
+          .no, "nothing was started; to change an option, pass it yourself, and the others stay as proposed")
       }
     }
     try await trial(of: proposal)
@@ -63,9 +74,10 @@ struct FirstRun {
   }
 
   /// `--dry-run`. Without an agent and a check, there is nothing to try, which is not an error.
-  func preview(_ options: OptionsFile) async throws {
+  func preview(_ options: OptionsFile, isAccepted: Bool) async throws {
     var options = options
-    if options.isComplete {
+    if !isNeeded(for: options, isAccepted: isAccepted) {
+      Terminal.note(try settings(options).checkFolderText)
       for line in try settings(options).agents.billingTexts(in: ProcessInfo.processInfo.environment) {
         Terminal.note(line)
       }

@@ -48,6 +48,7 @@ struct LandCommand: AsyncParsableCommand {
     let callers = try GuardCommand.identityOfShell(target).writers
 
     let progress = RunProgress()
+    progress.note(settings.checkFolderText)
     if branch == nil, try !repository.git.run(["status", "--porcelain", "--untracked-files=no"]).isEmpty {
       progress.note("Uncommitted changes are not included.")
     }

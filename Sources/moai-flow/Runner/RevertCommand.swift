@@ -42,6 +42,7 @@ struct RevertCommand: AsyncParsableCommand {
     }
 
     let (progress, name) = (RunProgress(), "The revert of task \(task.harmless)")
+    progress.note(settings.checkFolderText)
     let lander = Lander(project: project, swarm: hub.swarm.state, progress: progress)
     let result = try await RunDisplay.showing(progress, output: output, interrupt: lander.interrupt) {
       try await lander.land(commit, named: name, task: nil, callers: [])

@@ -16,7 +16,7 @@ struct RunCommand: AsyncParsableCommand {
       commit on the target branch, after the check has passed on exactly that commit. A conflict or a failed check goes \
       back to the agent. Your branch and working tree are not changed.
 
-      Without an agent or a check, it proposes options for the project, tries them, and saves them.
+      The first run proposes the options that you did not give, tries them, and saves them.
 
       'moai-flow runs' shows what the agents do. 'moai-flow runs report' shows the result.
 
@@ -106,10 +106,10 @@ struct RunCommand: AsyncParsableCommand {
     var options = try mergedOptions(in: repository)
     if planning.dryRun {
       if let file { try PlanReport(try await file.importing(by: nil, into: target), of: file).write(output) }
-      return try await firstRun.preview(options)
+      return try await firstRun.preview(options, isAccepted: yes)
     }
     if save { return try Terminal.write(try firstRun.save(options)) }
-    if !options.isComplete, plan ?? goal != nil {
+    if firstRun.isNeeded(for: options, isAccepted: yes), plan ?? goal != nil {
       if let file { Terminal.note(PlanReport(try await file.importing(by: nil, into: target), of: file).understanding) }
       options = try await firstRun.complete(options, isAccepted: yes)
     }
@@ -139,6 +139,10 @@ struct RunCommand: AsyncParsableCommand {
     let progress = RunProgress()
     let names = settings.agents.choices.map(\.description).joined(separator: " and ")
     progress.note("Running \(names). Work that passes \(ShellWord.quoted(settings.check)) lands on \(settings.branch).")
+    progress.note(settings.checkFolderText)
+    if settings.agents.budget == nil, settings.agents.taskBudget == nil {
+      progress.note("Spending is unlimited. To limit it, pass --budget.", tone: .warning)
+    }
     for choice in settings.agents.choices { progress.note(settings.agents.permissionText(of: choice, in: environment)) }
     for line in settings.agents.billingTexts(in: environment) + project.notes { progress.note(line) }
     var planned = goal.map { _ in ActiveRun.Plan(name: "goal", tasks: [], isExclusive: only) }
@@ -176,7 +180,7 @@ struct RunCommand: AsyncParsableCommand {
     if output.json {
       try output.write(summary.json)
     } else {
-      try Terminal.write(summary.lines.map(\.harmless).joined(separator: "\n"))
+      try Terminal.write(summary.text)
     }
     if let plan, planning.tick {
       for remark in try await read(plan, options: planning).tick(in: target) { Terminal.note(remark) }
@@ -195,6 +199,7 @@ struct RunCommand: AsyncParsableCommand {
   private func add(_ file: PlanFile, progress: RunProgress) async throws -> ActiveRun.Plan {
     let result = try await file.importing(by: try target.requiredAgentName(), into: target)
     for remark in PlanReport(result, of: file).remarks { progress.note(remark) }
+    try await retryEditedTasks(of: result, progress: progress)
     // The other tasks of the per-user swarm may belong to any repository.
     let isExclusive = only || target.namedBy == nil && target.locatedProject.origin == .user
     let others =
@@ -209,6 +214,25 @@ struct RunCommand: AsyncParsableCommand {
       )
     }
     return ActiveRun.Plan(name: result.name, tasks: result.rows.compactMap(\.task?.id), isExclusive: isExclusive)
+  }
+
+  /// Editing the text of a blocked or failed item is the user's answer to it.
+  private func retryEditedTasks(of plan: PlanImport, progress: RunProgress) async throws {
+    let author = try target.requiredAgentName()
+    let failed = Dictionary(plan.stored.tasks.filter { $0.record.state == .dead }.map { ($0.id, $0.specification) }) {
+      $1
+    }
+    for task in plan.rows.filter({ $0.action == .updated }).compactMap(\.task) {
+      guard let old = failed[task.id],
+        old.label != task.specification.label || old.payload != task.specification.payload
+      else { continue }
+      do { _ = try await target.writingSwarm { try await $0.tasks(of: author).requeue(task.id) } } catch SwarmError
+        .refused
+      {
+        continue
+      }
+      progress.note("Retrying \(task.summary.phrase), because you edited its item.")
+    }
   }
 
   private func addPlan(for goal: String, _ context: RunContext, progress: RunProgress) async throws {
