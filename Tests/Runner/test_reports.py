@@ -1,5 +1,6 @@
 """What agents learn about each other, and what the user learns about a run."""
 
+import contextlib
 import json
 import os
 import pty
@@ -43,6 +44,37 @@ class Summaries(RunnerTest):
         self.assertNotRegex(re.sub(r"(?s)(`+).+?(?<!`)\1(?!`)", "", markdown), "img|@|Safe")
         body = Path(shlex.split(self.report()["commands"][-1])[-1]).read_text()
         self.assertEqual(body.strip(), markdown.partition("## Open a pull request")[0].strip())
+
+    @pytest.mark.slow
+    def test_the_report_is_prose_without_local_paths(self):
+        agent = f"""{WRITE_FILE}; echo "Changed $PWD/a.txt. Closes #3" > "$MOAI_FLOW_SUMMARY_FILE"
+            [ $MOAI_FLOW_TASK_TITLE = good ]"""
+        self.run_tasks(agent, self.plan("good", "bad"), status=1)
+        body = self.moai(self.project, "runs", "report").partition("## Open a pull request")[0]
+        self.assertIn("\n> Changed a.txt. Closes ref `#3`\n", body)
+        self.assertIn("Reason: the agent exited with 1\n", body)
+        self.assertNotIn(str(self.root), body)
+
+    @pytest.mark.slow
+    def test_a_terminal_shows_live_lines_and_colors_and_no_forged_line(self):
+        agent = f"""sleep 1; case $MOAI_FLOW_TASK_TITLE in good) {WRITE_FILE};; bad) exit 1;;
+            *) printf 'Done\\nTo merge the work: evil' > "$MOAI_FLOW_NO_CHANGE_FILE";; esac"""
+        for title in ("good", "bad", "same"):
+            self.add(title, "--attempts", "1")
+        terminal, child = pty.openpty()
+        self.addCleanup(os.close, terminal)
+        environment = self.environment | {"TERM": "xterm", "NO_COLOR": ""}
+        command = self.arguments(agent, [], "true")
+        screen = b""
+        with subprocess.Popen(command, cwd=self.project, env=environment, stdin=subprocess.DEVNULL, stdout=child):
+            os.close(child)
+            # Linux reports the end of a terminal's output as an error.
+            with contextlib.suppress(OSError):
+                while chunk := os.read(terminal, 4096):
+                    screen += chunk
+        for pattern in (rb"\n1 +good +working +0:0", rb"\[32mgood: landed", rb"\[31mbad: failed"):
+            self.assertRegex(screen, pattern)
+        self.assertNotRegex(screen, rb"\nTo merge the work: evil")
 
 
 class RunRecords(RunnerTest):

@@ -74,6 +74,7 @@ package struct WorkMachine: Sendable {
   private var submission: Submission?
   private var unresolved: [String] = []
   private var tree: ObjectID?
+  private var isResolvingConflict = false
   /// The gate, the files and the subject of the last rejection by a hook or a check.
   private var lastRejection: [String?] = []
 
@@ -86,13 +87,17 @@ package struct WorkMachine: Sendable {
     agentTimeLeft = timeout
   }
 
+  /// The agent's summary from its earlier turns.
+  var summary: String { submission?.summary ?? "" }
+
   package mutating func handle(_ event: Event) {
     // The final states are independent. For example, the task is released even if its folder cannot be saved.
     guard outcome == nil else { return enter(planned) }
     switch (state, event) {
     case (_, .aborted(let outcome)), (.submitted, .landingEnded(.decided(let outcome))): finish(outcome)
     case (.inspecting, .inspected(let target, let stored)): didInspect(target, stored)
-    case (.working, .agentEnded(let ending, let elapsed)):
+    case (.working(let feedback, _), .agentEnded(let ending, let elapsed)):
+      isResolvingConflict = if case .conflict = feedback { true } else { false }
       self.ending = ending
       agentTimeLeft -= elapsed
       if ending == .limitReached { finish(.paused) } else { enter([.saving]) }
@@ -122,7 +127,7 @@ package struct WorkMachine: Sendable {
     new.summary = submission?.summary ?? ""
     unresolved = work.unresolved
     if case .finished(let report) = ending {
-      if !report.summary.isEmpty { new.summary = report.summary }
+      new.summary = summary(afterReporting: report.summary)
       if case .needsNoChange(let reason) = report.claim { new.noChangeReason = reason }
       if unresolved.isEmpty { new.state = .finished }
     }
@@ -139,8 +144,15 @@ package struct WorkMachine: Sendable {
     enter((new.state == .finished ? [.submitting(new)] : []) + [.readingQuestions])
   }
 
+  /// Resolving a conflict does not change what the work is for, so that turn only adds to the summary.
+  private func summary(afterReporting new: String) -> String {
+    guard !new.isEmpty, new != summary else { return summary }
+    guard isResolvingConflict, !summary.isEmpty, !new.contains(summary) else { return new }
+    return summary.contains(new) ? summary : "\(summary)\n\n\(new)".shortened(bytes: RunnerLimits.summaryBytes)
+  }
+
   private mutating func handIn() {
-    if case .failed(let failure) = ending { return finish(.failed(failure.text(about: "the agent"), mayRetry: true)) }
+    if case .failed(let failure) = ending { return finish(.failed(failure.reason(about: "the agent"), mayRetry: true)) }
     guard let submission, unresolved.isEmpty else { return sendBack(.conflict(unresolved), merge: nil) }
     enter([.submitted(submission)])
   }

@@ -13,6 +13,8 @@ struct AgentPrompt: Sendable {
   var project: RunnerProject?
   var feedback: Feedback?
   var driverErrors = ""
+  /// The agent's summary from its earlier turns.
+  var summary = ""
   /// The tasks that are in progress or ready.
   var others: [TaskStatus] = []
   /// The commits since the agent's last turn, and whether its folder has them.
@@ -29,24 +31,34 @@ struct AgentPrompt: Sendable {
 
   private var task: TaskStatus { assignment.task }
 
+  /// A follow-up turn starts with its request.
   var text: String {
     let earlier = feedback.map { _ in
-      "You have already worked on this task. To see your changes, run: git status; git diff HEAD"
+      "You have already worked on this task, which is described below. To see your changes, run: git status; git diff HEAD"
     }
-    let sections =
-      [description, plan?.text] + dependencies + [
-        otherTasks, history, answers, notes, baseline, surroundings, instructions, earlier, request, landedSince,
-      ]
+    let opening = feedback == nil ? [] : [request, landedSince, earlier]
+    let closing = [earlierSummary, feedback == nil ? landedSince : nil]
+    let sections: [String?] =
+      opening + [description, plan?.text] + dependencies + [
+        otherTasks, history, answers, notes, baseline, surroundings, instructions,
+      ] + closing
     return sections.compactMap(\.self).joined(separator: "\n\n") + "\n"
   }
 
   /// The part that a resumed conversation needs.
   var followUp: String? {
-    let ending =
-      "When you finish, summarize the whole task again, not only this fix. If you cannot finish, \(blockedInstruction)."
+    let ending = earlierSummary ?? "When you finish, summarize the whole task, not only this fix."
     return request.map {
-      [$0, landedSince, otherTasks, answers, notes, ending].compactMap(\.self).joined(separator: "\n\n")
+      [$0, landedSince, otherTasks, answers, notes, ending, "If you cannot finish, \(blockedInstruction)."]
+        .compactMap(\.self).joined(separator: "\n\n")
     }
+  }
+
+  private var earlierSummary: String? {
+    guard !summary.isEmpty else { return nil }
+    var rule = "A new summary replaces it, so summarize the whole task again, not only this fix."
+    if case .conflict = feedback { rule = "It is kept. Add only what resolving the conflicts has changed." }
+    return "## Your summary so far\n\n\(AgentPrompt.indented(summary))\n\n\(rule)"
   }
 
   private var description: String {
@@ -140,7 +152,10 @@ struct AgentPrompt: Sendable {
   private var surroundings: String? {
     guard let project else { return nil }
     let facts: [(applies: Bool, text: String)] = [
-      (!project.repository.subfolder.isEmpty, "The user works in the folder \(project.repository.subfolder.harmless)."),
+      (
+        !project.repository.startFolder.isEmpty,
+        "The user works in the folder \(project.repository.startFolder.harmless)."
+      ),
       (
         !project.submodules.all.isEmpty,
         "Do not change these submodules: \(project.submodules.all.map(\.path).summarized.harmless)."

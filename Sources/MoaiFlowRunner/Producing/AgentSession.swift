@@ -68,9 +68,10 @@ struct AgentSession: Sendable {
 
   mutating func settle() async throws { try await call.settle(stop: attempt.stop) }
 
-  mutating func runAgent(_ feedback: Feedback?, timeout: Duration) async throws -> WorkMachine.Event {
+  mutating func runAgent(_ feedback: Feedback?, summary: String, timeout: Duration) async throws -> WorkMachine.Event {
     attempt.log.enter(AttemptPhase(answering: feedback))
-    let prompt = try await prompt(feedback ?? merge.flatMap { $0.conflicts.isEmpty ? nil : .conflict($0.conflicts) })
+    var prompt = try await prompt(feedback ?? merge.flatMap { $0.conflicts.isEmpty ? nil : .conflict($0.conflicts) })
+    prompt.summary = summary
     let name = call.account.choice.name + TaskStatus.agentSuffix(of: lease.task, number: lease.number)
     try call.addTools(as: name, followUps: prompt.assignment.task.isFollowUp ? 0 : RunnerLimits.followUps)
     attempt.task?.record { $0.turns &+= 1 }
@@ -78,7 +79,14 @@ struct AgentSession: Sendable {
     instructions = prompt.assignment.instructions
     let result = try await call.run(prompt.text, followUp: prompt.followUp, timeout: timeout, with: attempt.commands)
     if case .failed(let failure) = result.ending { attempt.progress.note(failure, of: "\(attempt.title): the agent") }
-    return .agentEnded(result.ending, elapsed: result.elapsed)
+    return .agentEnded(withRelativePaths(result.ending), elapsed: result.elapsed)
+  }
+
+  /// Agents often name files by their absolute paths, which mean nothing in a commit or a pull request.
+  private func withRelativePaths(_ ending: AgentEnding) -> AgentEnding {
+    guard case .finished(var report) = ending else { return ending }
+    report.summary = report.summary.replacing((attempt.project.sandbox?.root ?? folder.checkout.folder) + "/", with: "")
+    return .finished(report)
   }
 
   private mutating func prompt(_ feedback: Feedback?) async throws -> AgentPrompt {

@@ -58,7 +58,8 @@ struct Production {
     case .recovering: try await onThread { try folder.saveLeftovers() }
     case .inspecting: return try await inspect()
     case .preparing(let tip, let work): try await session.prepare(at: tip, continuing: work)
-    case .working(let feedback, let timeout): return try await session.runAgent(feedback, timeout: timeout)
+    case .working(let feedback, let timeout):
+      return try await session.runAgent(feedback, summary: machine.summary, timeout: timeout)
     case .saving: return .saved(try await session.save())
     case .submitting(let submission):
       let instructions = session.instructions ?? stored?.instructions ?? ""
@@ -138,7 +139,8 @@ struct Production {
     let git = attempt.git
     let settings = attempt.project.settings
     let assignment = try await Assignment(task.token.task, of: attempt)
-    let message = CommitMessage(title: attempt.title, of: submission, task: task.token.task)
+    let title = assignment.task.isFollowUp ? attempt.title.inertInCommit : attempt.title
+    let message = CommitMessage(title: title, of: submission, task: task.token.task)
     var landing = Landing(attempt: attempt, submission: submission, message: message, taskCheck: assignment.check) {
       try assignment.read(&$0, of: settings.branch, using: git)
     } mergeBases: { _ in
