@@ -96,7 +96,8 @@ struct PlanReport {
     }
     if case let completed = settled.filter({ $0.state == .completed }).map(\.reference), !completed.isEmpty {
       let list = completed.prefix(10).joined(separator: ", ") + (completed.count > 10 ? ", …" : "")
-      remarks.append("Already completed: \(list). To repeat such a task, give its item a new name.")
+      let noun = completed.count == 1 ? "task" : "tasks"
+      remarks.append("Already completed: \(noun) \(list). To repeat such a task, give its item a new name.")
     }
     for task in result.removed.map(\.summary) {
       remarks.append("The file no longer has \(task.phrase), so it \(isDryRun ? "would be" : "was") cancelled.")
