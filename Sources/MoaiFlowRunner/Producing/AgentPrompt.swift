@@ -17,6 +17,8 @@ struct AgentPrompt: Sendable {
   var summary = ""
   /// The tasks that are in progress or ready.
   var others: [TaskStatus] = []
+  /// Nil if no other agent can work at the same time.
+  var runNotes: RunNotes?
   /// The commits since the agent's last turn, and whether its folder has them.
   var landed: [LandedCommit] = []
   var hasLandedWork = true
@@ -40,7 +42,8 @@ struct AgentPrompt: Sendable {
     let closing = [earlierSummary, feedback == nil ? landedSince : nil]
     let sections: [String?] =
       opening + [description, plan?.text] + dependencies + [
-        otherTasks, history, answers, notes, baseline, surroundings, instructions,
+        otherTasks, runNotes?.promptSection(isClient: isClient), history, answers, notes, baseline, surroundings,
+        instructions,
       ] + closing
     return sections.compactMap(\.self).joined(separator: "\n\n") + "\n"
   }

@@ -109,6 +109,9 @@ struct AgentSession: Sendable {
         page.tasks.filter { $0.id != lease.task }
         + prompt.others.filter { other in !page.tasks.contains { $0.id == other.id } }
     }
+    if attempt.project.settings.jobs > 1, !prompt.others.isEmpty {
+      prompt.runNotes = try await RunNotes(ofRun: call.context.run.record.number, in: state)
+    }
     let base = folder.record?.base ?? seenTip
     if let red = attempt.site.results.redBaseline, red.commit == base { prompt.baselineFailure = red.failure }
     // After a review, the folder lacks the work that has landed meanwhile.

@@ -133,6 +133,7 @@ package final class ActiveRun: Sendable {
       }
       let limit = ledgers.insert(old.ledger).inserted ? RunnerLimits.keptRunCount : RunnerLimits.runCount
       if position + 1 >= limit, old.phase == .ended { await state.discard(old.key, by: run.runner) }
+      if old.stopReason == .crashed { await state.discard(RunNotes.key(ofRun: old.number), by: run.runner) }
     }
     // A task that another runner has just added has a later ID.
     for id in ((try? await state.allWork()) ?? [:]).keys where !tasks.contains(id) && id < run.lastEarlierTask ?? id {
@@ -204,6 +205,7 @@ package final class ActiveRun: Sendable {
       run.notice = notice
       run.pullRequest = hint
     }
+    await state.discard(RunNotes.key(ofRun: record.number), by: record.runner)
     report?.run = record
     try? report?.writeBody(to: folder)
     await coordinator.leave()
