@@ -8,6 +8,67 @@ from moaiflow import Hub
 from workspace import WorkspaceTest, claude_refusal, poll, server_command, write
 
 
+class CodexSharedServerTests(WorkspaceTest):
+    """Codex can start one MCP server for all windows of a folder. Each tool call names its session."""
+
+    def start_server(self, **variables):
+        self.shop, self.variables = self.set_up(self.repository(), ["codex"]), variables
+        self.server = self.connect(self.shop, ["moai-flow", "mcp"], "codex-mcp-client", **variables)
+
+    def call(self, session, tool, thread=None, **arguments):
+        meta = {"sessionId": session, "threadId": thread or session}
+        result = self.server.request("tools/call", name=tool, arguments=arguments, _meta=meta)
+        self.assertFalse(result["isError"], result)
+        return result["structuredContent"]
+
+    def reserve(self, session, file, thread=None):
+        """Returns the agent's name."""
+        return self.call(session, "reserve", thread, files=[file])["agent_id"]
+
+    def codex_hook(self, event, session, **fields):
+        payload = {"hook_event_name": event, "session_id": session, "cwd": str(self.shop)} | fields
+        return self.hook(self.shop, "codex", event, payload, **self.variables)
+
+    def refusal(self, session, file):
+        patch = {"command": f"*** Begin Patch\n*** Update File: {file}\n@@\n-one\n+two\n*** End Patch"}
+        return claude_refusal(self.codex_hook("PreToolUse", session, tool_name="apply_patch", tool_input=patch))
+
+    def agents(self):
+        return {line.split("\t")[0] for line in self.moai(self.shop, "agents", "list").splitlines()}
+
+    def test_each_window_is_an_agent_until_its_session_ends(self):
+        self.start_server()
+        first, second = self.reserve("one", "src/a.py"), self.reserve("two", "src/b.py")
+        self.assertEqual(self.reserve("one", "src/c.py", thread="subagent"), first)
+        self.assertIn(f"reserved by {first}", self.refusal("two", "src/a.py"))
+        self.assertEqual(self.refusal("two", "src/b.py"), "")
+        self.assertNotIn(first, self.server.request("initialize", protocolVersion="2025-06-18")["instructions"])
+
+        self.codex_hook("SessionEnd", "one")
+        self.assertTrue(poll(lambda: self.agents() == {second}), "only the closed window's agent leaves")
+        self.assertIn("src/b.py", self.moai(self.shop, "reservations"))
+        self.assertEqual(self.reserve("one", "src/a.py"), first, "a resumed session keeps its name")
+        self.server.close()
+        self.assertEqual(self.agents(), set())
+
+    @pytest.mark.slow
+    def test_a_chosen_name_goes_to_one_window_at_a_time(self):
+        self.start_server(MOAI_FLOW_AGENT="ann")
+        self.assertEqual([self.reserve("one", "src/a.py"), self.reserve("two", "src/b.py")], ["ann", "ann-2"])
+        self.assertIn("reserved by ann", self.refusal("two", "src/a.py"))
+        self.assertEqual(self.refusal("two", "src/b.py"), "")
+        self.codex_hook("SessionEnd", "one")
+        self.assertEqual(self.reserve("three", "src/a.py"), "ann")
+        self.assertEqual(self.refusal("three", "src/a.py"), "")
+        self.assertIn("reserved by ann-2", self.refusal("three", "src/b.py"))
+
+    @pytest.mark.slow
+    def test_sessions_that_never_end_are_bounded(self):
+        self.start_server()
+        names = [self.reserve(f"window {number}", f"src/{number}.py") for number in range(66)]
+        self.assertEqual(self.agents(), set(names[2:]))
+
+
 class CursorTests(WorkspaceTest):
     """Cursor starts MCP servers from a helper process that is not an ancestor of its hooks."""
 

@@ -5,7 +5,9 @@ import MoaiFlow
 import MoaiFlowSetup
 
 extension CodingAgent {
-  /// Tested with Codex 0.169.0. Source: learn.chatgpt.com/docs, pages on MCP and hooks; developers.openai.com/codex.
+  /// Tested with Codex 0.169.0 and 0.173.0.
+  ///
+  /// Source: learn.chatgpt.com/docs, pages on MCP and hooks; developers.openai.com/codex.
   static let codex = CodingAgent(
     name: "codex", title: "Codex", kind: .codex, programs: ["codex"], traces: [".codex"],
     userInstructions: { $0.codexInstructions(in: $0.codexHome + "/") },

@@ -1,4 +1,4 @@
-import Foundation
+package import Foundation
 import MoaiCRDT
 package import MoaiFlow
 
@@ -12,6 +12,7 @@ package struct ActivityLog: Sendable {
     case didEdit(ProjectFile)
     case commandStarted
     case commandFinished
+    case sessionEnded
     case other
   }
 
@@ -33,6 +34,17 @@ package struct ActivityLog: Sendable {
     SmallFile.read(path)?.reversed().starts(with: "\"started\"]\n".utf8.reversed()) ?? false
   }
 
+  /// Whether the last event is the end of the agent's session, and happened after `time`.
+  package func hasSessionEnded(after time: Date) -> Bool {
+    let start = Int64(time.timeIntervalSince1970 * 1e9)
+    // The file's own time can lag behind the clock.
+    guard let stamp, stamp.modified > start - 2_000_000_000,
+      let line = SmallFile.read(path)?.suffix(64).split(separator: UInt8(ascii: "\n")).last,
+      let entry = (try? JSONParser().parse(Array(line)))?.arrayValue
+    else { return false }
+    return entry.last == "ended" && entry.first?.intValue ?? 0 > start
+  }
+
   package func record(_ event: Event) {
     if let size = stamp?.size, size > ActivityLog.limit, let bytes = SmallFile.read(path) {
       SmallFile.replace(path, with: Array(bytes.suffix(bytes.count / 2)))
@@ -43,6 +55,7 @@ package struct ActivityLog: Sendable {
       case .didEdit(let file): "edited " + file.path
       case .commandStarted: "started"
       case .commandFinished: "finished"
+      case .sessionEnded: "ended"
       case .other: ""
       }
     var entry: [StateValue] = [.int(FileStamp.now), StateValue(what)]

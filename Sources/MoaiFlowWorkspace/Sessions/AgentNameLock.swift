@@ -50,6 +50,12 @@ package final class AgentNameLock: Sendable {
   /// Gives up a shared lock. Returns true if no other server has the name, and keeps others out from then on.
   package func becomeLastHolder() -> Bool { flock(descriptor, LOCK_EX | LOCK_NB) == 0 }
 
+  /// Frees the name before this process exits. Hooks then no longer take the process for the agent's server.
+  package func release() {
+    if becomeLastHolder() { _ = ftruncate(descriptor, 0) }
+    flock(descriptor, LOCK_UN)
+  }
+
   /// Deletes the agent's files after it has left the swarm.
   package func removeFiles() { registry.removeFiles(of: record.agent) }
 }

@@ -59,6 +59,12 @@ struct HookSession {
     // Edits are reserved under the derived name while a session's agent is unknown.
     let holders = Set(leaving + [client.derivedAgent].compactMap(\.self).filter { !identity.agents.contains($0) })
     guard !holders.isEmpty else { return }
+    defer {
+      // A server that also works for other sessions has no other way to learn of the end.
+      for agent in leaving where registry.hasRunningServer(agent) {
+        ActivityLog(of: agent, in: registry).record(.sessionEnded)
+      }
+    }
     let name = try target.agentName()
     let gone = leaving.filter { $0 != name && registry.isAbandoned($0, by: client) }
     try await target.writingSwarm { swarm in

@@ -73,11 +73,15 @@ struct MCPCommand: AsyncParsableCommand {
     )
     let subscriptions = MCPSubscriptions()
     let settings = settings(naming, think: think, place: folder?.path, subscriptions)
-    let slot = ServerAgentSlot(settings)
-    // Codex identifies its session only in tool calls.
-    if name != nil || ClientKind(mcpClient: input.clientName) != .codex {
-      _ = try await slot.agent(for: ClientSession(serverEnvironment: environment, clientName: input.clientName))
+    // Codex identifies its session only in tool calls, and can use one server for all windows of a folder.
+    let isCodex = ClientKind(mcpClient: input.clientName) == .codex
+    // The runner's rights, or a remote hub's token, may be valid for only this name.
+    let hasFixedName = inRunner || name != nil && naming.isRemote
+    let agents = ServerAgents(settings, scope: isCodex && !hasFixedName ? .session : .connection)
+    if name != nil || !isCodex {
+      _ = try await agents.agent(for: ClientSession(serverEnvironment: environment, clientName: input.clientName))
     }
+    let following = Task { await agents.followSessions() }
 
     let writer = MessageWriter()
     let notifying = Task {
@@ -91,12 +95,13 @@ struct MCPCommand: AsyncParsableCommand {
     defer { notifying.cancel() }
     let placeholder = try AgentID(ClientKind.agentPrefix(for: input.clientName))
     let conversation = StandardSession(input, writer) { message in
-      await MCPCommand.server(for: message, slot, settings, placeholder).answer(message) { writer.tell($0) }
+      await MCPCommand.server(for: message, agents, settings, placeholder).answer(message) { writer.tell($0) }
     }
     let signals = EndSignals { conversation.end() }
     await conversation.run()
     supervising.cancel()
-    await slot.existing?.end()
+    following.cancel()
+    await agents.end()
     withExtendedLifetime(signals) {}
   }
 
@@ -116,24 +121,23 @@ struct MCPCommand: AsyncParsableCommand {
       }, root: root, isInRunner: inRunner)
   }
 
-  /// The handler for a message. Creates the agent if the message is the first that needs one.
+  /// The handler for a message. Creates the agent of its session if the message is the first that needs one.
   private static func server(
-    for message: MCPMessage, _ slot: ServerAgentSlot, _ settings: ServerAgent.Settings, _ placeholder: AgentID
+    for message: MCPMessage, _ agents: ServerAgents, _ settings: ServerAgent.Settings, _ placeholder: AgentID
   ) async -> MCPServer {
     func withoutAgent(_ reason: String) -> MCPServer {
       var server = settings.makeServer(placeholder) { _, _ in MCPFailure(code: "unreachable", detail: reason).result() }
       server.announcesAgent = false
       return server
     }
+    // An invalid message has lost its session ID, and gets an error from any handler.
+    if case .refused = message { return withoutAgent("the message is invalid") }
     let envelope = message.envelope
     if let method = envelope["method"]?.stringValue, setupMethods.contains(method) || envelope["id"] == nil {
-      return await slot.existing?.server ?? withoutAgent("the session has no agent yet")
+      return await agents.announced?.server ?? withoutAgent("the session has no agent yet")
     }
-    let session = ClientSession(request: envelope)
     do {
-      let agent = try await slot.agent(for: session)
-      if let session { agent.bind(to: session) }
-      return agent.server
+      return try await agents.agent(for: ClientSession(request: envelope)).server
     } catch {
       return withoutAgent(Failure(error).message)
     }

@@ -1,3 +1,4 @@
+import Foundation
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowClient
@@ -5,7 +6,7 @@ import MoaiFlowHub
 import MoaiFlowWorkspace
 import Synchronization
 
-/// The registered agent of an MCP server, from the moment its name is known until the client disconnects.
+/// A registered agent of an MCP server, from the moment its name is known until its session or connection ends.
 final class ServerAgent: Sendable {
   /// What the server knows before it has an agent.
   struct Settings: Sendable {
@@ -67,25 +68,16 @@ final class ServerAgent: Sendable {
     guard !claim.record.isNamed, claim.lock?.becomeLastHolder() ?? true, await life.end() else { return }
     claim.lock?.removeFiles()
   }
-}
 
-/// Creates the agent at most once, when it is first needed.
-actor ServerAgentSlot {
-  private let settings: ServerAgent.Settings
-  private var creation: Task<ServerAgent, any Error>?
+  /// Ends the agent while its server continues to run for other sessions.
+  func endAndFreeName() async {
+    await end()
+    claim.lock?.release()
+  }
 
-  init(_ settings: ServerAgent.Settings) { self.settings = settings }
-
-  var existing: ServerAgent? { get async { try? await creation?.value } }
-
-  func agent(for session: ClientSession?) async throws -> ServerAgent {
-    let task = creation ?? Task { [settings] in try await ServerAgent(for: session, settings) }
-    creation = task
-    do { return try await task.value } catch {
-      // The next request tries again.
-      if creation == task { creation = nil }
-      throw error
-    }
+  /// Whether the session-end hook has run since `time`.
+  func hasSessionEnded(after time: Date) -> Bool {
+    ActivityLog(of: claim.record.agent, in: registry).hasSessionEnded(after: time)
   }
 }
 
