@@ -123,6 +123,28 @@ class RunTests(PageTestCase):
             self.assertNoInjection()
         self.nothingWentWrong()
 
+    def check_the_other_views_after_a_run(self) -> None:
+        """Expects two landed tasks and a blocked one. It ends on the view with which the dashboard starts."""
+        for agent in [self.ann, self.ben]:
+            agent.unregister()
+        self.go("overview")
+        for text in ["No agents are online", "landed #1 Add a cart on moai/landed", "ann added #1"]:
+            self.sees(text)
+        self.assertEqual(self.texts(".statistics a")[3:], ["Blocked 1", "Failed 0", "Done 2"])
+        self.assertIn("Blocked: The <b>API key</b> is missing", self.text)
+        self.assertIn("moai/landed", self.texts(".report-header")[0])
+        for text in ["runner/", "{", "moai-flow init", "reserved"]:
+            self.assertNotIn(text, self.text)
+        self.press("Blocked")
+        self.shows("section[data-state=blocked] .task", "#3 Charge the card")
+        self.browser.get("about:blank")
+        self.browser.get(self.url)
+        self.sees("riskiest first")
+
+    def test_the_dashboard_starts_on_the_overview_before_any_run(self) -> None:
+        self.browser.get(self.url)
+        self.sees("Nothing needs your attention")
+
     def test_the_report_lists_the_riskiest_tasks_first(self) -> None:
         for title in ["Add a cart", "Tidy the tests", "Charge the card"]:
             self.ann.add_task(title, title=title)
@@ -138,6 +160,7 @@ class RunTests(PageTestCase):
         self.start_runner("--command", agent, "--check", "true", files=files)
         self.open("runs")
         self.sees("Incomplete", 60)
+        self.check_the_other_views_after_a_run()
         self.sees("2 of 3 tasks completed, 1 blocked")
         headers = ["#3 Charge the card Blocked", "#2 Tidy the tests Landed", "#1 Add a cart Landed"]
         self.assertEqual(self.texts(".report-task .card-header"), headers)

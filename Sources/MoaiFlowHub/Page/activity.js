@@ -5,6 +5,7 @@ import {agentLink, link, url} from "./links.js";
 import {refusalOf, subjectOf, verdictOf, writesOf, writtenKeys} from "./log-entries.js";
 import {reservedItems} from "./reservations.js";
 import {revertButton} from "./rewind.js";
+import {briefReason, hasGivenUp, isRunner} from "./runner-records.js";
 import {taskLink, taskTitle} from "./task-labels.js";
 import {describeCopyEdit, describeDecision, describeMergeConflict, describeRejectedEdit, describeSettlement, describeWrites} from "./writes.js";
 
@@ -31,7 +32,7 @@ const taskVerbs = {
  * @param {Context} context
  * @returns {Child}
  */
-function describeTask({task: command, outcome, summary}, {records}) {
+function describeTask({agent_id: author, task: command, outcome, summary}, {records}) {
   /** @type {(id: string, fallback?: Json) => Child} */
   const named = (id, fallback) => {
     const task = id ? records.get("tasks", id) : null;
@@ -48,9 +49,16 @@ function describeTask({task: command, outcome, summary}, {records}) {
   }
   if (command.complete) {
     const {lease, result} = command.complete;
-    return ["completed ", named(lease.split(".")[0]), result !== undefined && [": ", inline(result, 100)]];
+    const task = named(lease.split(".")[0]);
+    if (isRunner(author) && result?.commit) return ["landed ", task, " on ", inline(result.branch, 60)];
+    if (isRunner(author) && result?.no_change) return ["needed no change for ", task, ": ", inline(result.no_change)];
+    return ["completed ", task, result !== undefined && [": ", inline(result, 100)]];
   }
-  if (command.fail) return ["failed ", named(command.fail.lease.split(".")[0]), ": ", inline(command.fail.reason, 120)];
+  if (command.fail) {
+    const {lease, reason} = command.fail;
+    const verb = hasGivenUp(reason) ? "gave up on " : "failed ";
+    return [verb, named(lease.split(".")[0]), ": ", inline(briefReason(reason), 120)];
+  }
   if (command.note) return ["added a note to ", named(command.note), ": ", inline(command.text, 120)];
   if (command.write) return ["wrote ", inline(summary, 100)];
   const kind = Object.keys(taskVerbs).find((name) => name in command);
@@ -126,8 +134,8 @@ function describeAction(entry, context) {
   if (entry.task) return describeTask(entry, context);
   if (entry.message) {
     const [{to, body}] = entry.message.send;
-    const run = to.startsWith("runner-") && typeof body?.run === "string" &&
-        link(url("runs", body.run), "attempt ", inline(body.run, 20));
+    const run =
+        isRunner(to) && typeof body?.run === "string" && link(url("runs", body.run), "attempt ", inline(body.run, 20));
     if (run && body.stop === true) return ["asked to stop ", run];
     if (run && typeof body.text === "string") return ["messaged the agent of ", run, ": ", inline(body.text, 100)];
     return ["messaged ", to === "*" ? "everyone" : agentLink(to), ": ", inline(body, 100)];

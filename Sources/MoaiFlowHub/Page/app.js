@@ -7,11 +7,13 @@ import {explainFailure, showError} from "./banner.js";
 import {byId, fill, h} from "./dom.js";
 import {errorText} from "./format.js";
 import {icon} from "./icons.js";
+import {url} from "./links.js";
 import {Log} from "./log.js";
 import {showNavigation, showProject} from "./navigation.js";
 import {electNotifyingTab, notificationButton} from "./notifications.js";
 import {Records} from "./records.js";
 import {Renderer} from "./renderer.js";
+import {hasCurrentRun} from "./run-report.js";
 import {installShortcuts, showShortcuts} from "./shortcuts.js";
 
 /**
@@ -42,8 +44,19 @@ function actionHandler(context, work) {
   };
 }
 
+/**
+ * Chooses the first view if the address names none.
+ * @param {Context} context
+ */
+async function chooseStartView(context) {
+  if (location.hash || !context.isAdmin) return;
+  // The Overview reports a hub that does not respond.
+  const showsRun = await hasCurrentRun(context).catch(() => false);
+  if (showsRun && !location.hash) history.replaceState(null, "", url("runs"));
+}
+
 /** @param {Session} session */
-function run(session) {
+async function run(session) {
   const swarm = new Swarm(new URLSearchParams(location.search).get("swarm") ?? session.swarm ?? "default");
   showProject(session.project, swarm.name);
   if (session.needs_token && !session.role) return showSignIn();
@@ -72,6 +85,7 @@ function run(session) {
   };
   const renderer = new Renderer(context);
   const watcher = new AttentionWatcher(context);
+  await chooseStartView(context);
 
   const helpLabel = h("span", {class: "label"}, "Keyboard shortcuts");
   const help = h("button", {id: "help", click: () => showShortcuts(context)}, icon("keyboard"), helpLabel);
@@ -87,7 +101,7 @@ function run(session) {
 
 async function start() {
   try {
-    run(await request("GET", "/v1/session"));
+    await run(await request("GET", "/v1/session"));
   } catch (error) {
     if (!(error instanceof Problem)) return showError("load", String(error));
     if (error.status === 401) return showSignIn("Your session has ended. Sign in again.");

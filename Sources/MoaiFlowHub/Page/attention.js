@@ -3,7 +3,8 @@ import {Problem} from "./api.js";
 import {url, withFilters} from "./links.js";
 import {showCounts} from "./navigation.js";
 import {notify} from "./notifications.js";
-import {taskName} from "./task-labels.js";
+import {briefReason} from "./runner-records.js";
+import {shownState, stateLabels, taskName} from "./task-labels.js";
 
 /** The number of questions, failed tasks and plans to watch. */
 export const watchLimit = 200;
@@ -46,9 +47,13 @@ export function dismissPlan(plan, context) {
 /** @param {Json} plan */
 export function planUrl(plan) { return withFilters(url("tasks"), {plan: plan.name}); }
 
-/** @param {Json} plan */
-export function planProgress({completed, total, failed, cancelled}) {
-  const parts = [`${completed} of ${total} done`, failed && `${failed} failed`, cancelled && `${cancelled} cancelled`];
+/**
+ * @param {Json} plan
+ * @param {string} stopped what to call its `dead` tasks
+ */
+export function planProgress({completed, total, failed, cancelled}, stopped = "failed") {
+  const parts =
+      [`${completed} of ${total} done`, failed && `${failed} ${stopped}`, cancelled && `${cancelled} cancelled`];
   return parts.filter(Boolean).join(", ");
 }
 
@@ -82,8 +87,8 @@ function notices({questions, failed, plans}, context) {
   const failures = failed.map((task) => {
     return {
       key: task.id,
-      title: `Task failed: ${taskName(task)}`,
-      body: task.reason ?? "",
+      title: `Task ${stateLabels[shownState(task)].toLowerCase()}: ${taskName(task)}`,
+      body: briefReason(task.reason ?? ""),
       href: url("tasks", task.id)
     };
   });

@@ -7,7 +7,7 @@ import {icon} from "./icons.js";
 import {url} from "./links.js";
 import {PanZoom} from "./pan-zoom.js";
 import {taskAgent} from "./task-filters.js";
-import {stateLabels, taskName, taskTitle} from "./task-labels.js";
+import {shownState, stateLabels, taskName, taskTitle} from "./task-labels.js";
 
 const ruler = h("canvas").getContext("2d");
 
@@ -31,18 +31,18 @@ function fitText(text, width, fontSize) {
  * @param {{x: number, y: number}} position
  */
 function box(task, {x, y}) {
-  const state = stateLabels[task.state];
+  const tone = shownState(task);
+  const state = stateLabels[tone];
   const details = [task.number && `#${task.number}`, state, taskAgent(task)].filter(Boolean).join(" · ");
   const label = visible(`${truncate(taskName(task), 200)}, ${state}`);
   const parts = [
     svg("title", {}, label),
     svg("rect", {width: boxWidth, height: boxHeight, rx: 8}),
     svg("text", {x: 10, y: 20}, fitText(taskTitle(task), boxWidth - 20, 13)),
-    svg("g", {transform: "translate(9 27) scale(0.85)"}, icon(task.state)),
+    svg("g", {transform: "translate(9 27) scale(0.85)"}, icon(tone)),
     svg("text", {x: 27, y: 38, class: "details"}, fitText(details, boxWidth - 36, 11)),
   ];
-  const attributes =
-      {href: url("tasks", task.id), class: `node tone-${task.state}`, "aria-label": label, "data-id": task.id};
+  const attributes = {href: url("tasks", task.id), class: `node tone-${tone}`, "aria-label": label, "data-id": task.id};
   return svg("a", {...attributes, transform: `translate(${x} ${y})`}, parts);
 }
 

@@ -1,4 +1,5 @@
 // Extracts messages, conflicts and other facts from log entries.
+import {isRunner, isRunnerKey} from "./runner-records.js";
 
 /** Rejections that decide nothing, because the hub or the copy retries the write, or has already applied it. */
 const retriedCodes = ["changed_since_planned", "edit_skipped", "unknown_copy"];
@@ -76,6 +77,18 @@ function isRoutine({outcome, journal, agent, task, message, reservation, copies,
 }
 
 /**
+ * Whether an entry is a runner's own bookkeeping, such as its budget or its turn to land.
+ * @param {Json} entry
+ */
+function isRunnerRecord(entry) {
+  const writes = entry.task?.write ? writtenKeys(entry) : writesOf(entry);
+  if (writes.length) return writes.every((write) => isRunnerKey(write.state_key));
+  const [message] = entry.message?.send ?? [];
+  if (message) return isRunner(message.to) && typeof message.body !== "string" && !message.body?.run;
+  return Boolean(entry.agent || entry.reservation) && isRunner(subjectOf(entry));
+}
+
+/**
  * @param {Json} entry
  * @param {string} id
  */
@@ -90,8 +103,8 @@ function concernsTask({task, outcome}, id) {
  * @param {Json} entry
  * @param {Json} filter
  */
-export function matchesFilter(entry, {agent, task, key, kind, from, until}) {
-  if (isRoutine(entry)) return false;
+export function matchesFilter(entry, {agent, task, key, kind, from, until, hidesRunner}) {
+  if (isRoutine(entry) || (hidesRunner && isRunnerRecord(entry))) return false;
   if (agent && entry.agent_id !== agent && subjectOf(entry) !== agent) return false;
   if (task && !concernsTask(entry, task)) return false;
   if (key && !writtenKeys(entry).some((write) => write.state_key === key)) return false;

@@ -15,7 +15,7 @@ const feedLimit = 8;
 export class Feed {
   /**
    * @param {Log} log
-   * @param {Json} filter the query parameters of the log route
+   * @param {Json} filter the query parameters of the log route, and `hidesRunner`, which the dashboard applies
    */
   constructor(log, filter) {
     this.log = log;
@@ -58,11 +58,12 @@ export class Feed {
     // Keeps live entries from pushing out the end of the list while the request is running.
     this.capacity = Infinity;
     try {
-      const page = await this.log.swarm.get("/log", {...this.filter, before: this.next, limit: pageSize});
+      const {hidesRunner, ...query} = this.filter;
+      const page = await this.log.swarm.get("/log", {...query, before: this.next, limit: pageSize});
       const known = new Set(this.entries.map(({revision}) => revision));
       /** @type {Json[]} */
       const entries = page.entries;
-      const added = entries.filter((entry) => !known.has(entry.revision) && matchesFilter(entry, {}));
+      const added = entries.filter((entry) => !known.has(entry.revision) && matchesFilter(entry, {hidesRunner}));
       this.entries = [...this.entries, ...added].sort((left, right) => right.revision - left.revision);
       this.next = page.next;
       return added.length;

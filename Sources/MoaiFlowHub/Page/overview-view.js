@@ -1,6 +1,7 @@
 // The Overview: what needs the user, who is working on what, and recent activity.
 import {activityList} from "./activity.js";
 import {agentCard, sortAgents} from "./agent-card.js";
+import {Problem} from "./api.js";
 import {dismissPlan, isForUser, newlyFinished, planProgress, planUrl, unreadCounts, watchLimit} from "./attention.js";
 import {button, count, emptyState, grow, muted, progressBar, rows, section, viewHeader} from "./components.js";
 import {h} from "./dom.js";
@@ -10,9 +11,11 @@ import {agentLink, link, url, withFilters} from "./links.js";
 import {feedFooter} from "./log-controls.js";
 import {questionCard} from "./questions.js";
 import {reservationList} from "./reservations.js";
+import {loadReport, reportHeader} from "./run-report.js";
+import {briefReason, isRunner} from "./runner-records.js";
 import {retryButton} from "./task-actions.js";
 import {openTaskForm} from "./task-form.js";
-import {describeBlockers, stateLabels, taskLink} from "./task-labels.js";
+import {describeBlockers, shownCounts, shownState, stateLabels, taskLink} from "./task-labels.js";
 
 /** The number of items that each section shows. */
 const limits = {
@@ -55,16 +58,19 @@ async function pendingVotes({swarm, userName}, expected) {
 /** @param {Context} context */
 async function loadOverview(context) {
   const {swarm, log} = context;
-  const [overview, unread, agents, reservations, {holdings}] = await Promise.all([
+  const [overview, unread, agents, reservations, {holdings}, report] = await Promise.all([
     /** @type {Promise<Overview>} */ (swarm.get("/overview", {limit: watchLimit})),
     unreadCounts(context),
     swarm.list("/agents", "agents"),
     swarm.list("/reservations", "reservations"),
     swarm.get("/agents/page/outlook"),
+    context.isAdmin ? loadReport(context) : null,
   ]);
   const proposals = await pendingVotes(context, unread.votes);
   const work = {tasks: overview.working, reservations, holdings};
-  return {overview, unread, proposals, agents, work, feed: log.feed({})};
+  // The Runs view explains a report that cannot be loaded.
+  const run = report instanceof Problem ? null : report;
+  return {overview, unread, proposals, agents, work, run, feed: log.feed({hidesRunner: true})};
 }
 
 /** @typedef {Awaited<ReturnType<typeof loadOverview>>} Data */
@@ -81,9 +87,8 @@ function more(omitted, href) {
 }
 
 /** @param {Overview} overview */
-function statistics({counts, stuck}) {
-  /** @type {Record<string, number>} */
-  const totals = {...counts, blocked: stuck, waiting: counts.waiting + counts.blocked - stuck};
+function statistics(overview) {
+  const totals = shownCounts(overview);
   const tiles = ["leased", "ready", "waiting", "blocked", "dead", "completed"].map((state) => {
     const number = h("strong", {}, totals[state].toLocaleString("en"));
     return h("a", {href: stateUrl(state)}, h("span", {}, icon(state), stateLabels[state]), number);
@@ -98,10 +103,9 @@ function statistics({counts, stuck}) {
 function attention({overview, proposals, unread}, context) {
   const questions = overview.questions.filter((question) => isForUser(question, context));
   const failed = overview.failed.slice(0, limits.tasks).map((task) => {
-    return [
-      icon("dead"), grow(taskLink(task), muted("Failed", task.reason && [": ", inline(task.reason)])),
-      retryButton(task, context)
-    ];
+    const state = shownState(task);
+    const cause = muted(stateLabels[state], task.reason && [": ", inline(briefReason(task.reason))]);
+    return [icon(state), grow(taskLink(task), cause), retryButton(task, context)];
   });
   const votes = proposals.map(({id, body, agent_id: author, deadline}) => {
     const details = muted("Vote requested by ", agentLink(author), ", closes ", relativeTime(deadline));
@@ -120,7 +124,9 @@ function attention({overview, proposals, unread}, context) {
     questions.map((question) => questionCard(question, context)),
     more(overview.open_questions - overview.questions.length),
     items.length > 0 && rows(items),
-    more(overview.counts.dead - failed.length, stateUrl("dead")),
+    more(
+        overview.counts.dead - failed.length,
+        shownCounts(overview).dead < overview.counts.dead ? url("tasks") : stateUrl("dead")),
   ];
   return section("Needs your attention", h("div", {class: "stack"}, content));
 }
@@ -143,7 +149,7 @@ function blockedTasks({blocked, stuck}) {
     return [icon("blocked"), grow(taskLink(task), muted(describeBlockers(task, task.blocked_by)))];
   });
   return items.length > 0 &&
-      section(["Blocked", count(stuck)], rows(items), more(stuck - items.length, stateUrl("blocked")));
+      section(["Blocked by a dependency", count(stuck)], rows(items), more(stuck - items.length, stateUrl("blocked")));
 }
 
 /** @param {Overview} overview */
@@ -153,12 +159,17 @@ function nextTasks({next}) {
 }
 
 /** @param {Overview} overview */
-function planList({plans}) {
+function planList(overview) {
+  const {plans, counts} = overview;
+  // A plan's count of stopped tasks does not say why they stopped.
+  const failures = shownCounts(overview).dead;
+  const stopped = failures === counts.dead ? "failed" : failures ? "failed or blocked" : "blocked";
   const sorted = [...plans].sort((left, right) => (right.finished_at ?? "~") > (left.finished_at ?? "~") ? 1 : -1);
   const items = sorted.slice(0, limits.plans).map((plan) => {
-    const bar =
-        progressBar([["completed", plan.completed], ["dead", plan.failed], ["cancelled", plan.cancelled]], plan.total);
-    return grow(link(planUrl(plan), inline(plan.name, 60)), bar, muted(planProgress(plan)));
+    const bar = progressBar(
+        [["completed", plan.completed], [failures ? "dead" : "blocked", plan.failed], ["cancelled", plan.cancelled]],
+        plan.total);
+    return grow(link(planUrl(plan), inline(plan.name, 60)), bar, muted(planProgress(plan, stopped)));
   });
   return items.length > 0 && section("Plans", rows(items), more(plans.length - items.length));
 }
@@ -167,9 +178,10 @@ function planList({plans}) {
  * @param {Data} data
  * @param {Context} context
  */
-function agentList({agents, work}, context) {
+function agentList({agents, work, run, overview: {counts}}, context) {
   const workers = sortAgents(agents.filter((agent) => !agent.capabilities.includes("person")));
   if (!workers.length) {
+    if (run || counts.completed + counts.dead > 0) return section("Agents", muted("No agents are online"));
     const hint = ["Run ", h("code", {}, "moai-flow init"), " in your project, then start a coding agent."];
     return section("Agents", emptyState("agents", "No agents yet", hint));
   }
@@ -184,7 +196,7 @@ function agentList({agents, work}, context) {
  */
 function reservedFiles(reservations, context) {
   // The agents' cards already show the files of their tasks.
-  const own = reservations.filter(({lease}) => !lease);
+  const own = reservations.filter(({lease, agent_id: holder}) => !lease && !isRunner(holder));
   const list = reservationList(own.slice(0, limits.reservations), context);
   return own.length > 0 && section("Reservations", list, more(own.length - limits.reservations));
 }
@@ -206,9 +218,12 @@ export const overviewView = {
   load: loadOverview,
   /** @param {Data} data */
   draw(data, context) {
-    const {overview, work, feed} = data;
+    const {overview, work, run, feed} = data;
     const create = context.canWrite && button("New task", () => openTaskForm(context), {class: "primary"});
-    const primary = [attention(data, context), questionsForOthers(overview, context), agentList(data, context)];
+    const primary = [
+      run && reportHeader(run, link(url("runs"), "View report")), attention(data, context),
+      questionsForOthers(overview, context), agentList(data, context)
+    ];
     const secondary = [planList(overview), blockedTasks(overview), nextTasks(overview)].filter(Boolean);
     const aside = secondary.length > 0 && h("aside", {"aria-label": "Progress"}, secondary);
     return [

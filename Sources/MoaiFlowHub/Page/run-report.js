@@ -10,6 +10,8 @@ import {taskLink} from "./task-labels.js";
 
 /** The minimum time between two loads, in milliseconds. The hub reads all tasks for each report. */
 const reportInterval = 3000;
+/** How long after its end a run is the first thing that the dashboard shows, in milliseconds. */
+const currentPeriod = 7 * 86_400_000;
 
 /**
  * For each stop reason and each outcome of a task, the task state whose color and icon it has.
@@ -52,6 +54,18 @@ export async function loadReport({swarm, memo}) {
   return cache.report;
 }
 
+/**
+ * Whether the dashboard should start on the latest run. It does until a week has passed, or other work has begun.
+ * @param {Context} context
+ */
+export async function hasCurrentRun(context) {
+  const report = await loadReport(context);
+  if (!report || report instanceof Problem) return false;
+  if (report.run.phase === "running") return true;
+  if (Date.now() - Date.parse(report.run.ended_at) > currentPeriod) return false;
+  return (await context.swarm.get("/overview", {limit: 1})).counts.leased === 0;
+}
+
 /** @param {string} status such as `out_of_budget` */
 function statusBadge(status) {
   const tone = tones[status] ?? "waiting";
@@ -67,8 +81,9 @@ function warning(text) { return h("div", {class: "line warning tone-warning"}, i
 /**
  * Shows the headline, and how the run ended.
  * @param {RunReport | Problem} report
+ * @param {Child} [action] follows the title
  */
-export function reportHeader(report) {
+export function reportHeader(report, action) {
   if (report instanceof Problem) {
     return h("p", {class: "callout tone-danger"}, `Could not load the report on the latest run: ${report.message}`);
   }
@@ -87,7 +102,7 @@ export function reportHeader(report) {
     run.stop_detail && block(run.stop_detail),
     muted(joined(facts, " · ")),
   ];
-  return section(`Run ${run.number}`, h("div", {class: "panel card report-header"}, content));
+  return section([`Run ${run.number}`, action], h("div", {class: "panel card report-header"}, content));
 }
 
 /**

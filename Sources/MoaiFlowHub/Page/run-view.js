@@ -9,7 +9,7 @@ import {replacePreserving} from "./preserve.js";
 import {messageForm, runActions} from "./run-actions.js";
 import {adminsOnly} from "./runs-view.js";
 import * as runs from "./runs.js";
-import {stateBadge} from "./task-labels.js";
+import {shownState, stateBadge} from "./task-labels.js";
 import {Transcript, TranscriptPane} from "./transcript.js";
 
 /** The last transcript that was open. Switching between an attempt's tabs does not load it again. */
@@ -86,7 +86,7 @@ function runProperties(run, task, ofTask, queue) {
   return properties([
     ["Phase", [runs.phaseBadge(run), " ", inPhase && h("small", {}, inPhase)]],
     ["Queue", position > 0 && link(url("runs"), `${position} of ${queue.length}`)],
-    ["Task", run.task_id && [link(url("tasks", run.task_id), taskName), " ", task && stateBadge(task.state)]],
+    ["Task", run.task_id && [link(url("tasks", run.task_id), taskName), " ", task && stateBadge(shownState(task))]],
     ["Agent", inline(run.driver, 60)],
     ["Started", time(run.started_at)],
     ["Duration", runs.runDuration(run)],

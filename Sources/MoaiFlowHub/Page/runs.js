@@ -4,6 +4,7 @@ import {h} from "./dom.js";
 import {capitalize, duration, inline, joined, relativeTime, truncate} from "./format.js";
 import {icon} from "./icons.js";
 import {url} from "./links.js";
+import {briefReason} from "./runner-records.js";
 
 /** The number of attempts that the runner keeps. */
 const runLimit = 500;
@@ -115,8 +116,7 @@ export function runTitle(run) {
  */
 export function runRow(run, title) {
   const cost = costText([run]);
-  // The path of the log would crowd out the rest of a failure.
-  const outcome = run.outcome && inline(run.outcome.replace(/ \(output in [^)]*\)/, ""), 100);
+  const outcome = run.outcome && inline(briefReason(run.outcome), 100);
   const facts = [
     !title && run.id, truncate(run.driver, 30), runDuration(run), cost === "unknown" ? "cost unknown" : cost, outcome
   ];

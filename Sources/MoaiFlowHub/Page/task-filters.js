@@ -2,7 +2,7 @@
 import {button, options} from "./components.js";
 import {fill, h} from "./dom.js";
 import {withFilters} from "./links.js";
-import {priorityChoices, stateLabels, taskName} from "./task-labels.js";
+import {priorityChoices, shownState, stateLabels, taskName} from "./task-labels.js";
 
 /**
  * The agent that holds, completed or is assigned a task, or else the agent that last failed it.
@@ -19,7 +19,7 @@ export function taskAgent(task) {
  * @param {URLSearchParams} query
  */
 export function matchesTask(task, query) {
-  const values = {state: task.state, agent: taskAgent(task), plan: task.plan, priority: task.priority};
+  const values = {state: shownState(task), agent: taskAgent(task), plan: task.plan, priority: task.priority};
   if (Object.entries(values).some(([name, value]) => query.get(name) && query.get(name) !== value)) return false;
   const words = query.get("q")?.toLowerCase().split(/\s+/);
   if (!words) return true;

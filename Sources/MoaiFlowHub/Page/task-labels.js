@@ -4,6 +4,7 @@ import {h} from "./dom.js";
 import {capitalize, inline, joined} from "./format.js";
 import {icon} from "./icons.js";
 import {url} from "./links.js";
+import {hasGivenUp} from "./runner-records.js";
 
 /**
  * The label for each state of the API, in the order of the task list.
@@ -18,6 +19,27 @@ export const stateLabels = {
   completed: "Done",
   cancelled: "Cancelled"
 };
+
+/**
+ * The state to show. A task whose agent gave up is `dead` in the API, but the runner calls it blocked.
+ * @param {Json} task a task or a task summary
+ * @returns {string}
+ */
+export function shownState({state, reason, failures}) {
+  return state === "dead" && hasGivenUp(failures?.at(-1)?.reason ?? reason) ? "blocked" : state;
+}
+
+/**
+ * The number of tasks in each shown state.
+ * @param {Overview} overview
+ * @returns {Record<string, number>}
+ */
+export function shownCounts({counts, stuck, failed}) {
+  const givenUp = failed.filter((task) => shownState(task) === "blocked").length;
+  // The API reports a task that is blocked only indirectly as waiting.
+  const waiting = counts.waiting + counts.blocked - stuck;
+  return {...counts, waiting, blocked: stuck + givenUp, dead: counts.dead - givenUp};
+}
 
 /** From highest to lowest. */
 export const priorities = ["critical", "high", "medium", "low", "background"];
@@ -69,7 +91,7 @@ export function describeBlockers(task, blockers) {
   if (!blockers.length) return task.reason ?? "Blocked";
   const causes = blockers.slice(0, 3).map((blocker) => {
     const isStopped = blocker.state === "dead" || blocker.state === "cancelled";
-    const cause = isStopped ? stateLabels[blocker.state].toLowerCase() : "not approved";
+    const cause = isStopped ? stateLabels[shownState(blocker)].toLowerCase() : "not approved";
     return blocker.id === task.id ? "a proposal that was not approved" : [taskLink(blocker, 60), ` (${cause})`];
   });
   return ["Blocked by ", joined(causes), blockers.length > 3 && ` and ${blockers.length - 3} more`];

@@ -6,9 +6,10 @@ import {icon} from "./icons.js";
 import {agentLink, link, url, withFilters} from "./links.js";
 import {markdown} from "./markdown.js";
 import {clearFields} from "./preserve.js";
+import {stopDetail} from "./runner-records.js";
 import {costText, loadRuns, taskRuns} from "./runs.js";
 import {retryButton, taskActions} from "./task-actions.js";
-import {describeBlockers, stateBadge, taskLink, taskTitle} from "./task-labels.js";
+import {describeBlockers, shownState, stateBadge, stateLabels, taskLink, taskTitle} from "./task-labels.js";
 import {TaskHistory, taskTimeline} from "./task-timeline.js";
 
 /** The number of waiting and of blocked tasks to search for dependents. */
@@ -56,13 +57,14 @@ async function markBlocked(tasks, {swarm}) {
 function callout(task, blockers, context) {
   if (task.state === "dead") {
     const reason = task.failures.at(-1)?.reason;
-    return h(
-        "div", {class: "callout tone-dead"}, icon("dead"), grow(h("strong", {}, "Failed"), reason && block(reason)));
+    const state = shownState(task);
+    const text = grow(h("strong", {}, stateLabels[state]), reason && block(stopDetail(reason)));
+    return h("div", {class: `callout tone-${state}`}, icon(state), text);
   }
   return blockers.slice(0, 10).map((blocker) => {
     const text = grow(
         h("strong", {}, describeBlockers(task, [blocker])),
-        blocker.id !== task.id && blocker.reason && block(blocker.reason));
+        blocker.id !== task.id && blocker.reason && block(stopDetail(blocker.reason)));
     const retry = retryButton(blocker, context, blocker.number ? `Retry #${blocker.number}` : "Retry that task");
     return h("div", {class: "callout tone-blocked"}, icon("blocked"), text, retry);
   });
@@ -88,7 +90,7 @@ function description(task) {
  */
 function related(title, tasks, total) {
   const items = tasks.slice(0, relatedLimit).map((task) => {
-    return [grow(taskLink(task)), stateBadge(task.state)];
+    return [grow(taskLink(task)), stateBadge(shownState(task))];
   });
   return items.length > 0 &&
       section(title, rows(items), total > relatedLimit && muted(`and ${total - relatedLimit} more`));
@@ -172,7 +174,7 @@ export const taskView = {
       section(["Timeline", logLink], taskTimeline(task, history), context.canWrite && noteForm(task, context)),
     ];
     const aside =
-        h("aside", {"aria-label": "Properties"}, taskProperties(task, blockers.length ? "blocked" : task.state));
+        h("aside", {"aria-label": "Properties"}, taskProperties(task, blockers.length ? "blocked" : shownState(task)));
     return [
       breadcrumb(url("tasks"), "Tasks", task.number ? `#${task.number}` : task.id),
       viewHeader(inline(taskTitle(task), 200), taskActions(task, context)),

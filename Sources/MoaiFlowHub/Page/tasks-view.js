@@ -6,9 +6,10 @@ import {Graph} from "./graph.js";
 import {icon} from "./icons.js";
 import {link, url, withFilters} from "./links.js";
 import {clearFields} from "./preserve.js";
+import {briefReason} from "./runner-records.js";
 import {matchesTask, taskAgent, TaskFilters} from "./task-filters.js";
 import {openTaskForm} from "./task-form.js";
-import {describeBlockers, priorities, priorityBadge, stateLabels, taskLink} from "./task-labels.js";
+import {describeBlockers, priorities, priorityBadge, shownCounts, shownState, stateLabels, taskLink} from "./task-labels.js";
 
 /** The number of tasks to load in each state. */
 const loadLimit = 1000;
@@ -60,9 +61,7 @@ async function loadTasks(context) {
     if (task?.state === "waiting" || task?.state === "blocked")
       Object.assign(task, {state: "blocked", blockers, reason});
   }
-  const {counts, stuck} = overview;
-  const totals = {...counts, blocked: stuck, waiting: counts.waiting + counts.blocked - stuck};
-  return {tasks: [...byId.values()], totals, plans: overview.plans.map(({name}) => name)};
+  return {tasks: [...byId.values()], totals: shownCounts(overview), plans: overview.plans.map(({name}) => name)};
 }
 
 /**
@@ -74,7 +73,7 @@ async function loadTasks(context) {
 function groupByState(tasks, totals, query) {
   const isNarrowed = [...query.keys()].some((name) => name !== "state");
   const groups = Object.keys(stateLabels).map((state) => {
-    const members = tasks.filter((task) => task.state === state);
+    const members = tasks.filter((task) => shownState(task) === state);
     if (state === "ready") members.sort((a, b) => priorities.indexOf(a.priority) - priorities.indexOf(b.priority));
     const limit = query.has("state") ? loadLimit : finishedStates.includes(state) ? finishedLimit : openLimit;
     return {state, tasks: members.slice(0, limit), total: isNarrowed ? members.length : totals[state]};
@@ -88,7 +87,7 @@ function groupByState(tasks, totals, query) {
  */
 function stopReason(task) {
   const failure = task.state === "dead" && task.failures.at(-1);
-  if (failure) return muted(inline(failure.reason, 140));
+  if (failure) return muted(inline(briefReason(failure.reason), 140));
   return task.state === "blocked" && muted(describeBlockers(task, task.blockers ?? []));
 }
 
@@ -110,7 +109,7 @@ function tags(task, showsPlan) {
  */
 function taskRow(task, showsPlan) {
   return [
-    icon(task.state), grow(taskLink(task), stopReason(task)), tags(task, showsPlan),
+    icon(shownState(task)), grow(taskLink(task), stopReason(task)), tags(task, showsPlan),
     relativeTime(task.ended_at ?? task.created_at)
   ];
 }

@@ -5,12 +5,14 @@ import MoaiFlow
 import MoaiFlowClient
 import MoaiFlowWorkspace
 
-/// `moai-flow open`: shows the page of the project's hub.
+/// `moai-flow open`: shows the dashboard of the project's hub.
 struct OpenCommand: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "open",
     abstract: "Open the dashboard and print its address.",
     discussion: """
+      During and after a run, the dashboard starts on that run's report.
+
       Uses the hub that serves the project's data folder, or starts one. A hub started this way exits ten minutes \
       after its last client disconnects. The next hub reuses the address, so open dashboards reconnect.
 
