@@ -32,11 +32,12 @@ struct FrontMatter {
         return scalar.style == .plain && ["", "~", "null"].contains(scalar.string) ? .null : StateValue(scalar.string)
       case .sequence(let nodes): return .array(nodes.enumerated().map { value(of: $1, at: path + ["\($0)"]) })
       case .mapping(let pairs):
-        return .object(
-          pairs.reduce(.empty) { fields, pair in
-            let key = pair.key.scalar?.string ?? ""
-            return fields.setting(UTF8String(key), to: value(of: pair.value, at: path + [key]))
-          })
+        let fields = pairs.map { pair in
+          let key = pair.key.scalar?.string ?? ""
+          return (UTF8String(key), value(of: pair.value, at: path + [key]))
+        }
+        let unique = Dictionary(fields) { $1 }.sorted { $0.key < $1.key }
+        return .object(StateObject(ascending: unique.map { StateObject.Field($0.key, $0.value) }))
       case .alias: return .null
       }
     }
