@@ -35,7 +35,9 @@ struct TrackerIssue {
     texts =
       [json["description"]?.stringValue]
       + sections.map { field, heading in json[field]?.stringValue.map { $0.isEmpty ? "" : "## \(heading)\n\n\($0)" } }
-    priority = json["priority"]?.intValue.flatMap { TaskPriority(label: "p\($0)") }
+    priority = json["priority"].flatMap { value in
+      TaskPriority(label: Double(value.plainText).flatMap { Int(exactly: $0) }.map { "p\($0)" } ?? value.plainText)
+    }
     func related(_ type: StateValue) -> [String] {
       (json["dependencies"]?.arrayValue ?? []).filter { $0["type"] == type }.compactMap {
         $0["depends_on_id"]?.stringValue
