@@ -7,7 +7,7 @@ package enum PlanTarget: FuzzTarget {
   package static let words = [
     "- [ ] ", "- [x] ", "\n  ", "\n## ", "Task 1: ", "```", "(after: ", "; files: ", "**Depends on:** ", "(name: ",
     "<!--", "[P] ", "T001 ", "[ ]* ", "[-] ", "Phase 2: ", "2.1 ", "**", "✅", "status: ", "&a ", "*a", "\"passes\"",
-    "\n---\n", "1-3", "\r\n", "\"depends_on\"", "\"parent-child\"",
+    "\n---\n", "`[ ]` ", "<task>\n", "</task>\n", "01-02 ", "1-3", "\r\n", "\"depends_on\"", "\"parent-child\"",
   ]
 
   package static func seeds() -> [[UInt8]] {
@@ -20,6 +20,7 @@ package enum PlanTarget: FuzzTarget {
       "## Validation Commands\n- `make`\n### Task 1: A\n**Files:**\n- `a.py:3`\n- [x] a\n### Task 2a: B\n- [ ] b\n",
       "---\nname: N\ntodos:\n  - id: a\n    content: A: b\n    status: pending\n  - {id: b, content: B, dependencies: [a]}\n---\ntext",
       "---\nid: task-1\ntitle: >-\n  A\nstatus: To Do\nassignee: @ann\n---\n- [ ] works",
+      "<task name=\"A\">\n- a\n</task>\n<task>\n<name>B</name>\n</task>\n<after>\n`[ ]` c\n`[ ]` d\n</after>\n",
       #"{"userStories": [{"id": "US-1", "title": "A", "priority": 2, "passes": false}, {"title": "B", "passes": true}]}"#,
       #"{"master": {"tasks": [{"id": 1, "title": "A", "status": "pending"}, {"id": 2, "title": "B", "dependencies": [1]}]}}"#,
       #"[{"name": "a", "title": "A"}, {"payload": {"b": 1}, "depends_on": ["a"]}]"#,

@@ -8,6 +8,7 @@ package enum PlanDialect: String, Sendable {
   case openSpec = "OpenSpec"
   case superpowers = "Superpowers"
   case ralphex
+  case elements = "XML task elements"
   case claudeCode = "Claude Code"
   case cursor = "Cursor"
   case backlog = "Backlog.md"
@@ -21,7 +22,7 @@ package enum PlanDialect: String, Sendable {
   var isPlainMarkdown: Bool { [.checklist, .list, .headings].contains(self) }
 
   /// Whether the tool works from top to bottom, also if some items name their dependencies.
-  var isSequential: Bool { [.specKit, .kiro, .openSpec, .superpowers, .ralphex, .ralph].contains(self) }
+  var isSequential: Bool { [.specKit, .kiro, .openSpec, .superpowers, .ralphex, .ralph, .elements].contains(self) }
 
   /// The files and folders that the tool gives its agent, relative to the plan's folder.
   var companions: [String] {

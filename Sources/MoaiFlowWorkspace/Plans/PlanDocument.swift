@@ -13,6 +13,8 @@ package struct PlanDocument: Sendable {
   /// The text outside the items. The first section encloses all others.
   package internal(set) var sections = [PlanContext.Section(.essential, text: "")]
   var hasChosenStructure = false
+  /// The first of several open items that run in parallel, although their place suggests that they are steps.
+  var firstUnorderedStep: Int?
   var impliedOrder = PlanOrder.unordered
   /// The positions of the items, each after its dependencies, and otherwise in the order of the file.
   package internal(set) var order: [Int] = []
@@ -54,7 +56,19 @@ package struct PlanDocument: Sendable {
       document.remarks.append(
         "The text mentions parallel work. Such sentences may not be understood, so check the order with --dry-run.")
     }
+    if order == nil { document.remarks += document.remarksAboutOrder }
     return document
+  }
+
+  /// The places where the implied order may not be what the author means.
+  private var remarksAboutOrder: [String] {
+    let passed = impliedOrder.firstPassedOver(items.map(\.state)).map {
+      "The item at \(items[$0].place) is open, although later steps are finished. If it was skipped on purpose, check it or remove it."
+    }
+    let unordered = firstUnorderedStep.map {
+      "Items without numbers run in parallel, such as those from \(items[$0].place). If they are steps, pass --order sequential."
+    }
+    return [passed, unordered].compactMap(\.self)
   }
 
   private mutating func deferDependents() {
@@ -154,9 +168,31 @@ struct UniqueNames {
 
 /// Why a plan cannot be imported.
 package struct PlanError: Error, Sendable, CustomStringConvertible {
+  /// What a Markdown file leaves unclear.
+  enum Doubt: Sendable {
+    /// Which parts are the tasks.
+    case tasks
+    /// Whether an item is open.
+    case state
+  }
+
   package let description: String
+  /// Set while the description lacks its remedy, which ``StructureOffer`` adds.
+  private(set) var doubt: Doubt?
 
   package init(_ place: String?, _ problem: String) { description = place.map { "\($0): \(problem)" } ?? problem }
+
+  init(choosing place: String, _ problem: String, doubt: Doubt = .tasks) {
+    self.init(place, problem)
+    self.doubt = doubt
+  }
+
+  init(table row: MarkdownLine) { self.init(choosing: row.place, "the rows of a table are not read as tasks") }
+
+  init(hiddenTask line: MarkdownLine) {
+    self.init(
+      line.place, "this task is inside a code block; close the block above it, or indent the line if it is an example")
+  }
 
   init(duplicate place: String, of first: String) {
     self.init(place, "this task has the same title or name as the one at \(first); change one of them")

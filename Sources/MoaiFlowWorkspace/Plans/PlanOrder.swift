@@ -24,6 +24,22 @@ enum PlanOrder: Sendable {
     return result
   }
 
+  /// The first open item that a finished item follows.
+  func firstPassedOver(_ states: [PlanItem.State]) -> Int? { survey(states).passedOver }
+
+  private func survey(_ states: [PlanItem.State]) -> (open: Int?, hasFinished: Bool, passedOver: Int?) {
+    switch self {
+    case .item(let position): return (states[position] == .open ? position : nil, states[position] == .done, nil)
+    case .sequence(let parts), .parallel(let parts):
+      var all: (open: Int?, hasFinished: Bool, passedOver: Int?) = (nil, false, nil)
+      for part in parts.map({ $0.survey(states) }) {
+        if case .sequence = self, part.hasFinished, all.passedOver == nil { all.passedOver = all.open }
+        all = (all.open ?? part.open, all.hasFinished || part.hasFinished, all.passedOver ?? part.passedOver)
+      }
+      return all
+    }
+  }
+
   private func walk(after pending: [Int], _ completed: [Int], _ progress: [Progress], _ result: inout [[Int]])
     -> Frontier
   {

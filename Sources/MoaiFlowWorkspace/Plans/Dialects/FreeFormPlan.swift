@@ -146,6 +146,9 @@ struct FreeFormPlan {
     guard named.count == 1,
       Set(body(of: named[0]).filter { $0.isItem && $0.indent == 0 }.map(\.isNumberedItem)).count == 1
     else {
+      if let row = document.lines.first(where: { $0.isTableRow && document.isWithin(.work, section: $0.section) }) {
+        throw PlanError(table: row)
+      }
       throw ambiguity(
         in: candidates.first ?? lists.first ?? 0,
         "the file has no checkboxes or numbered steps that tell its tasks from its explanations")
@@ -154,10 +157,8 @@ struct FreeFormPlan {
   }
 
   private func ambiguity(in section: Int, _ cause: String) -> PlanError {
-    PlanError(
-      body(of: section).first(where: \.isItem)?.place ?? sections[section].heading?.place ?? "line 1",
-      "\(cause); choose the tasks with --structure checklist, list or headings, or have an agent convert the file with "
-        + "'moai-flow run --goal \"Carry out FILE\"'")
+    let place = body(of: section).first(where: \.isItem)?.place ?? sections[section].heading?.place ?? "line 1"
+    return PlanError(choosing: place, cause)
   }
 
   private func body(of section: Int) -> ArraySlice<MarkdownLine> { document.lines[sections[section].body] }

@@ -85,6 +85,15 @@ enum HeadingMeaning: Sendable {
   /// Reads a marker such as ✅, `(done)`, `— SKIPPED` or a strikethrough.
   static func state(markedIn text: Substring) -> PlanItem.State? {
     if text.hasPrefix("~~") { return .skipped }
+    if let state = state(remarkedIn: text) { return state }
+    let title: Substring = text.prefix { $0 != "(" }
+    let ends: [Character?] = [text.first, text.last, title.trimmed.last]
+    return ends.contains("✅") || ends.contains("✓") || text.contains("✅ DONE") || text.contains("✅ COMPLETE")
+      ? .done : nil
+  }
+
+  /// Reads a final remark in words, such as `(done)` or `— SKIPPED`.
+  static func state(remarkedIn text: Substring) -> PlanItem.State? {
     let start = text.lastIndex { "([—–✅✓".contains($0) } ?? text.ranges(of: " - ").last?.lowerBound
     let words = start.map { text[$0...].words.filter { !$0[...].isDigits } } ?? []
     if words.count == 1, !["review", "draft", "pinned", "blocked"].contains(words[0]),
@@ -92,10 +101,6 @@ enum HeadingMeaning: Sendable {
     {
       return state == .deferred ? .skipped : state
     }
-    if words.contains(where: ["progress", "current", "partial", "partially", "wip"].contains) { return .open }
-    let title: Substring = text.prefix { $0 != "(" }
-    let ends: [Character?] = [text.first, text.last, title.trimmed.last]
-    return ends.contains("✅") || ends.contains("✓") || text.contains("✅ DONE") || text.contains("✅ COMPLETE")
-      ? .done : nil
+    return words.contains(where: ["progress", "current", "partial", "partially", "wip"].contains) ? .open : nil
   }
 }

@@ -29,7 +29,7 @@ struct ItemLabel: Sendable {
   init?(_ text: Substring, isReference: Bool = false) {
     let isBracketed = text.hasPrefix("[T")
     let word = text.dropFirst(isBracketed ? 1 : 0).prefix { $0.isLetter && !$0.isNumber }
-    guard let kind = ItemLabel.kinds[word.lowercased()] else { return nil }
+    guard let kind = ItemLabel.kind(named: word) else { return nil }
     let start = text[word.endIndex...].drop { $0 == " " || $0 == "#" || $0 == "-" && kind != .number }
     let token = start.prefix {
       $0.isASCII && ($0.isNumber || $0.isLetter) || $0 == "." || ItemLabel.chineseDigits.contains($0)
@@ -55,6 +55,8 @@ struct ItemLabel: Sendable {
     case .task, .step, .phase: isCertain = isSeparated || rest.first?.isLowercase != true
     }
   }
+
+  static func kind(named word: Substring) -> Kind? { kinds[word.lowercased()] }
 
   private static func part(_ text: Substring, mayBeLetter: Bool) -> String? {
     let digits = text.prefix(while: \.isNumber)

@@ -22,10 +22,16 @@ struct MarkdownDocument {
 
   init(_ text: String, at path: String?) throws(PlanError) {
     let all = text.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" || $0 == "\r" }
-    self.path = path ?? ""
-    frontMatter = FrontMatter(of: all)
-    lines = try MarkdownLine.lines(of: all, skipping: frontMatter.map { $0.lines.count + 2 } ?? 0)
-    for (position, line) in lines.enumerated() {
+    let frontMatter = FrontMatter(of: all)
+    let lines = try MarkdownLine.lines(of: all, skipping: frontMatter.map { $0.lines.count + 2 } ?? 0)
+    self.init(lines, frontMatter: frontMatter, at: path ?? "")
+  }
+
+  private init(_ classified: [MarkdownLine], frontMatter: FrontMatter?, at path: String) {
+    self.path = path
+    self.frontMatter = frontMatter
+    lines = classified
+    for (position, line) in classified.enumerated() {
       let last = sections.count - 1
       if let level = line.level {
         let title = (line.checkbox?.rest ?? line.content).unbolded
@@ -42,6 +48,10 @@ struct MarkdownDocument {
     }
   }
 
+  func replacingLines(with lines: [MarkdownLine]) -> MarkdownDocument {
+    MarkdownDocument(lines, frontMatter: frontMatter, at: path)
+  }
+
   var title: String? { sections.first { $0.heading?.level == 1 }?.heading.map { String($0.content) } }
   var fileName: String { path.split(separator: "/").last?.lowercased() ?? "" }
 
@@ -56,6 +66,11 @@ struct MarkdownDocument {
 
   func isWithin(_ outer: Set<Int>, section: Int) -> Bool { sections[section].lineage.contains(where: outer.contains) }
 
+  /// Whether a heading says why the section's checkboxes are not tasks.
+  func explainsCheckboxes(in section: Int) -> Bool {
+    isWithin(.excluded, .context, .explanation, .verification, section: section)
+  }
+
   /// The sections that are not inside another one of them.
   func outermost(_ positions: [Int]) -> [Int] {
     let all = Set(positions)
@@ -63,10 +78,24 @@ struct MarkdownDocument {
   }
 
   func plan(structure: MarkdownStructure?) throws(PlanError) -> PlanDocument {
-    if structure == nil {
-      if let plan = try CursorPlan.read(self) { return plan }
-      if let plan = try BacklogTask.read(self) { return plan }
+    do throws(PlanError) {
+      guard let structure else { return try detectedPlan() }
+      return try MarkdownPlan(self, layout: MarkdownLayout.of(self, structure: structure)).plan(stopsInDoubt: false)
+    } catch {
+      throw StructureOffer.completing(error, for: self)
     }
-    return try MarkdownPlan(self, layout: try MarkdownLayout.of(self, structure: structure)).plan()
+  }
+
+  private func detectedPlan() throws(PlanError) -> PlanDocument {
+    if let plan = try CursorPlan.read(self) { return plan }
+    if let plan = try BacklogTask.read(self) { return plan }
+    let elements = TaskElements(self)
+    if let (document, layout) = try elements.converted() {
+      return try MarkdownPlan(document, layout: layout).plan(stopsInDoubt: false)
+    }
+    let plan = try MarkdownPlan(self, layout: MarkdownLayout.of(self, structure: nil))
+    if plan.layout.structure == .list { try elements.requireNoRepeatedElement(around: plan.tasks) }
+    // A planning tool's format settles which boxes are tasks, and whether they are open.
+    return try plan.plan(stopsInDoubt: !plan.dialect.isSequential && plan.dialect != .cursor)
   }
 }

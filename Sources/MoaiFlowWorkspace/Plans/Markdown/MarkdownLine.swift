@@ -18,7 +18,7 @@ struct MarkdownLine: Sendable {
   var kind: Kind
   /// The text after the heading's or the item's marker.
   var content: Substring
-  private(set) var checkbox: Checkbox?
+  var checkbox: Checkbox?
 
   /// A position in ``MarkdownDocument/sections``.
   var section = 0
@@ -28,6 +28,17 @@ struct MarkdownLine: Sendable {
   var isCheckboxItem: Bool { isItem && checkbox != nil }
   var isNumberedItem: Bool { if case .item(.some) = kind { true } else { false } }
   var isItem: Bool { if case .item = kind { true } else { false } }
+  var isCode: Bool { if case .code = kind { true } else { false } }
+  var isTableRow: Bool { kind == .text && content.first == "|" }
+
+  /// Whether the line has an unchecked box, also where it does not start a task, such as in a table or a quotation.
+  var hasOpenBox: Bool {
+    if let checkbox { return !checkbox.isChecked }
+    guard !isCode, content.utf8.contains(UInt8(ascii: "[")) else { return false }
+    if Checkbox(decoratedAtStartOf: content)?.mark.isEmpty == true { return true }
+    let parts = content.split(separator: "`", omittingEmptySubsequences: false)
+    return stride(from: 0, to: parts.count, by: 2).contains { parts[$0].contains("[ ]") || parts[$0].contains("[ \\]") }
+  }
 
   /// Classifies the lines after the front matter, and omits HTML comments and horizontal rules.
   static func lines(of all: [Substring], skipping frontMatter: Int) throws(PlanError) -> [MarkdownLine] {
@@ -76,6 +87,7 @@ struct MarkdownLine: Sendable {
       throw PlanError("line \(fence.line)", "this code block is not closed; end it with \(fence.marker)")
     }
     if let comment { throw PlanError("line \(comment)", "this comment is not closed; end it with -->") }
+    lines.readDecoratedCheckboxes()
     return lines
   }
 
@@ -113,28 +125,4 @@ struct MarkdownLine: Sendable {
     guard let first = line.first, "-*_=".contains(first) else { return false }
     return line.allSatisfy { $0 == first || $0 == " " } && line.count(where: { $0 == first }) >= 3
   }
-}
-
-/// The `[ ]` or `[x]` at the start of a list item or a heading.
-struct Checkbox: Sendable {
-  private let inside: Substring
-  /// Whether a star follows the box, as in Kiro.
-  let isOptional: Bool
-  let rest: Substring
-
-  init?(atStartOf text: Substring) {
-    guard text.first == "[", let end = text.prefix(5).firstIndex(of: "]") else { return nil }
-    let after = text[end...].dropFirst()
-    inside = text[..<end].dropFirst()
-    isOptional = after.hasPrefix("* ") || after.hasPrefix("\\* ")
-    rest = (isOptional ? after.drop { $0 != " " } : after).trimmed
-    // Not a link, a footnote, or the tag in "[P] Add a parser".
-    guard mark.count <= 1, after.first != "(", isChecked || mark.first?.isLetter != true && !mark.isDigits else {
-      return nil
-    }
-  }
-
-  var mark: Substring { inside.trimmed }
-  var isChecked: Bool { mark.unicodeScalars.first.map("xX✓✔✅".unicodeScalars.contains) ?? false }
-  var tick: TextEdit? { isChecked ? nil : TextEdit(replacing: inside.prefix(mark.isEmpty ? 1 : 3), with: "x") }
 }

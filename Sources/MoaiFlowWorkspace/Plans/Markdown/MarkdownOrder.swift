@@ -8,18 +8,40 @@ struct MarkdownOrder {
   private let plan: MarkdownPlan
   /// In the order of the file. Sections without tasks are omitted.
   private var children: [Node: [Node]] = [:]
+  /// For a phase's section, the item that represents the phase in a checklist of phases. It follows the phase's tasks.
+  private var phaseItems: [Int: Int] = [:]
+  /// The tasks whose titles start with numbers that count up, such as `06-01` and `06-02`.
+  private var series: Set<Int> = []
 
   init(_ plan: MarkdownPlan) {
     self.plan = plan
+    let withTasks = Set(plan.tasks.flatMap { plan.sections[$0.section].lineage })
+    if plan.dialect.isPlainMarkdown, case let items = plan.phaseItems.filter({ plan.tasks[$0.task].parent == nil }),
+      items.contains(where: { withTasks.contains($0.section) })
+    {
+      for (task, section) in items { phaseItems[section] = task }
+    }
+    let moved = Set(phaseItems.values)
+    var places: [(line: Int, task: Int?, section: Int)] = phaseItems.keys.map {
+      (plan.sections[$0].heading?.number ?? 0, nil, $0)
+    }
+    for (position, task) in plan.tasks.enumerated() where !moved.contains(position) {
+      if let parent = task.parent {
+        children[.task(parent), default: []].append(.task(position))
+      } else {
+        places.append((task.line.number, position, task.section))
+      }
+    }
     var known: Set<Int> = []
-    for (position, task) in plan.tasks.enumerated() {
-      children[task.parent.map(Node.task) ?? .section(task.section), default: []].append(.task(position))
-      for section in plan.sections[task.section].lineage where known.insert(section).inserted {
+    for (_, task, owner) in places.sorted(by: { $0.line < $1.line }) {
+      if let task { children[.section(owner), default: []].append(.task(task)) }
+      for section in plan.sections[owner].lineage where known.insert(section).inserted {
         if let parent = plan.sections[section].parent {
           children[.section(parent), default: []].append(.section(section))
         }
       }
     }
+    series = Set(children.values.flatMap { MarkdownOrder.series(among: MarkdownOrder.tasks(in: $0), of: plan) })
   }
 
   var order: PlanOrder { order(of: .section(0)) }
@@ -33,7 +55,43 @@ struct MarkdownOrder {
       stages[stages.count - 1].append(order(of: child))
     }
     if case .task(let position) = node { stages.append([.item(position)]) }
+    if case .section(let position) = node, let item = phaseItems[position] { stages.append([order(of: .task(item))]) }
     return .sequence(stages.map { .parallel($0) })
+  }
+
+  /// The first of three or more open items that run in parallel only because they have no numbers, although they
+  /// are the parts of one task or phase.
+  func firstUnorderedStep(among items: [PlanItem]) -> Int? {
+    guard !isSequential else { return nil }
+    return children.compactMap { node, nodes -> Int? in
+      if case .section(let position) = node, plan.sections[position].label == nil { return nil }
+      let unordered = MarkdownOrder.tasks(in: nodes).filter {
+        items[$0].isOpen && !plan.tasks[$0].isParallel && stepNumber($0) == nil
+      }
+      return unordered.count > 2 && !allowsAnyOrder(node) ? unordered[0] : nil
+    }.min()
+  }
+
+  private static func tasks(in nodes: [Node]) -> [Int] {
+    nodes.compactMap { if case .task(let position) = $0 { position } else { nil } }
+  }
+
+  /// The siblings whose leading groups of digits count up, whatever separates the groups.
+  private static func series(among siblings: [Int], of plan: MarkdownPlan) -> [Int] {
+    let numbered = siblings.compactMap { position -> (position: Int, groups: [Int])? in
+      let word = plan.tasks[position].text.undecorated.drop { $0 == "`" || $0 == "[" }.prefix { !$0.isWhitespace }
+      let groups = word.split { !$0.isLetter && !$0.isNumber }.prefix(while: \.isDigits)
+      // A year starts a date.
+      guard word.first?.isNumber == true, let first = groups.first, first.count < 4 else { return nil }
+      return (position, groups.compactMap { Int($0) })
+    }
+    let pairs = zip(numbered, numbered.dropFirst()).map { ($0.groups, $1.groups) }
+    let hasSuccessor = pairs.contains { $0.dropLast() == $1.dropLast() && ($1.last ?? 0) - ($0.last ?? 0) == 1 }
+    // Single numbers such as "401 page" and "402 page" are names, unless they start at the beginning.
+    guard hasSuccessor, pairs.allSatisfy({ $0.lexicographicallyPrecedes($1) }),
+      numbered[0].groups.count > 1 || numbered[0].groups[0] <= 1
+    else { return [] }
+    return numbered.map(\.position)
   }
 
   private var isSequential: Bool { plan.dialect.isSequential || plan.dialect == .cursor }
@@ -64,6 +122,7 @@ struct MarkdownOrder {
   /// In a plain checklist, `task1` is only a name, and `Fix #12` refers to an issue.
   private func stepNumber(_ position: Int) -> String? {
     let task = plan.tasks[position]
+    if task.number == nil, series.contains(position) { return String(task.text.prefix { !$0.isWhitespace }) }
     guard case .item(let listNumber) = task.line.kind, let label = task.label else { return task.number }
     let isName = label.rest.isEmpty && [.id, .task].contains(label.kind)
     let isReference = ["fix", "change", "pr", "story"].contains(task.text.prefix(while: \.isLetter).lowercased())

@@ -2,16 +2,16 @@ import MoaiCRDT
 import MoaiFlow
 
 extension MarkdownPlan {
-  func plan() throws(PlanError) -> PlanDocument {
-    if tasks.isEmpty, let table = document.lines.first(where: { $0.kind == .text && $0.content.first == "|" }) {
-      throw PlanError(
-        table.place,
-        "the rows of a table are not read as tasks; write them as a checklist, pass --structure headings, or have an agent convert the file with --goal"
-      )
-    }
+  /// - Parameter stopsInDoubt: false if the user or a tool's format has settled the reading. A doubt is then a remark.
+  func plan(stopsInDoubt: Bool) throws(PlanError) -> PlanDocument {
+    if tasks.isEmpty, let row = document.lines.first(where: \.isTableRow) { throw PlanError(table: row) }
     var plan = PlanDocument(dialect: dialect, items: try items(), title: document.title)
     try MarkdownDependencies(tasks, names: plan.items.map(\.name)).link(&plan.items)
-    plan.impliedOrder = hasOnlyStatedOrder(plan.items) ? .unordered : MarkdownOrder(self).order
+    if !hasOnlyStatedOrder(plan.items) {
+      let order = MarkdownOrder(self)
+      plan.impliedOrder = order.order
+      plan.firstUnorderedStep = order.firstUnorderedStep(among: plan.items)
+    }
     if dialect == .kiro { KiroPlan(self).apply(to: &plan) }
     plan.sections = contextSections
     if let lines = document.frontMatter?.lines {
@@ -23,9 +23,12 @@ extension MarkdownPlan {
     plan.skippedSections = document.outermost(
       unread.filter { !withTasks.contains($0) && $1.contains { $0.kind != .blank } }.map(\.key)
     ).map { String(sections[$0].title) }
-    let boxes = unread.flatMap(\.value).filter { $0.isItem && $0.checkbox?.isChecked == false }
-    if let first = boxes.first {
-      plan.remarks.append("Open checkboxes that are context, not tasks: \(boxes.count), starting at \(first.place).")
+    let audit = CheckboxAudit(self, items: plan.items)
+    if stopsInDoubt, let omission = audit.omission { throw omission }
+    plan.remarks += audit.remarks
+    if let (place, problem) = audit.contradiction {
+      if stopsInDoubt { throw PlanError(choosing: place, problem, doubt: .state) }
+      plan.remarks.append("At \(place), \(problem). The item counts as open.")
     }
     return plan
   }
@@ -37,9 +40,7 @@ extension MarkdownPlan {
       guard HeadingMeaning.state(markedIn: sections[phase].title) == nil,
         let item = context[phase]?.first(where: \.isItem)
       else { continue }
-      throw PlanError(
-        item.place,
-        "this phase has no checkboxes, unlike those around it; add [ ] to its tasks, or pass --structure list")
+      throw PlanError(choosing: item.place, "this phase has no checkboxes, unlike those around it")
     }
   }
 
@@ -77,10 +78,12 @@ extension MarkdownPlan {
     var used = Set(tasks.compactMap(\.attributes.name))
     var places: [[String]: String] = [:]
     var items: [PlanItem] = []
-    for task in tasks {
+    let checked = checkedRepetitions
+    for (position, task) in tasks.enumerated() {
       let lineage = sections[task.section].lineage
       let isSkipped = task.parent.map { items[$0].state == .skipped } ?? false
-      var item = task.item(inheriting: isSkipped ? .skipped : lineage.lazy.compactMap { states[$0] }.first)
+      let inherited = checked[position] == nil ? lineage.lazy.compactMap { states[$0] }.first : .done
+      var item = task.item(inheriting: isSkipped ? .skipped : inherited)
       if dialect == .ralph, item.fields["priority"] == nil {
         item.setPriority(
           lineage.lazy.compactMap { sections[$0].title.words.first.flatMap { TaskPriority(label: $0) } }.first)

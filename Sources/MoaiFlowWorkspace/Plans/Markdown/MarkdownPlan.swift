@@ -138,9 +138,7 @@ struct MarkdownPlan {
     let numbers = Set(tasks.map(\.number))
     for task in tasks {
       if let line = task.body.first(where: { task.successorNumber(in: $0).map(numbers.contains) == false }) {
-        throw PlanError(
-          line.place,
-          "this task is inside a code block; close the block above it, or indent the line if it is an example")
+        throw PlanError(hiddenTask: line)
       }
     }
   }
