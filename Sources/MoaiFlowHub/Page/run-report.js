@@ -6,6 +6,7 @@ import {block, capitalize, duration, inline, joined, time, truncate} from "./for
 import {icon} from "./icons.js";
 import {link, url} from "./links.js";
 import {amountText, total} from "./runs.js";
+import {withoutLogPath} from "./runner-records.js";
 import {taskLink} from "./task-labels.js";
 
 /** The minimum time between two loads, in milliseconds. The hub reads all tasks for each report. */
@@ -138,7 +139,7 @@ function taskRow(task, attempts) {
   const content = [
     h("div", {class: "card-header"}, grow(taskLink({...task, id: task.task_id})), statusBadge(task.outcome)),
     facts.some(Boolean) && muted(joined(facts, " · ")),
-    task.reason && block(task.reason),
+    task.reason && block(withoutLogPath(task.reason)),
     task.warnings.map(warning),
     summaryAndFiles(task),
   ];
@@ -147,7 +148,7 @@ function taskRow(task, attempts) {
 
 /** @param {RunReport["needs_you"][number]} need */
 function needRow(need) {
-  return h("div", {class: "grow stack"}, block(need.text), need.command && command(need.command));
+  return h("div", {class: "grow stack"}, block(withoutLogPath(need.text)), need.command && command(need.command));
 }
 
 /**

@@ -19,7 +19,13 @@ export function hasGivenUp(reason) { return reason?.startsWith(blockedPrefix) ??
 export function stopDetail(reason) { return hasGivenUp(reason) ? reason.slice(blockedPrefix.length) : reason; }
 
 /**
- * The same for a list, where the path of a log would crowd out the rest.
+ * Drops the path of a check's log, which would crowd out the rest. The attempt's page shows that output.
+ * @param {string} text
+ */
+export function withoutLogPath(text) { return text.replace(/ \(output in [^)]*\)/, ""); }
+
+/**
+ * A failure's reason for a list.
  * @param {string} reason
  */
-export function briefReason(reason) { return stopDetail(reason).replace(/ \(output in [^)]*\)/, ""); }
+export function briefReason(reason) { return withoutLogPath(stopDetail(reason)); }
