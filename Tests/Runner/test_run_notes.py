@@ -12,7 +12,7 @@ class RunNotes(RunnerTest):
     def test_two_agents_land_one_version_of_a_helper_without_a_conflict(self):
         self.add("one")
         self.add("two")
-        both_started = "touch $T/started-$MOAI_FLOW_TASK_TITLE; until [ -e $T/started-one -a -e $T/started-two ]; do sleep 0.05; done"
+        both_started = "touch $T/$MOAI_FLOW_TASK_TITLE; until [ -e $T/one -a -e $T/two ]; do sleep 0.05; done"
         self.run_tasks(f"{both_started}; {SHARE}", "--jobs", "2")
         self.assertEqual(len(self.landed()), 2)
         self.assertEqual(len(self.lines("turns")), 2)
