@@ -18,8 +18,8 @@ import Testing
   ]
   /// Arguments that a tool's handler uses itself.
   private static let handled: [String: Set<String>] = [
-    "task_claim": ["task"], "task_complete": ["next"], "task_list": ["brief", "task"], "state_get": ["field", "start"],
-    "state_update": ["conflict_id", "settle"],
+    "task_claim": ["task"], "task_complete": ["next"], "task_list": ["brief", "task"],
+    "state_get": ["field", "schema", "start"], "state_update": ["conflict_id", "settle"],
     "read_inbox": ["ack", "after", "show"],
   ]
 
