@@ -23,6 +23,19 @@ def names(items):
 
 
 class SearchTests(HubTestCase):
+    def test_an_unsupported_filter_is_an_error_even_without_items(self):
+        store = SwarmStore(self.member)
+        filters = {
+            "$or": {"$or": [{"a": 1}]}, "$not": {"$not": {"a": 1}}, "$gt": {"$gt": 1},
+            "$in": {"a": {"b": {"$in": [1]}}}}
+        for name, condition in filters.items():
+            with self.assertRaises(ValueError) as raised:
+                store.search(NOTES, filter=condition)
+            self.assertIn(name, str(raised.exception))
+        store.put(NOTES, "a", {"$schema": "note"})
+        for wanted in ("note", {"$eq": "note"}):
+            self.assertEqual(names(store.search(NOTES, filter={"$schema": wanted})), ["a"])
+
     def test_semantic_search_matches_the_reference_store(self):
         index = {"dims": 8, "embed": embed, "fields": ["text", "tags[*]"]}
         store = SwarmStore(self.member, index=index)

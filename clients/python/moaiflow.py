@@ -71,7 +71,7 @@ import zlib
 from collections.abc import Callable, Container, Generator, Hashable, Iterable, Iterator, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import KW_ONLY, dataclass, field
-from types import UnionType
+from types import FrameType, UnionType
 from typing import (
     Any, Generic, IO, Literal, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
 
@@ -82,8 +82,6 @@ __all__ = [
     "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Unreachable",
     "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
-
-__version__ = "0.4.0"
 
 
 # types.py: Static types for requests and responses. At run time, the values are plain dicts and strings.
@@ -2125,6 +2123,14 @@ class _LongPoll:
         return round(max(0, min(remaining, _MAX_WAIT_MS)))
 
 
+# _release.py: The client's version, which Tools/version writes.
+
+__version__ = "0.4.0"
+
+# Some proxies and firewalls reject a request that has no User-Agent.
+_IDENTITY_HEADERS = {"User-Agent": f"moaiflow-python/{__version__}"}
+
+
 # _signals.py: Cooperates with the program's signal handlers.
 
 # The callbacks of the running workers with their process ids, and the handlers to restore after the last has returned.
@@ -2731,7 +2737,7 @@ def _probe(endpoint: _Endpoint) -> bool:
         return True
     with contextlib.closing(_new_connection(endpoint, _PROBE_TIMEOUT)) as connection:
         try:
-            connection.request("GET", endpoint.prefix + "/readyz")
+            connection.request("GET", endpoint.prefix + "/readyz", headers=_IDENTITY_HEADERS)
             return endpoint.record_probe(connection.getresponse().status)
         except _TRANSPORT_ERRORS as error:
             if _is_from_signal_handler(error):
@@ -4450,7 +4456,7 @@ class _Client:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
 
     def _common_headers(self, endpoint: _Endpoint, method: str, path: str) -> dict[str, str]:
-        headers = self._consistency.headers(method, path)
+        headers = _IDENTITY_HEADERS | self._consistency.headers(method, path)
         if endpoint.hub_id:
             headers["Moai-Hub"] = endpoint.hub_id
         if self._token:
@@ -5245,47 +5251,158 @@ class _TaskRetries:
             del self._due_at[oldest]
 
 
+# _thread_waits.py: Finds out whether another thread is waiting for the current one. A new thread does not inherit
+# context variables, and Python does not record which thread started it. Only the stacks show that one thread cannot
+# continue until another has finished.
+
+# The functions that wait for threads or futures, by module and name, with the variable that holds them.
+_WAITING_FUNCTIONS = {
+    ("threading", "join"): "self",
+    ("concurrent.futures._base", "result"): "self",
+    ("concurrent.futures._base", "exception"): "self",
+    ("concurrent.futures._base", "wait"): "fs",
+    ("concurrent.futures._base", "as_completed"): "fs",
+    ("concurrent.futures._base", "result_iterator"): "fs",
+    ("concurrent.futures.thread", "shutdown"): "self",
+}
+# The function in which a pool's thread runs one job.
+_POOL_JOB = ("concurrent.futures.thread", "run")
+
+
+def _threads_awaiting_current() -> Iterator[int]:
+    """Yields the ids of the threads that wait for this thread or its pool job, directly or not, the nearest first."""
+    stacks = {ident: list(_stack(top)) for ident, top in sys._current_frames().items()}
+    threads = {thread.ident: thread for thread in threading.enumerate()}
+    awaited = {ident: _awaited_objects(stack) for ident, stack in stacks.items()}
+    found = [threading.get_ident()]
+    for ident in found:
+        jobs = [frame.f_locals.get("self") for frame in stacks[ident] if _function_of(frame) == _POOL_JOB]
+        work = [threads.get(ident), *(getattr(job, "future", None) for job in jobs)]
+        identities = {id(part) for part in work if part is not None}
+        for other, objects in awaited.items():
+            if other not in found and not identities.isdisjoint(map(id, objects)):
+                found.append(other)
+                yield other
+
+
+def _awaited_objects(stack: list[FrameType]) -> list[object]:
+    objects: list[object] = []
+    for frame in stack:
+        if variable := _WAITING_FUNCTIONS.get(_function_of(frame)):
+            value = frame.f_locals.get(variable)
+            # A pool that shuts down waits for all of its threads.
+            value = getattr(value, "_threads", value)
+            objects += value if isinstance(value, (list, tuple, set, dict)) else [value]
+    return objects
+
+
+def _stack(frame: FrameType | None) -> Iterator[FrameType]:
+    while frame is not None:
+        yield frame
+        frame = frame.f_back
+
+
+def _function_of(frame: FrameType) -> tuple[str, str]:
+    return frame.f_globals.get("__name__", ""), frame.f_code.co_name
+
+
 # _scopes.py: Tells the handlers and `locked` blocks of one agent apart, so that their reservations exclude each other.
 # Two reservations of one agent conflict unless one scope is a prefix of the other.
 
 _MAX_SCOPE_DEPTH = 32
+# The first and the longest interval between checks whether a block's thread has begun to wait for this thread.
+_FIRST_RECHECK_MS = 25
+_MAX_RECHECK_MS = 500
 
 
 @dataclass(frozen=True)
 class _Scope:
     """The place in a program from which a reservation is requested."""
 
-    # The lease token of the running handler, if there is one.
+    # In a handler: one element for each `locked` block around its worker, and then its lease token.
     handler: tuple[str, ...] = ()
-    # One element for each enclosing `locked` block.
+    # One element for each other enclosing `locked` block.
     blocks: tuple[str, ...] = ()
+    # Whether one of `blocks` has reserved files.
+    has_files: bool = False
 
     @staticmethod
     def current() -> _Scope:
         return _CURRENT_SCOPE.get(_Scope())
 
+    @staticmethod
+    def around_worker() -> _Scope:
+        """The blocks whose reservations a worker's handlers share."""
+        scope = _Scope.current()
+        scope = scope if scope.elements else scope._within_awaiting_block()
+        # Under another task's token, a handler would wait for the files of its own task.
+        return _Scope() if scope.handler else scope
+
     @property
     def elements(self) -> tuple[str, ...]:
         return self.handler + self.blocks
 
-    def nested(self, id: str | None) -> _Scope:
+    def for_handler(self, token: str) -> _Scope:
+        return _Scope(handler=(*self.blocks[:_MAX_SCOPE_DEPTH - 1], token))
+
+    def nested(self, id: str | None, *, has_files: bool) -> _Scope:
         """The scope of a new block. It is random, except that a repeated `id` must send the same request."""
-        if len(self.elements) >= _MAX_SCOPE_DEPTH:
-            return self
         element = hashlib.sha256(_idempotency_key(id).encode()).hexdigest()[:16]
-        return _Scope(self.handler, (*self.blocks, element))
+        return _Scope(blocks=(element,), has_files=has_files)._within(self)
+
+    def candidates(self) -> _ScopeCandidates:
+        """The scopes with which a new block asks for its reservation.
+
+        If a thread waits for this one from inside a block, the new block counts as nested in that block. Otherwise
+        the two would wait for each other.
+        """
+        recheck_ms = _FIRST_RECHECK_MS
+        while self._may_be_awaited():
+            adopted = self._within_awaiting_block()
+            if adopted != self and len(self.blocks) > 1:
+                # This thread's own outer blocks share their reservations only with the original scope.
+                yield self, 0
+            yield adopted, recheck_ms
+            recheck_ms = min(2 * recheck_ms, _MAX_RECHECK_MS)
+        while True:
+            yield self, None
 
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:
         token = _CURRENT_SCOPE.set(self)
+        if self.blocks:
+            _OPEN_BLOCKS[id(token)] = threading.get_ident(), self
         try:
             yield
         finally:
+            _OPEN_BLOCKS.pop(id(token), None)
             with contextlib.suppress(ValueError):  # The block ends in another task or thread.
                 _CURRENT_SCOPE.reset(token)
 
+    def _may_be_awaited(self) -> bool:
+        threads = {thread for thread, _ in _OPEN_BLOCKS.copy().values()}
+        return not self.handler and bool(threads - {threading.get_ident()})
+
+    def _within_awaiting_block(self) -> _Scope:
+        if self._may_be_awaited():
+            innermost = dict(_OPEN_BLOCKS.copy().values())
+            for thread in _threads_awaiting_current():
+                if outer := innermost.get(thread):
+                    # A thread that has the block's context is nested already.
+                    return self if outer.blocks[-1] in self.blocks else self._within(outer)
+        return self
+
+    def _within(self, outer: _Scope) -> _Scope:
+        blocks = (outer.blocks + self.blocks)[:_MAX_SCOPE_DEPTH - len(outer.handler)]
+        return _Scope(outer.handler, blocks, outer.has_files or self.has_files)
+
+
+# For each request of a waiting call: its scope, and any limit for its wait in milliseconds.
+_ScopeCandidates = Iterator[tuple[_Scope, int | None]]
 
 _CURRENT_SCOPE: contextvars.ContextVar[_Scope] = contextvars.ContextVar("moaiflow_scope")
+# The thread and the scope of each open `locked` block in this process, oldest first.
+_OPEN_BLOCKS: dict[int, tuple[int, _Scope]] = {}
 
 
 # _sync/agent.py: The base of the classes that make up a member's API.
@@ -5359,7 +5476,9 @@ class _Locks(_Agent):
         """
         fields = _without_none(
             files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
-        return self._lock(fields, _Scope.current().handler, wait_ms, id)
+        scope = _Scope(handler=_Scope.current().handler)
+        reservation, _ = self._lock(fields, itertools.repeat((scope, None)), wait_ms, id)
+        return reservation
 
     def renew_lock(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> str:
         """Extends a reservation to `lease_ms` from now, and returns its new end. `locked` does this for you."""
@@ -5377,17 +5496,18 @@ class _Locks(_Agent):
     ) -> Iterator[Reservation]:
         """Holds and renews a reservation for the duration of a block. Takes the arguments of `lock`.
 
-        Concurrent blocks exclude each other, even those of one agent, and nested blocks do not. Without `wait_ms`, a
+        Concurrent blocks exclude each other, even those of one agent, and nested blocks do not. A worker that runs in
+        the block counts as nested, and so does a thread or a pool's job that the block waits for. Without `wait_ms`, a
         block waits up to five minutes for this agent's other blocks, and does not wait for other agents.
 
         If the reservation was lost, the end of the block raises a `HubError` with the code `reservation_lost`. A
         process that is forked within the block does not release it.
         """
         runtime = self.swarm.hub._runtime
-        scope = _Scope.current().nested(id)
+        scopes = _Scope.current().nested(id, has_files=bool(files)).candidates()
         fields = _without_none(
             files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
-        reservation = self._lock(fields, scope.elements, wait_ms, id)
+        reservation, scope = self._lock(fields, scopes, wait_ms, id)
         token = reservation["token"]
         interval = lease_ms / 3000
         process = os.getpid()
@@ -5418,21 +5538,23 @@ class _Locks(_Agent):
             runtime.finish(functools.partial(self.unlock, token))
 
     def _lock(
-        self, fields: dict[str, JSON], scope: tuple[str, ...], wait_ms: int | None, id: str | None
-    ) -> Reservation:
-        fields = fields | _without_none(scope=scope or None)
-
-        def request(waits: _Waits, limit_ms: int) -> Reservation:
+        self, fields: dict[str, JSON], scopes: _ScopeCandidates, wait_ms: int | None, id: str | None
+    ) -> tuple[Reservation, _Scope]:
+        def request(waits: _Waits, limit_ms: int) -> tuple[Reservation, _Scope]:
             poll = _LongPoll(limit_ms, waits)
             while True:
+                scope, longest_ms = next(scopes)
+                body = fields | _without_none(scope=scope.elements or None)
+                next_ms = poll.next_wait_ms() if longest_ms is None else min(longest_ms, poll.next_wait_ms())
                 try:
-                    return self._post_and_wait(
-                        "/reservations", fields, id, wait_ms=poll.next_wait_ms(), waits=waits, has="token")
+                    reservation = self._post_and_wait(
+                        "/reservations", body, id, wait_ms=next_ms, waits=waits, has="token")
+                    return reservation, scope
                 except HubError as error:
                     if error.code != "reserved" or poll.is_over:
                         raise
 
-        def attempt(waits: _Waits) -> Reservation:
+        def attempt(waits: _Waits) -> tuple[Reservation, _Scope]:
             try:
                 return request(waits, wait_ms or 0)
             except HubError as error:
@@ -5440,7 +5562,7 @@ class _Locks(_Agent):
                     raise
             return request(waits, _OWN_LOCK_WAIT_MS)
 
-        return self.swarm.hub._runtime.acquire(attempt, lambda reservation: self.unlock(reservation["token"]))
+        return self.swarm.hub._runtime.acquire(attempt, lambda granted: self.unlock(granted[0]["token"]))
 
 
 # _sync/mail.py: Messages between agents, and questions to people.
@@ -7947,6 +8069,69 @@ class Work:
         return all(now < confirmed + self.lease.lease_ms / 1000 for now, confirmed in clocks)
 
 
+# _handler_exits.py: Decides whether a handler's `sys.exit` is the fault of its task or of the program.
+
+# After this many tasks in a row have exited, the worker stops. A lower number lets a few adjacent bad tasks stop it. A
+# higher number calls a broken handler more often.
+_MAX_EXITS_IN_A_ROW = 10
+
+
+class _HandlerExit(Exception):
+    """Carries a SystemExit or KeyboardInterrupt out of a handler, because either would stop an event loop."""
+
+    def __init__(self, reason: BaseException, *, has_attempts_left: bool) -> None:
+        self.reason = reason
+        self.has_attempts_left = has_attempts_left
+
+    @property
+    def failure(self) -> RuntimeError:
+        """The error with which the attempt fails."""
+        error = RuntimeError(f"the handler tried to exit with {self.reason!r}")
+        error.__cause__ = self.reason
+        return error
+
+
+_Exited = tuple[Lease, _HandlerExit]
+
+
+class _HandlerExits:
+    """The tasks whose handler has exited. The worker keeps their leases until other tasks show where the fault is.
+
+    The methods that return tasks hand them back to the worker, which must fail or release them.
+    """
+
+    def __init__(self) -> None:
+        self.undecided: list[_Exited] = []
+        # Whether any call of the handler has ended without an exit.
+        self.handler_has_worked = False
+        # The ids of the tasks that have exited since the last such call.
+        self._in_a_row: set[str] = set()
+
+    @property
+    def are_too_many(self) -> bool:
+        return bool(self.undecided) and len(self._in_a_row) >= _MAX_EXITS_IN_A_ROW
+
+    def exited(self, lease: Lease, error: _HandlerExit) -> list[_Exited]:
+        """Returns the tasks that are at fault."""
+        if self.handler_has_worked and lease.attempt > 1:
+            # The retries of bad tasks gather at the end of a queue, so they are no evidence against the handler.
+            return [(lease, error)]
+        self.undecided.append((lease, error))
+        self._in_a_row.add(lease.id)
+        return []
+
+    def ended_without_exit(self) -> list[_Exited]:
+        """Returns the tasks that are at fault."""
+        self.handler_has_worked = True
+        self._in_a_row.clear()
+        return self.take()
+
+    def take(self) -> list[_Exited]:
+        exited = self.undecided
+        self.undecided = []
+        return exited
+
+
 # _sync/handlers.py: Runs a worker's handlers, and enforces their time limit.
 
 # The most handlers that run on after their time limit without occupying a slot.
@@ -7954,6 +8139,8 @@ _MAX_ABANDONED = 100
 # The most seconds between two checks that count toward a time limit. A longer gap means that the worker was blocked,
 # and one handler that blocks it must not use up the time of the others.
 _MAX_CLOCK_STEP = 0.2
+# How long a claimed task waits for the handlers that use its files: one day.
+_TASK_FILES_WAIT_MS = 86_400_000
 
 
 @dataclass
@@ -7972,8 +8159,9 @@ class _Handlers:
     """The running handlers of one worker."""
 
     def __init__(
-        self, executor: _Executor, handler: Callable[[Lease], JSON], timeout_ms: int | None
+        self, member: Member, executor: _Executor, handler: Callable[[Lease], JSON], timeout_ms: int | None
     ) -> None:
+        self._member = member
         self._executor = executor
         self._handler = executor.adapt_blocking(handler)
         self._timeout_ms = math.inf if timeout_ms is None else _check_duration("timeout_ms", timeout_ms, 1)
@@ -7998,7 +8186,9 @@ class _Handlers:
     def occupied_slots(self) -> int:
         return len(self._runs) + max(0, self._abandoned - _MAX_ABANDONED)
 
-    def start(self, lease: Lease, done: Callable[[bytes, BaseException | None], None]) -> Callable[[], bool]:
+    def start(
+        self, lease: Lease, enclosure: _Scope, done: Callable[[bytes, BaseException | None], None]
+    ) -> Callable[[], bool]:
         """Starts a handler, and later calls `done` once with the encoded completion or the error.
 
         Returns a function that tries to cancel the handler, and returns whether that is possible.
@@ -8006,7 +8196,7 @@ class _Handlers:
         run = _Run(done, self._read_clock() + self._timeout_ms / 1000)
         self._runs[lease.token] = run
         run.cancel = self._executor.start(
-            functools.partial(self._handle, lease, run), functools.partial(self._finished, lease))
+            functools.partial(self._handle, lease, enclosure, run), functools.partial(self._finished, lease))
         return run.cancel
 
     def enforce_time_limit(self) -> None:
@@ -8025,18 +8215,29 @@ class _Handlers:
     def close(self) -> None:
         self._executor.close()
 
-    def _handle(self, lease: Lease, run: _Run) -> bytes:
+    def _handle(self, lease: Lease, enclosure: _Scope, run: _Run) -> bytes:
         """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
-        run.has_started = True
         try:
-            with _Scope(handler=(lease.token,)).entered(), _consumer_span(lease):
-                result = self._handler(lease)
+            with enclosure.for_handler(lease.token).entered():
+                if enclosure.blocks and lease.files:
+                    # Inside a block, the hub keeps handlers apart by their reservations, but not by their tasks' files.
+                    self._member.lock(*lease.files, lease=lease.token, wait_ms=_TASK_FILES_WAIT_MS)
+                    run.deadline = self._clock + self._timeout_ms / 1000
+                run.has_started = True
+                with _consumer_span(lease):
+                    result = self._handler(lease)
         except (SystemExit, KeyboardInterrupt) as error:
             if _is_interrupt(error) or os.getpid() != self._process:
                 raise
-            # Either exception would stop an event loop.
-            raise RuntimeError(f"the handler tried to exit with {error!r}") from error
+            raise _HandlerExit(error, has_attempts_left=self._has_attempts_left(lease)) from error
         return _encode_json({"token": lease.token} if result is None else {"token": lease.token, "result": result})
+
+    def _has_attempts_left(self, lease: Lease) -> bool:
+        try:
+            task = self._member.swarm.task(lease.id)
+        except (HubError, Unreachable):
+            return False
+        return task is not None and lease.attempt < task["max_attempts"]
 
     def _finished(self, lease: Lease, completion: bytes, error: BaseException | None) -> None:
         run = self._runs.pop(lease.token, None)
@@ -8249,6 +8450,10 @@ class _Claim:
     key: str
     # Whether the worker held no tasks and expected no retries when it first sent the claim.
     was_idle: bool
+    # The `locked` blocks that the worker runs in.
+    enclosure: _Scope
+    # Whether the worker was waiting for another task to explain a handler's exit.
+    tests_exits: bool
     is_repeated: bool = False
     # The claim's wait. None while the claim is not in flight.
     waits: _Waits | None = None
@@ -8276,7 +8481,8 @@ class _Worker:
         self._retries = retries
 
         self._inbox = _Inbox()
-        self._handlers = _Handlers(_Executor(self._runtime, self._inbox), handler, timeout_ms)
+        self._handlers = _Handlers(member, _Executor(self._runtime, self._inbox), handler, timeout_ms)
+        self._exits = _HandlerExits()
         self._requests = _Executor(self._runtime, self._inbox)
         self._renewals = _RequestQueue(self._requests)
         self._reporter = _Reporter(member, self._requests, retries, self._settled)
@@ -8333,6 +8539,8 @@ class _Worker:
         self._handlers.enforce_time_limit()
         if self._is_asked_to_stop():
             self._begin_shutdown()
+        if self._exits.are_too_many and not self._handlers.are_running:
+            self._stop_after_exits()
         if self._grace_ends_at is None:
             self._claim_if_due(now)
         elif self._continue_shutdown(now, self._grace_ends_at):
@@ -8353,30 +8561,35 @@ class _Worker:
     def _claim_if_due(self, now: float) -> None:
         claim = self._claim
         if claim is not None and claim.waits is not None:
-            if self._until_empty and self._was_queue_empty and self._is_idle(now) and not claim.was_idle:
-                # The last task has ended, so replace the waiting claim with a final check.
+            needs_final_check = self._until_empty and self._is_idle(now) and not claim.was_idle
+            if self._was_queue_empty and (needs_final_check or (self._must_test_exits and not claim.tests_exits)):
+                # Replace the waiting claim with one that reports an empty queue at once.
                 claim.waits.end()
             return
-        if now < self._claim_not_before:
+        if now < self._claim_not_before or self._exits.are_too_many:
             return
         if claim is None:
             # Unacknowledged results do not occupy a slot, but they are limited too, in case the hub is slow.
             free_slots = self._concurrency - self._handlers.occupied_slots
-            count = min(free_slots, 2 * self._concurrency - len(self._held), _MAX_BATCH_TASKS)
+            active = len(self._held) - len(self._exits.undecided)
+            count = min(free_slots, 2 * self._concurrency - active, _MAX_BATCH_TASKS)
             if count <= 0:
                 return
-            claim = self._claim = _Claim(count, _idempotency_key(), was_idle=self._is_idle(now))
+            claim = self._claim = _Claim(
+                count, _idempotency_key(), was_idle=self._is_idle(now), enclosure=_Scope.around_worker(),
+                tests_exits=self._must_test_exits)
         claim.waits = _Waits(self._runtime.waits)
         # The hub serves a claim faster if it does not ask to wait.
-        should_wait = self._was_queue_empty and not (self._until_empty and claim.was_idle)
+        should_wait = self._was_queue_empty and not (self._until_empty and claim.was_idle) and not claim.tests_exits
         self._requests.start(
             functools.partial(self._send_claim, claim, claim.waits, should_wait),
             functools.partial(self._claim_finished, claim))
 
     def _send_claim(self, claim: _Claim, waits: _Waits, should_wait: bool) -> _Claimed:
         wait_ms = _LongPoll(math.inf if should_wait else 0, waits).next_wait_ms()
+        # A claim that separates files would skip the tasks whose files an enclosing block holds.
         return self._member._claim_once(
-            claim.count, self._lease_ms, wait_ms, waits, claim.key, separate_files=True)
+            claim.count, self._lease_ms, wait_ms, waits, claim.key, separate_files=not claim.enclosure.has_files)
 
     def _claim_finished(self, claim: _Claim, claimed: _Claimed, error: BaseException | None) -> None:
         self._claim, claim.waits = None, None
@@ -8385,6 +8598,8 @@ class _Worker:
             return
         self._has_reached_hub = True
         self._was_queue_empty = not claimed.leases
+        if self._was_queue_empty and claim.tests_exits and self._must_test_exits:
+            self._judge_exits_alone(claimed)
         if self._was_queue_empty and self._until_empty and claim.was_idle:
             if claimed.awaits_files_of(self._member.agent):
                 self._claim_not_before = time.monotonic() + _SKIPPED_TASKS_DELAY
@@ -8398,7 +8613,8 @@ class _Worker:
             renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
             task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
             if self._grace_ends_at is None and not self._is_asked_to_stop():
-                task.cancel = self._handlers.start(lease, functools.partial(self._handler_finished, task))
+                task.cancel = self._handlers.start(
+                    lease, claim.enclosure, functools.partial(self._handler_finished, task))
             else:
                 self._reporter.release(lease)
 
@@ -8420,6 +8636,12 @@ class _Worker:
             return
         task.cancel, task.work._is_ending = None, True
         lease = task.work.lease
+        if isinstance(error, _HandlerExit):
+            self._fail_exited(self._exits.exited(lease, error))
+            if self._grace_ends_at is not None:
+                self._release_exited()
+            return
+        self._fail_exited(self._exits.ended_without_exit())
         if error is None:
             self._reporter.complete(lease, completion)
         elif isinstance(error, (SystemExit, KeyboardInterrupt)):
@@ -8434,6 +8656,36 @@ class _Worker:
     def _settled(self, lease: Lease) -> None:
         del self._held[lease.token]
         self._last_settled_at = time.monotonic()
+
+    # Handlers that exit
+
+    @property
+    def _must_test_exits(self) -> bool:
+        """Whether only another task can show if the exits so far are the fault of their tasks."""
+        return bool(self._exits.undecided) and (self._exits.handler_has_worked or not self._handlers.are_running)
+
+    def _judge_exits_alone(self, claimed: _Claimed) -> None:
+        """Decides about the exits when the worker can get no other task."""
+        # The leases of the exited tasks can keep others back, through their files or the agent's capacity.
+        has_ready_tasks = claimed.outlook is not None and claimed.outlook["ready"] > 0
+        can_retry = all(error.has_attempts_left for _, error in self._exits.undecided)
+        if self._exits.handler_has_worked or (has_ready_tasks and can_retry):
+            self._fail_exited(self._exits.take())
+        else:
+            self._stop_after_exits()
+
+    def _stop_after_exits(self) -> None:
+        _, first = self._exits.undecided[0]
+        _log.warning("%s stops, because its handler exits on every task: %r", self._member.agent, first.reason)
+        self._begin_shutdown(first.reason)
+
+    def _fail_exited(self, exited: list[_Exited]) -> None:
+        for lease, error in exited:
+            self._reporter.fail(lease, error.failure)
+
+    def _release_exited(self) -> None:
+        for lease, _ in self._exits.take():
+            self._reporter.release(lease)
 
     # Renewing
 
@@ -8477,6 +8729,7 @@ class _Worker:
 
     def _begin_shutdown(self, error: BaseException | None = None) -> None:
         self._error = self._error or error
+        self._release_exited()
         if self._grace_ends_at is None:
             self._grace_ends_at = time.monotonic() + self._grace
             if self._claim is not None and self._claim.waits is not None:
@@ -8560,6 +8813,9 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         The handler's return value becomes the task's result, and an exception fails the attempt. The worker renews
         leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
         cancelled. A sync handler runs in a thread, and continues to its end.
+
+        A handler that calls `sys.exit` fails its own attempt. If it exits on every task, the worker releases those
+        tasks and raises the `SystemExit`.
 
         SIGINT, SIGTERM, `stop`, `end_waits` and cancellation start a graceful shutdown. The worker stops claiming,
         gives running handlers `grace_ms` to finish, and releases the remaining tasks without using an attempt. A second

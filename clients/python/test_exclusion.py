@@ -1,6 +1,7 @@
 """Locks and the files of tasks exclude the other handlers of the same agent."""
 
 import asyncio
+import concurrent.futures
 import contextlib
 import threading
 
@@ -83,6 +84,70 @@ class ExclusionTests(SharedHubTests):
             self.assertEqual(self.swarm.task(1)["state"], "ready")
         together(worker.join)
         self.assertEqual([task["state"] for task in self.swarm.tasks()], ["completed", "ready"])
+
+    def test_a_worker_inside_a_block_shares_its_files_and_keeps_its_handlers_apart(self) -> None:
+        def handle(_task) -> None:
+            with self.alice.locked("total.txt", wait_ms=0):
+                self.add_one()
+
+        def program() -> None:
+            with self.alice.locked("*.txt"):
+                self.work_on_four(handle, files=["total.txt"])
+
+        together(program, seconds=30)
+        self.assertEqual(self.total, 4)
+
+    def test_an_async_worker_inside_a_block(self) -> None:
+        async def program() -> None:
+            async with AsyncHub(self.url) as hub:
+                alice = hub.swarm().join("alice")
+                async with alice.locked("*.txt"):
+                    await alice.work(lambda _: self.add_one(), concurrency=4, until_empty=True)
+
+        self.alice.add_plan([{"payload": n, "max_attempts": 1, "files": ["total.txt"]} for n in range(4)])
+        asyncio.run(asyncio.wait_for(program(), 30))
+        self.assertEqual(self.total, 4)
+
+    def test_a_worker_in_a_thread_that_the_block_waits_for(self) -> None:
+        self.alice.add_task(1, files=["a.txt"])
+        with self.alice.locked("*.txt"):
+            together(lambda: self.alice.work(lambda _: "done", until_empty=True), seconds=30)
+        self.assertEqual(self.swarm.result(1), "done")
+
+    def test_jobs_that_a_block_waits_for_are_nested_in_it_and_exclude_each_other(self) -> None:
+        def job(number: int) -> None:
+            # Even jobs reach the block's files from a block of their own.
+            outer = contextlib.nullcontext() if number % 2 else self.alice.locked(f"{number}.md")
+            with outer, self.alice.locked("total.txt", wait_ms=30_000, id=f"job-{next(ids)}"):
+                self.total += 1
+                self.assertEqual(len([held for held in self.swarm.reservations() if "total.txt" in held["files"]]), 1)
+
+        def submit(pool) -> list:
+            return [pool.submit(job, number) for number in range(3)]
+
+        ids = iter(range(100))
+        ways = [
+            lambda pool: list(pool.map(job, range(3))),
+            lambda pool: [future.result() for future in submit(pool)],
+            lambda pool: [future.result() for future in concurrent.futures.wait(submit(pool)).done],
+            lambda pool: [future.result() for future in concurrent.futures.as_completed(submit(pool))],
+            lambda pool: [future.result() for future in (submit(pool), pool.shutdown())[0]],
+            lambda pool: pool.submit(together, lambda: job(0), lambda: job(1), lambda: job(2)).result(),
+        ]
+        for wait in ways:
+            with concurrent.futures.ThreadPoolExecutor(3) as pool, self.alice.locked("*.txt"):
+                wait(pool)
+        self.assertEqual(self.total, 3 * len(ways))
+
+    def test_another_job_of_the_same_pool_still_waits_for_the_block(self) -> None:
+        def job() -> None:
+            with self.alice.locked("total.txt", wait_ms=300):
+                pass
+
+        with concurrent.futures.ThreadPoolExecutor(2) as pool, self.alice.locked("*.txt"):
+            unrelated = pool.submit(job)
+            pool.submit(eventually, unrelated.done).result()
+        self.assertRaisesRegex(HubError, "reserved", unrelated.result)
 
     def test_deep_nesting_works_and_another_agent_fails_at_once(self) -> None:
         with contextlib.ExitStack() as blocks:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import sqlite3
 import subprocess
 import sys
 import threading
@@ -61,6 +62,14 @@ class AsyncHandlerTests(AsyncHubTests):
             await soon(self.bob.work(lambda _: asyncio.get_running_loop().time(), until_empty=True))
         self.assertEqual("".join(logged.output).count("async def"), 1)
         self.assertEqual(await self.states(), [("completed", 0)] * 2)
+
+    async def test_a_plain_function_can_use_a_sqlite_connection_of_the_loops_thread(self) -> None:
+        database = sqlite3.connect(":memory:")
+        self.addCleanup(database.close)
+        await self.alice.add_task(1, max_attempts=1)
+        with self.assertLogs("moaiflow", "WARNING"):
+            await soon(self.bob.work(lambda _: database.execute("SELECT 7").fetchone()[0], until_empty=True))
+        self.assertEqual(await self.swarm.result(1), 7)
 
     async def test_the_time_limit_cancels_a_coroutine_and_discards_its_result(self) -> None:
         cancelled = []

@@ -51,6 +51,7 @@ from ._errors import (
 from ._models import JSON as JSON
 from ._models import Answer, Batch, Change, Lease, Reading, Written
 from ._policies import MergeRule, policy_for
+from ._release import __version__ as __version__
 from ._sync.copies import SynchronizedCopy
 from ._sync.hub import Hub
 from ._sync.member import Member
@@ -68,8 +69,6 @@ __all__ = [
     "State", "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure",
     "TaskNotCompleted", "Unreachable", "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
-
-__version__ = "0.4.0"
 
 # Tracebacks and pickles use the public names, as they do with the single file.
 for _class in (

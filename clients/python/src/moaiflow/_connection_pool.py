@@ -6,12 +6,14 @@ import asyncio
 import functools
 import http.client
 import ssl
+import sys
 from collections.abc import AsyncGenerator
 from typing import Any, cast
 
 from ._endpoint import _MAX_IDLE, _PROBE_TIMEOUT, _Endpoint
 from ._http_messages import _encode_request, _ResponseParser
 from ._models import _clocks
+from ._release import _IDENTITY_HEADERS
 from ._retry import _TRANSPORT_ERRORS
 
 # The limit for concurrent requests that do not wait, so that a large `gather` does not run out of file descriptors.
@@ -21,6 +23,8 @@ _MAX_ACTIVE_REQUESTS = 100
 _MAX_UNREAD_BYTES = 1 << 20
 # Seconds after which a host's next address is tried too (RFC 8305).
 _NEXT_ADDRESS_DELAY = 0.25
+# In these versions, asyncio fails to try several addresses at once if tasks start eagerly (python/cpython#124309).
+_RACES_NEED_LAZY_TASKS = sys.version_info < (3, 12, 8) or sys.version_info[:3] == (3, 13, 0)
 
 
 class _Connection(asyncio.Protocol):
@@ -140,7 +144,8 @@ class _Pool:
 
     async def connect(self, endpoint: _Endpoint, timeout: float) -> _Connection:
         options: dict[str, Any] = {"ssl": self._tls} if endpoint.scheme == "https" else {}
-        if isinstance(self.loop, asyncio.BaseEventLoop):  # uvloop lacks this option.
+        can_race = not (_RACES_NEED_LAZY_TASKS and self.loop.get_task_factory())
+        if can_race and isinstance(self.loop, asyncio.BaseEventLoop):  # uvloop lacks this option.
             options["happy_eyeballs_delay"] = _NEXT_ADDRESS_DELAY
         opening = self.loop.create_task(
             self.loop.create_connection(lambda: _Connection(self, endpoint), endpoint.host, endpoint.port, **options))
@@ -175,7 +180,7 @@ class _Pool:
             return False
         timer = self.loop.call_later(_PROBE_TIMEOUT, connection.abort, TimeoutError("timed out"))
         try:
-            response = connection.send(_encode_request(endpoint, "GET", "/readyz", {}, None))
+            response = connection.send(_encode_request(endpoint, "GET", "/readyz", _IDENTITY_HEADERS, None))
             while response.head is None:
                 await connection.receive()
             return endpoint.record_probe(response.head.status)

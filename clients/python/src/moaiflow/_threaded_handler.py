@@ -20,6 +20,15 @@ _Outcome = tuple[Any, BaseException | None]
 
 # Seconds between checks whether the threads have started all calls.
 _BATCH_INTERVAL = 0.001
+# How asyncio, sqlite3 and signal report a call from the wrong thread. None of them has an exception class for it.
+_WRONG_THREAD = re.compile(
+    "no (running|current) event loop|can only be used in that same thread|only works in main thread")
+
+
+def _needs_loop_thread(error: BaseException | None) -> bool:
+    """Whether a function has failed because it uses the event loop, or an object that belongs to the loop's thread."""
+    messages = error.args if isinstance(error, Exception) else ()
+    return any(isinstance(message, str) and _WRONG_THREAD.search(message) for message in messages)
 
 
 class _ThreadedHandler:
@@ -42,9 +51,10 @@ class _ThreadedHandler:
 
     async def __call__(self, argument: Any) -> Any:
         result, error = (self._function(argument), None) if self._needs_loop else await self._in_thread(argument)
-        if type(error) is RuntimeError and re.search("no (running|current) event loop", str(error)):
-            # A function such as `lambda task: asyncio.gather(…)` works only on the loop. Handlers are safe to repeat.
-            _log.warning("the handler needs the event loop, so it is called again there; declare it with 'async def'")
+        if _needs_loop_thread(error):
+            # Handlers are safe to repeat.
+            _log.warning(
+                "the handler needs the event loop's thread, so it is called again there; declare it with 'async def'")
             result = self._function(argument)
             self._needs_loop = True
         elif error is not None:

@@ -144,7 +144,8 @@ class _AsyncRuntime:
             with contextlib.suppress(RuntimeError):  # The loop is closed.
                 task.cancel()
 
-        task = self._spawn(run())
+        # The caller may be in the middle of a change, so this bypasses the task factory, which could be eager.
+        task = self._track(asyncio.Task(run()))
         task.set_name(name)
         return stop
 
@@ -154,7 +155,9 @@ class _AsyncRuntime:
         return _Watchdog(keeper).running()
 
     def _spawn(self, coroutine: Coroutine[Any, Any, _T]) -> asyncio.Task[_T]:
-        task = asyncio.create_task(coroutine)
+        return self._track(asyncio.create_task(coroutine))
+
+    def _track(self, task: asyncio.Task[_T]) -> asyncio.Task[_T]:
         self._tasks.add(task)
         task.add_done_callback(self._forget)
         return task

@@ -8,9 +8,11 @@ import os
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from .._encoding import _encode_json
-from .._errors import _log
+from .._errors import HubError, Unreachable, _log
+from .._handler_exits import _HandlerExit
 from .._models import JSON, Lease
 from .._scopes import _Scope
 from .._signals import _is_interrupt
@@ -19,11 +21,16 @@ from .._tracing import _consumer_span
 from .._waits import _EXIT_TIMEOUT
 from .concurrency import _AsyncExecutor
 
+if TYPE_CHECKING:
+    from .member import AsyncMember
+
 # The most handlers that run on after their time limit without occupying a slot.
 _MAX_ABANDONED = 100
 # The most seconds between two checks that count toward a time limit. A longer gap means that the worker was blocked,
 # and one handler that blocks it must not use up the time of the others.
 _MAX_CLOCK_STEP = 0.2
+# How long a claimed task waits for the handlers that use its files: one day.
+_TASK_FILES_WAIT_MS = 86_400_000
 
 
 @dataclass
@@ -42,8 +49,9 @@ class _AsyncHandlers:
     """The running handlers of one worker."""
 
     def __init__(
-        self, executor: _AsyncExecutor, handler: Callable[[Lease], JSON], timeout_ms: int | None
+        self, member: AsyncMember, executor: _AsyncExecutor, handler: Callable[[Lease], JSON], timeout_ms: int | None
     ) -> None:
+        self._member = member
         self._executor = executor
         self._handler = executor.adapt_blocking(handler)
         self._timeout_ms = math.inf if timeout_ms is None else _check_duration("timeout_ms", timeout_ms, 1)
@@ -68,7 +76,9 @@ class _AsyncHandlers:
     def occupied_slots(self) -> int:
         return len(self._runs) + max(0, self._abandoned - _MAX_ABANDONED)
 
-    def start(self, lease: Lease, done: Callable[[bytes, BaseException | None], None]) -> Callable[[], bool]:
+    def start(
+        self, lease: Lease, enclosure: _Scope, done: Callable[[bytes, BaseException | None], None]
+    ) -> Callable[[], bool]:
         """Starts a handler, and later calls `done` once with the encoded completion or the error.
 
         Returns a function that tries to cancel the handler, and returns whether that is possible.
@@ -76,7 +86,7 @@ class _AsyncHandlers:
         run = _Run(done, self._read_clock() + self._timeout_ms / 1000)
         self._runs[lease.token] = run
         run.cancel = self._executor.start(
-            functools.partial(self._handle, lease, run), functools.partial(self._finished, lease))
+            functools.partial(self._handle, lease, enclosure, run), functools.partial(self._finished, lease))
         return run.cancel
 
     def enforce_time_limit(self) -> None:
@@ -95,18 +105,29 @@ class _AsyncHandlers:
     def close(self) -> None:
         self._executor.close()
 
-    async def _handle(self, lease: Lease, run: _Run) -> bytes:
+    async def _handle(self, lease: Lease, enclosure: _Scope, run: _Run) -> bytes:
         """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
-        run.has_started = True
         try:
-            with _Scope(handler=(lease.token,)).entered(), _consumer_span(lease):
-                result = await self._handler(lease)
+            with enclosure.for_handler(lease.token).entered():
+                if enclosure.blocks and lease.files:
+                    # Inside a block, the hub keeps handlers apart by their reservations, but not by their tasks' files.
+                    await self._member.lock(*lease.files, lease=lease.token, wait_ms=_TASK_FILES_WAIT_MS)
+                    run.deadline = self._clock + self._timeout_ms / 1000
+                run.has_started = True
+                with _consumer_span(lease):
+                    result = await self._handler(lease)
         except (SystemExit, KeyboardInterrupt) as error:
             if _is_interrupt(error) or os.getpid() != self._process:
                 raise
-            # Either exception would stop an event loop.
-            raise RuntimeError(f"the handler tried to exit with {error!r}") from error
+            raise _HandlerExit(error, has_attempts_left=await self._has_attempts_left(lease)) from error
         return _encode_json({"token": lease.token} if result is None else {"token": lease.token, "result": result})
+
+    async def _has_attempts_left(self, lease: Lease) -> bool:
+        try:
+            task = await self._member.swarm.task(lease.id)
+        except (HubError, Unreachable):
+            return False
+        return task is not None and lease.attempt < task["max_attempts"]
 
     def _finished(self, lease: Lease, completion: bytes, error: BaseException | None) -> None:
         run = self._runs.pop(lease.token, None)

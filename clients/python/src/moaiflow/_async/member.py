@@ -79,6 +79,9 @@ class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVo
         leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
         cancelled. A sync handler runs in a thread, and continues to its end.
 
+        A handler that calls `sys.exit` fails its own attempt. If it exits on every task, the worker releases those
+        tasks and raises the `SystemExit`.
+
         SIGINT, SIGTERM, `stop`, `end_waits` and cancellation start a graceful shutdown. The worker stops claiming,
         gives running handlers `grace_ms` to finish, and releases the remaining tasks without using an attempt. A second
         signal or cancellation skips the grace period.

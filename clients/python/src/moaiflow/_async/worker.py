@@ -15,8 +15,10 @@ from typing import TYPE_CHECKING, Protocol
 
 from .._encoding import _idempotency_key
 from .._errors import HubError, Unreachable, WaitEnded, _is_transient, _log
+from .._handler_exits import _Exited, _HandlerExit, _HandlerExits
 from .._lease_keeper import _LeaseKeeper
 from .._models import JSON, Lease
+from .._scopes import _Scope
 from .._signals import _on_stop_signal
 from .._task_retries import _TaskRetries
 from .._waits import _EXIT_TIMEOUT, _LongPoll, _Waits
@@ -60,6 +62,10 @@ class _Claim:
     key: str
     # Whether the worker held no tasks and expected no retries when it first sent the claim.
     was_idle: bool
+    # The `locked` blocks that the worker runs in.
+    enclosure: _Scope
+    # Whether the worker was waiting for another task to explain a handler's exit.
+    tests_exits: bool
     is_repeated: bool = False
     # The claim's wait. None while the claim is not in flight.
     waits: _Waits | None = None
@@ -87,7 +93,8 @@ class _AsyncWorker:
         self._retries = retries
 
         self._inbox = _AsyncInbox()
-        self._handlers = _AsyncHandlers(_AsyncExecutor(self._runtime, self._inbox), handler, timeout_ms)
+        self._handlers = _AsyncHandlers(member, _AsyncExecutor(self._runtime, self._inbox), handler, timeout_ms)
+        self._exits = _HandlerExits()
         self._requests = _AsyncExecutor(self._runtime, self._inbox)
         self._renewals = _AsyncRequestQueue(self._requests)
         self._reporter = _AsyncReporter(member, self._requests, retries, self._settled)
@@ -144,6 +151,8 @@ class _AsyncWorker:
         self._handlers.enforce_time_limit()
         if self._is_asked_to_stop():
             self._begin_shutdown()
+        if self._exits.are_too_many and not self._handlers.are_running:
+            self._stop_after_exits()
         if self._grace_ends_at is None:
             self._claim_if_due(now)
         elif self._continue_shutdown(now, self._grace_ends_at):
@@ -164,30 +173,35 @@ class _AsyncWorker:
     def _claim_if_due(self, now: float) -> None:
         claim = self._claim
         if claim is not None and claim.waits is not None:
-            if self._until_empty and self._was_queue_empty and self._is_idle(now) and not claim.was_idle:
-                # The last task has ended, so replace the waiting claim with a final check.
+            needs_final_check = self._until_empty and self._is_idle(now) and not claim.was_idle
+            if self._was_queue_empty and (needs_final_check or (self._must_test_exits and not claim.tests_exits)):
+                # Replace the waiting claim with one that reports an empty queue at once.
                 claim.waits.end()
             return
-        if now < self._claim_not_before:
+        if now < self._claim_not_before or self._exits.are_too_many:
             return
         if claim is None:
             # Unacknowledged results do not occupy a slot, but they are limited too, in case the hub is slow.
             free_slots = self._concurrency - self._handlers.occupied_slots
-            count = min(free_slots, 2 * self._concurrency - len(self._held), _MAX_BATCH_TASKS)
+            active = len(self._held) - len(self._exits.undecided)
+            count = min(free_slots, 2 * self._concurrency - active, _MAX_BATCH_TASKS)
             if count <= 0:
                 return
-            claim = self._claim = _Claim(count, _idempotency_key(), was_idle=self._is_idle(now))
+            claim = self._claim = _Claim(
+                count, _idempotency_key(), was_idle=self._is_idle(now), enclosure=_Scope.around_worker(),
+                tests_exits=self._must_test_exits)
         claim.waits = _Waits(self._runtime.waits)
         # The hub serves a claim faster if it does not ask to wait.
-        should_wait = self._was_queue_empty and not (self._until_empty and claim.was_idle)
+        should_wait = self._was_queue_empty and not (self._until_empty and claim.was_idle) and not claim.tests_exits
         self._requests.start(
             functools.partial(self._send_claim, claim, claim.waits, should_wait),
             functools.partial(self._claim_finished, claim))
 
     async def _send_claim(self, claim: _Claim, waits: _Waits, should_wait: bool) -> _Claimed:
         wait_ms = _LongPoll(math.inf if should_wait else 0, waits).next_wait_ms()
+        # A claim that separates files would skip the tasks whose files an enclosing block holds.
         return await self._member._claim_once(
-            claim.count, self._lease_ms, wait_ms, waits, claim.key, separate_files=True)
+            claim.count, self._lease_ms, wait_ms, waits, claim.key, separate_files=not claim.enclosure.has_files)
 
     def _claim_finished(self, claim: _Claim, claimed: _Claimed, error: BaseException | None) -> None:
         self._claim, claim.waits = None, None
@@ -196,6 +210,8 @@ class _AsyncWorker:
             return
         self._has_reached_hub = True
         self._was_queue_empty = not claimed.leases
+        if self._was_queue_empty and claim.tests_exits and self._must_test_exits:
+            self._judge_exits_alone(claimed)
         if self._was_queue_empty and self._until_empty and claim.was_idle:
             if claimed.awaits_files_of(self._member.agent):
                 self._claim_not_before = time.monotonic() + _SKIPPED_TASKS_DELAY
@@ -209,7 +225,8 @@ class _AsyncWorker:
             renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
             task = self._held[lease.token] = _HeldTask(AsyncWork(self._member, lease), renew_at)
             if self._grace_ends_at is None and not self._is_asked_to_stop():
-                task.cancel = self._handlers.start(lease, functools.partial(self._handler_finished, task))
+                task.cancel = self._handlers.start(
+                    lease, claim.enclosure, functools.partial(self._handler_finished, task))
             else:
                 self._reporter.release(lease)
 
@@ -231,6 +248,12 @@ class _AsyncWorker:
             return
         task.cancel, task.work._is_ending = None, True
         lease = task.work.lease
+        if isinstance(error, _HandlerExit):
+            self._fail_exited(self._exits.exited(lease, error))
+            if self._grace_ends_at is not None:
+                self._release_exited()
+            return
+        self._fail_exited(self._exits.ended_without_exit())
         if error is None:
             self._reporter.complete(lease, completion)
         elif isinstance(error, (SystemExit, KeyboardInterrupt)):
@@ -245,6 +268,36 @@ class _AsyncWorker:
     def _settled(self, lease: Lease) -> None:
         del self._held[lease.token]
         self._last_settled_at = time.monotonic()
+
+    # Handlers that exit
+
+    @property
+    def _must_test_exits(self) -> bool:
+        """Whether only another task can show if the exits so far are the fault of their tasks."""
+        return bool(self._exits.undecided) and (self._exits.handler_has_worked or not self._handlers.are_running)
+
+    def _judge_exits_alone(self, claimed: _Claimed) -> None:
+        """Decides about the exits when the worker can get no other task."""
+        # The leases of the exited tasks can keep others back, through their files or the agent's capacity.
+        has_ready_tasks = claimed.outlook is not None and claimed.outlook["ready"] > 0
+        can_retry = all(error.has_attempts_left for _, error in self._exits.undecided)
+        if self._exits.handler_has_worked or (has_ready_tasks and can_retry):
+            self._fail_exited(self._exits.take())
+        else:
+            self._stop_after_exits()
+
+    def _stop_after_exits(self) -> None:
+        _, first = self._exits.undecided[0]
+        _log.warning("%s stops, because its handler exits on every task: %r", self._member.agent, first.reason)
+        self._begin_shutdown(first.reason)
+
+    def _fail_exited(self, exited: list[_Exited]) -> None:
+        for lease, error in exited:
+            self._reporter.fail(lease, error.failure)
+
+    def _release_exited(self) -> None:
+        for lease, _ in self._exits.take():
+            self._reporter.release(lease)
 
     # Renewing
 
@@ -288,6 +341,7 @@ class _AsyncWorker:
 
     def _begin_shutdown(self, error: BaseException | None = None) -> None:
         self._error = self._error or error
+        self._release_exited()
         if self._grace_ends_at is None:
             self._grace_ends_at = time.monotonic() + self._grace
             if self._claim is not None and self._claim.waits is not None:

@@ -16,6 +16,7 @@ from .._endpoint import _PROBE_TIMEOUT, _clean_token, _default_endpoints, _Endpo
 from .._errors import HubError, WaitEnded
 from .._folder import _FolderHub
 from .._models import JSON, _ConsistencyLevel
+from .._release import _IDENTITY_HEADERS
 from .._responses import _Head, _Response
 from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
 from .._waits import _LongPoll, _Waits
@@ -215,7 +216,7 @@ class _Client:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
 
     def _common_headers(self, endpoint: _Endpoint, method: str, path: str) -> dict[str, str]:
-        headers = self._consistency.headers(method, path)
+        headers = _IDENTITY_HEADERS | self._consistency.headers(method, path)
         if endpoint.hub_id:
             headers["Moai-Hub"] = endpoint.hub_id
         if self._token:

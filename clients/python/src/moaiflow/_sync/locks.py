@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import itertools
 import os
 from collections.abc import Iterator
 
@@ -13,7 +14,7 @@ from .._encoding import _without_none
 from .._errors import HubError, Unreachable, _is_transient
 from .._models import JSON
 from .._retry import _cleanup_limits, _renewal_limits
-from .._scopes import _Scope
+from .._scopes import _Scope, _ScopeCandidates
 from .._waits import _LongPoll, _Waits
 from ..types import Reservation
 from .agent import _Agent
@@ -42,7 +43,9 @@ class _Locks(_Agent):
         """
         fields = _without_none(
             files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
-        return self._lock(fields, _Scope.current().handler, wait_ms, id)
+        scope = _Scope(handler=_Scope.current().handler)
+        reservation, _ = self._lock(fields, itertools.repeat((scope, None)), wait_ms, id)
+        return reservation
 
     def renew_lock(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> str:
         """Extends a reservation to `lease_ms` from now, and returns its new end. `locked` does this for you."""
@@ -60,17 +63,18 @@ class _Locks(_Agent):
     ) -> Iterator[Reservation]:
         """Holds and renews a reservation for the duration of a block. Takes the arguments of `lock`.
 
-        Concurrent blocks exclude each other, even those of one agent, and nested blocks do not. Without `wait_ms`, a
+        Concurrent blocks exclude each other, even those of one agent, and nested blocks do not. A worker that runs in
+        the block counts as nested, and so does a thread or a pool's job that the block waits for. Without `wait_ms`, a
         block waits up to five minutes for this agent's other blocks, and does not wait for other agents.
 
         If the reservation was lost, the end of the block raises a `HubError` with the code `reservation_lost`. A
         process that is forked within the block does not release it.
         """
         runtime = self.swarm.hub._runtime
-        scope = _Scope.current().nested(id)
+        scopes = _Scope.current().nested(id, has_files=bool(files)).candidates()
         fields = _without_none(
             files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
-        reservation = self._lock(fields, scope.elements, wait_ms, id)
+        reservation, scope = self._lock(fields, scopes, wait_ms, id)
         token = reservation["token"]
         interval = lease_ms / 3000
         process = os.getpid()
@@ -101,21 +105,23 @@ class _Locks(_Agent):
             runtime.finish(functools.partial(self.unlock, token))
 
     def _lock(
-        self, fields: dict[str, JSON], scope: tuple[str, ...], wait_ms: int | None, id: str | None
-    ) -> Reservation:
-        fields = fields | _without_none(scope=scope or None)
-
-        def request(waits: _Waits, limit_ms: int) -> Reservation:
+        self, fields: dict[str, JSON], scopes: _ScopeCandidates, wait_ms: int | None, id: str | None
+    ) -> tuple[Reservation, _Scope]:
+        def request(waits: _Waits, limit_ms: int) -> tuple[Reservation, _Scope]:
             poll = _LongPoll(limit_ms, waits)
             while True:
+                scope, longest_ms = next(scopes)
+                body = fields | _without_none(scope=scope.elements or None)
+                next_ms = poll.next_wait_ms() if longest_ms is None else min(longest_ms, poll.next_wait_ms())
                 try:
-                    return self._post_and_wait(
-                        "/reservations", fields, id, wait_ms=poll.next_wait_ms(), waits=waits, has="token")
+                    reservation = self._post_and_wait(
+                        "/reservations", body, id, wait_ms=next_ms, waits=waits, has="token")
+                    return reservation, scope
                 except HubError as error:
                     if error.code != "reserved" or poll.is_over:
                         raise
 
-        def attempt(waits: _Waits) -> Reservation:
+        def attempt(waits: _Waits) -> tuple[Reservation, _Scope]:
             try:
                 return request(waits, wait_ms or 0)
             except HubError as error:
@@ -123,4 +129,4 @@ class _Locks(_Agent):
                     raise
             return request(waits, _OWN_LOCK_WAIT_MS)
 
-        return self.swarm.hub._runtime.acquire(attempt, lambda reservation: self.unlock(reservation["token"]))
+        return self.swarm.hub._runtime.acquire(attempt, lambda granted: self.unlock(granted[0]["token"]))

@@ -80,6 +80,9 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
         cancelled. A sync handler runs in a thread, and continues to its end.
 
+        A handler that calls `sys.exit` fails its own attempt. If it exits on every task, the worker releases those
+        tasks and raises the `SystemExit`.
+
         SIGINT, SIGTERM, `stop`, `end_waits` and cancellation start a graceful shutdown. The worker stops claiming,
         gives running handlers `grace_ms` to finish, and releases the remaining tasks without using an attempt. A second
         signal or cancellation skips the grace period.

@@ -17,6 +17,7 @@ from typing import IO, Any
 
 from .._endpoint import _MAX_IDLE, _PROBE_AFTER, _PROBE_TIMEOUT, _Endpoint
 from .._models import _clocks
+from .._release import _IDENTITY_HEADERS
 from .._responses import _Head
 from .._retry import _TRANSPORT_ERRORS, _AttemptFailed
 from .._signals import _is_from_signal_handler
@@ -234,7 +235,7 @@ def _probe(endpoint: _Endpoint) -> bool:
         return True
     with contextlib.closing(_new_connection(endpoint, _PROBE_TIMEOUT)) as connection:
         try:
-            connection.request("GET", endpoint.prefix + "/readyz")
+            connection.request("GET", endpoint.prefix + "/readyz", headers=_IDENTITY_HEADERS)
             return endpoint.record_probe(connection.getresponse().status)
         except _TRANSPORT_ERRORS as error:
             if _is_from_signal_handler(error):

@@ -15,7 +15,7 @@ from .._steps import PAGE_SIZE, Entry, Steps
 from ._catalog import Catalog
 from ._embeddings import similarity
 from ._expiry import Expiry
-from ._filters import matches_filter, matches_path
+from ._filters import check_filter, matches_filter, matches_path
 from ._items import StoredItem, item_key, item_path, parse_items
 
 _Match = tuple[StoredItem, float | None]
@@ -38,6 +38,7 @@ class Queries:
         return items[0].result(self._prefix) if items else None
 
     def search(self, op: SearchOp, query: list[float] | None) -> Steps[list[SearchItem]]:
+        check_filter(op.filter or {})
         prefix = item_key(self._prefix, op.namespace_prefix, "")
         listing = yield from self._catalog.entries(prefix)
         count = op.offset + op.limit
