@@ -1,10 +1,17 @@
 // Lets a program work with plain numbers, without turning the `1.0` that another language wrote into `1`.
 
-import {Float, isObject, Json, mapChildren, stringifyCanonical} from "./json.js";
+import {Float, hideFloats, isObject, Json, mapChildren, stringifyCanonical} from "./json.js";
 
 /** A deep copy in which every {@link Float} is a plain number. */
 export function withPlainNumbers(value: Json): Json {
   return value instanceof Float ? value.value : mapChildren(value, withPlainNumbers);
+}
+
+/** Like {@link withPlainNumbers}, but a request writes the numbers as floats again. See {@link hideFloats}. */
+export function withHiddenFloats(value: Json): Json {
+  if (value instanceof Float) return value.value;
+  const copy = mapChildren(value, child => child instanceof Float ? child : withHiddenFloats(child));
+  return Array.isArray(copy) || isObject(copy) ? hideFloats(copy) : copy;
 }
 
 /** Restores the floats of `original` wherever `edited` still has the same number. */
@@ -28,7 +35,9 @@ export function hasFloats(value: Json): boolean {
  */
 function restoreItems(originals: Json[], items: Json[]): Json[] {
   const before = originals.map(original => stringifyCanonical(withPlainNumbers(original)));
-  const after = items.map(stringifyCanonical);
+  // An item can have its floats already.
+  const plainTexts = new Map(originals.map((original, index) => [stringifyCanonical(original), before[index]]));
+  const after = items.map(stringifyCanonical).map(text => plainTexts.get(text) ?? text);
   const isInPlace = (index: number) => before.length === after.length && before[index] === after[index];
   const anyIndex = new Map(before.map((text, index) => [text, index]));
   const moved = new Map(before.map(text => [text, [] as number[]]));
@@ -44,7 +53,7 @@ function restoreItems(originals: Json[], items: Json[]): Json[] {
   const leftOver = originals.filter((_, index) => !used.has(index)).reverse();
   return items.map((item, index) => {
     const source = sources[index];
-    if (source !== undefined) return originals[source] as Json;
+    if (source !== undefined) return hasFloats(item) ? item : originals[source] as Json;
     const namesake = namesakes[index];
     return restoreFloats(namesake === undefined ? leftOver.pop() : originals[namesake], item);
   });

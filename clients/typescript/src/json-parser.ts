@@ -1,4 +1,4 @@
-import {Float, Json, JsonObject, MAX_DEPTH} from "./json.js";
+import {Float, hideFloats, Json, JsonObject, MAX_DEPTH} from "./json.js";
 
 const NUMBER = /-?(?:0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?/y;
 const UNESCAPED = /[^"\\\u0000-\u001f]*/y;
@@ -7,7 +7,7 @@ const UNESCAPED = /[^"\\\u0000-\u001f]*/y;
  * Parses JSON with exact numbers, as {@link Json} describes them. `JSON.parse` rounds a number before a reviver sees
  * it, and Node 20 does not give the reviver the source text. Throws a `SyntaxError` for invalid JSON.
  *
- * @param exactFloats Pass false to read `2.0` as the plain number 2.
+ * @param exactFloats Pass false to read `2.0` as the plain number 2. See {@link hideFloats}.
  */
 export function parse(text: string, exactFloats = true): Json {
   return new Parser(text, exactFloats).document();
@@ -24,22 +24,25 @@ export function setOwn<T>(object: Record<string, T>, key: string, value: T): voi
 
 class Parser {
   private position = 0;
+  /** How many of the floats read so far are still to be hidden by their array or object. */
+  private floatsToHide = 0;
 
   constructor(private readonly text: string, private readonly exactFloats: boolean) {}
 
   document(): Json {
     const value = this.value(0);
     if (this.peek() !== undefined) throw this.unexpected();
-    return value;
+    return value instanceof Float && !this.exactFloats ? value.value : value;
   }
 
   private value(depth: number): Json {
     if (depth > MAX_DEPTH) throw new SyntaxError(`JSON is nested deeper than ${MAX_DEPTH} levels`);
+    const outerFloats = this.floatsToHide;
     switch (this.peek()) {
       case "{":
-        return this.object(depth);
+        return this.finish(this.object(depth), outerFloats);
       case "[":
-        return this.array(depth);
+        return this.finish(this.array(depth), outerFloats);
       case `"`:
         return this.string();
       case "t":
@@ -51,6 +54,12 @@ class Parser {
       default:
         return this.number();
     }
+  }
+
+  private finish(container: Json[]|JsonObject, outerFloats: number): Json {
+    if (this.floatsToHide === outerFloats) return container;
+    this.floatsToHide = outerFloats;
+    return hideFloats(container);
   }
 
   private object(depth: number): JsonObject {
@@ -102,7 +111,9 @@ class Parser {
     const value = Number(digits);
     if (!Number.isFinite(value)) throw new SyntaxError(`the number before position ${this.position} is too large`);
     if (!fraction && !exponent) return Number.isSafeInteger(value) ? value : BigInt(digits);
-    return this.exactFloats && Number.isSafeInteger(value) ? new Float(value) : value;
+    if (!Number.isSafeInteger(value)) return value;
+    if (!this.exactFloats) this.floatsToHide++;
+    return new Float(value);
   }
 
   private literal<T>(word: string, value: T): T {

@@ -46,6 +46,30 @@ export function mapChildren(value: Json, transform: (child: Json) => Json): Json
   return Object.fromEntries(Object.entries(value).map(([key, child]) => [key, transform(child)]));
 }
 
+/** For an array or an object, whether the number at a key was a {@link Float} when the client read it. */
+const hiddenFloats = new WeakMap<object, (key: string|number, value: number) => boolean>();
+
+/**
+ * Replaces each {@link Float} directly inside `container` with a plain number. {@link stringify} writes these numbers
+ * as floats again, for as long as they are unchanged and in the same container.
+ */
+export function hideFloats<T extends Json[]|JsonObject>(container: T): T {
+  const children: Array<[string | number, Json]> =
+      Array.isArray(container) ? [...container.entries()] : Object.entries(container);
+  const floats = new Map<string|number, number>();
+  for (const [key, child] of children) {
+    if (!(child instanceof Float)) continue;
+    floats.set(key, child.value);
+    Object.defineProperty(container, key, {value: child.value});
+  }
+  if (floats.size === 0) return container;
+  // The items of an array can move, so the position matters only if the array also had an equal integer.
+  const anywhere = new Set<unknown>(Array.isArray(container) ? floats.values() : []);
+  for (const [, child] of children) anywhere.delete(child);
+  hiddenFloats.set(container, (key, value) => floats.get(key) === value || anywhere.has(value));
+  return container;
+}
+
 /** More than the hub accepts, and far less than the call stack allows. */
 export const MAX_DEPTH = 512;
 
@@ -53,18 +77,18 @@ const LONE_SURROGATE = /\p{Surrogate}/u;
 
 /** Writes JSON with exact numbers. Throws a `TypeError` for a value that JSON would change. */
 export function stringify(value: unknown): string {
-  return new Writer(false).write(value);
+  return new Writer("request").write(value);
 }
 
-/** Like {@link stringify}, with keys in the order of their UTF-8 bytes. Signatures cover this form. */
+/** Like {@link stringify}, with keys in the order of their UTF-8 bytes and no hidden floats. Signatures cover this. */
 export function stringifyCanonical(value: unknown): string {
-  return new Writer(true).write(value);
+  return new Writer("canonical").write(value);
 }
 
 class Writer {
   private readonly path: Array<string|number> = [];
 
-  constructor(private readonly sortsKeys: boolean) {}
+  constructor(private readonly form: "request"|"canonical") {}
 
   write(value: unknown): string {
     switch (typeof value) {
@@ -93,15 +117,18 @@ class Writer {
     const {toJSON} = value as {toJSON?: unknown};
     const plain: unknown = typeof toJSON === "function" ? toJSON.call(value) : value;
     if (typeof plain !== "object" || plain === null) return this.write(plain);
+    const wasFloat = this.form === "request" ? hiddenFloats.get(plain) : undefined;
+    const child = (key: string|number, item: unknown) =>
+        this.child(key, typeof item === "number" && wasFloat?.(key, item) ? new Float(item) : item);
     // Array.from visits the holes of a sparse array, unlike map.
-    if (Array.isArray(plain)) return `[${Array.from(plain, (item, index) => this.child(index, item)).join(",")}]`;
+    if (Array.isArray(plain)) return `[${Array.from(plain, (item, index) => child(index, item)).join(",")}]`;
 
     // JSON.stringify would write a Map, a Set, an Error or a Promise as {}.
     const kind = Object.prototype.toString.call(plain).slice("[object ".length, -1);
     if (kind !== "Object") throw this.unsupported(`an instance of ${kind}`);
     const entries = Object.entries(plain).filter(([, item]) => item !== undefined);
-    if (this.sortsKeys) entries.sort(([first], [second]) => compareUtf8(first, second));
-    return `{${entries.map(([key, item]) => `${this.write(key)}:${this.child(key, item)}`).join(",")}}`;
+    if (this.form === "canonical") entries.sort(([first], [second]) => compareUtf8(first, second));
+    return `{${entries.map(([key, item]) => `${this.write(key)}:${child(key, item)}`).join(",")}}`;
   }
 
   private child(step: string|number, value: unknown): string {

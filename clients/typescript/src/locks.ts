@@ -80,7 +80,8 @@ export class Locks extends LockReader {
    * Acquires a lock, renews it while `body` runs, and then releases it. If the lock was lost in the meantime, the call
    * rejects with `reservation_lost`. `leaseMs` defaults to one minute.
    *
-   * Concurrent calls exclude each other, even within one agent. A call inside `body` can take the same lock again.
+   * Concurrent calls exclude each other, even within one agent. A call inside `body` can take the same lock again,
+   * and a worker inside `body` runs the tasks that need the locked files.
    */
   async hold<T>(options: Omit<LockOptions, "lease">, body: (lock: HeldLock) => T | Promise<T>): Promise<T> {
     const {transport} = this.api;
@@ -91,7 +92,7 @@ export class Locks extends LockReader {
     const scope = transport.scope(options.signal);
     const renew = (delivery: Delivery) => this.renew(lock.token, leaseMs, delivery);
     const renewal = new Renewal(transport, leaseMs, requestedAt, renew, error => scope.abort(error));
-    const running = runInBlockScope(block, async () => body({...lock, signal: scope.signal}));
+    const running = runInBlockScope(block, options, async () => body({...lock, signal: scope.signal}));
     const [outcome] = await Promise.allSettled([running]);
     renewal.stop();
     scope.dispose();

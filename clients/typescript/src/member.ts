@@ -88,6 +88,7 @@ export class Member {
    */
   async work<Payload = Json>(handler: Handler<Payload>, options: WorkOptions<Payload> = {}): Promise<WorkSummary> {
     requireNode("work");
-    return this.api.transport.track(new Worker(this.api, this.tasks, this.agentId, handler, options).run());
+    const worker = new Worker(this.api, this.tasks, this.locks, this.agentId, handler, options);
+    return this.api.transport.track(worker.run());
   }
 }

@@ -19,9 +19,11 @@ export class MemoryReader {
   }
 
   /** Returns an entry, or undefined if it does not exist. */
-  retrieve(namespace: string, key: string, {signal}: ReadOptions = {}): Promise<MemoryEntry|undefined> {
+  async retrieve(namespace: string, key: string, {signal}: ReadOptions = {}): Promise<MemoryEntry|undefined> {
     const path = {namespace, key};
-    return unlessMissing("unknown_key", this.api.call("GET ~/memory/{namespace}/{key}", {path}, {signal}));
+    const asked = this.api.call("GET ~/memory/{namespace}/{key}", {path}, {signal, exactFloats: true});
+    const entry = await unlessMissing("unknown_key", asked);
+    return entry && this.api.transport.originals.present(entry, [this.api.swarm, namespace, key]);
   }
 
   /** Lists the entries of a namespace, or those whose key matches `pattern`. */
@@ -46,8 +48,12 @@ export class Memory extends MemoryReader {
 
   async store(namespace: string, key: string, value: unknown, options: StoreOptions = {}): Promise<MemoryEntry> {
     const [call, query] = split(options);
-    const parts = {path: {namespace, key}, query, body: {value, agentId: this.agentId}};
-    return this.api.call("PUT ~/memory/{namespace}/{key}", parts, call);
+    const {originals} = this.api.transport;
+    const place = [this.api.swarm, namespace, key];
+    const body = {value: originals.restoreAt(place, value), agentId: this.agentId};
+    const entry = await this.api.call("PUT ~/memory/{namespace}/{key}", {path: {namespace, key}, query, body}, call);
+    originals.replaced(place, body.value);
+    return entry;
   }
 
   /** Deletes an entry. Returns false if it did not exist. */

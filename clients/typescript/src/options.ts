@@ -10,7 +10,7 @@ export interface HubOptions {
    * or read. With "linearizable", it has every acknowledged write. With "stale", even a cut-off hub responds.
    */
   consistency?: "session"|"linearizable"|"stale";
-  /** Pass true to read `2.0` as a `Float`. By default it is a plain number, which is written back as the integer 2. */
+  /** Pass true to read `2.0` as a `Float`. By default it is a plain number. */
   exactFloats?: boolean;
   /** Receives problems that no call can report, such as a stream that reconnects. The default is `console.warn`. */
   onWarning?: (message: string) => void;

@@ -10,6 +10,7 @@ import type {BatchResult, Change, KeySummary, Reading, Written} from "./generate
 import type {DocumentWritten, Explanation, KeptWrite, KeyEvent, RewindReport} from "./generated/responses.js";
 import {Json, JsonObject, stringify} from "./json.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
+import {removalsOf, restoreOperations} from "./plain-writes.js";
 import type {Fields, Result} from "./route-types.js";
 import {fromWire} from "./wire.js";
 
@@ -85,7 +86,7 @@ export class StateReader {
     const waits = atLeast !== undefined && options.waitMs !== undefined;
     const asked = waits ? this.api.pollPast("not_reached", options, ask) : ask();
     const reading = await unlessMissing("unknown_key", unlessMissing("unknown_path", asked));
-    return reading && this.api.transport.originals.present(reading);
+    return reading && this.api.transport.originals.present(reading, path ? undefined : [this.api.swarm, key]);
   }
 
   /** Returns the value, or undefined if the key or the path does not exist. The type `T` is not checked. */
@@ -192,8 +193,12 @@ export class State extends StateReader {
   /** Writes a whole value. A new key is a register, unless you pass `crdtType`. */
   async set(key: string, value: unknown, options: Fields<"PUT ~/state/{state_key}", "value"> = {}): Promise<Written> {
     const [call, fields] = split(options);
-    const body = {...fields, value, agentId: this.agentId};
-    return this.api.call("PUT ~/state/{state_key}", {path: {stateKey: key}, body}, call);
+    const {originals} = this.api.transport;
+    const place = [this.api.swarm, key];
+    const body = {...fields, value: originals.restoreAt(place, value), agentId: this.agentId};
+    const written = await this.api.call("PUT ~/state/{state_key}", {path: {stateKey: key}, body}, call);
+    originals.replaced(place, body.value);
+    return written;
   }
 
   /**
@@ -241,9 +246,9 @@ export class State extends StateReader {
     return this.apply(key, [{op: "add", element}], options);
   }
 
-  /** Removes an element from a set. */
+  /** Removes an element from a set. Without `exactFloats`, the number 2 also removes `2.0`. */
   remove(key: string, element: unknown, options?: OperationOptions): Promise<Written> {
-    return this.apply(key, [{op: "remove", element}], options);
+    return this.apply(key, removalsOf(this.api, element), options);
   }
 
   /** Sets one field of a map. */
@@ -259,13 +264,14 @@ export class State extends StateReader {
   /** Applies several operations to one key atomically. */
   async apply(key: string, ops: readonly Operation[], options: OperationOptions = {}): Promise<Written> {
     const [call, fields] = split(options);
-    const body = {...fields, ops, agentId: this.agentId};
+    const body = {...fields, ops: restoreOperations(this.api, key, ops), agentId: this.agentId};
     return this.api.call("POST ~/state/{state_key}/ops", {path: {stateKey: key}, body}, call);
   }
 
   /** Deletes a key. Returns false if it did not exist. */
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
     const [call, {lease, ...conditions}] = split(options);
+    this.api.transport.originals.replaced([this.api.swarm, key], undefined);
     if (lease !== undefined) {
       // Only a batch can delete under a lease.
       const {keys} = await this.batch([{...conditions, stateKey: key, delete: true}], {...call, lease});

@@ -3,7 +3,8 @@ import {Api, CLEANUP, MAX_WAIT_MS, pathOfLease} from "./api.js";
 import {CompletionQueue, REPORT} from "./completions.js";
 import {hasCode, mayRecover, MoaiFlowError} from "./errors.js";
 import {Handler, Job, TaskFailure, WorkOptions, WorkSummary} from "./job.js";
-import {runInHandlerScope} from "./lock-scope.js";
+import {currentEnclosure, newHandlerScope, runInHandlerScope} from "./lock-scope.js";
+import type {Locks} from "./locks.js";
 import {checkDuration} from "./options.js";
 import {nodeModule} from "./platform/node-modules.js";
 import {Renewal} from "./renewal.js";
@@ -20,6 +21,8 @@ const MAX_REASON_BYTES = 1024;
 const PAUSE_AFTER_OUTAGE_MS = 1000;
 // How long one claim waits for a retry or a skipped task, which another worker may get instead.
 const RETRY_WAIT_MS = 1000;
+// How long a claimed task waits for the handlers that use its files: one day.
+const TASK_FILES_WAIT_MS = 86_400_000;
 
 /** One call of `Member.work`. A task occupies a slot from its claim until the hub has recorded its outcome. */
 export class Worker<Payload> {
@@ -30,6 +33,7 @@ export class Worker<Payload> {
   private readonly timeLimit: TimeLimit;
   private readonly watchdog: Watchdog;
   private readonly completions: CompletionQueue;
+  private readonly enclosure = currentEnclosure();
   private readonly running = new Set<Promise<void>>();
   private readonly summary: WorkSummary = {completed: 0, failed: 0, released: 0, lost: 0};
   /** Aborted when the worker must claim no more. */
@@ -39,8 +43,9 @@ export class Worker<Payload> {
   private wake: (() => void)|undefined;
 
   constructor(
-      private readonly api: Api, private readonly tasks: Tasks, private readonly agentId: string,
-      private readonly handler: Handler<Payload>, private readonly options: WorkOptions<Payload>) {
+      private readonly api: Api, private readonly tasks: Tasks, private readonly locks: Locks,
+      private readonly agentId: string, private readonly handler: Handler<Payload>,
+      private readonly options: WorkOptions<Payload>) {
     this.concurrency = options.concurrency ?? 1;
     if (!Number.isInteger(this.concurrency) || this.concurrency < 1) {
       throw new RangeError(`concurrency must be a positive integer, not ${this.concurrency}`);
@@ -98,7 +103,8 @@ export class Worker<Payload> {
       let claimed: Array<ClaimedTask<Payload>>;
       this.watchdog.setClaiming(true);
       try {
-        const request = {count, leaseMs: this.leaseMs, separateFiles: true, waitMs, signal};
+        // A claim that separates files would skip the tasks whose files an enclosing block holds.
+        const request = {count, leaseMs: this.leaseMs, separateFiles: !this.enclosure.hasFiles, waitMs, signal};
         const {tasks, awaitsOwnFiles} = await this.tasks.claimWithOutlook<Payload>(request);
         claimed = tasks;
         expectsMore ||= busy === 0 && awaitsOwnFiles;
@@ -159,8 +165,7 @@ export class Worker<Payload> {
       if (isHandling) scope.abort(error);
     });
     try {
-      const [handled] =
-          await Promise.allSettled([this.timeLimit.enforce(this.handle(job), scope, this.abandoning.signal)]);
+      const [handled] = await Promise.allSettled([this.handleInTurn(job, scope)]);
       isHandling = false;
       if (scope.signal.reason instanceof HandlerTimeout) return await this.fail(job, scope.signal.reason);
       if (scope.signal.aborted && scope.signal.reason !== this.abandoning.signal.reason) throw scope.signal.reason;
@@ -178,8 +183,18 @@ export class Worker<Payload> {
     }
   }
 
-  private async handle(job: Job<Payload>): Promise<unknown> {
-    const run = () => runInHandlerScope(job.lease.token, () => runTraced(job, () => this.handler(job)));
+  private async handleInTurn(job: Job<Payload>, controller: Scope): Promise<unknown> {
+    const {files, lease: {token}, signal} = job;
+    const scope = newHandlerScope(this.enclosure, token);
+    if (this.enclosure.block.length > 0 && files?.length) {
+      // Inside a block, the hub keeps handlers apart by their locks, but not by their tasks' files.
+      await this.locks.acquire({files, lease: token, scope, waitMs: TASK_FILES_WAIT_MS, signal});
+    }
+    return this.timeLimit.enforce(this.handle(job, scope), controller, this.abandoning.signal);
+  }
+
+  private async handle(job: Job<Payload>, scope: readonly string[]): Promise<unknown> {
+    const run = () => runInHandlerScope(scope, () => runTraced(job, () => this.handler(job)));
     return runGuarded(run, cause => {
       this.report(cause, job);
       this.watchdog.failAtExit({...this.failure(job, cause), token: job.lease.token});

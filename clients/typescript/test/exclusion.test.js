@@ -27,6 +27,15 @@ for (const [name, [files, handler]] of Object.entries(HANDLERS)) {
   });
 }
 
+for (const [name, [files, handler]] of Object.entries(HANDLERS)) {
+  test(`${name} exclude the other handlers, but not the block around the worker`, async ({bob, warnings}) => {
+    await bob.tasks.addPlan(range(4).map(payload => ({payload, files})));
+    const options = {concurrency: 4, stopWhenIdle: true, graceMs: 0, signal: AbortSignal.timeout(30_000)};
+    await bob.locks.hold({...LOCK, files: ["*.txt"]}, () => bob.work(() => handler(bob), options));
+    assert.deepEqual([await bob.state.get("total"), warnings], [4, []]);
+  });
+}
+
 test("concurrent blocks exclude each other, and blocks nest to any depth", async ({bob}) => {
   const addFour = () => Promise.all(range(4).map(() => bob.locks.hold(LOCK, () => addOne(bob))));
   const nest = levels => levels === 0 ? addOne(bob) : bob.locks.hold(LOCK, () => nest(levels - 1));

@@ -6,6 +6,7 @@ import {hasCode} from "../errors.js";
 import type {EditFields, Write} from "../generated/requests.js";
 import type {DocumentWritten, KeyResult, MergeOutcome, Reading} from "../generated/responses.js";
 import type {Json} from "../json.js";
+import {restoreOperations} from "../plain-writes.js";
 import {Original, Originals, partsOf, valueOf} from "./originals.js";
 import type {DocumentBase, DocumentOptions, MergeOptions, MergeVersions, UpdateOptions} from "./types.js";
 
@@ -40,6 +41,12 @@ function prepare<T extends Content&{base?: DocumentBase, baseValue?: unknown}>(
   return {fields, sent: edits ? original && {...original, isOutdated: true} : originals.describe(merge)};
 }
 
+function preparePlain(api: Api, write: Write): Write {
+  if (write?.ops !== undefined) return {...write, ops: restoreOperations(api, write.stateKey, write.ops)};
+  if (write?.value === undefined) return write;
+  return {...write, value: api.transport.originals.restoreAt([api.swarm, write.stateKey], write.value)};
+}
+
 function baseText(key: string, base: DocumentBase|undefined): string|number|undefined {
   if (typeof base !== "object" || base === null) return base;
   if (typeof base.base === "string") return base.base;
@@ -59,7 +66,7 @@ export async function writeDocument(
   return result;
 }
 
-/** The writes of a batch or a completion. Writes that are not document writes stay as they are. */
+/** The writes of a batch or a completion. */
 export class PreparedWrites<Writes extends readonly Write[]|undefined> {
   readonly writes: Writes;
   private readonly originals: Originals;
@@ -68,7 +75,7 @@ export class PreparedWrites<Writes extends readonly Write[]|undefined> {
   constructor(api: Api, writes: Writes) {
     this.originals = api.transport.originals;
     this.writes = writes?.map(write => {
-      if (write?.merge === undefined && write?.edits === undefined) return write;
+      if (write?.merge === undefined && write?.edits === undefined) return preparePlain(api, write);
       const {fields, sent} = prepare(this.originals, write.stateKey, write);
       this.sent.set(write.stateKey, sent);
       return fields;
