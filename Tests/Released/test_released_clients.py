@@ -1,4 +1,4 @@
-"""Released clients work with the current hub, and programs written for them work with the current client."""
+"""Released clients work with the current hub. test_current_clients.py runs their tests with the current clients."""
 
 import shutil
 import subprocess
@@ -44,14 +44,10 @@ def test_a_released_python_client_passes_its_tests(release):
 
 
 @pytest.mark.slow
-@releases_with("test_moaiflow.py")
-def test_the_package_passes_the_tests_of_a_release(release):
-    run_nested("-c", WITH_CURRENT_CLIENT, CLIENT / "src", folder=HERE / release)
-
-
-@pytest.mark.slow
-def test_the_single_file_passes_the_tests_of_the_first_version():
-    run_nested("-c", WITH_CURRENT_CLIENT, CLIENT, folder=HERE / "0.2.0")
+@pytest.mark.parametrize("client", [CLIENT / "src", CLIENT], ids=["package", "single file"])
+def test_the_current_client_passes_the_tests_of_the_first_version(client):
+    """This sample is not named after a commit, so test_current_clients.py cannot find it in the history."""
+    run_nested("-c", WITH_CURRENT_CLIENT, client, folder=HERE / "0.2.0")
 
 
 @pytest.mark.slow

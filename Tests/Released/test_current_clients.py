@@ -1,0 +1,146 @@
+"""Each release's client tests and examples pass with the current clients, apart from those in differences.txt.
+
+A test extracts the release from the git history, and replaces the sources of its clients with the current ones.
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from real_hub import RealHub
+
+pytestmark = pytest.mark.slow
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+# A sample's folder is named after its commit. test_released_clients.py covers 0.2.0, which is not.
+RELEASES = sorted({path.parent.name for path in HERE.glob("*/test_moaiflow.py")} - {"0.2.0"})
+
+PYTHON_PARTS = {
+    "blocking": ["clients/python/test_*.py"],
+    "async": ["clients/python/async_tests/test_*.py"],
+    "frameworks": ["Tests/Clients/test_langgraph.py", "Tests/Frameworks/test_*.py"],
+    "guides": ["Tests/Docs/test_python_examples.py", "Tests/Docs/test_program_tutorial.py"],
+}
+# These files check the release's own packaging and generated files, or only repeat other files with another client.
+NOT_PROGRAMS = {"test_package.py", "test_routes.py", "test_shared.py", "test_single_file.py", "test_types.py"}
+# The arguments after the hub's address. The tests of the frameworks run the other examples.
+EXAMPLE_ARGUMENTS = {"worker.py": ["bob", "2", "2"], "decide.py": []}
+CURRENT_SOURCES = [
+    "clients/python/src", "clients/python/moaiflow.py", "clients/python/pyproject.toml", "clients/typescript/src",
+    "clients/typescript/package.json", "clients/typescript/tsconfig.json",
+]
+IMPORT_PATH = ["clients/python/src", "clients/python", "Examples/Python", "Tests/Clients"]
+TEST_PATH = [*IMPORT_PATH, "clients/python/async_tests", "Tests/Frameworks", "Tests/Support"]
+PYTEST_SETTINGS = f"""[pytest]
+addopts = --import-mode=importlib --tb=short -q --disable-plugin-autoload -p timeout -p no:warnings -p no:logging
+pythonpath = {" ".join(TEST_PATH)}
+timeout = 200
+"""
+# Some tests put the folder of the single file first on sys.path. They must still get the package.
+CONFTEST = "import os, moaiflow\nassert moaiflow.__file__.startswith(os.path.abspath('clients/python/src'))\n"
+
+
+def git(*arguments):
+    return subprocess.run(["git", "-C", ROOT, *arguments], capture_output=True, check=False)
+
+
+def releases_with(*patterns):
+    """A release that is missing from the history stays in the list, so that its test is reported as skipped."""
+    def applies(release):
+        listing = git("ls-tree", "-r", "--name-only", release)
+        paths = map(Path, listing.stdout.decode().splitlines())
+        return listing.returncode or any(path.match(pattern) for path in paths for pattern in patterns)
+
+    return [release for release in RELEASES if applies(release)]
+
+
+@pytest.fixture
+def checkout(release, tmp_path):
+    archive = git("archive", release)
+    if archive.returncode:
+        pytest.skip(f"the git history does not have the release {release}; run 'git fetch --unshallow'")
+    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
+    for name in CURRENT_SOURCES:
+        if (ROOT / name).is_dir():
+            shutil.rmtree(tmp_path / name, ignore_errors=True)
+            shutil.copytree(ROOT / name, tmp_path / name)
+        else:
+            shutil.copy(ROOT / name, tmp_path / name)
+    for name in (".build-coding-agents", ".build-tools"):
+        (tmp_path / name).symlink_to(ROOT / name)
+    return tmp_path
+
+
+def run(checkout, *command, **variables):
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "MOAI_FLOW_"))}
+    environment["PYTHONPATH"] = os.pathsep.join(str(checkout / folder) for folder in IMPORT_PATH)
+    return subprocess.run(
+        command, cwd=checkout, env=environment | variables, capture_output=True, text=True, timeout=850, check=False)
+
+
+def known_differences(release, part):
+    lines = (HERE / "differences.txt").read_text(encoding="utf-8").splitlines()
+    rows = [line.split(" | ") for line in lines if line and not line.startswith("#")]
+    return {name for releases, in_part, name, _reason in rows if release in releases.split() and in_part == part}
+
+
+def check_report(report, done, expected):
+    """Exactly the expected tests must fail, so that the list keeps no difference that is gone."""
+    output = done.stdout + done.stderr
+    assert report.exists(), output
+    cases = list(ElementTree.parse(report).iter("testcase"))
+    assert any(case.find("skipped") is None for case in cases), output
+    failed = {case.get("name") for case in cases if case.find("failure") is not None or case.find("error") is not None}
+    assert failed == expected, output
+    assert done.returncode == (1 if expected else 0), output
+    reasons = {skip.get("message", "") for case in cases for skip in case.iter("skipped")}
+    # The current versions of the thorough tests run in `slow-frameworks`.
+    if missing := sorted(reason for reason in reasons if "MOAI_FLOW_THOROUGH" not in reason):
+        pytest.skip("; ".join(missing))
+
+
+@pytest.mark.parametrize(
+    ("release", "part"),
+    [(release, part) for part, patterns in PYTHON_PARTS.items() for release in releases_with(*patterns)])
+def test_python(release, part, checkout):
+    files = [path for pattern in PYTHON_PARTS[part] for path in sorted(checkout.glob(pattern))]
+    (checkout / "pytest.ini").write_text(PYTEST_SETTINGS)
+    (checkout / "conftest.py").write_text(CONFTEST)
+    report = checkout / "report.xml"
+    done = run(
+        checkout, sys.executable, "-m", "pytest", f"--junit-xml={report}",
+        *(path for path in files if path.name not in NOT_PROGRAMS))
+    check_report(report, done, known_differences(release, part))
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_python_examples(release, checkout):
+    hub = RealHub()
+    try:
+        for name, arguments in EXAMPLE_ARGUMENTS.items():
+            done = run(checkout, sys.executable, f"Examples/Python/{name}", f"http://127.0.0.1:{hub.port}", *arguments)
+            assert done.returncode == 0 and done.stdout, done.stderr
+    finally:
+        hub.close()
+
+
+@pytest.mark.parametrize("release", releases_with("clients/typescript/test/*.test.js"))
+def test_typescript(release, checkout):
+    """The release's package.test.js compiles and runs the examples of its guides."""
+    node = subprocess.run([ROOT / "Tools/node.sh"], stdout=subprocess.PIPE, text=True, check=False)
+    if node.returncode or not shutil.which("tsc"):
+        pytest.skip("there is no Node 20 or no tsc")
+    path = node.stdout.strip() + os.pathsep + os.environ["PATH"]
+    built = run(checkout, "Tools/typescript", "build", PATH=path)
+    assert built.returncode == 0, built.stderr
+    report = checkout / "report.xml"
+    done = run(
+        checkout, "node", "--test", "--test-reporter=spec", "--test-reporter-destination=stdout",
+        "--test-reporter=junit", f"--test-reporter-destination={report}",
+        *sorted(checkout.glob("clients/typescript/test/*.test.js")), PATH=path)
+    check_report(report, done, known_differences(release, "typescript"))
