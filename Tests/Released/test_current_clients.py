@@ -4,6 +4,7 @@ A test extracts the release from the git history, and replaces the sources of it
 """
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -93,7 +94,9 @@ def check_report(report, done, expected):
     """Exactly the expected tests must fail, so that the list keeps no difference that is gone."""
     output = done.stdout + done.stderr
     assert report.exists(), output
-    cases = list(ElementTree.parse(report).iter("testcase"))
+    # Node copies characters from failures into its report that XML does not allow.
+    text = re.sub(r"[^\t\n -\ud7ff]", "?", report.read_text(encoding="utf-8", errors="replace"))
+    cases = list(ElementTree.fromstring(text).iter("testcase"))
     assert any(case.find("skipped") is None for case in cases), output
     failed = {case.get("name") for case in cases if case.find("failure") is not None or case.find("error") is not None}
     assert failed == expected, output
