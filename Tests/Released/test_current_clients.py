@@ -76,13 +76,13 @@ def checkout(release, tmp_path):
             shutil.copytree(ROOT / name, tmp_path / name)
         else:
             shutil.copy(ROOT / name, tmp_path / name)
-    (tmp_path / ".build-tools").symlink_to(ROOT / ".build-tools")
     return tmp_path
 
 
 def run(checkout, *command, **variables):
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "MOAI_FLOW_"))}
     environment["PYTHONPATH"] = os.pathsep.join(str(checkout / folder) for folder in IMPORT_PATH)
+    environment["PATH"] += os.pathsep + str(ROOT / ".build-tools/bin")
     return subprocess.run(
         command, cwd=checkout, env=environment | variables, capture_output=True, text=True, timeout=850, check=False)
 
