@@ -118,8 +118,10 @@ def test_python(release, part, checkout):
     (checkout / "pytest.ini").write_text(PYTEST_SETTINGS)
     (checkout / "conftest.py").write_text(CONFTEST)
     report = checkout / "report.xml"
+    # The slow tests of the frameworks take many minutes, and their current versions run in `slow-frameworks`.
+    selection = "not slow" if part == "frameworks" else ""
     done = run(
-        checkout, sys.executable, "-m", "pytest", f"--junit-xml={report}",
+        checkout, sys.executable, "-m", "pytest", "-m", selection, f"--junit-xml={report}",
         *(path for path in files if path.name not in NOT_PROGRAMS))
     check_report(report, done, known_differences(release, part))
 
