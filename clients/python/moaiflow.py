@@ -639,6 +639,7 @@ class CompletionError(_CompletionErrorBase, total=False):
     to: str
     token: str
     until: str | None
+    violations: list[Violation]
     what: str
     why: str
 
