@@ -205,7 +205,7 @@ class UserProxy(SandboxTest):
 
 
 class ClientHome(SandboxTest):
-    """A shell script stands in for Claude Code."""
+    """A shell script replaces Claude Code."""
 
     def setUp(self):
         super().setUp()

@@ -1,4 +1,4 @@
-"""What a key's schema adds to a small edit, and how long the costliest schemas take."""
+"""Measures the cost of a schema for a small edit, and the time of the costliest schemas."""
 
 import json
 import urllib.request

@@ -45,7 +45,7 @@ public struct KeyPolicy: Sendable, Hashable {
   public var idleMilliseconds: Int64?
   /// How particular parts of a document merge (rule §3.11).
   public var merge = MergeRules()
-  /// What the value must meet after every write (rule §4.19). A new schema leaves stored values as they are.
+  /// The schema for the result of every write (rule §4.19). A new schema leaves stored values as they are.
   public var schema: KeySchema?
 
   public init(

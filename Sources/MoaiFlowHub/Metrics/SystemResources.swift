@@ -1,6 +1,6 @@
 import Foundation
 
-/// What the operating system reports about the hub's memory and disk.
+/// The hub's memory use and free disk space.
 enum SystemResources {
   /// The memory that the process occupies. Nil on systems other than Linux.
   static var residentBytes: Int? {

@@ -8,7 +8,7 @@ import MoaiFlowWorkspace
 struct Sandbox: Sendable {
   /// The access that one command has beyond the profile.
   struct Grants: Sendable {
-    /// What a command can change besides its scratch folders.
+    /// The paths that a command can change besides its scratch folders.
     enum Writing { case checkoutAndAllowedPaths, allowedPaths, scratchOnly }
 
     var mounts: [Mount] = []

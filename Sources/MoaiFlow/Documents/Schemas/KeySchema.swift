@@ -48,7 +48,7 @@ public struct SchemaViolation: Sendable, Hashable, CustomStringConvertible {
   public let path: String
   /// The schema's keyword, such as `maximum`.
   public let rule: String
-  /// What the part must be, such as "must be at most 10, but is 12".
+  /// The requirement, such as "must be at most 10, but is 12".
   public let message: String
 
   public var description: String { "\(path.isEmpty ? "the value" : path) \(message) (\(rule))" }

@@ -4,7 +4,7 @@
 /// document with "yesterday" in a timestamp. The offset and the seconds are optional, as pydantic and zod emit them.
 struct TextFormat: Sendable {
   let pattern: TextPattern
-  /// What a text must be, for a message.
+  /// The format in words, for an error message.
   let phrase: String
 
   /// Nil for a format that is only a note.
