@@ -73,6 +73,7 @@ testWithRelay("a small edit of 400 kB reaches ten copies in less than 4 kB", asy
   const copies = await Promise.all(range(10).map(() => bob.state.copy("chat")));
   const before = relay.bytes();
   copies[0].edit(draft => draft.value.list[200].isRead = true);
+  await copies[0].flush();
   await eventually(() => copies.every(copy => copy.value.list[200].isRead));
   assert(relay.bytes() - before < 4000, `${relay.bytes() - before} bytes`);
 });
