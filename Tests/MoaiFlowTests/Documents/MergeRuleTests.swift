@@ -76,6 +76,41 @@ import Testing
     #expect(unseen.conflicts.map(\.reason) == [.unseen])
   }
 
+  @Test("§3.11 a second write from one base does not count a sum again", arguments: 0..<4)
+  func reusedBase(form: Int) async throws {
+    var doc = try await bench(["usage": .null])
+    func write(_ number: StateValue, as agent: StateSynchronizer) async throws {
+      switch form {
+      case 0: try await agent.merge("doc", ["usage": ["n": number]], base: doc.first)
+      case 1: try await agent.merge("doc", ["usage": ["n": number]], base: .value(["usage": .null]))
+      case 2: try await agent.edit("doc", [.set("/usage", to: ["n": number])], base: doc.first)
+      default: try await agent.edit("doc", [.set("/usage/n", to: number, old: 0)])
+      }
+    }
+    try await doc.ann.merge("doc", ["usage": ["n": 5]], base: doc.first)
+    try await write(5, as: doc.ben)
+    // A plain write has no link to the earlier patches.
+    try await doc.cid.put(1, field: "note", in: "doc")
+    try await doc.restart()
+    for number: StateValue in [5, 8] {
+      let refused = try await refusedMerge { try await write(number, as: doc.ben) }
+      #expect(refused.id == nil && refused.conflicts.map(\.reason) == [.reusedBase])
+    }
+    #expect(try await doc.value == ["usage": ["n": 10], "note": 1])
+  }
+
+  @Test("§3.11 an agent's next change of a sum counts if it is from a newer base, another part or an increment")
+  func furtherChanges() async throws {
+    let doc = try await bench(["usage": [:]])
+    try await doc.ann.merge("doc", ["usage": ["n": 100]], base: doc.first)
+    let first = try await doc.ben.merge("doc", ["usage": ["n": 5]], base: doc.first)
+    try await doc.ben.merge("doc", ["usage": ["n": 6]], base: first.document?.base)
+    try await doc.ben.merge("doc", ["usage": ["n": 7]], base: .value(["usage": ["n": 6]]))
+    try await doc.ben.merge("doc", ["usage": ["m": 1]], base: doc.first)
+    try await doc.ben.edit("doc", [.increment("/usage/n")], base: doc.first)
+    #expect(try await doc.value == ["usage": ["n": 108, "m": 1]])
+  }
+
   @Test("§3.11 a rewind takes back an agent's share of a sum, and leaves a later timestamp")
   func rewind() async throws {
     let doc = try await bench(["at": 0, "usage": [:]])

@@ -23,6 +23,8 @@ public struct MergeConflict: Sendable, Hashable {
     case recreated
     /// The base is the revision of the author's own merged write, so it may not have seen what that merge brought in.
     case ambiguousBase = "ambiguous_base"
+    /// The author has already changed this `sum` since the base, so its difference from the base could count twice.
+    case reusedBase = "reused_base"
     /// A copy made the edit while it showed an earlier edit of that part, which was then rejected.
     case followsRejected = "follows_rejected"
     /// An edit's path or text does not exist.
@@ -68,7 +70,9 @@ extension MergeConflict {
   }
 
   /// Whether an edit or the base was a mistake. The written side cannot win such a conflict.
-  package var isMistake: Bool { [.notFound, .notUnique, .wrongType, .exists, .ambiguousBase].contains(reason) }
+  package var isMistake: Bool {
+    [.notFound, .notUnique, .wrongType, .exists, .ambiguousBase, .reusedBase].contains(reason)
+  }
 
   /// The same conflict wherever other edits have moved it, and without its author.
   var withoutPosition: MergeConflict {
@@ -94,6 +98,7 @@ extension MergeConflict: CustomStringConvertible {
       case .unseen: "it has a value from \(other), and this write gave no base or old value"
       case .recreated: "the key was deleted, and \(other) created it again"
       case .ambiguousBase: "the base may be your own write, which did not show you what \(other) wrote here; read again"
+      case .reusedBase: "you changed this sum after your base, so that change could count twice; read again"
       case .followsRejected: "the edit builds on an earlier one that was rejected"
       case .notFound: base?.text == nil ? "there is no such path" : "the old text does not occur"
       case .notUnique: "the old text occurs more than once; include more of the text around it"

@@ -56,6 +56,18 @@ public struct MergeRules: Sendable, Hashable {
     entries.contains { $0.path.segments.count >= path.count && MergeRules.matches($0.path, startOf: path) }
   }
 
+  var hasSum: Bool { entries.contains { $0.rule == .sum } }
+
+  /// Whether the part at this path can have the rule `sum`. A nil segment is any item of a list.
+  func maySum(at path: [UTF8String?]) -> Bool {
+    let names = path.compactMap { $0 }
+    if names.count == path.count { return rule(at: names) == .sum }
+    return entries.contains { entry in
+      entry.rule == .sum && entry.path.segments.count == path.count
+        && zip(entry.path.segments, path).allSatisfy { $1 == nil || $0 == MergeRules.wildcard || $0 == $1 }
+    }
+  }
+
   private static func matches(_ pattern: DocumentPath, startOf path: [UTF8String]) -> Bool {
     zip(pattern.segments, path).allSatisfy { $0 == wildcard || $0 == $1 }
   }

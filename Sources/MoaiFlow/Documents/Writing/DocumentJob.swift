@@ -50,6 +50,8 @@ struct DocumentJob: Sendable {
   /// A single edit with a wrong path or text has nothing that a settlement could save.
   func isWorthKeeping(after conflicts: [MergeConflict]) -> Bool {
     guard writes.allSatisfy({ $0.document?.isKept ?? true }) else { return false }
+    // Settling it could count a sum twice.
+    guard !conflicts.contains(where: { $0.reason == .reusedBase }) else { return false }
     guard writes.count == 1, case .edits(let edits)? = writes[0].document?.content else { return true }
     return edits.count > conflicts.count || !conflicts.allSatisfy(\.isMistake)
   }

@@ -42,6 +42,12 @@ struct DocumentPlanner: Sendable {
       let authors = try await versions.authors(for: evaluation, since: base.token?.revision)
       conflicts += evaluation.conflicts.map(authors.naming)
       conflictCount += evaluation.conflictCount
+      // A settlement and a copy's edit have their own sight, and are never repetitions.
+      if job.sights[write.key] == nil {
+        let repeated = try await versions.repeatedSums(in: document, from: base, by: author)
+        conflicts += repeated
+        conflictCount += repeated.count
+      }
       guard conflictCount == 0 else { continue }
       var patch = try await MergeLane.run(bytes: bytes) { () throws(SwarmError) -> PatchWrite in
         try self.patch(for: write, evaluation, stored: stored, base, versions.snapshot, field: field)

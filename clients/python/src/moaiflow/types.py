@@ -164,7 +164,7 @@ class _ConflictBase(TypedDict):
     path: str
     reason: Literal[
         "changed", "same_change", "removed", "moved", "too_complex", "unseen", "recreated", "ambiguous_base",
-        "follows_rejected", "not_found", "not_unique", "wrong_type", "exists"]
+        "reused_base", "follows_rejected", "not_found", "not_unique", "wrong_type", "exists"]
 
 
 class Conflict(_ConflictBase, total=False):

@@ -161,6 +161,7 @@ export interface DocumentConflict {
     | "unseen"
     | "recreated"
     | "ambiguous_base"
+    | "reused_base"
     | "follows_rejected"
     | "not_found"
     | "not_unique"
