@@ -263,7 +263,7 @@ final class NATSBlobs: BlobStore {
     // Any replica answers; the end is a message without a place.
     let answers = await connection.request(
       "$JS.API.DIRECT.GET.\(Self.stream(epoch))", Array(JSONWriter.text(ask).utf8), milliseconds: 5_000,
-      until: { $0.sequence == nil })
+      keepsPartialResponse: true, until: { $0.sequence == nil })
     guard let answers else { throw .unreachable(connection.silence) }
     if answers.last?.status == "503" {
       // Nobody serves the log now, or there is none; who leads the servers knows.

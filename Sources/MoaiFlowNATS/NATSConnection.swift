@@ -38,6 +38,7 @@ package final class NATSConnection: Sendable {
     struct Open {
       let isLast: @Sendable (Message) -> Bool
       let patience: Duration
+      let keepsPartialResponse: Bool
       /// The message, and the subject on which the servers publish it again once it is stored.
       let echo: (subject: String, bytes: [UInt8])?
       let caller: CheckedContinuation<[Message]?, Never>
@@ -213,7 +214,8 @@ package final class NATSConnection: Sendable {
   }
 
   private func giveUp(_ number: UInt64) {
-    requests.withLock { $0.remove(number) }?.caller.resume(returning: nil)
+    guard let request = requests.withLock({ $0.remove(number) }) else { return }
+    request.caller.resume(returning: request.keepsPartialResponse && !request.answers.isEmpty ? request.answers : nil)
   }
 
   /// Ends the requests that nobody answers, for as long as there are any.
@@ -259,9 +261,10 @@ package final class NATSConnection: Sendable {
   ///   - milliseconds: how long no answer may come. Many of them take their time over a slow line.
   ///   - echo: the subject on which the servers publish the message again once it is stored, if it is one of a ``stream(_:_:_:)``. They do
   ///     so before they answer, so whatever comes first is the answer.
+  ///   - keepsPartialResponse: whether a timeout returns the messages that have arrived, if there are any.
   package func request(
     _ subject: String, _ bytes: [UInt8], headers: [(String, String)] = [], milliseconds: Int = 2_000,
-    echo: String? = nil,
+    echo: String? = nil, keepsPartialResponse: Bool = false,
     until isLast: @escaping @Sendable (Message) -> Bool = { _ in true }
   ) async -> [Message]? {
     let number = requests.withLock { requests in
@@ -274,7 +277,8 @@ package final class NATSConnection: Sendable {
           requests.add(
             number,
             .init(
-              isLast: isLast, patience: .milliseconds(milliseconds), echo: echo.map { ($0, bytes) }, caller: caller))
+              isLast: isLast, patience: .milliseconds(milliseconds), keepsPartialResponse: keepsPartialResponse,
+              echo: echo.map { ($0, bytes) }, caller: caller))
           defer { requests.isWatched = true }
           return !requests.isWatched
         }

@@ -143,6 +143,8 @@ class ClusterFaults(unittest.TestCase):
         eventually(lambda: (found := there.state.read("k9")) and found.value[:3] == "79x", 150)
         there.join("cat").state.set("k0", "seen")
         eventually(lambda: ann.state.read("k0").value == "seen", 10)
+        # Each frame crosses the line once.
+        self.assertLess(sum(wire.carried_bytes for wire in wires), 1.2 * 80 * 100_000)
 
     def test_a_server_that_follows_slowly(self) -> None:
         """It holds nobody up, and once it is needed, it has what the others acknowledged without it"""

@@ -17,6 +17,7 @@ class Wire:
     def __init__(self, port: int, pace: int = 0) -> None:
         self.target, (self.port,), self.pace = port, free_ports(1), pace
         self.is_cut = threading.Event()
+        self.carried_bytes = 0
         self.listener = socket.create_server(("127.0.0.1", self.port))
         # A line holds little: who writes much into one that is cut has to wait.
         self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
@@ -42,6 +43,7 @@ class Wire:
                 if self.pace:
                     time.sleep(len(data) / self.pace)
                 sink.sendall(data)
+                self.carried_bytes += len(data)
         for end in (source, sink):
             with contextlib.suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)

@@ -38,8 +38,6 @@ actor FrameTail {
 
   /// Bytes of frames that stay in memory, for readers that are nearly at the end.
   private static let recentBytes = 16 << 20
-  /// Bytes that are asked for at once, at least and at most.
-  private static let pageLimits = (smallest: 64 << 10, largest: 4 << 20)
   /// How long a log may be silent before it is asked whether there is something new, in milliseconds.
   private static let silence = 1_000
   /// Frames between two places that are remembered.
@@ -59,7 +57,9 @@ actor FrameTail {
   private var bytes = 0
   /// Places between frames, ascending.
   private var marks: [FramePlace]
-  private var pageBytes = FrameTail.pageLimits.largest
+  private var pageSize = PageSize()
+  /// Whether a caller is fetching the frames after ``place``. The others wait for that page.
+  private var isFetching = false
   /// Where the last reader of old entries stopped.
   private var lastRead: FramePlace?
   /// Why nothing further can be counted.
@@ -149,8 +149,6 @@ actor FrameTail {
       hasHeard = true
       await expect(sequence - 1)
       if place.sequence + 1 == sequence, take(own.frame, size: own.size, at: own.time) { ringSoon() }
-    } else {
-      await expect(sequence)
     }
     try await reach(sequence)
     return frame(at: sequence)
@@ -197,13 +195,13 @@ actor FrameTail {
 
   private func hear(_ blob: StoredBlob) async {
     hasHeard = true
-    // What is missing may be this process's own, and on its way from its writer.
-    await expect(blob.sequence - 1)
-    if blob.sequence > place.sequence + 1 { await look() } else { take(blob) }
+    // Later frames wait in the stream of arrivals, so only the gap is fetched.
+    if blob.sequence > place.sequence + 1 { await look(upTo: blob.sequence - 1) }
+    take(blob)
   }
 
-  private func look() async {
-    do { try await reach(nil) } catch .noSuchSwarm {
+  private func look(upTo sequence: UInt64? = nil) async {
+    do { try await reach(sequence) } catch .noSuchSwarm {
       stop(.noSuchSwarm(swarm))
       whenGone()
     } catch {}
@@ -216,22 +214,27 @@ actor FrameTail {
     try await reach(try await asking { () async throws(BlobError) in try await store.confirmedEnd(of: epoch) })
   }
 
-  /// Takes all that is there, up to `sequence` at least; nil: up to the end as the engine says it now.
+  /// Takes the frames up to at least `sequence`, or up to the log's current end if that is nil.
+  ///
+  /// A frame is fetched only if it does not arrive by itself, and by only one caller.
   func reach(_ sequence: UInt64?) async throws(JournalError) {
     let end =
       if let sequence { sequence } else {
         try await asking { () async throws(BlobError) in try await store.end(of: epoch) }
       }
-    let begun = ContinuousClock.now
+    var advancedAt = ContinuousClock.now
     while place.sequence < end {
       if let failure { throw failure }
       let start = place.sequence
-      let page = try await page(after: start)
-      if let first = page.first, first.sequence > place.sequence + 1 { failure = .trimmed(horizon: place.revision) }
-      for blob in page { take(blob) }
-      guard page.isEmpty else { continue }
-      // Whoever answered does not know yet what others do.
-      guard ContinuousClock.now - begun < .seconds(10), !Task.isCancelled else {
+      await expect(start + 1)
+      if place.sequence == start, !isFetching, failure == nil { try await fetchNextPage() }
+      guard place.sequence == start else {
+        advancedAt = .now
+        continue
+      }
+      if let failure { throw failure }
+      // Another caller is fetching, or the replica that responded is behind.
+      guard ContinuousClock.now - advancedAt < .seconds(10), !Task.isCancelled else {
         throw .failed(
           "the storage backend reports entries after revision \(place.revision) but does not return them")
       }
@@ -240,19 +243,23 @@ actor FrameTail {
     if let failure { throw failure }
   }
 
-  /// Over a slow line an engine does not get rid of much at once, and gives up. So a page is as large as comes within some seconds.
+  private func fetchNextPage() async throws(JournalError) {
+    isFetching = true
+    defer { isFetching = false }
+    let page = try await page(after: place.sequence)
+    if let first = page.first, first.sequence > place.sequence + 1 { failure = .trimmed(horizon: place.revision) }
+    for blob in page { take(blob) }
+  }
+
   private func page(after sequence: UInt64) async throws(JournalError) -> [StoredBlob] {
-    let (limit, begun) = (pageBytes, ContinuousClock.now)
-    do throws(JournalError) {
-      let page = try await asking { () async throws(BlobError) in
-        try await store.read(epoch, after: sequence, byteLimit: limit)
-      }
-      if ContinuousClock.now - begun < .seconds(1) { pageBytes = min(limit * 2, FrameTail.pageLimits.largest) }
-      return page
-    } catch {
-      pageBytes = max(limit / 4, FrameTail.pageLimits.smallest)
-      throw error
+    let limit = pageSize.bytes
+    let begun = ContinuousClock.now
+    var page: [StoredBlob] = []
+    defer { pageSize.note(bytes: page.reduce(0) { $0 + $1.bytes.count }, in: .now - begun) }
+    page = try await asking { () async throws(BlobError) in
+      try await store.read(epoch, after: sequence, byteLimit: limit)
     }
+    return page
   }
 
   private func asking<Answer: Sendable>(_ body: () async throws(BlobError) -> Answer) async throws(JournalError)
