@@ -86,6 +86,7 @@ extension TaskTable {
       var record = old.unassigned
       record.revision = revision
       tasks[id] = record
+      demands.note(from: old, to: record)
       dirty.insert(id)
       if record.state == .ready { queue.insert(id, record) }
     }

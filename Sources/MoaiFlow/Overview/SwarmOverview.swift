@@ -57,7 +57,7 @@ extension SwarmState {
       ids.sorted().prefix(limit).compactMap(tasks.summary)
     }
     let stuck = tasks.stuck
-    let next = tasks.queue.front(limit, in: claimOrder) { TaskTable.isReady($0, $1, in: tasks.tasks) }
+    let next = tasks.queue.front(limit, in: claimOrder) { TaskTable.isReady($0, $1, $2, in: tasks.tasks) }
     let plans = tasks.index.byPlan.keys.map(tasks.progress).sorted {
       ($1.finishedAt ?? .max, $0.name) < ($0.finishedAt ?? .max, $1.name)
     }

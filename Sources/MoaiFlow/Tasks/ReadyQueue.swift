@@ -1,11 +1,10 @@
-import HeapModule
 import MoaiCRDT
 
 /// The tasks that can be claimed (rule §9.2).
 ///
-/// Tasks with the same assignee, required capabilities and priority share a heap, ordered by when they became ready. A
-/// claim compares the first task of each heap that it can take from. The ``ClaimOrder`` only affects that comparison, so
-/// it can change without a rebuild. Tasks that are no longer ready are skipped when they reach the front.
+/// Tasks with the same assignee, required capabilities and priority share a ``ReadyLine``. A claim compares the first
+/// task of each line that it can take from. The ``ClaimOrder`` only affects that comparison, so it can change without a
+/// rebuild. Tasks that are no longer ready are dropped when they reach the front.
 struct ReadyQueue: Sendable {
   struct Place: Comparable, Sendable, Hashable {
     let readyAt: Int64
@@ -21,24 +20,36 @@ struct ReadyQueue: Sendable {
     }
   }
 
-  private struct Group: Hashable, Sendable {
+  /// The task that an agent would get next.
+  struct Front: Sendable {
+    fileprivate let owner: UTF8String?
+    fileprivate let group: Group
+    fileprivate let head: ReadyLine.Head
+
+    var task: TaskID { head.place.task }
+    var files: [FilePattern] { head.files }
+  }
+
+  /// Whether a task is still ready, at this place and with this priority and these files.
+  typealias Readiness = (Place, TaskPriority, [FilePattern]) -> Bool
+
+  fileprivate struct Group: Hashable, Sendable {
     let required: [UTF8String]
     let priority: TaskPriority
   }
 
   /// By the name of the only agent that may claim the task. Nil: any agent that has the capabilities.
-  private var queues: [UTF8String?: [Group: Heap<Place>]] = [:]
+  private var queues: [UTF8String?: [Group: ReadyLine]] = [:]
 
   mutating func insert(_ task: TaskID, _ record: TaskRecord) {
     let (owner, group) = ReadyQueue.demands(of: record)
-    queues[owner, default: [:]][group, default: []].insert(Place(task, record))
+    queues[owner, default: [:]][group, default: ReadyLine()].insert(Place(task, record), record.specification.files)
   }
 
-  /// Removes a task before its specification changes. O(tasks in its heap).
+  /// Removes a task before its specification changes. O(tasks in its line that have the same files).
   mutating func remove(_ task: TaskID, _ record: TaskRecord) {
     let (owner, group) = ReadyQueue.demands(of: record)
-    guard let queue = queues[owner]?[group] else { return }
-    queues[owner]?[group] = Heap(queue.unordered.filter { $0.task != task })
+    queues[owner]?[group]?.remove(task, record.specification.files)
   }
 
   /// Removes all tasks that are assigned to an agent.
@@ -54,55 +65,48 @@ struct ReadyQueue: Sendable {
   static func name(of agent: AgentID) -> UTF8String { UTF8String("\u{1}" + agent.name.string) }
   private static func isName(_ capability: UTF8String) -> Bool { capability.string.utf8.first == 1 }
 
-  /// Removes and returns the first task that an agent with these capabilities can do.
-  ///
-  /// - Parameter isReady: whether a task is still ready, at this place and with this priority.
-  mutating func pop(
-    for capabilities: Set<UTF8String>, in order: ClaimOrder, where isReady: (Place, TaskPriority) -> Bool
-  ) -> TaskID? {
-    guard let first = first(for: capabilities, in: order, where: isReady) else { return nil }
-    queues[first.owner]?[first.group]?.removeMin()
-    removeIfEmpty(first.group, of: first.owner)
-    return first.place.task
-  }
-
-  /// Like `pop`, but leaves the task in the queue.
-  mutating func peek(
-    for capabilities: Set<UTF8String>, in order: ClaimOrder, where isReady: (Place, TaskPriority) -> Bool
-  ) -> TaskID? {
-    first(for: capabilities, in: order, where: isReady)?.place.task
-  }
-
-  /// The first tasks in claim order, whatever they require. O(ready tasks), because it copies the heaps.
-  func front(_ limit: Int, in order: ClaimOrder, where isReady: (Place, TaskPriority) -> Bool) -> [TaskID] {
-    var keys: [TaskID: (Int64, Int64, TaskID)] = [:]
-    for (group, var heap) in queues.values.joined() {
-      let full = keys.count + limit
-      while keys.count < full, let place = heap.popMin() {
-        if isReady(place, group.priority) { keys[place.task] = order.key(place, group.priority) }
-      }
-    }
-    return keys.values.sorted(by: <).prefix(limit).map(\.2)
-  }
-
-  private mutating func first(
-    for capabilities: Set<UTF8String>, in order: ClaimOrder, where isReady: (Place, TaskPriority) -> Bool
-  ) -> (owner: UTF8String?, group: Group, place: Place)? {
-    var best: (owner: UTF8String?, group: Group, place: Place)?
+  /// The first task that an agent with these capabilities can do.
+  mutating func first(for capabilities: Set<UTF8String>, in order: ClaimOrder, where isReady: Readiness) -> Front? {
+    var best: Front?
     for owner in [nil, capabilities.first(where: ReadyQueue.isName)] {
       for group in Array((queues[owner] ?? [:]).keys) where group.required.allSatisfy(capabilities.contains) {
-        while let place = queues[owner]?[group]?.min, !isReady(place, group.priority) {
-          queues[owner]?[group]?.removeMin()
-        }
-        guard let place = queues[owner]?[group]?.min else {
+        guard let head = queues[owner]?[group]?.first(where: { isReady($0, group.priority, $1) }) else {
           removeIfEmpty(group, of: owner)
           continue
         }
-        if let best, order.key(best.place, best.group.priority) <= order.key(place, group.priority) { continue }
-        best = (owner, group, place)
+        if let best, order.key(best.head.place, best.group.priority) <= order.key(head.place, group.priority) {
+          continue
+        }
+        best = Front(owner: owner, group: group, head: head)
       }
     }
     return best
+  }
+
+  /// Removes the task that ``first(for:in:where:)`` has just returned.
+  mutating func remove(_ front: Front) {
+    queues[front.owner]?[front.group]?.removeFirst()
+    removeIfEmpty(front.group, of: front.owner)
+  }
+
+  /// Hides that task, and all tasks of its line that have the same files, until ``restore(_:)``.
+  mutating func skip(_ front: Front) { queues[front.owner]?[front.group]?.skipFirst() }
+
+  mutating func restore(_ skipped: [Front]) {
+    for front in skipped { queues[front.owner]?[front.group]?.restore(front.head) }
+  }
+
+  /// The first tasks in claim order, whatever they require. O(ready tasks), because it copies the lines.
+  func front(_ limit: Int, in order: ClaimOrder, where isReady: Readiness) -> [TaskID] {
+    var keys: [TaskID: (Int64, Int64, TaskID)] = [:]
+    for (group, var line) in queues.values.joined() {
+      let full = keys.count + limit
+      while keys.count < full, let head = line.first(where: { isReady($0, group.priority, $1) }) {
+        keys[head.place.task] = order.key(head.place, group.priority)
+        line.removeFirst()
+      }
+    }
+    return keys.values.sorted(by: <).prefix(limit).map(\.2)
   }
 
   private mutating func removeIfEmpty(_ group: Group, of owner: UTF8String?) {

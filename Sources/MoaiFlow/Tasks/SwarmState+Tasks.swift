@@ -119,7 +119,7 @@ extension SwarmState {
 
   /// Whether a claim would get something now.
   ///
-  /// - Parameter looks: how many tasks are looked at whose files others have reserved, before there is said to be one.
+  /// - Parameter looks: see ``TaskTable/looks``.
   mutating func hasTask(for agent: AgentID, separatingFiles: Bool = false, looks: Int = TaskTable.looks) -> Bool {
     let (capabilities, capacity) = ability(of: agent)
     guard let next = tasks.nextTask(for: agent, capabilities: capabilities, capacity: capacity, in: claimOrder) else {

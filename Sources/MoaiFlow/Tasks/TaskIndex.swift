@@ -7,6 +7,8 @@ struct TaskIndex: Sendable {
   private(set) var byPlan: [String: Set<TaskID>] = [:]
   /// The dead and the blocked tasks.
   private(set) var stalled: Set<TaskID> = []
+  /// The waiting and the blocked tasks.
+  private(set) var unready: Set<TaskID> = []
 
   mutating func add(_ id: TaskID, _ record: TaskRecord) {
     if let number = record.number { byNumber[number] = id }
@@ -25,10 +27,12 @@ struct TaskIndex: Sendable {
     remove(record.specification.name, from: &byName)
     remove(record.specification.plan, from: &byPlan)
     stalled.remove(id)
+    unready.remove(id)
   }
 
   mutating func move(_ id: TaskID, to state: TaskState) {
     if state == .dead || state == .blocked { stalled.insert(id) } else if !stalled.isEmpty { stalled.remove(id) }
+    if state == .waiting || state == .blocked { unready.insert(id) } else if !unready.isEmpty { unready.remove(id) }
   }
 }
 

@@ -57,7 +57,7 @@ public struct TaskOutlook: Sendable, Hashable {
   public internal(set) var absentAssignee: AgentID?
 
   static let holdingLimit = 10
-  /// Tasks that are looked at for their reasons. Raising it makes claims slower that find nothing.
+  /// The most tasks, or kinds of ready tasks, whose reasons are counted. A higher limit slows down empty claims.
   static let looks = 1_000
 }
 
@@ -198,49 +198,44 @@ extension Swarm {
 }
 
 extension SwarmState {
-  /// Why an agent does not get tasks that nobody holds, and who has files that one of them needs.
+  /// Why an agent does not get the open tasks, and which agent has files that one of them needs.
   fileprivate func reasonsAgainstTasks(
     for agent: AgentID, separatingFiles: Bool
   ) -> (reasons: [TaskOutlook.Reason: Int], fileHolder: AgentID?, absentAssignee: AgentID?) {
-    let open: [TaskState] = [.ready, .waiting, .blocked]
-    var left = min(TaskOutlook.looks, open.reduce(0) { $0 + (tasks.counts[$1] ?? 0) })
-    guard left > 0 else { return ([:], nil, nil) }
+    guard !tasks.demands.counts.isEmpty || !tasks.index.unready.isEmpty else { return ([:], nil, nil) }
     let (capabilities, capacity) = ability(of: agent)
     let hasRoom = tasks.hasRoom(for: agent, capacity: capacity)
     let reserved = reservedByOthers(than: agent, separatingFiles: separatingFiles)
 
     var fileHolder: AgentID?
     var absentAssignee: AgentID?
-    func reason(against task: TaskRecord) -> TaskOutlook.Reason? {
-      let wanted = task.specification
-      switch task.state {
-      case .ready:
-        if let assignee = wanted.agent, assignee != agent {
-          // An agent that has never registered may be a script that only claims.
-          let hasGone = roster.rows.slot(of: assignee) != nil && roster[assignee].map { $0.failure != nil } ?? true
-          if hasGone { absentAssignee = min(absentAssignee ?? assignee, assignee) }
-          return .assigned
-        }
-        if !wanted.requiredCapabilities.allSatisfy({ capabilities.contains(UTF8String($0)) }) { return .capabilities }
-        if !hasRoom { return .capacity }
-        guard let holder = tasks.holder(of: wanted.files, among: reserved) else { return nil }
-        // A worker that stops when it is idle must know whether it waits for its own agent.
-        if fileHolder == nil || holder == agent { fileHolder = holder }
-        return .files
-      case .waiting:
-        if task.missing == 0 { return .time }
-        if wanted.dependencies.contains(where: { tasks[$0]?.lease?.agent == agent }) { return .own }
-        return wanted.approval != nil && task.approval == .open ? .vote : nil
-      case .blocked: return task.approval == .refused ? .rejected : .dependency
-      case .leased, .completed, .dead, .cancelled: return nil
+    func reason(againstReady demand: ReadyDemands.Demand) -> TaskOutlook.Reason? {
+      if let assignee = demand.assignee, assignee != agent {
+        // An agent that has never registered may be a script that only claims.
+        let hasGone = roster.rows.slot(of: assignee) != nil && roster[assignee].map { $0.failure != nil } ?? true
+        if hasGone { absentAssignee = min(absentAssignee ?? assignee, assignee) }
+        return .assigned
       }
+      if !demand.capabilities.allSatisfy({ capabilities.contains(UTF8String($0)) }) { return .capabilities }
+      if !hasRoom { return .capacity }
+      guard let holder = tasks.holder(of: demand.files, among: reserved) else { return nil }
+      // A worker that stops when it is idle must know whether it waits for its own agent.
+      if fileHolder == nil || holder == agent { fileHolder = holder }
+      return .files
+    }
+    func reason(againstUnready task: TaskRecord) -> TaskOutlook.Reason? {
+      if task.state == .blocked { return task.approval == .refused ? .rejected : .dependency }
+      if task.missing == 0 { return .time }
+      if task.specification.dependencies.contains(where: { tasks[$0]?.lease?.agent == agent }) { return .own }
+      return task.specification.approval != nil && task.approval == .open ? .vote : nil
     }
 
     var reasons: [TaskOutlook.Reason: Int] = [:]
-    for task in tasks.tasks.values where open.contains(task.state) {
-      if let reason = reason(against: task) { reasons[reason, default: 0] += 1 }
-      left -= 1
-      if left == 0 { break }
+    for (demand, count) in tasks.demands.counts.prefix(TaskOutlook.looks) {
+      if let reason = reason(againstReady: demand) { reasons[reason, default: 0] += count }
+    }
+    for id in tasks.index.unready.prefix(TaskOutlook.looks) {
+      if let reason = tasks[id].flatMap(reason(againstUnready:)) { reasons[reason, default: 0] += 1 }
     }
     return (reasons, fileHolder, absentAssignee)
   }

@@ -1,31 +1,30 @@
 import MoaiCRDT
 
-/// Whether there is something to claim, before anybody writes an entry for it.
+// Finds out whether a claim would get a task, so that a claim without a candidate costs no entry.
 extension TaskTable {
-  /// Ready tasks that are looked at before a claim is made to find out. Raising it costs everybody whose swarm has many behind
-  /// reserved files; lowering it makes more entries of claims that get nothing.
+  /// How many different sets of reserved files are skipped before a claim is written to find out. A higher limit costs
+  /// time for each waiting claim, and a lower one costs entries for claims that get nothing.
   static let looks = 1_000
 
-  /// Whether there is a ready task whose files nobody else has, or may be one behind so many others.
+  /// Whether a ready task's files are free. It is also true if more than `looks` sets of files are reserved.
   mutating func hasFreeTask(
     for capabilities: Set<UTF8String>, in order: ClaimOrder, reserved: [ReservationTable.Holding], looks: Int
   ) -> Bool {
-    var seen: [TaskID] = []
-    defer { for task in seen { if let record = tasks[task] { queue.insert(task, record) } } }
-    while let task = pop(for: capabilities, in: order) {
-      seen.append(task)
-      guard seen.count < looks else { return true }
-      if holder(of: tasks[task]?.specification.files ?? [], among: reserved) == nil { return true }
+    var skipped: [ReadyQueue.Front] = []
+    defer { queue.restore(skipped) }
+    while let front = first(for: capabilities, in: order) {
+      guard skipped.count + 1 < looks, holder(of: front.files, among: reserved) != nil else { return true }
+      queue.skip(front)
+      skipped.append(front)
     }
     return false
   }
 
-  /// What a claim would get first, if nobody has reserved its files.
+  /// The task that a claim would get first, unless its files are reserved.
   mutating func nextTask(for agent: AgentID, capabilities: Set<UTF8String>, capacity: Int64?, in order: ClaimOrder)
     -> TaskID?
   {
     guard (counts[.ready] ?? 0) > 0, room(for: agent, capacity: capacity) > 0 else { return nil }
-    let tasks = tasks
-    return queue.peek(for: capabilities, in: order) { TaskTable.isReady($0, $1, in: tasks) }
+    return first(for: capabilities, in: order)?.task
   }
 }

@@ -26,6 +26,7 @@ struct TaskTable: Sendable {
   /// The tasks that wait for a vote.
   private var voters: [ProposalID: [TaskID]] = [:]
   var queue = ReadyQueue()
+  var demands = ReadyDemands()
   var index = TaskIndex()
   var counter = TaskNumbers()
   var ends = TaskEnds()
@@ -150,26 +151,28 @@ struct TaskTable: Sendable {
     }
   }
 
-  /// `capabilities`, `capacity`: what the agent registered with. `reserved`: what others have for themselves; a task whose files are
-  /// among that waits for them.
+  /// Gives an agent the first tasks that fit its capabilities and capacity. A task waits if its files are `reserved`.
   mutating func claim(
     _ count: Int, for agent: AgentID, capabilities: Set<UTF8String>, capacity: Int64?, lease: Int64,
     in order: ClaimOrder, reserved: [ReservationTable.Holding] = [], separatingFiles: Bool = false, _ moment: Moment,
     _ deadlines: inout Deadlines
   ) -> TaskOutcome {
     var claimed: [ClaimedTask] = []
-    var busy: [TaskID] = []
+    var skipped: [ReadyQueue.Front] = []
     var reserved = reserved
-    while claimed.count < min(count, room(for: agent, capacity: capacity)), let task = pop(for: capabilities, in: order)
+    while claimed.count < min(count, room(for: agent, capacity: capacity)),
+      let front = first(for: capabilities, in: order)
     {
-      if !reserved.isEmpty, holder(of: tasks[task]?.specification.files ?? [], among: reserved) != nil {
-        busy.append(task)
+      if !reserved.isEmpty, holder(of: front.files, among: reserved) != nil {
+        queue.skip(front)
+        skipped.append(front)
       } else {
-        claimed.append(give(task, to: agent, lease: lease, moment, &deadlines))
-        if separatingFiles, let files = holding(of: task) { reserved.append(files) }
+        queue.remove(front)
+        claimed.append(give(front.task, to: agent, lease: lease, moment, &deadlines))
+        if separatingFiles, let files = holding(of: front.task) { reserved.append(files) }
       }
     }
-    for task in busy { if let record = tasks[task] { queue.insert(task, record) } }
+    queue.restore(skipped)
     return .claimed(claimed)
   }
 
@@ -224,14 +227,17 @@ struct TaskTable: Sendable {
     return Int(clamping: capacity) > holds ? .max : 0
   }
 
-  mutating func pop(for capabilities: Set<UTF8String>, in order: ClaimOrder) -> TaskID? {
+  mutating func first(for capabilities: Set<UTF8String>, in order: ClaimOrder) -> ReadyQueue.Front? {
     let tasks = tasks
-    return queue.pop(for: capabilities, in: order) { TaskTable.isReady($0, $1, in: tasks) }
+    return queue.first(for: capabilities, in: order) { TaskTable.isReady($0, $1, $2, in: tasks) }
   }
 
-  static func isReady(_ place: ReadyQueue.Place, _ priority: TaskPriority, in tasks: [TaskID: TaskRecord]) -> Bool {
+  static func isReady(
+    _ place: ReadyQueue.Place, _ priority: TaskPriority, _ files: [FilePattern], in tasks: [TaskID: TaskRecord]
+  ) -> Bool {
     guard let record = tasks[place.task], record.state == .ready else { return false }
     return ReadyQueue.Place(place.task, record) == place && record.specification.priority == priority
+      && record.specification.files == files
   }
 
   mutating func renew(
@@ -466,6 +472,7 @@ struct TaskTable: Sendable {
     body(&tasks.values[index])
     tasks.values[index].revision = revision
     let after = tasks.values[index].state
+    demands.note(from: old, to: tasks.values[index])
     if before.isSettled != after.isSettled {
       expiry.remove(task, old, in: tasks)
       expiry.add(task, tasks.values[index])
@@ -484,6 +491,7 @@ struct TaskTable: Sendable {
   private mutating func insert(_ record: TaskRecord, _ id: TaskID) {
     if !record.specification.files.isEmpty { nameFiles = true }
     tasks[id] = record
+    demands.note(from: nil, to: record)
     tally(record.state, 1)
     order.append(id)
     expiry.add(id, record)

@@ -31,23 +31,38 @@ import Testing
     let agents = try (0..<4).map { try AgentID("worker-\($0)") }
     var queue = ReadyQueue()
     let order = ClaimOrder(agingMilliseconds: seed.isMultiple(of: 2) ? nil : 60_000)
-    var waiting: [(key: Int64, task: TaskID, agent: AgentID?)] = []
+    let files = [[], [try FilePattern("a.py")], [try FilePattern("b.py")]]
+    var waiting: [(key: Int64, task: TaskID, agent: AgentID?, files: [FilePattern])] = []
     for number in 1...300 {
       if random.below(3) > 0 {
         var specification = TaskSpecification(payload: 0, priority: TaskPriority.allCases[random.below(5)])
         if random.below(2) == 0 { specification.agent = agents[random.below(4)] }
+        specification.files = files[random.below(3)]
         var record = TaskRecord(specification, by: agents[0], at: 1, 0)
         record.readyAt = Int64(random.below(300_000))
         let task = TaskID(epoch: Epoch(1), revision: Revision(number))
         queue.insert(task, record)
         let step = order.agingMilliseconds ?? 1 << 40
-        waiting.append(((record.readyAt ?? 0) + specification.priority.rank * step, task, specification.agent))
+        waiting.append(
+          ((record.readyAt ?? 0) + specification.priority.rank * step, task, specification.agent, specification.files))
       } else {
         let agent = agents[random.below(4)]
-        let own = waiting.indices.filter { waiting[$0].agent ?? agent == agent }
+        let reserved = files[1 + random.below(2)]
+        let own = waiting.indices.filter { waiting[$0].agent ?? agent == agent && waiting[$0].files != reserved }
         let first = own.min { (waiting[$0].key, waiting[$0].task) < (waiting[$1].key, waiting[$1].task) }
         let expected = first.map { waiting.remove(at: $0).task }
-        #expect(queue.pop(for: [ReadyQueue.name(of: agent)], in: order, where: { _, _ in true }) == expected)
+        var skipped: [ReadyQueue.Front] = []
+        var front = queue.first(for: [ReadyQueue.name(of: agent)], in: order) { _, _, _ in true }
+        while let blocked = front, blocked.files == reserved {
+          queue.skip(blocked)
+          skipped.append(blocked)
+          front = queue.first(for: [ReadyQueue.name(of: agent)], in: order) { _, _, _ in true }
+        }
+        #expect(front?.task == expected)
+        // One step for each assignee and priority, however many tasks wait for the file.
+        #expect(Set(skipped.map(\.task)).count <= 2 * TaskPriority.allCases.count)
+        if let front { queue.remove(front) }
+        queue.restore(skipped)
       }
     }
   }
