@@ -29,6 +29,10 @@ struct EntryEffects: Sendable {
   private let outcome: Outcome
   private var sendsMessages = false
   private var changes: [(key: StateKey, change: HistoryPage.Change)] = []
+  /// The indices of the changes that are large enough to be left in the journal.
+  private var large: [Int] = []
+  /// The entry's writes, if there is such a change.
+  private var writes: [KeyWrite] = []
   private var tasks: [(task: TaskID, event: TaskHistoryPage.Event)] = []
   /// An estimate of the memory that it retains.
   private(set) var bytes = 256
@@ -61,8 +65,11 @@ struct EntryEffects: Sendable {
         item.documentPatch = patch
       }
       changes.append((change.key, item))
-      bytes += 128 + (item.documentPatch?.approximateSize ?? change.approximateSize)
+      let size = item.documentPatch?.approximateSize ?? change.approximateSize
+      if size >= JournalContent.threshold { large.append(changes.count - 1) }
+      bytes += 128 + size
     }
+    if !large.isEmpty { writes = entry.writes }
     var seen: Set<TaskID> = []
     for task in state.tasks.touched where state.tasks.touched.count == 1 || seen.insert(task).inserted {
       guard let record = state.tasks[task] else { continue }
@@ -93,6 +100,13 @@ struct EntryEffects: Sendable {
         writer.bool(outcome.isRepeat)
         outcome.encode(into: &writer)
       }
+    }
+    var changes = changes
+    let writes = Dictionary(grouping: writes, by: \.key)
+    for index in large {
+      let (key, change) = changes[index]
+      guard only == nil || only == HistorySubject.key(key).bytes else { continue }
+      changes[index].change.journalContent = JournalContent(of: change, in: writes[key] ?? [])
     }
     if changes.count == 1 {
       add(.key(changes[0].key)) { changes[0].change.encode(into: &$0) }
@@ -164,6 +178,9 @@ extension HistoryPage.Change {
     writer.signed(version)
     writer.bool(isCreation)
     switch content {
+    case _ where journalContent != nil:
+      writer.byte(4)
+      journalContent?.encode(into: &writer)
     case _ where documentPatch != nil:
       writer.byte(3)
       documentPatch?.encode(into: &writer)
@@ -194,6 +211,9 @@ extension HistoryPage.Change {
     case 3:
       content = .operations([])
       documentPatch = try DocumentPatch(from: &reader)
+    case 4:
+      content = .operations([])
+      journalContent = try JournalContent(from: &reader)
     case let tag: throw reader.failure(.malformed("\(tag) is not a kind of change"), "history.content")
     }
     rewind = try reader.bool("history.rewind") ? try RewindTarget(from: &reader) : nil

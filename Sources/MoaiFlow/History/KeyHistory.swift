@@ -40,6 +40,8 @@ public struct HistoryPage: Sendable, Hashable {
     public internal(set) var patch: [DocumentChange] = []
     /// The same in the form that the history index stores.
     var documentPatch: DocumentPatch?
+    /// Set if the content or the patch must still be read from the journal.
+    var journalContent: JournalContent?
   }
 
   public let key: StateKey
@@ -58,7 +60,8 @@ extension SwarmMachine {
     return try history(of: .key(query.key), limit: query.limit, before: query.before) {
       record throws(DecodingFailure) in
       try record.changes()
-    } finish: { [documentCache] found, journal throws(SwarmError) in
+    } finish: { [documentCache] indexed, journal throws(SwarmError) in
+      let found = try await indexed.addingContent(of: query.key, from: journal.entries)
       let versions = DocumentVersions(snapshot: snapshot, journal: journal.entries, cache: documentCache) {
         revision throws(SwarmError) in try await SwarmState.past(of: journal, at: revision)
       }

@@ -92,6 +92,39 @@ import Testing
     }
   }
 
+  @Test("it does not store large values again", arguments: ["register", "map", "document"])
+  func largeValues(kind: String) async throws {
+    let values = (0..<60).map { number -> StateValue in
+      ["text": StateValue(String(repeating: "\(number % 10)", count: 100_000)), "same": 1]
+    }
+    try await withFolder { folder in
+      let pages = try await session(folder) { swarm in
+        let state = try await swarm.join(as: "ann").state
+        for value in values {
+          switch kind {
+          case "register": try await state.set("key", to: value)
+          case "map": try await state.set("key", to: value, type: .map)
+          default: try await state.merge("key", value, base: try await state.read("key")?.base)
+          }
+        }
+        let first = try await state.history(of: "key", limit: 100)
+        return [first, try await state.history(of: "key", limit: 100, before: .revision(try #require(first.next)))]
+      }
+      #expect(try Data(contentsOf: file(in: folder)).count < 100_000)
+      var value: StateValue?
+      let changes = pages.flatMap(\.changes)
+      #expect(changes.count > 30)
+      for change in changes {
+        switch change.content {
+        case .value(let whole): value = whole
+        case .operations(let operations): value = StateValue.applying(operations, to: values[0])
+        case .deleted: value = .none
+        }
+        #expect(value == values[Int(change.version) - 1])
+      }
+    }
+  }
+
   @Test("a key's history needs no old entry, also after the index was rebuilt", arguments: [false, true])
   func readsNoEntries(isRebuilt: Bool) async throws {
     try await withFolder { folder in
