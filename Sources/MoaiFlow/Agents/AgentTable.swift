@@ -11,7 +11,7 @@ struct AgentRecord: Sendable {
   var failure: AgentFailure?
   /// The details of ``failure``, if the entry that declared it has a cause.
   var report: FailureReport?
-  /// False: it has left. Its name stays, so that whoever lists what changed learns of it.
+  /// False if it has left. The record stays until an ``AgentSweep``, so that readers of changes learn of that.
   var isRegistered = true
 }
 
@@ -94,6 +94,17 @@ struct AgentTable: Sendable {
       catchUps.move(agent, to: position)
       return (.acknowledged, nil)
     }
+  }
+
+  /// Removes the records and catch-up positions of agents that have left.
+  mutating func forget(_ agents: [AgentID]) {
+    var gap = AgentRecord(incarnation: 0, registeredAt: 0)
+    gap.isRegistered = false
+    for agent in agents {
+      if let slot = rows.slot(of: agent) { rows.remove(slot, leaving: gap) }
+      catchUps.remove(agent)
+    }
+    if rows.hasManyGaps { _ = rows.closeGaps() }
   }
 
   private mutating func put(_ record: AgentRecord, of agent: AgentID, in slot: Int?, at revision: Revision) {

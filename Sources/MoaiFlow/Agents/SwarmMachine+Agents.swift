@@ -103,6 +103,7 @@ extension SwarmMachine {
     if !hasPaused {
       (supervisedAt, contact.owesResumption) = (instant, false)
       retireAgents()
+      sweepAgents()
     } else if !isWriting {
       // The writer sees it, too, and resumes the leases first.
       accept(entry(.journal(.tick)))

@@ -18,6 +18,10 @@ struct CatchUpTable: Sendable {
     dirty.insert(agent)
   }
 
+  mutating func remove(_ agent: AgentID) {
+    if readers.removeValue(forKey: agent) != nil { dirty.insert(agent) }
+  }
+
   /// An agent has registered. What its last incarnation was shown and did not end is news to it.
   mutating func restart(_ agent: AgentID, at revision: Revision) {
     var reader = readers[agent] ?? Reader(since: revision)

@@ -122,6 +122,9 @@ public struct Entry: Sendable, Hashable {
   /// Whether the entry adds tasks and gives them numbers (rule §9.15).
   var numbersTasks: Bool { followsSessionRules && command.addsTasks }
 
+  /// Whether the entry removes what the swarm knows of agents that are long gone (rule §7.8).
+  var sweepsAgents: Bool { followsCopyRules && command == .journal(.tick) && envelope == nil }
+
   /// Whether a hub wrote the entry to retire an agent (rule §7.8).
   package var retiresAgent: Bool {
     if case .agent(.unregister) = command { followsSessionRules && author == .journal } else { false }
@@ -184,7 +187,8 @@ extension Entry {
     if hasEnvelope, version == Entry.copyRulesVersion {
       envelope?.copyEdit = try reader.maybe("entry.copy", CopyEditStamp.init(from:))
       envelope?.copyCommand = try reader.maybe("entry.copies", CopyCommand.init(from:))
-      guard (envelope?.copyCommand != nil) == (command == .journal(.tick)) else {
+      let isTick = command == .journal(.tick)
+      guard (envelope?.copyCommand != nil) == isTick || envelope == DocumentEnvelope() else {
         throw reader.failure(.malformed("a command about copies must come with a tick"), "entry.copies")
       }
       if !reader.isAtEnd {

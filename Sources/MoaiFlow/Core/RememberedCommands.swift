@@ -47,6 +47,8 @@ struct RememberedCommands: Sendable {
     Int(agent) < memories.count && memories[Int(agent)].contains(revision: revision)
   }
 
+  func hasCommands(of agent: AgentIndex) -> Bool { Int(agent) < memories.count && memories[Int(agent)].count > 0 }
+
   var count: Int { memories.reduce(0) { $0 + $1.count } }
 
   /// Remembers an outcome and forgets the agent's oldest ones beyond the limits. Amortised O(1).
@@ -202,7 +204,9 @@ extension RememberedCommands.Key {
   fileprivate init(from reader: inout ByteReader, agents: Agents) throws(DecodingFailure) {
     var agent: UInt32 = 0
     for _ in 0..<4 { agent = agent << 8 | UInt32(try reader.byte("commands.agent")) }
-    guard agent < agents.names.count else { throw reader.failure(.malformed("the agent is unknown"), "commands.agent") }
+    guard agents.contains(UInt64(agent)) else {
+      throw reader.failure(.malformed("the agent is unknown"), "commands.agent")
+    }
     let high = try reader.fixed64("commands.id")
     self.init(agent: agent, id: CommandID(high: high, low: try reader.fixed64("commands.id")))
   }

@@ -227,6 +227,7 @@ package struct SwarmState: Sendable {
         return (.question(outcome), changes)
       case .journal(let command):
         try apply(command)
+        if entry.sweepsAgents { apply(agentSweep(at: time)) }
         return (.journal, [])
       }
     } catch let refusal as any FacetRefusal {

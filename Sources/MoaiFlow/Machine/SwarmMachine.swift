@@ -41,7 +41,7 @@ package struct SwarmMachine: Sendable {
   var lag: Int64 = 0
   var contact = LogContact()
   /// ``SwarmOptions/stalenessLimit`` in milliseconds. Nil unless the journal is shared.
-  let stalenessLimit: Int64?
+  var stalenessLimit: Int64?
   /// The memory entries of this process that are not in the journal.
   let volatileMemory: VolatileMemory
   /// The monotonic time of the last tick.
@@ -57,6 +57,8 @@ package struct SwarmMachine: Sendable {
   var supervisedAt: Instant?
   /// When agents were last checked for retirement, by the wall clock.
   var retirementCheckedAt: Int64?
+  /// The wall-clock time at which this process last looked for agents to forget.
+  var agentsSweptAt: Int64?
 
   /// The last entry known to have made a task claimable.
   var lastClaimableAt: Revision = 0

@@ -269,7 +269,7 @@ extension ByteReader {
 
   mutating func agentIndex(_ field: String, _ agents: Agents) throws(DecodingFailure) -> AgentIndex {
     let number = try varint(field)
-    guard number < UInt64(agents.names.count) else { throw failure(.malformed("agent \(number) is unknown"), field) }
+    guard agents.contains(number) else { throw failure(.malformed("agent \(number) is unknown"), field) }
     return AgentIndex(number)
   }
 

@@ -38,6 +38,7 @@ extension Entry {
   /// The command in a few words. A copy's edit reads like any other write.
   var summary: String {
     if let copyCommand { return copyCommand.summary }
+    if sweepsAgents { return "forget departed agents" }
     guard envelope?.copyEdit != nil, let delta = command.delta else { return command.summary }
     return delta.writes.map(\.summary).joined(separator: "; ")
   }
