@@ -7,7 +7,8 @@ struct ClusterSource: Sendable {
 }
 
 /// Journals that several hubs write at once, over any engine that has what ``BlobStore`` asks for.
-public final class ClusterStore: JournalStore, SharedNotes {
+public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
+  package let openSwarms = OpenSwarms()
   private let store: any BlobStore
   private let source: ClusterSource
   private let isClosed = Mutex(false)

@@ -11,7 +11,9 @@ import Synchronization
 ///
 ///     let store = try await SQLiteStore(folder: "data")
 ///     let journal = try await store.open(.default)
-public final class SQLiteStore: JournalStore {
+public final class SQLiteStore: JournalStore, SwarmSharingStore {
+  package let openSwarms = OpenSwarms()
+
   /// Where a store takes its time and its randomness from.
   public struct Sources: Sendable {
     /// Milliseconds since 1970.

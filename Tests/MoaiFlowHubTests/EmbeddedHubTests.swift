@@ -41,6 +41,19 @@ struct EmbeddedHubTests {
     #expect(try await hub.swarm("lab") !== swarm)
   }
 
+  @Test(
+    "Swarm.open on its store gives the same swarm, before or after the hub has opened it", arguments: [true, false])
+  func secondOpen(isHubFirst: Bool) async throws {
+    if isHubFirst { _ = try await hub.swarm() }
+    let own = try await Swarm.open(in: store)
+    #expect(try await hub.swarm() === own)
+    try await own.close()
+    try await hub.swarm().join(as: "ada").state.set("k", to: 1)
+    _ = try await Swarm.open(in: store)
+    await hub.context.swarms.close()
+    await #expect(throws: SwarmError.closed) { try await own.join(as: "ada").state.set("k", to: 2) }
+  }
+
   @Test("one whose task is cancelled answers the requests under way first, as after SIGTERM")
   func cancellation() async throws {
     let (task, ports) = start()

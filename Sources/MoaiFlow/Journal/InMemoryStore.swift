@@ -3,7 +3,8 @@ import Synchronization
 /// Journals in memory: the reference engine. Nothing survives the process, so "durable" here means "in the log".
 ///
 /// Like a new data folder, a new store holds the swarm `default`. ``reopened()`` stands in for a restart in tests.
-public final class InMemoryStore: JournalStore {
+public final class InMemoryStore: JournalStore, SwarmSharingStore {
+  package let openSwarms = OpenSwarms()
   private let swarmLogs: InMemorySwarms
   private let door: InMemoryDoor
   private let source: InMemorySource

@@ -112,7 +112,7 @@ extension Swarm {
     } catch {
       if await stops(after: error) { return nil }
       if step({ $0.isStale && !exchange(&$0.contact.hasReportedCause, with: true) }) {
-        options.stalenessWatcher?(name, error)
+        machine.options.stalenessWatcher?(name, error)
       }
       return Swarm.retryPause
     }

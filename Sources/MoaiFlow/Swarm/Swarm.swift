@@ -24,6 +24,8 @@ public actor Swarm {
   /// Only ``step(_:)`` may change it.
   private(set) var machine: SwarmMachine
 
+  /// The calls of `open` that returned this instance, and that no call of `close` has matched yet.
+  var openCount = 1
   /// Taken while the writer loop runs.
   let writing = InFlightGate()
   /// Set while the writer loop waits for the queue to reach `count` commands.
@@ -61,9 +63,9 @@ public actor Swarm {
 
   /// Opens a swarm by loading its newest checkpoint and replaying the later entries.
   ///
-  /// Open a swarm once per store and share the instance. Two instances on one store do not notify each other. Each sees
-  /// the other's writes only when it next writes, and takes tasks away from agents whose heartbeats go to the other.
-  /// For a swarm that a hub in this program serves, use `Hub.swarm(_:)`.
+  /// If the swarm is already open on this store, also in a hub, this returns the same instance. Call ``close()`` once
+  /// for each call. The instance keeps its options, but gains the voting rules and the signature verifier that it
+  /// lacks. On a read-only or custom store, each call makes an instance of its own.
   ///
   /// - Throws: `.engine` for a store error, such as an unknown name without `createIfMissing`. `.corrupt` if an entry
   ///   or the checkpoint cannot be read.
@@ -71,14 +73,34 @@ public actor Swarm {
     _ name: SwarmName = .default, in store: any JournalStore, createIfMissing: Bool = true,
     options: SwarmOptions = SwarmOptions()
   ) async throws(SwarmError) -> Swarm {
-    let journal: any Journal
+    let journal = try await journal(of: name, in: store, createIfMissing: createIfMissing)
+    let load: @Sendable () async throws(SwarmError) -> Swarm = { () throws(SwarmError) in
+      try await Swarm.load(name, from: journal, in: store, options: options)
+    }
+    guard !journal.isReadOnly, let open = (store as? any SwarmSharingStore)?.openSwarms else { return try await load() }
+    return try await open.swarm(of: journal.epoch, options: options, otherwise: load)
+  }
+
+  private static func journal(of name: SwarmName, in store: any JournalStore, createIfMissing: Bool)
+    async throws(SwarmError) -> any Journal
+  {
     do {
-      journal = try await store.open(name)
+      return try await store.open(name)
     } catch .noSuchSwarm where createIfMissing {
-      do { journal = try await store.create(name) } catch { throw SwarmError(error) }
+      do { return try await store.create(name) } catch .alreadyExists {
+        // A concurrent call has created it.
+        return try await journal(of: name, in: store, createIfMissing: false)
+      } catch {
+        throw SwarmError(error)
+      }
     } catch {
       throw SwarmError(error)
     }
+  }
+
+  private static func load(
+    _ name: SwarmName, from journal: any Journal, in store: any JournalStore, options: SwarmOptions
+  ) async throws(SwarmError) -> Swarm {
     var options = options
     options.entryRefusal = { [journal] in journal.refusal(ofBytes: $0) }
     let indexes = options.historyIndexes ?? store as? any HistoryIndexStore
@@ -103,11 +125,7 @@ public actor Swarm {
       step { $0.health.grace = HealthTracker.neighbourGrace }
       following = follow(neighbours)
     }
-    if let limit = machine.stalenessLimit {
-      // If this fails, the swarm starts serving after a later attempt.
-      _ = await renewConfirmation()
-      following += monitorContact(limit: limit)
-    }
+    await beginConfirming()
     step { $0.admitAgents() }
     try await resumeLeases()
     step { machine in
@@ -118,11 +136,26 @@ public actor Swarm {
     step { $0.consultRules() }
   }
 
+  /// Starts to confirm that the swarm is current, if it has a staleness limit.
+  func beginConfirming() async {
+    guard let limit = machine.stalenessLimit else { return }
+    // If this fails, the swarm starts serving after a later attempt.
+    _ = await renewConfirmation()
+    following += monitorContact(limit: limit)
+  }
+
   /// Stops accepting commands, finishes those in flight, ends every feed and saves a checkpoint, which may move the
-  /// horizon. The store stays open.
+  /// horizon. The store stays open. If the swarm was opened several times, only the last call does this.
   ///
   /// - Throws: `.engine` if the checkpoint could not be saved. No data is lost, but the next open replays more entries.
   public func close() async throws(SwarmError) {
+    openCount -= 1
+    if openCount <= 0 { try await shutDown() }
+  }
+
+  /// Closes the swarm for every caller that has opened it.
+  package func shutDown() async throws(SwarmError) {
+    openCount = 0
     step { if $0.stopped == nil { $0.stopped = .closed } }
     await writing.over()
     await saving.over()

@@ -279,7 +279,7 @@ actor HubSwarms {
         if await swarm.hasGone() {
           // Its streams hear that it was deleted, before there is another one of its name.
           deleted.withLock { _ = $0.insert(name) }
-          try? await swarm.close()
+          try? await swarm.shutDown()
           continue
         }
         // Who deletes it at the same time may have begun before it was found, or since.
@@ -329,7 +329,7 @@ actor HubSwarms {
     let visit = visits.removeValue(forKey: name)
     let task = Task {
       await visit?.value
-      try? await swarm.close()
+      try? await swarm.shutDown()
       do throws(JournalError) {
         try await store.delete(name)
         await swarm.announceDeletion()
@@ -355,7 +355,7 @@ actor HubSwarms {
     while isMoving(name) { open = try? await swarm(name) }
     var result: Result<SkippedLoss, any Error> = .failure(Problem(SwarmError.closed))
     let task = Task {
-      try? await open?.close()
+      try? await open?.shutDown()
       do {
         result = .success(
           try await SkippedLoss.skip(
@@ -439,7 +439,7 @@ actor HubSwarms {
     }
     for swarm in running {
       do {
-        try await swarm.close()
+        try await swarm.shutDown()
       } catch {
         logger.warning("a checkpoint was not saved", metadata: ["swarm": "\(swarm.name)", "error": "\(error)"])
       }
