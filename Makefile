@@ -79,7 +79,7 @@ dist: setup ## build the release packages into dist/, and test each on a system 
 
 .PHONY: build
 build: setup ## build the debug binaries and the Swift tests
-	@Tools/build --build-tests
+	@Tools/build $(if $(ONLY_BINARY),--product moai-flow,--build-tests)
 
 .PHONY: test
 test: setup ## run what CI runs: lint, the Swift tests, the released-data checks and each area's quick tests
@@ -93,7 +93,7 @@ test-all: setup ## run make test, then each of the parts below; takes hours and 
 check: setup ## run all tests of an area, or one suite or part, such as T=runner or T=fuzz
 	$(if $(T),,$(error name an area, such as 'make check T=runner'; 'make help' lists the areas))
 	$(if $(UNKNOWN),$(error '$(UNKNOWN)' is not an area or a suite; 'make help' lists the areas))
-	@$(SHORTER_SEARCHES) Tools/test $(CHECKED)
+	@$(SHORTER_SEARCHES) $(if $(filter-out $(BINARY_AREAS),$(T)),,ONLY_BINARY=1) Tools/test $(CHECKED)
 
 .PHONY: format
 format: ## format the Swift sources
@@ -198,6 +198,12 @@ bench-status: setup ## measure moai-flow status with 10,000 tasks
 bench-retention: setup ## measure disk and memory use over 500,000 tasks, with retention set
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=clients/python/src python3 -B Tools/bench-retention .build/release/moai-flow
+
+.PHONY: bench-growth
+bench-growth: setup ## measure memory and disk use over 400 simulated days of short-lived agents, with retention set
+	@ls /usr/lib/*/faketime >/dev/null 2>&1 || Tools/apt-install.sh libfaketime
+	@Tools/build --configuration release --product moai-flow
+	PYTHONPATH=clients/python/src python3 -B Tools/bench-growth .build/release/moai-flow
 
 .PHONY: bench-documents
 bench-documents: setup ## measure documents, or only PART=disk, scaling, old-base, worst, schemas or writers

@@ -57,6 +57,8 @@ SHORTER_SEARCHES = FUZZ_SECONDS=$${FUZZ_SECONDS:-10} SEEDS=$${SEEDS:-5000}
 CHECKED_AREAS = $(filter $(AREAS),$(T))
 CHECKED = 'build test-tools' $(call suites,swift,swift,$(CHECKED_AREAS)) '$(call quick-suites,$(CHECKED_AREAS))' \
   $(call suites,python,slow,$(CHECKED_AREAS)) $(filter-out $(AREAS) build test-tools,$(T))
+# The tests of these areas need only `moai-flow`, so `make check` does not build the Swift tests for them.
+BINARY_AREAS := agents dashboard frameworks mcp python tools typescript
 UNKNOWN = $(filter-out $(AREAS) $(subst ',,$(FIRST_TIER)) $(SECOND_TIER) $(SWIFT_SUITES),$(T))
 
 # Runs one suite for Tools/test, with a time limit in minutes. The first stage has made its prerequisites.
