@@ -245,7 +245,7 @@ class _ConflictBase(TypedDict):
     path: str
     reason: Literal[
         "changed", "same_change", "removed", "moved", "too_complex", "unseen", "recreated", "ambiguous_base",
-        "follows_rejected", "not_found", "not_unique", "wrong_type", "exists"]
+        "reused_base", "follows_rejected", "not_found", "not_unique", "wrong_type", "exists"]
 
 
 class Conflict(_ConflictBase, total=False):
@@ -2126,7 +2126,7 @@ class _LongPoll:
 
 # _release.py: The client's version, which Tools/version writes.
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 
 # Some proxies and firewalls reject a request that has no User-Agent.
 _IDENTITY_HEADERS = {"User-Agent": f"moaiflow-python/{__version__}"}
