@@ -209,10 +209,11 @@ class _AsyncWorker:
             self._claim_failed(claim, error)
             return
         self._has_reached_hub = True
-        self._was_queue_empty = not claimed.leases
-        if self._was_queue_empty and claim.tests_exits and self._must_test_exits:
+        # A claim that gets fewer tasks than it asked for has emptied the queue, so the next one should wait.
+        self._was_queue_empty = len(claimed.leases) < claim.count
+        if not claimed.leases and claim.tests_exits and self._must_test_exits:
             self._judge_exits_alone(claimed)
-        if self._was_queue_empty and self._until_empty and claim.was_idle:
+        if not claimed.leases and self._until_empty and claim.was_idle:
             if claimed.awaits_files_of(self._member.agent):
                 self._claim_not_before = time.monotonic() + _SKIPPED_TASKS_DELAY
             else:
