@@ -201,7 +201,6 @@ bench-retention: setup ## measure disk and memory use over 500,000 tasks, with r
 
 .PHONY: bench-growth
 bench-growth: setup ## measure memory and disk use over 400 simulated days of short-lived agents, with retention set
-	@ls /usr/lib/*/faketime >/dev/null 2>&1 || Tools/apt-install.sh libfaketime
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=clients/python/src python3 -B Tools/bench-growth .build/release/moai-flow
 
