@@ -179,6 +179,7 @@ struct Serve: AsyncParsableCommand {
       Task { [logger] in await watch.exitWhenLost(logger) },
       Task { [logger] in await Notifier(hub: hub, project: projectName, logger: logger).run() },
       Task { if settings.nats == nil { await watch.saveReservations(of: hub) } },
+      Task { await FreeMemory.releasePeriodically() },
     ]
     defer { for task in watching { task.cancel() } }
     let host = settings.host.contains(":") ? "[\(settings.host)]" : settings.host
