@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What a swarm can forget about agents that are long gone (rule §7.8). It forgets nothing unless history is trimmed.
+/// The records and names of departed agents that a swarm can remove (rule §7.8). A sweep needs trimmed history.
 ///
 /// A name goes in two steps. One sweep marks it as unused. A later sweep removes it once the horizon has passed that
 /// mark, so no readable history uses its number, and a new agent can have that number.

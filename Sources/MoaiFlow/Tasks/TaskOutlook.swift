@@ -198,7 +198,7 @@ extension Swarm {
 }
 
 extension SwarmState {
-  /// Why an agent does not get the open tasks, and which agent has files that one of them needs.
+  /// Why an agent does not get the open tasks, and which agent holds files that a ready task needs.
   fileprivate func reasonsAgainstTasks(
     for agent: AgentID, separatingFiles: Bool
   ) -> (reasons: [TaskOutlook.Reason: Int], fileHolder: AgentID?, absentAssignee: AgentID?) {
