@@ -99,6 +99,21 @@ import Testing
     #expect(try await doc.value == ["usage": ["n": 10], "note": 1])
   }
 
+  @Test("§3.11 another item's equal number does not hide a repeated sum from a base that is a value")
+  func reusedValueInAList() async throws {
+    func list(_ x: StateValue, _ y: StateValue) -> StateValue { [["id": "x", "n": x], ["id": "y", "n": y]] }
+    let doc = try await DocumentBench(list(3, 3))
+    let policy = KeyPolicy(pattern: GlobPattern("doc"), merge: try MergeRules(["/*/n": .sum]))
+    try await doc.swarm.replaceSettings(SwarmSettings(policies: [policy]))
+    try await doc.ann.merge("doc", list(3, 4), base: .value(list(3, 3)))
+    try await doc.ben.merge("doc", list(8, 3), base: .value(list(3, 3)))
+    let refused = try await refusedMerge { try await doc.ben.merge("doc", list(8, 3), base: .value(list(3, 3))) }
+    #expect(refused.conflicts.map(\.reason) == [.reusedBase])
+    try await doc.ben.merge("doc", list(9, 3), base: .value(list(8, 3)))
+    try await doc.ben.merge("doc", list(10, 4), base: .value(list(9, 4)))
+    #expect(try await doc.value == list(10, 4))
+  }
+
   @Test("§3.11 an agent's next change of a sum counts if it is from a newer base, another part or an increment")
   func furtherChanges() async throws {
     let doc = try await bench(["usage": [:]])

@@ -20,9 +20,14 @@ extension DocumentVersions {
     var position = snapshot.revision
     // A plain write has no link to the key's previous change, so from there on every entry is read.
     var followsLinks = true
+    // For a base without a revision: its hash, and the stored value at `position` while the links give it.
+    let hash = base.token == nil ? base.sight.value.map { DocumentBase.Token.hash(of: $0, in: snapshot.key) } : nil
+    var value = hash == nil ? nil : currentValue()
     for _ in 0..<DocumentVersions.ownWriteSearch {
       guard position > oldest, !open.isEmpty, let link = try await link(at: position) else { break }
+      if let hash, value == base.sight.value || link.write?.sent?.hash == hash { break }
       followsLinks = followsLinks && link.previous > 0
+      value = followsLinks && value != nil ? try? link.undone(on: value) : nil
       position = followsLinks ? link.previous : position - 1
       guard let patch = link.write?.patch else { continue }
       let stored = SumChanges(patch, rules: snapshot.rules)
@@ -73,9 +78,11 @@ private struct SumChanges {
 
   var isEmpty: Bool { changes.isEmpty }
 
-  /// Removes the changes whose old number is a result of the other changes.
+  /// Removes the changes whose old number is a result of the other changes. In a list, that could be another item's.
   mutating func remove(startingFrom other: SumChanges) {
-    for (path, change) in other.changes where changes[path]?.old == change.new { changes[path] = nil }
+    for (path, change) in other.changes where !path.contains(nil) && changes[path]?.old == change.new {
+      changes[path] = nil
+    }
   }
 
   /// Removes the changes of the parts that the others change too, and returns them as conflicts.
