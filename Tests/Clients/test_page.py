@@ -99,6 +99,7 @@ class PageTests(PageTestCase):
         self.open()
         self.sees("ann reserved src/lexer.py")
 
+    @pytest.mark.slow
     def test_three_questions_take_two_clicks_at_most(self) -> None:
         """Who is stuck, who wrote this value, what would be taken back"""
         cat = self.swarm.join("cat")
@@ -170,6 +171,7 @@ class PageTests(PageTestCase):
                 self.assertNoInjection()
         self.nothingWentWrong()
 
+    @pytest.mark.slow
     def test_every_name_leads_to_its_agent(self) -> None:
         """And among forty in a circle none hides another"""
         task = self.ann.add_task("write the parser")["id"]
@@ -214,6 +216,7 @@ class PageTests(PageTestCase):
         self.go("tasks/picture")
         self.sees("Fit to view")
 
+    @pytest.mark.slow
     def test_keyboard_shortcuts(self) -> None:
         self.ann.add_plan([{"payload": "first"}, {"payload": "second"}])
         self.open()
@@ -437,6 +440,7 @@ class PageTests(PageTestCase):
         self.sees("ann messaged ben: are you there?")
         self.assertNotIn("Loading…", self.text)
 
+    @pytest.mark.slow
     def test_a_hub_that_is_killed_and_comes_back(self) -> None:
         """The page says so, and goes on by itself"""
         self.open()

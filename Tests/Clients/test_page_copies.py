@@ -193,6 +193,7 @@ class RejectedEditTests(CopyTestCase):
 
 
 class ActivityTests(CopyTestCase):
+    @pytest.mark.slow
     def test_history_shows_the_edits_of_copies_without_their_bookkeeping(self) -> None:
         self.watch("history?agent=ben", "ben joined")
         copy = Copy(self, "ben", "plan")

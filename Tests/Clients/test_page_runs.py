@@ -12,6 +12,7 @@ import unittest
 from pathlib import Path
 from typing import Any, TextIO
 
+import pytest
 from page_browser import HOSTILE, HOSTILE_LINE, LOSE_ANSWER, Keys, PageTestCase
 from real_hub import eventually
 
@@ -145,6 +146,7 @@ class RunTests(PageTestCase):
         self.browser.get(self.url)
         self.sees("Nothing needs your attention")
 
+    @pytest.mark.slow
     def test_the_report_lists_the_riskiest_tasks_first(self) -> None:
         for title in ["Add a cart", "Tidy the tests", "Charge the card"]:
             self.ann.add_task(title, title=title)
@@ -249,6 +251,7 @@ class RunTests(PageTestCase):
         self.assertEqual(self.text.count("kim messaged the agent of attempt r1: Keep it short"), 1)
         self.nothingWentWrong("/agents/kim")
 
+    @pytest.mark.slow
     def test_the_landing_queue_is_in_the_order_of_arrival(self) -> None:
         for title in ["slow", "fast"]:
             self.ann.add_task(title, title=title)
@@ -292,6 +295,7 @@ class RunTests(PageTestCase):
             self.press("Show more attempts")
         self.sees("the runner crashed")
 
+    @pytest.mark.slow
     def test_a_long_transcript(self) -> None:
         transcript = self.record(1)
 

@@ -1,5 +1,6 @@
 """Tests working with tasks in the dashboard."""
 
+import pytest
 from page_browser import HOSTILE, HOSTILE_LINE, LOSE_ANSWER, Keys, PageTestCase
 from real_hub import eventually
 
@@ -13,6 +14,7 @@ class TaskTests(PageTestCase):
         selector = f"[data-state{'=' + state if state else ''}] .grow > a.task .isolate"
         eventually(lambda: self.texts(selector) == list(titles), 15)
 
+    @pytest.mark.slow
     def test_create_a_task_with_every_field(self) -> None:
         first, second = self.ann.add_plan([{"payload": "a", "title": HOSTILE_LINE}, {"name": "b", "payload": "b"}])
         self.open("tasks")
@@ -102,6 +104,7 @@ class TaskTests(PageTestCase):
         saved = self.swarm.task(task)
         self.assertEqual([saved["title"], saved["priority"], saved["payload"]], ["mine", "low", "line one\r\nline two"])
 
+    @pytest.mark.slow
     def test_a_blocked_task_names_its_root_cause_and_retries_it(self) -> None:
         stripe, _, release = self.ann.add_plan([
             {"name": "stripe", "payload": "Stripe"}, {"name": "pay", "payload": "Checkout", "depends_on": ["stripe"]},
@@ -119,6 +122,7 @@ class TaskTests(PageTestCase):
         eventually(lambda: self.texts("aside .badge") == ["Waiting"])
         self.assertEqual(self.swarm.task(stripe)["state"], "ready")
 
+    @pytest.mark.slow
     def test_note_unassign_cancel_and_retry_appear_in_the_timeline(self) -> None:
         task = self.ann.add_task("write the parser")["id"]
         self.ben.fail(self.ben.take(task).token, "out of memory")
@@ -151,6 +155,7 @@ class TaskTests(PageTestCase):
         self.sees("kim added a note to #1 write the parser: **Careful:** <img")
         self.assertNoInjection()
 
+    @pytest.mark.slow
     def test_groups_are_sorted_and_include_cancelled_tasks(self) -> None:
         done = self.ann.add_plan([{"payload": f"done {number}"} for number in range(17)])
         for task in reversed(done):
@@ -164,6 +169,7 @@ class TaskTests(PageTestCase):
         self.press("Show more")
         self.listed(*(f"done {number}" for number in range(17)))
 
+    @pytest.mark.slow
     def test_filters(self) -> None:
         self.post("/tasks/plan", {"agent_id": "ann", "plan": "v2", "tasks": [{"payload": "lexer"}]})
         self.ben.take(self.ann.add_task("parser")["id"])

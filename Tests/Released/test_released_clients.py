@@ -29,12 +29,15 @@ sys.exit(not unittest.TextTestRunner(verbosity=2).run(unittest.TestSuite(tests))
 # Selects all tests but the one that fails whenever the hub gains a route. Node 20 has no --test-skip-pattern, and
 # it runs every test if the pattern matches their parent, "<root>".
 TYPESCRIPT_TESTS = "--test-name-pattern=^(?!<root>$|each of the hub's routes has a method or a reason$)"
+# `make test` runs the clients of one early release and of the latest. `make test-all` runs the others.
+QUICK_RELEASES = ("80292beb", "66b4355b")
 
 
 def releases_with(name):
     releases = sorted(path.parent.name for path in HERE.glob(f"*/{name}"))
     assert releases
-    return pytest.mark.parametrize("release", releases)
+    cases = [pytest.param(name, marks=() if name in QUICK_RELEASES else pytest.mark.slow) for name in releases]
+    return pytest.mark.parametrize("release", cases)
 
 
 @releases_with("test_moaiflow.py")

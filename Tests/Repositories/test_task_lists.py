@@ -2,6 +2,7 @@
 
 import json
 
+import pytest
 from moaiflow import Hub, HubError
 from workspace import Session, WorkspaceTest, poll, server_command
 
@@ -52,6 +53,7 @@ class EndedSessionTests(WorkspaceTest):
         ben.call("task_change", id=task, assigned_to="")
         self.assertEqual([claimed["id"] for claimed in ben.call("task_claim")["tasks"]], [task])
 
+    @pytest.mark.slow
     def test_the_full_mailbox_of_a_killed_session_does_not_block_broadcasts(self):
         swarm = Hub(self.serve(self.data_folder(self.shop))[1]).swarm()
         server = self.start(self.shop, *server_command(self.shop / ".mcp.json"), CLAUDE_CODE_SESSION_ID="aaaaaaaa")

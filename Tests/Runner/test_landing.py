@@ -3,6 +3,7 @@
 import json
 import signal
 
+import pytest
 from runner import TARGET, WRITE_FILE, RunnerTest
 from workspace import poll, write
 
@@ -88,6 +89,7 @@ class Conflicts(RunnerTest):
         self.assertRegex((self.shared / "conflict").read_text(), r"(?s)    a\.txt.*landed first:\s+(one|two)")
         self.assertEqual((self.shared / "status").read_text(), "UU a.txt\n")
 
+    @pytest.mark.slow
     def test_conflicts_do_not_starve_a_task(self):
         tasks = [self.add(f"task{number}", "--attempts", "1") for number in range(8)]
         self.run_tasks(APPEND, "--jobs", "8", "--rounds", "1")

@@ -78,6 +78,7 @@ class Summaries(RunnerTest):
 
 
 class RunRecords(RunnerTest):
+    @pytest.mark.slow
     def test_a_new_plan_inherits_no_spending_and_no_failure(self):
         self.run_tasks(spending("8") + "echo BLOCKED: no key", self.plan("old"), "--budget", "10", status=1)
         self.assertIn("Budget used: $1.00 of", self.run_tasks(spending("1"), self.plan("new"), "--budget", "10"))

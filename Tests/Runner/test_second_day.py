@@ -43,6 +43,7 @@ class Merges(SecondDayTest):
             self.assertEqual((self.show("a.txt"), self.unmerged()), (f"corrected{day} x y", ["x", "y"]), style)
             self.assertEqual(self.report()["headline"], "2 of 2 tasks completed")
 
+    @pytest.mark.slow
     def test_the_next_run_starts_from_the_corrected_squash(self):
         self.work_for_days([("squash", False)])
 
@@ -131,6 +132,7 @@ class Merges(SecondDayTest):
 
 
 class Dependencies(SecondDayTest):
+    @pytest.mark.slow
     def test_a_task_waits_for_a_dependency_on_another_branch(self):
         first = self.add("one")
         self.run_tasks(WRITE_FILE, "--into", "a")

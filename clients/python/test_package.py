@@ -9,6 +9,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import pytest
 import use_package  # noqa: F401
 
 # isort: split
@@ -146,6 +147,7 @@ class PackageTests(unittest.TestCase):
         self.assertEqual([name for name in public if not getattr(moaiflow, name).__doc__], [])
 
     @unittest.skipUnless((TOOLS / "mypy").exists(), "`make lint` was not run, so the package was NOT built")
+    @pytest.mark.slow
     def test_installed_it_has_types(self) -> None:
         """that a user's own `mypy --strict` takes, and uses"""
         # Building leaves files beside the sources.
