@@ -89,7 +89,7 @@ class Fuzzer:
         if result["isError"]:
             assert content["code"] not in ("internal", "unreachable"), (tool["name"], arguments, content)
         assert size <= limit, f"{tool['name']} {arguments}: {size} bytes, {limit} were allowed"
-        assert result["isError"] or content == result["structuredContent"]
+        assert result["isError"] or texts_match_structured_content(result), (tool["name"], arguments, result)
         self.remember(content)
         return content["code"] if result["isError"] else "done"
 
@@ -101,6 +101,15 @@ class Fuzzer:
             for element in content[:20]:
                 self.remember(element)
         del self.seen[:-200]
+
+
+def texts_match_structured_content(result):
+    """The first block is the result as JSON. A second block holds one text field, which the JSON may omit."""
+    first, *texts = (block["text"] for block in result["content"])
+    content = json.loads(first)
+    structured = result["structuredContent"]
+    omitted = [value for name, value in structured.items() if name not in content]
+    return structured | content == structured and omitted in ([], texts)
 
 
 def main():
