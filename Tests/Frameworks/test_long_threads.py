@@ -1,7 +1,8 @@
 """The storage and the requests that a thread needs as it grows."""
 
 import json
-import subprocess
+import re
+import sys
 from pathlib import Path
 
 import pytest
@@ -128,11 +129,14 @@ class RequestTests(HubTestCase):
 
 
 @pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="it reads the hub's memory use from /proc")
 class FootprintTests(HubTests):
     def memory(self):
-        return 1_024 * int(subprocess.check_output(["ps", "-o", "rss=", "-p", str(self.hub.process.pid)]))
+        """Excludes the pages of the binary, which grow with the code and which the system can evict."""
+        status = Path(f"/proc/{self.hub.process.pid}/status").read_text()
+        return 1_024 * int(re.search(r"RssAnon:\s*(\d+)", status)[1])
 
-    def test_a_chat_of_1000_turns_takes_less_than_40_megabytes(self):
+    def test_a_chat_of_1000_turns_takes_less_than_32_megabytes(self):
         graph = chat(SwarmSaver(self.alice))
         idle = self.memory()
         for turn in range(1_000):
@@ -141,9 +145,9 @@ class FootprintTests(HubTests):
                 memory = self.memory() - idle
                 disk = sum(path.stat().st_size for path in Path(self.hub.folder.name).rglob("*"))
                 print(f"{turn + 1} turns: {memory / 1e6:.1f} MB of extra memory, {disk / 1e6:.1f} MB of disk")
-                self.assertLess(max(memory, disk), 40e6)
+                self.assertLess(max(memory, disk), 32e6)
         self.hub.stop()
         self.hub.start()
         self.assertTrue(texts(chat(SwarmSaver(self.alice))) == list(map(text, range(2_000))))
         print(f"After a restart: {(self.memory() - idle) / 1e6:.1f} MB of extra memory")
-        self.assertLess(self.memory() - idle, 40e6)
+        self.assertLess(self.memory() - idle, 32e6)
