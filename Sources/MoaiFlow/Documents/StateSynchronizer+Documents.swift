@@ -10,8 +10,11 @@ extension StateSynchronizer {
   /// An object in a new key becomes a map, and any other value a register.
   ///
   /// - Parameters:
+  ///   - key: the document's key.
+  ///   - value: the whole document, with your changes.
   ///   - base: the base of your last read or write of the key. Nil if you have not seen the key.
   ///   - prefer: the side that wins each conflict. If nil, a conflict refuses the write.
+  ///   - id: makes a retry safe, because a command with the same ID is applied once.
   /// - Throws: `.refused(.document(.conflict))`. Nothing is written then, and you can ``settle(_:_:id:)`` the write.
   @discardableResult
   public func merge(
@@ -37,6 +40,7 @@ extension StateSynchronizer {
   /// same way, it starts again.
   ///
   /// - Parameters:
+  ///   - key: the document's key.
   ///   - attempts: the most calls of `change`. After that, the last conflict is thrown.
   ///   - change: gets the value, or nil if the key is absent. It must be safe to call more than once.
   @discardableResult
