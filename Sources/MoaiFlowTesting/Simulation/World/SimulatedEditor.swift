@@ -46,8 +46,11 @@ final class SimulatedEditor: Sendable {
     let value = DocumentWorkload.applying(edits, to: copy.value)
     var write = DocumentWrite(workload.chance(50) ? .value(value) : .edits(edits), base: copy.base)
     if workload.chance(10) { write.base = .value(copy.value) }
-    if let cursor = copy.cursor, workload.chance(20) { write = DocumentWrite(.value(value), base: .cursor(cursor)) }
     var intent = DocumentIntent(from: copy.value, to: value)
+    if let cursor = copy.cursor, workload.chance(20) {
+      write = DocumentWrite(.value(value), base: .cursor(cursor))
+      intent.ambiguousBase = cursor.revision
+    }
     if value == copy.value, case .edits = write.content {
       // An insertion into a list that the agent's value lacks still applies if the stored value has that list.
       intent.added = Set(DocumentWorkload.markers(in: .array(edits.map(\.json))))
