@@ -21,7 +21,7 @@ REFERENCE = "reference/Python.md"
 PAGES = [
     REFERENCE, "Python.md", "reference/HTTP.md", "Install.md", "Hub.md", "Security.md", "Cluster.md", "Guarantees.md",
     "Performance.md", "Dashboard.md", "ConflictResolution.md", "StateSynchronization.md", "Documents.md",
-    "Copies.md", "TypedDocuments.md", "../README.md",
+    "Copies.md", "TypedDocuments.md",
 ]
 DOCUMENTED_ADDRESS = "http://127.0.0.1:8420"
 
@@ -40,7 +40,7 @@ def program(page: str) -> str:
 
 
 class PythonExampleTests(unittest.TestCase):
-    def check(self, source: str) -> None:
+    def check(self, source: str, runs: int = 1) -> None:
         # An example that relied on the default address would reach the developer's own hub.
         for arguments in re.findall(r"\b(?:Async)?Hub\((.*)", source):
             self.assertTrue(arguments.startswith(f'"{DOCUMENTED_ADDRESS}"'), f"Hub({arguments}")
@@ -49,13 +49,18 @@ class PythonExampleTests(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             script = Path(folder, "example.py")
             script.write_text(source.replace(DOCUMENTED_ADDRESS, f"http://127.0.0.1:{hub.port}"), encoding="utf-8")
-            result = subprocess.run(
-                [sys.executable, script], cwd=folder, env={**os.environ, "PYTHONPATH": str(CLIENT / "src")},
-                capture_output=True, text=True, timeout=120, check=False)
+            results = [
+                subprocess.run(
+                    [sys.executable, script], cwd=folder, env={**os.environ, "PYTHONPATH": str(CLIENT / "src")},
+                    capture_output=True, text=True, timeout=120, check=False)
+                for _ in range(runs)
+            ]
             if "Hub.open(" in source:
                 subprocess.run([os.environ["MOAI_FLOW"], "stop", "--data", "swarm-data"], cwd=folder, check=False)
-        self.assertEqual(result.returncode, 0, result.stderr)
-        self.assertEqual(result.stdout.splitlines(), re.findall(r"^ *print\(.*\) +# (.*)$", source, re.MULTILINE))
+        expected = re.findall(r"^ *print\(.*\) +# (.*)$", source, re.MULTILINE)
+        for result in results:
+            self.assertEqual(result.returncode, 0, result.stderr)
+            self.assertEqual(result.stdout.splitlines(), expected)
 
     def test_examples_print_what_their_comments_say(self) -> None:
         self.assertIn("import Hub", program(REFERENCE))
@@ -64,6 +69,11 @@ class PythonExampleTests(unittest.TestCase):
             if source.strip():
                 with self.subTest(page=page):
                     self.check(source)
+
+    def test_readme_example_runs_twice_in_one_folder(self) -> None:
+        source = program("../README.md")
+        self.assertIn("import Hub", source)
+        self.check(source, runs=2)
 
 
 if __name__ == "__main__":
