@@ -60,3 +60,10 @@ struct DocumentLedger {
     return left.isEmpty ? nil : "left its markers without a report: \(left.sorted())"
   }
 }
+
+extension Entry {
+  /// Whether the entry patches a document, or keeps or settles a refused write.
+  ///
+  /// The version does not show this, because a plain write with a base also follows the rules for documents.
+  var isAboutDocuments: Bool { envelope != nil || writes.contains { $0.document != nil } }
+}

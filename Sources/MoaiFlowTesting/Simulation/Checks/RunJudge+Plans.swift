@@ -9,7 +9,7 @@ extension RunJudge {
   ) {
     guard let command = seen.commands[entry.id], revision > inherited else { return }
     // `DocumentLedger` checks what a merge made of the request.
-    guard !entry.followsDocumentRules else { return }
+    guard !entry.isAboutDocuments else { return }
     switch (command.request.body, entry.command) {
     case (.settings(let asked), .settings(.replace(let planned))):
       if asked != planned { violation("plan", "entry \(revision) replaces the settings by others than asked for") }

@@ -29,7 +29,7 @@ extension RunJudge {
   ) {
     for key in chronicle.model.unnamed { chronicle.naive.giveUp(key) }
     guard verdict.isEffective else { return }
-    guard case .state(.write(let writes)) = entry.command, !entry.followsDocumentRules else {
+    guard case .state(.write(let writes)) = entry.command, !entry.isAboutDocuments else {
       for key in entry.keys { chronicle.naive.giveUp(key) }
       return
     }
