@@ -36,6 +36,18 @@ import Testing
     #expect(try await doc.value == ["y", "x", "a", "c"])
   }
 
+  @Test("§4.15 a removal that the base revision already has does not undo a later write", arguments: [false, true])
+  func repeatedRemoval(usesToken: Bool) async throws {
+    let doc = try await DocumentBench(["x", "y"])
+    try await doc.ben.merge("doc", ["x"], base: doc.first)
+    let own = try await doc.ann.merge("doc", ["x", "y", "a"], base: doc.first)
+    try await doc.cid.merge("doc", ["x", "y", "a"], base: .revision(own.revision))
+    // Only the token shows that Ann still had "y", so only the token makes this write a removal.
+    let base = usesToken ? try #require(own.document?.base) : .revision(own.revision)
+    try await doc.ann.merge("doc", ["x", "a", "c"], base: base)
+    #expect(try await doc.value == (usesToken ? ["x", "a", "c"] : ["x", "y", "a", "c"]))
+  }
+
   @Test("§4.15 neither can the revision of one's own append, or of a write that changed nothing")
   func otherAmbiguousRevisions() async throws {
     let doc = try await DocumentBench(["x"])
