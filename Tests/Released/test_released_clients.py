@@ -30,7 +30,7 @@ sys.exit(not unittest.TextTestRunner(verbosity=2).run(unittest.TestSuite(tests))
 # it runs every test if the pattern matches their parent, "<root>".
 TYPESCRIPT_TESTS = "--test-name-pattern=^(?!<root>$|each of the hub's routes has a method or a reason$)"
 # `make test` runs the clients of one early release and of the latest. `make test-all` runs the others.
-QUICK_RELEASES = ("80292beb", "66b4355b")
+QUICK_RELEASES = ("80292beb", "9dea53e0")
 
 
 def releases_with(name):

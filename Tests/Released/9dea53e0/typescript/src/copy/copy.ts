@@ -1,0 +1,115 @@
+import type {Api} from "../api.js";
+import type {Json} from "../json.js";
+import type {ReadOptions} from "../options.js";
+import type {CopyChange} from "./changes.js";
+import {CopySession} from "./session.js";
+import {CopyState} from "./state/copy-state.js";
+import type {LostEdit} from "./state/messages.js";
+import type {CopyKind} from "./state/operations.js";
+import {Drafting} from "./values/drafting.js";
+import {freeze, Frozen, rejectMutation} from "./values/frozen.js";
+
+/** A mutable copy of the value. Changes after the callback has returned have no effect. */
+export interface Draft<Value> {
+  value: Value;
+}
+
+type NotAPromise<T> = T&(T extends PromiseLike<unknown>? never : unknown);
+
+/** A local copy of one key. It follows other agents' writes, takes part in full syncs, and delivers each edit once. */
+export class SynchronizedCopy<Value = Json> {
+  private constructor(private readonly session: CopySession, private readonly exactFloats: boolean) {}
+
+  /** @internal */
+  static async open<Value>(api: Api, agentId: string, key: string, kind: CopyKind, {signal}: ReadOptions):
+      Promise<SynchronizedCopy<Value>> {
+    if (typeof key !== "string" || key === "") throw new TypeError("the state key must be a string that is not empty");
+    const session = new CopySession(api, agentId, new CopyState(key, kind));
+    await session.open(signal);
+    return new SynchronizedCopy(session, api.transport.exactFloats);
+  }
+
+  /** Identifies this copy in the report of a full sync. */
+  get id(): string {
+    return this.session.id;
+  }
+
+  get key(): string {
+    return this.session.state.key;
+  }
+
+  /**
+   * The latest value from the hub, with your unconfirmed edits applied. A closed copy keeps its last value. Parts that
+   * a change does not touch stay the same objects.
+   */
+  get value(): Frozen<Value> {
+    this.session.throwIfFailed();
+    return freeze(this.session.state.shown, this.exactFloats) as Frozen<Value>;
+  }
+
+  /** @internal */
+  set value(_: Frozen<Value>) {
+    rejectMutation();
+  }
+
+  /** The newest 100 edits of this copy that the hub had accepted, but that its value does not show. Oldest first. */
+  get lostEdits(): readonly LostEdit[] {
+    return this.session.lostEdits;
+  }
+
+  /**
+   * Calls `change` with a draft, and sends the difference in the background. `value` shows the edit at once. If
+   * `change` throws or the draft is invalid, nothing changes.
+   */
+  edit<Result>(change: (draft: Draft<Value>) => NotAPromise<Result>): void {
+    const {session} = this;
+    const {state} = session;
+    session.throwUnlessOpen();
+    const drafting = new Drafting(this.exactFloats);
+    const {shown} = state;
+    const open = state.beginDraft();
+    try {
+      const draft = Object.seal({value: drafting.open(shown) as Value});
+      const result: unknown = change(draft);
+      if (typeof (result as PromiseLike<unknown>| undefined)?.then === "function") {
+        void Promise.allSettled([result]);
+        throw new TypeError("the callback of copy.edit cannot be async; await what you need before you call edit");
+      }
+      session.throwUnlessOpen();
+      state.commit(open, drafting.finish(draft.value, shown), performance.now());
+    } finally {
+      state.dropDraft(open);
+    }
+    session.submit();
+  }
+
+  /**
+   * Calls `callback` after each change that arrives from the hub, including the outcomes of your own edits. An error in
+   * the callback becomes a warning. Returns a function that unsubscribes.
+   */
+  onChange(callback: (change: CopyChange) => unknown): () => void {
+    return this.session.changes.subscribe(callback);
+  }
+
+  /**
+   * Delivers the same changes as `onChange`, from now until the copy closes. If you fall 1,000 changes behind, you get
+   * one change that replaces the whole value. Waiting for a change keeps the process alive.
+   */
+  changes({signal}: ReadOptions = {}): AsyncIterableIterator<CopyChange> {
+    return this.session.changes.iterate(signal);
+  }
+
+  /**
+   * Waits until the hub has all earlier edits, and `value` is current. Rejects once with an `EditRejectedError` if the
+   * hub has rejected edits. After `patienceMs` without progress, it rejects with an `UnreachableError`, and the copy
+   * keeps trying.
+   */
+  flush({signal}: ReadOptions = {}): Promise<void> {
+    return this.session.flush(signal);
+  }
+
+  /** Delivers the remaining edits, and stops. Rejects if an edit could not be delivered or was rejected. */
+  close(): Promise<void> {
+    return this.session.close();
+  }
+}

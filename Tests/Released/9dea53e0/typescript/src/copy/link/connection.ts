@@ -1,0 +1,109 @@
+import {abortable} from "../../abort.js";
+import type {Api} from "../../api.js";
+import {errorFor, hasCode, HubError, MoaiFlowError} from "../../errors.js";
+import {randomId} from "../../platform/random.js";
+import type {Endpoint} from "../../transport/endpoint.js";
+import {Fault} from "../../transport/fault.js";
+import {decodeEvent, readEvents} from "../../transport/stream.js";
+import {describe, Request} from "../../transport/transport.js";
+import type {CopySession} from "../session.js";
+import type {Update} from "../state/messages.js";
+import {PatchMismatch} from "../state/patch.js";
+import {RequestLoop} from "./request-loop.js";
+import {Reconnect} from "./reconnect.js";
+
+// The range of the hub's `heartbeat_ms`.
+const MIN_HEARTBEAT_MS = 100;
+const MAX_HEARTBEAT_MS = 60_000;
+
+/** The `end` events after which a new stream cannot help. */
+const FINAL_ENDS = {
+  deleted: {title: "Not Found", status: 404, code: "unknown_swarm", detail: "the swarm was deleted"},
+  revoked: {title: "Unauthorized", status: 401, code: "unauthorized", detail: "the token was revoked"},
+} as const;
+
+interface EventData extends Update {
+  copies: string[];
+  requestId: string;
+  reason: string;
+}
+
+/** One event stream, and the requests that belong to it. */
+export class Connection {
+  readonly requests: RequestLoop;
+  hasOpenedCopies = false;
+  private readonly request: Request;
+  private readonly running = new AbortController();
+
+  constructor(
+      private readonly api: Api, private readonly endpoint: Endpoint,
+      private readonly sessions: ReadonlyMap<string, CopySession>) {
+    const stream = randomId();
+    const timeoutMs = Math.max(api.transport.timeoutMs, 3 * MIN_HEARTBEAT_MS);
+    const query = {stream, heartbeatMs: Math.min(Math.floor(timeoutMs / 3), MAX_HEARTBEAT_MS)};
+    this.request = api.untypedRequest("GET ~/copies/events", {query}, {timeoutMs, isBackground: true});
+    this.requests = new RequestLoop(api, endpoint, stream, sessions, this.running);
+    for (const session of sessions.values()) this.requests.open(session);
+  }
+
+  /** Runs until the connection ends, and rejects with the reason. */
+  async run(): Promise<void> {
+    try {
+      await abortable(this.read(), this.running.signal);
+    } finally {
+      this.running.abort();
+      for (const session of this.sessions.values()) session.outbox.isOpen = false;
+    }
+  }
+
+  end(reason: unknown): void {
+    this.running.abort(reason);
+  }
+
+  private async read(): Promise<void> {
+    const {signal} = this.running;
+    try {
+      for await (const {name, data} of readEvents(this.api.transport, this.endpoint, this.request, signal)) {
+        signal.throwIfAborted();
+        const event = decodeEvent<EventData>(data, true);
+        if (name === "ready") this.requests.start();
+        if (name === "update") this.update(event);
+        if (name === "sync") this.requests.confirm(event.requestId, event.copies);
+        if (name === "end") throw this.errorAtEnd(event.reason);
+      }
+    } catch (error) {
+      if (!hasCode(error, "not_found")) throw error;
+      const message = `the hub at ${this.endpoint.url} is too old for this client's copies; upgrade the hub`;
+      throw new MoaiFlowError(message, {cause: error});
+    }
+  }
+
+  private update(update: EventData): void {
+    const {transport, swarm} = this.api;
+    // A single hub sends no Moai-Cursor header, and needs none.
+    if (transport.positions.cursor(swarm)) transport.positions.note(swarm, update.cursor);
+    let mismatch: PatchMismatch|undefined;
+    for (const id of update.copies) {
+      const session = this.sessions.get(id);
+      if (!session) continue;
+      try {
+        session.receive(update);
+        this.hasOpenedCopies = true;
+        this.requests.wake(session);
+      } catch (error) {
+        if (error instanceof PatchMismatch) {
+          mismatch = error;
+        } else {
+          session.stop(error);
+        }
+      }
+    }
+    if (mismatch) throw new Reconnect(mismatch.message);
+  }
+
+  private errorAtEnd(reason: string): HubError|Fault {
+    if (reason !== "deleted" && reason !== "revoked")
+      return new Fault(new Error(`the hub ended the stream: ${reason}`));
+    return errorFor({type: "about:blank", ...FINAL_ENDS[reason]}, describe(this.endpoint, this.request));
+  }
+}

@@ -1,0 +1,222 @@
+import {abortable, after, Scope} from "../abort.js";
+import type {Api} from "../api.js";
+import {EditRejectedError, MoaiFlowError, UnreachableError} from "../errors.js";
+import {withPlainNumbers} from "../floats.js";
+import type {DocumentConflict} from "../generated/responses.js";
+import type {Json} from "../json.js";
+import {atExit} from "../platform/at-exit.js";
+import {randomId} from "../platform/random.js";
+import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
+import {CopyLink} from "./link/link.js";
+import type {CopyState, Outcome} from "./state/copy-state.js";
+import {Flushes} from "./state/flushes.js";
+import type {LostEdit, Rejection, Update} from "./state/messages.js";
+import {Outbox} from "./state/outbox.js";
+import {diff} from "./state/patch.js";
+import {isEqual} from "./values/tree.js";
+
+/** The life of one copy, from `open` until `close` or a permanent error. */
+export class CopySession {
+  readonly id = randomId();
+  readonly outbox: Outbox;
+  readonly flushes: Flushes;
+  readonly changes: ChangeDelivery;
+  /** Newest last. */
+  lostEdits: readonly LostEdit[] = [];
+  private readonly link: CopyLink;
+  private readonly running = new AbortController();
+  private readonly closed: MoaiFlowError;
+  private readonly cleanups: Array<() => void> = [];
+  private onOpened: (() => void)|undefined;
+  /** The first rejection that no call has thrown yet. */
+  private rejection: EditRejectedError|undefined;
+  private closing: Promise<void>|undefined;
+  private leaving: Promise<void>|undefined;
+
+  constructor(private readonly api: Api, readonly agentId: string, readonly state: CopyState) {
+    this.outbox = new Outbox(state);
+    this.flushes = new Flushes(state);
+    this.link = CopyLink.of(api);
+    this.closed = new MoaiFlowError(`${this.label} is closed; open a new copy`);
+    const report = (error: unknown) =>
+        api.transport.warn(`a change callback of ${this.label} failed: ${String(error)}`);
+    this.changes = new ChangeDelivery(api.transport.exactFloats, report);
+  }
+
+  /** Whether the program has never seen the copy. Its `open` call then reports errors as any other call would. */
+  get isNew(): boolean {
+    return this.state.cursor === undefined;
+  }
+
+  async open(signal: AbortSignal|undefined): Promise<void> {
+    const {transport} = this.api;
+    const opening = transport.scope(signal);
+    try {
+      opening.signal.throwIfAborted();
+      const opened = new Promise<void>(resolve => this.onOpened = resolve);
+      this.link.add(this);
+      await this.withPatience(opened, opening.signal);
+      opening.signal.throwIfAborted();
+    } catch (error) {
+      this.stop(error);
+      throw error;
+    } finally {
+      opening.dispose();
+    }
+    const beforeExit = () => void this.close().catch((error: unknown) => transport.warn(String(error)));
+    const exit = () => this.warnAboutPending("the process is exiting; await copy.close() first");
+    this.cleanups.push(transport.onClose(() => this.close()), atExit({beforeExit, exit}));
+  }
+
+  throwIfFailed(): void {
+    if (this.running.signal.reason !== this.closed) this.running.signal.throwIfAborted();
+  }
+
+  throwUnlessOpen(): void {
+    this.throwIfFailed();
+    if (this.closing) throw this.closed;
+  }
+
+  /** Sends the pending edits soon. */
+  submit(): void {
+    this.link.wake(this);
+  }
+
+  async flush(signal: AbortSignal|undefined): Promise<void> {
+    await this.catchUp(signal);
+    this.throwRejection();
+  }
+
+  /** Only the first call reports an error. */
+  close(): Promise<void> {
+    if (this.closing) return this.closing.catch(() => {});
+    this.closing = this.finish();
+    return this.closing;
+  }
+
+  /** Stops the copy for good. */
+  stop(reason: unknown): void {
+    if (this.running.signal.aborted) return;
+    this.running.abort(reason);
+    this.leaving = this.api.transport.track(this.link.remove(this));
+    this.changes.end(reason === this.closed ? undefined : reason);
+    this.warnAboutPending(String(reason));
+  }
+
+  /** Throws like `CopyState.receive`. */
+  receive(update: Update): void {
+    this.advance(update, () => {
+      const outcome = this.state.receive(update);
+      if (update.opened) this.outbox.noteOpened();
+      if (update.opened || update.reset) this.flushes.askAgain();
+      return outcome;
+    });
+    if (update.opened) this.onOpened?.();
+  }
+
+  /** Rejects the oldest pending edit, which the hub cannot even read. */
+  reject(rejection: Rejection): void {
+    this.advance({patch: []}, () => this.state.decide(rejection.n, rejection));
+  }
+
+  private get label(): string {
+    return `the copy of "${this.state.key}"`;
+  }
+
+  /** Changes the state, and then tells the program. */
+  private advance({patch, reset, agentId, lost = []}: Omit<Update, "cursor">, change: () => Outcome): void {
+    const {state, changes} = this;
+    const before = state.confirmed;
+    const mayBeSilent = changes.hasListeners && (patch.length === 0 || reset);
+    const shown = mayBeSilent ? state.shown : undefined;
+    const {decidedCount, rejected} = change();
+    const rejection = rejected && this.noteRejection(rejected);
+    this.noteLosses(lost);
+    this.flushes.settle();
+    if (!changes.hasListeners) return;
+    // A listener's previous value is the confirmed one, also after a reset.
+    const steps = reset ? diff(before, state.confirmed) : patch;
+    if (steps.length === 0 && lost.length === 0 && !rejection && isEqual(shown, state.shown)) return;
+    const {cursor = "", confirmed} = state;
+    changes.publish({agentId, isOwn: decidedCount > 0, patch: steps, cursor, lost, rejection}, before, confirmed);
+  }
+
+  private async finish(): Promise<void> {
+    const {pending} = this.state;
+    try {
+      // A copy that has nothing to deliver closes at once, even if the hub is down.
+      if (pending.length > 0 || this.flushes.count > 0) await this.catchUp(undefined);
+    } catch (error) {
+      if (pending.length > 0) throw error;
+    } finally {
+      this.stop(this.closed);
+      await this.leaving;
+      for (const cleanup of this.cleanups) cleanup();
+    }
+    this.throwRejection();
+  }
+
+  private async catchUp(signal: AbortSignal|undefined): Promise<void> {
+    this.running.signal.throwIfAborted();
+    let cancel: (() => void)|undefined;
+    const done = new Promise<void>(resolve => cancel = this.flushes.add(resolve));
+    this.link.hurry(this);
+    await this.withPatience(done, signal).finally(cancel);
+  }
+
+  /** Gives up after a period in which no earlier edit was decided. The timer also keeps the process alive. */
+  private async withPatience(step: Promise<void>, signal: AbortSignal|undefined): Promise<void> {
+    const {patienceMs, timeoutMs} = this.api.transport;
+    // A client that never retries still waits for one attempt.
+    const limitMs = patienceMs || timeoutMs;
+    const scope = new Scope(signal, this.running.signal);
+    const {pending, newest} = this.state;
+    let oldest = pending[0];
+    const giveUp = () => {
+      // The hub is working through a backlog.
+      if (oldest && oldest.n <= newest && oldest !== pending[0]) {
+        oldest = pending[0];
+        cancel = after(limitMs, giveUp);
+        return;
+      }
+      const message = `${this.label} was not synchronized within ${limitMs} ms; check that the hub is running`;
+      scope.abort(new UnreachableError(message, pending.length > 0, this.link.lastError));
+    };
+    let cancel = after(limitMs, giveUp);
+    try {
+      await abortable(step, scope.signal);
+    } finally {
+      cancel();
+      scope.dispose();
+    }
+  }
+
+  private noteRejection({rejection, operations}: NonNullable<Outcome["rejected"]>): EditRejectedError {
+    const {transport} = this.api;
+    const {code, detail, conflictId, conflicts: exact = [], violations} = rejection;
+    const plain = () => withPlainNumbers(exact as unknown as Json) as unknown as DocumentConflict[];
+    const conflicts = transport.exactFloats ? exact : plain();
+    const error = new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations);
+    this.rejection ??= error;
+    transport.warn(error.message);
+    return error;
+  }
+
+  private noteLosses(lost: readonly LostEdit[]): void {
+    if (lost.length === 0) return;
+    this.lostEdits = Object.freeze([...this.lostEdits, ...lost].slice(-MAX_LOST_EDITS));
+    for (const {detail} of lost) this.api.transport.warn(`an edit of "${this.state.key}" was lost: ${detail}`);
+  }
+
+  private throwRejection(): void {
+    const {rejection} = this;
+    this.rejection = undefined;
+    if (rejection) throw rejection;
+  }
+
+  private warnAboutPending(cause: string): void {
+    const {length} = this.state.pending;
+    const edits = length === 1 ? "1 edit" : `${length} edits`;
+    if (length > 0) this.api.transport.warn(`${edits} of "${this.state.key}" may be lost: ${cause}`);
+  }
+}

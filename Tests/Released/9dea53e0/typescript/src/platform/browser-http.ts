@@ -1,0 +1,72 @@
+// HTTP through fetch. The browser pools the connections, and hides why a request has failed.
+
+import type {HttpCall, HttpClient, HttpRequest, HttpResponse, OnHttpError} from "./http.js";
+
+const DOT_SEGMENT = /^[^?]*\/\.\.?(\/|\?|$)/;
+
+export class BrowserHttpClient implements HttpClient {
+  /** Once the hub has responded, it is known to allow the page's origin. */
+  private hasResponded = false;
+  private readonly calls = new Set<AbortController>();
+
+  /** @param url The address without a trailing slash. */
+  constructor(private readonly url: string) {}
+
+  start(request: HttpRequest, onError: OnHttpError): HttpCall {
+    // The browser would resolve the segment, and so address another route.
+    if (DOT_SEGMENT.test(request.path)) throw new TypeError(`a browser cannot send the name "." or ".."; rename it`);
+    const controller = new AbortController();
+    this.calls.add(controller);
+    const destroy = () => {
+      this.calls.delete(controller);
+      controller.abort();
+    };
+    const response = new Promise<HttpResponse>(resolve => {
+      this.send(request, controller.signal, onError).then(received => received && resolve(received), onError);
+    });
+    // The request stays open, so a response that is already on its way still arrives.
+    const finishEarly = () => {};
+    return {response, mayHaveArrived: true, finishEarly, destroy};
+  }
+
+  close(): void {
+    for (const call of this.calls) call.abort();
+  }
+
+  private async send(request: HttpRequest, signal: AbortSignal, onError: OnHttpError): Promise<HttpResponse|void> {
+    try {
+      return await this.fetch(request, signal);
+    } catch (error) {
+      if (this.hasResponded || !await this.isListening(signal)) throw error;
+    }
+    // The hub may have started just now. Every request is safe to repeat.
+    return this.fetch(request, signal).catch((error: Error) => {
+      const origin = globalThis.location?.origin ?? "ORIGIN";
+      onError(error, `the server does not allow this page; start the hub with 'serve --allow-origin ${origin}'`);
+    });
+  }
+
+  private async fetch(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
+    const {method, path, headers, body, outlivesPage: keepalive} = request;
+    const options = {method, headers, body, signal, keepalive, cache: "no-store", redirect: "manual"} as const;
+    const response = await fetch(this.url + path, options);
+    this.hasResponded = true;
+    return responseOf(response);
+  }
+
+  /** A request without CORS succeeds whenever a server responds, although the page cannot read the response. */
+  private isListening(signal: AbortSignal): Promise<boolean> {
+    return fetch(`${this.url}/healthz`, {mode: "no-cors", cache: "no-store", signal}).then(() => true, () => false);
+  }
+}
+
+function responseOf(response: Response): HttpResponse {
+  const headers: Record<string, string> = {};
+  response.headers.forEach((value, name) => headers[name] = value);
+  const read = () => {
+    const reader = (response.body ?? new Blob().stream() as unknown as ReadableStream<Uint8Array>).getReader();
+    return {next: () => reader.read() as Promise<IteratorResult<Uint8Array>>};
+  };
+  // The browser hides the status and the target of a redirect.
+  return {status: response.type === "opaqueredirect" ? 302 : response.status, headers, read};
+}

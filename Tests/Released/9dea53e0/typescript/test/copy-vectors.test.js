@@ -1,0 +1,138 @@
+// Runs the cases that all clients share against the pure state of a copy. Tests/CopyVectors/README.md describes them.
+
+import assert from "node:assert/strict";
+import {readFile} from "node:fs/promises";
+import {test} from "node:test";
+
+import {CopyState} from "../dist/copy/state/copy-state.js";
+import {Flushes} from "../dist/copy/state/flushes.js";
+import {Outbox} from "../dist/copy/state/outbox.js";
+import {applyPatch, diff, PatchMismatch} from "../dist/copy/state/patch.js";
+import {SyncRequests} from "../dist/copy/state/sync-requests.js";
+import {HubError, mayRecover} from "../dist/errors.js";
+import {parse} from "../dist/json-parser.js";
+import {stringify} from "../dist/json.js";
+import {fromWire, toWire} from "../dist/wire.js";
+
+const load = async name =>
+    parse(await readFile(new URL(`../../../Tests/CopyVectors/${name}`, import.meta.url), "utf8"));
+const onWire = message => parse(stringify(toWire(message)));
+const {diffs, applies, misfits} = await load("patches.json");
+const {scripts} = await load("copies.json");
+
+test("patches are found and applied as in the other clients", () => {
+  for (const each of diffs) assert.deepEqual(diff(each.old, each.new), each.patch, each.name);
+  for (const each of [...diffs, ...applies]) assert.deepEqual(applyPatch(each.old, each.patch), each.new, each.name);
+  for (const each of misfits) assert.throws(() => applyPatch(each.old, each.patch), PatchMismatch, each.name);
+});
+
+/** Plays the stream and the request loop. Each action returns its effects. */
+class ScriptedCopy {
+  drafts = new Map();
+  isFlushed = false;
+
+  constructor(kind) {
+    this.state = new CopyState("key", kind);
+    this.outbox = new Outbox(this.state);
+    this.flushes = new Flushes(this.state);
+  }
+
+  connect({entry}) {
+    this.outbox.isOpen = false;
+    this.syncs = new SyncRequests(() => this.outbox.isOpen ? this.state : undefined);
+    assert.deepEqual(onWire(this.outbox.opening()), entry);
+  }
+
+  update({event}) {
+    const update = fromWire(event);
+    try {
+      const effects = this.rejecting(() => this.state.receive(update));
+      if (update.opened) this.outbox.noteOpened();
+      if (update.opened) this.flushes.askAgain();
+      return {...effects, lost: event.lost};
+    } catch (error) {
+      if (error instanceof HubError) return {fails: error.code};
+      assert(error instanceof PatchMismatch, error);
+      return this.disconnect();
+    }
+  }
+
+  sync({request_id}) {
+    this.syncs.note(request_id, ["copy"]);
+  }
+
+  edit({value}) {
+    this.begin({});
+    this.end({value});
+  }
+
+  begin({draft}) {
+    this.drafts.set(draft, this.state.beginDraft());
+  }
+
+  end({draft, value}) {
+    this.state.commit(this.drafts.get(draft), value, 0);
+    this.state.dropDraft(this.drafts.get(draft));
+  }
+
+  flush() {
+    this.flushes.add(() => this.isFlushed = true);
+  }
+
+  send({request}) {
+    const {outbox, flushes} = this;
+    const asks = outbox.isOpen && flushes.hasRequest;
+    if (!asks && !outbox.hasRequest) return assert.equal(request, null);
+    this.answer = asks ? flushes.ask() : undefined;
+    this.request = asks ? {edits: []} : outbox.request(0);
+    assert.deepEqual(onWire({...this.request, edits: this.request.edits.map(({ageMs, ...edit}) => edit)}), request);
+  }
+
+  response({body}) {
+    if (this.answer) return this.answer(body.cursor);
+    this.outbox.noteAccepted(body.accepted);
+  }
+
+  error({status, code}) {
+    if (!status || mayRecover(new HubError({status, code, detail: ""}, ""))) return {};
+    const remedy = this.outbox.noteRefusal(this.request, status, code);
+    const n = this.request.edits[0]?.n;
+    if (remedy === "reject") return this.rejecting(() => this.state.decide(n, {first: n, n, code}));
+    if (remedy === "reconnect") return this.disconnect();
+    return remedy === "fail" ? {fails: code} : {};
+  }
+
+  disconnect() {
+    this.outbox.isOpen = false;
+    return {reconnects: true};
+  }
+
+  rejecting(change) {
+    const numbers = this.state.pending.map(edit => edit.n);
+    const {first, n: last, code} = change().rejected?.rejection ?? {};
+    return {rejected: code && numbers.filter(n => first <= n && n <= last).map(n => ({n, code}))};
+  }
+
+  run(step) {
+    const effects = this[step.do](step);
+    this.flushes.settle();
+    const confirms = [];
+    for (let next; (next = this.syncs?.takeConfirmation());) confirms.push(next.requestId);
+    const flushed = this.isFlushed || undefined;
+    this.isFlushed = false;
+    return {...effects, flushed, confirms: confirms.length > 0 ? confirms : undefined};
+  }
+}
+
+for (const {name, kind, steps} of scripts) {
+  test(name, () => {
+    const copy = new ScriptedCopy(kind);
+    for (const step of steps) {
+      const effects = copy.run(step);
+      for (const field of ["rejected", "lost", "confirms", "flushed", "reconnects", "fails"]) {
+        assert.deepEqual(effects[field], step[field], `${field} after ${stringify(step)}`);
+      }
+      if ("shown" in step) assert.deepEqual(copy.state.shown, step.shown);
+    }
+  });
+}
