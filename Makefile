@@ -1,7 +1,7 @@
 # `make` alone lists the targets. Tools/suites/suites.mk defines the test suites and their tiers.
 .DEFAULT_GOAL := help
 
-LIBRARIES := MoaiCRDT MoaiFlow MoaiFlowSQLite MoaiFlowNATS MoaiFlowHub MoaiFlowClient MoaiFlowTesting
+LIBRARIES := MoaiCRDT MoaiMerge MoaiFlow MoaiFlowSQLite MoaiFlowNATS MoaiFlowHub MoaiFlowClient MoaiFlowTesting
 FORMATTED := Package.swift $(wildcard Sources Tests Examples DevTools Fuzz Plugins)
 
 # From nothing on two cores a debug build is there in half the time of a release build, and `make test` uses it too.
@@ -84,6 +84,10 @@ build: setup ## build the debug binaries and the Swift tests
 .PHONY: test
 test: setup ## run what CI runs: lint, the Swift tests, the released-data checks and each area's quick tests
 	@Tools/test $(FIRST_TIER)
+
+.PHONY: test-core
+test-core: setup ## build and test only MoaiCRDT, MoaiMerge and MoaiFlow, without the server
+	@Tools/test-core
 
 .PHONY: test-all
 test-all: setup ## run make test, then each of the parts below; takes hours and needs root

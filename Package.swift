@@ -12,11 +12,14 @@ var features: [SwiftSetting] = [
   features += [.treatAllWarnings(as: .error), .treatWarning("DeprecatedDeclaration", as: .warning)]
 #endif
 
+let collections = Package.Dependency.package(url: "https://github.com/apple/swift-collections", from: "1.6.0")
+
 let package = Package(
   name: "moai-flow",
   platforms: [.macOS(.v15)],
   products: [
     .library(name: "MoaiCRDT", targets: ["MoaiCRDT"]),
+    .library(name: "MoaiMerge", targets: ["MoaiMerge"]),
     .library(name: "MoaiFlow", targets: ["MoaiFlow"]),
     .library(name: "MoaiFlowSQLite", targets: ["MoaiFlowSQLite"]),
     .library(name: "MoaiFlowNATS", targets: ["MoaiFlowNATS"]),
@@ -27,7 +30,7 @@ let package = Package(
   ],
   dependencies: [
     .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
-    .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
+    collections,
     .package(url: "https://github.com/apple/swift-crypto", from: "4.5.2"),
     .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
     .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
@@ -42,9 +45,12 @@ let package = Package(
   ],
   targets: [
     .target(name: "MoaiCRDT", swiftSettings: features),
+    .target(name: "MoaiMerge", dependencies: ["MoaiCRDT"], swiftSettings: features),
     .target(
       name: "MoaiFlow",
-      dependencies: ["CMoaiSystem", "MoaiCRDT", .product(name: "HeapModule", package: "swift-collections")],
+      dependencies: [
+        "CMoaiSystem", "MoaiCRDT", "MoaiMerge", .product(name: "HeapModule", package: "swift-collections"),
+      ],
       swiftSettings: features),
     .target(
       name: "MoaiFlowCluster",
@@ -150,7 +156,10 @@ let package = Package(
     .testTarget(
       name: "MoaiCRDTTests", dependencies: ["MoaiCRDT", "MoaiFlowTesting"], swiftSettings: features),
     .testTarget(
-      name: "MoaiFlowTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting"],
+      name: "MoaiMergeTests", dependencies: ["MoaiCRDT", "MoaiFlowTesting", "MoaiMerge"], swiftSettings: features),
+    .testTarget(name: "ReleasedProgramTests", dependencies: ["MoaiFlow"], swiftSettings: features),
+    .testTarget(
+      name: "MoaiFlowTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting", "MoaiMerge"],
       exclude: ["Consensus/votes.txt", "Documents/Cases", "StoredForms/stored-forms.txt"], swiftSettings: features),
     .testTarget(
       name: "MoaiFlowSQLiteTests",
@@ -212,6 +221,17 @@ let package = Package(
   ],
   swiftLanguageModes: [.v6]
 )
+
+// `Tools/test-core` builds only these targets, so that their tests do not wait for the server and its dependencies.
+if Context.environment["MOAI_FLOW_CORE"] != nil {
+  let core: Set = [
+    "CMoaiSystem", "MoaiCRDT", "MoaiMerge", "MoaiFlow", "MoaiFlowTesting", "MoaiCRDTTests", "MoaiMergeTests",
+    "MoaiFlowTests",
+  ]
+  package.targets.removeAll { !core.contains($0.name) }
+  package.products.removeAll { !core.contains($0.name) }
+  package.dependencies = [collections]
+}
 
 // For `make docs` alone: every build would build it, too, and whoever depends on this package would fetch it.
 if Context.environment["MOAI_FLOW_DOCS"] != nil {

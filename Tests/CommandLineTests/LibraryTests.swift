@@ -30,7 +30,7 @@ struct LibraryTests {
         }
       }
     }
-    #expect(own == ["CMoaiSystem", "MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite"])
+    #expect(own == ["CMoaiSystem", "MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite", "MoaiMerge"])
     #expect(foreign == ["GRDB", "HeapModule"])
   }
 

@@ -13,7 +13,9 @@ import re
 import sys
 
 # What programs import. The suites of MoaiFlowTesting may change with what they test.
-LIBRARIES = ("MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite", "MoaiFlowNATS", "MoaiFlowHub", "MoaiFlowClient")
+LIBRARIES = ("MoaiCRDT", "MoaiMerge", "MoaiFlow", "MoaiFlowSQLite", "MoaiFlowNATS", "MoaiFlowHub", "MoaiFlowClient")
+# MoaiFlow exports MoaiMerge, so each symbol of MoaiMerge is also one of MoaiFlow.
+EXPORTERS = {"MoaiMerge": "MoaiFlow"}
 # A program can switch over such an enum without a default, so it counts as exhaustive.
 GROWING = "@nonexhaustive(warn) "
 # Says where the payload of a case lies, of which no program knows.
@@ -99,6 +101,8 @@ def main() -> int:
         print("\n".join(now))
         return 0
     known = set(now) | inherited(pathlib.Path(sys.argv[1]), now)
+    for module, exporter in EXPORTERS.items():
+        known |= {exporter + line.removeprefix(module) for line in known if line.startswith(f"{module} ")}
     gone = 0
     for released in sys.argv[2:]:
         for line in sorted(set(pathlib.Path(released).read_text().splitlines())):
@@ -106,7 +110,8 @@ def main() -> int:
                 print(f"{released}: gone or changed: {line}")
                 gone += 1
     all_released = {line for file in sys.argv[2:] for line in pathlib.Path(file).read_text().splitlines()}
-    added = breaking_cases(now, all_released)
+    exported = [EXPORTERS[module] + line.removeprefix(module) for line in now if (module := line.split()[0]) in EXPORTERS]
+    added = breaking_cases(now + exported, all_released)
     for line in added:
         print(f"a new case breaks `switch` statements over a released enum: {line}")
     return 1 if gone or added else 0

@@ -3,6 +3,7 @@ import MoaiFlowTesting
 import Testing
 
 @testable import MoaiFlow
+@testable import MoaiMerge
 
 @Suite(.patience) struct DocumentBaseTests {
   @Test("§4.15 after a merged write, the base is the value that was sent", arguments: [false, true])

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import MoaiFlow
+@testable import MoaiMerge
 
 /// A swarm with three agents, and the document `doc`.
 struct DocumentBench {

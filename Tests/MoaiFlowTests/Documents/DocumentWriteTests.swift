@@ -3,6 +3,7 @@ import MoaiFlowTesting
 import Testing
 
 @testable import MoaiFlow
+@testable import MoaiMerge
 
 @Suite(.patience) struct DocumentWriteTests {
   @Test("§4.13 a document is a map or a register, and readers of changes get plain operations")

@@ -3,6 +3,7 @@ import MoaiCRDT
 import Testing
 
 @testable import MoaiFlow
+@testable import MoaiMerge
 
 /// One case of a file in `Cases`. The header of `objects.txt` describes the format.
 struct MergeCase: Sendable, CustomTestStringConvertible {

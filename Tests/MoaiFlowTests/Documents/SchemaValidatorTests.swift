@@ -3,6 +3,7 @@ import MoaiFlowTesting
 import Testing
 
 @testable import MoaiFlow
+@testable import MoaiMerge
 
 @Suite struct SchemaValidatorTests {
   private func schema(_ text: String) throws -> KeySchema { try KeySchema(try JSONParser().parse(text)) }

@@ -3,6 +3,7 @@ import MoaiFlowTesting
 import Testing
 
 @testable import MoaiFlow
+@testable import MoaiMerge
 
 @Suite(.patience) struct SettlementTests {
   private var doc: DocumentBench

@@ -2,6 +2,7 @@ import MoaiCRDT
 import Testing
 
 @testable import MoaiFlow
+@testable import MoaiMerge
 
 /// A swarm that is restored applies its entries again, under a new epoch.
 @Suite("§10.1 a restored swarm") struct AppliedAgainTests {

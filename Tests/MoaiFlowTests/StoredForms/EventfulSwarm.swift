@@ -1,6 +1,7 @@
 import MoaiCRDT
 
 @testable import MoaiFlow
+@testable import MoaiMerge
 
 /// A short life of a swarm with a command of every kind, the same each time: what it leaves behind is held against
 /// `stored-forms.txt`. A new facet adds its commands at the end, so that the lines of the others stay.

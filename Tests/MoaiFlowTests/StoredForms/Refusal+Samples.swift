@@ -1,6 +1,7 @@
 import MoaiCRDT
 
 @testable import MoaiFlow
+@testable import MoaiMerge
 
 extension Refusal {
   /// One of each kind. A new one comes at the end, so that the lines of the others stay.

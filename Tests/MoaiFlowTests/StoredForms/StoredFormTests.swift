@@ -3,6 +3,7 @@ import MoaiCRDT
 import Testing
 
 @testable import MoaiFlow
+@testable import MoaiMerge
 
 /// Folders, exports and clients hold what the core has written. `stored-forms.txt` has every form of it, and what a
 /// refactoring must not change.

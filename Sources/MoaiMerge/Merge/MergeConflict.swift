@@ -46,20 +46,35 @@ public struct MergeConflict: Sendable, Hashable {
   }
 
   /// The key, if the conflict is in a swarm.
-  public internal(set) var key: StateKey?
-  public internal(set) var path: DocumentPath
+  public package(set) var key: StateKey?
+  public package(set) var path: DocumentPath
   /// In a list, the index of the first affected item in the stored list.
-  public internal(set) var index: Int?
+  public package(set) var index: Int?
   /// In a text, the first affected line of the stored text, counted from 1.
-  public internal(set) var line: Int?
-  public internal(set) var reason: Reason
-  public internal(set) var base: StateValue?
-  public internal(set) var stored: StateValue?
-  public internal(set) var written: StateValue?
+  public package(set) var line: Int?
+  public package(set) var reason: Reason
+  public package(set) var base: StateValue?
+  public package(set) var stored: StateValue?
+  public package(set) var written: StateValue?
   /// The author of the stored part. Nil outside a swarm, and if no write caused the conflict.
-  public internal(set) var agent: AgentID?
+  public package(set) var agent: AgentID?
   /// True if the values are excerpts around their difference.
-  public internal(set) var isShortened = false
+  public package(set) var isShortened = false
+
+  package init(
+    key: StateKey? = nil, path: DocumentPath, index: Int? = nil, line: Int? = nil, reason: Reason,
+    base: StateValue? = .none, stored: StateValue? = .none, written: StateValue? = .none, agent: AgentID? = nil
+  ) {
+    self.key = key
+    self.path = path
+    self.index = index
+    self.line = line
+    self.reason = reason
+    self.base = base
+    self.stored = stored
+    self.written = written
+    self.agent = agent
+  }
 }
 
 extension MergeConflict {
@@ -75,12 +90,12 @@ extension MergeConflict {
   }
 
   /// The same conflict wherever other edits have moved it, and without its author.
-  var withoutPosition: MergeConflict {
+  package var withoutPosition: MergeConflict {
     MergeConflict(key: key, path: path, reason: reason, base: base, stored: stored, written: written)
   }
 
   /// The author's own change in the conflict, whatever the stored side has become.
-  var ownChange: MergeConflict {
+  package var ownChange: MergeConflict {
     MergeConflict(key: key, path: path, reason: .changed, base: base, stored: nil, written: written)
   }
 }
@@ -120,7 +135,7 @@ extension MergeConflict {
   private static let contextBytes = 60
 
   /// The conflict with each long value replaced by an excerpt around the first difference.
-  var shortened: MergeConflict {
+  package var shortened: MergeConflict {
     let values = [base, stored, written]
     guard values.contains(where: { $0?.encodedSize ?? 0 > MergeConflict.excerptBytes }) else { return self }
     let texts = values.map { value in value.map { $0.text ?? UTF8String(JSONWriter.text($0)) } }
@@ -160,13 +175,21 @@ extension UTF8String {
 
 /// A change in a write that the stored value already had, and that counted once.
 public struct DuplicateChange: Sendable, Hashable {
-  public internal(set) var path: DocumentPath
+  public package(set) var path: DocumentPath
   /// In a list, the index in the stored list.
-  public internal(set) var index: Int?
+  public package(set) var index: Int?
   /// In a text, the line of the stored text, counted from 1.
-  public internal(set) var line: Int?
+  public package(set) var line: Int?
   /// True for a number that both sides changed to the same value, so that an addition may have counted only once.
-  public internal(set) var isNumber = false
+  public package(set) var isNumber = false
   /// The author of the stored change. Nil outside a swarm.
-  public internal(set) var agent: AgentID?
+  public package(set) var agent: AgentID?
+
+  package init(path: DocumentPath, index: Int?, line: Int?, isNumber: Bool, agent: AgentID? = nil) {
+    self.path = path
+    self.index = index
+    self.line = line
+    self.isNumber = isNumber
+    self.agent = agent
+  }
 }

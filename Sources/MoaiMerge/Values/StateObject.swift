@@ -72,7 +72,7 @@ extension StateObject {
   }
 
   /// Replaces, adds or (for nil) removes a field in place.
-  mutating func set(_ name: UTF8String, to value: StateValue?) {
+  package mutating func set(_ name: UTF8String, to value: StateValue?) {
     let place = firstIndex(notBefore: name)
     let exists = place < fields.count && fields[place].name == name
     switch value {
@@ -83,7 +83,7 @@ extension StateObject {
   }
 
   /// Returns a field's value and leaves null in its place, so that the caller can change the value without copying it.
-  mutating func take(_ name: UTF8String) -> StateValue? {
+  package mutating func take(_ name: UTF8String) -> StateValue? {
     index(of: name).map { exchange(&fields[$0].value, with: .null) }
   }
 

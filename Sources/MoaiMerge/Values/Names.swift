@@ -6,6 +6,11 @@ public struct NameError: Error, Hashable, Sendable, CustomStringConvertible {
   public let kind: String
   public let problem: String
 
+  package init(kind: String, problem: String) {
+    self.kind = kind
+    self.problem = problem
+  }
+
   public var description: String { "\(kind): \(problem)" }
 }
 
@@ -54,14 +59,7 @@ public struct AgentID: Hashable, Sendable, CustomStringConvertible {
   }
 
   /// Whether the system writes under this name, so that no agent and no person can have it.
-  var isSystemAuthor: Bool { AgentID.systemAuthors.contains(name) }
-
-  /// Refuses a request that means the system where it has to name an agent or a person.
-  ///
-  /// Only requests are refused: what a journal holds is read whomever it names.
-  func checkIsMember(_ field: String) throws(SwarmError) {
-    if isSystemAuthor { throw .invalid(field: field, "\"\(name)\" is reserved") }
-  }
+  package var isSystemAuthor: Bool { AgentID.systemAuthors.contains(name) }
 
   private static let reserved: Set<UTF8String> = ["coordinator", "journal", "operator", "*"]
   private static let systemAuthors: Set<UTF8String> = ["coordinator", "journal", "operator"]

@@ -4,22 +4,22 @@ package import MoaiCRDT
 extension UTF8String {
   static let lineFeed = UInt8(ascii: "\n")
 
-  init(bytes: some Collection<UInt8>) { self.init(String(decoding: bytes, as: UTF8.self)) }
+  package init(bytes: some Collection<UInt8>) { self.init(String(decoding: bytes, as: UTF8.self)) }
 
-  init(joining parts: some Sequence<UTF8String>) {
+  package init(joining parts: some Sequence<UTF8String>) {
     var text = ""
     for part in parts { text += part.string }
     self.init(text)
   }
 
-  func withBytes<Result>(_ body: (UnsafeBufferPointer<UInt8>) -> Result) -> Result {
+  package func withBytes<Result>(_ body: (UnsafeBufferPointer<UInt8>) -> Result) -> Result {
     var text = string
     return text.withUTF8(body)
   }
 
   var hasLineBreak: Bool { withBytes { $0.contains(UTF8String.lineFeed) } }
   var endsLine: Bool { string.utf8.last == UTF8String.lineFeed }
-  var lineCount: Int { withBytes { $0.count { $0 == UTF8String.lineFeed } } + (count == 0 || endsLine ? 0 : 1) }
+  package var lineCount: Int { withBytes { $0.count { $0 == UTF8String.lineFeed } } + (count == 0 || endsLine ? 0 : 1) }
 
   /// The lines with their line breaks. The last line may lack one.
   package var lines: [UTF8String] {
@@ -74,7 +74,7 @@ extension UTF8String {
   }
 
   /// The byte offsets of the first `limit` occurrences of a non-empty text, which may overlap. O(n + m).
-  func offsets(of wanted: UTF8String, limit: Int) -> [Int] {
+  package func offsets(of wanted: UTF8String, limit: Int) -> [Int] {
     // Knuth, Morris and Pratt, "Fast Pattern Matching in Strings", 1977.
     let pattern = Array(wanted.string.utf8)
     var borders = [Int](repeating: 0, count: pattern.count)

@@ -17,7 +17,7 @@ extension Merger {
   }
 
   /// The rule for the current part.
-  var rule: MergeRule? { rules.isEmpty ? nil : rules.rule(at: path) }
+  package var rule: MergeRule? { rules.isEmpty ? nil : rules.rule(at: path) }
 
   private static func mergeSets(_ base: [StateValue], _ stored: [StateValue], _ written: [StateValue]) -> [StateValue] {
     let old = Set(base)
@@ -40,5 +40,5 @@ extension StateValue {
   }
 
   /// An integer or a double as a double. Nil for any other value.
-  var approximateNumber: Double? { doubleValue ?? intValue.map(Double.init) }
+  package var approximateNumber: Double? { doubleValue ?? intValue.map(Double.init) }
 }

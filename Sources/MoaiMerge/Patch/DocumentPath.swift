@@ -1,16 +1,16 @@
-import MoaiCRDT
+package import MoaiCRDT
 
 /// A place inside a document, written as a JSON Pointer (RFC 6901) such as `/todos/0/title`.
 ///
 /// In a list, a segment is an index, `id=VALUE` for the item with that `id`, or `-` for the end. In an object, every
 /// segment is a field name. The empty path is the whole document.
 public struct DocumentPath: Sendable, Hashable {
-  private(set) var segments: [UTF8String]
+  package private(set) var segments: [UTF8String]
 
   /// The whole document.
   public static let root = DocumentPath(segments: [])
 
-  init(segments: [UTF8String]) { self.segments = segments }
+  package init(segments: [UTF8String]) { self.segments = segments }
 
   /// Returns nil unless the text is empty or starts with `/`, and each `~` is part of `~0` or `~1`.
   public init?(_ text: String) {
@@ -31,20 +31,14 @@ public struct DocumentPath: Sendable, Hashable {
     }
   }
 
-  /// Parses a path that a caller gave in `field` of a request.
-  package init(checking text: String, field: String = "/path") throws(SwarmError) {
-    guard let path = DocumentPath(text) else { throw .invalid(field: field, DocumentPath.syntax) }
-    self = path
-  }
-
-  static let syntax = #"must be a path such as "/todos/id=3/title", or "" for the whole value; write ~ as ~0"#
+  package static let syntax = #"must be a path such as "/todos/id=3/title", or "" for the whole value; write ~ as ~0"#
   private static let slash = UInt8(ascii: "/")
   private static let tilde = UInt8(ascii: "~")
 
   public var isRoot: Bool { segments.isEmpty }
 
-  func appending(_ segment: UTF8String) -> DocumentPath { DocumentPath(segments: segments + [segment]) }
-  func prefix(_ length: Int) -> DocumentPath { DocumentPath(segments: Array(segments.prefix(length))) }
+  package func appending(_ segment: UTF8String) -> DocumentPath { DocumentPath(segments: segments + [segment]) }
+  package func prefix(_ length: Int) -> DocumentPath { DocumentPath(segments: Array(segments.prefix(length))) }
 }
 
 extension DocumentPath: CustomStringConvertible {
@@ -71,7 +65,7 @@ extension DocumentPath: CustomStringConvertible {
 }
 
 /// One step from a container to a part of it, in a particular value.
-enum PathStep: Sendable, Hashable {
+package enum PathStep: Sendable, Hashable {
   case field(UTF8String)
   case index(Int)
   /// The place of a removed item.
@@ -79,12 +73,12 @@ enum PathStep: Sendable, Hashable {
 }
 
 /// The meaning of a path segment in a list.
-enum ListSelector {
+package enum ListSelector {
   case index(Int)
   case id(UTF8String)
   case end
 
-  init?(_ segment: UTF8String) {
+  package init?(_ segment: UTF8String) {
     let bytes = segment.string.utf8
     if segment == "-" {
       self = .end
@@ -98,7 +92,7 @@ enum ListSelector {
   }
 
   /// The position that it selects, which may be the end of the list. Nil if no item, or more than one, has the ID.
-  func position(in items: [StateValue]) -> Int? {
+  package func position(in items: [StateValue]) -> Int? {
     switch self {
     case .index(let index): return index <= items.count ? index : nil
     case .end: return items.count
@@ -113,7 +107,7 @@ enum ListSelector {
   }
 
   /// The segment that names a list's item: by its ID if that is a string or an integer, and otherwise by its index.
-  static func segment(of item: StateValue, at index: Int) -> UTF8String {
+  package static func segment(of item: StateValue, at index: Int) -> UTF8String {
     switch item.itemID {
     case .string(let text): UTF8String("id=" + text.string)
     case .int(let number): UTF8String("id=\(number)")
@@ -131,10 +125,10 @@ extension StateValue {
   }
 
   /// The field that identifies an item of a list.
-  var itemID: StateValue? { objectValue?["id" as UTF8String] }
+  package var itemID: StateValue? { objectValue?["id" as UTF8String] }
 
   /// Resolves a segment. The part need not exist. Nil if this value can have no such part.
-  func step(to segment: UTF8String) -> PathStep? {
+  package func step(to segment: UTF8String) -> PathStep? {
     switch self {
     case .object: .field(segment)
     case .array(let items): ListSelector(segment)?.position(in: items).map { .index($0) }
@@ -142,7 +136,7 @@ extension StateValue {
     }
   }
 
-  subscript(step step: PathStep) -> StateValue? {
+  package subscript(step step: PathStep) -> StateValue? {
     switch (self, step) {
     case (.object(let object), .field(let name)): object[name]
     case (.array(let items), .index(let index)): items.indices.contains(index) ? items[index] : nil
@@ -150,16 +144,16 @@ extension StateValue {
     }
   }
 
-  var isNumber: Bool { intValue != nil || doubleValue != nil }
-  var text: UTF8String? { if case .string(let text) = self { text } else { nil } }
+  package var isNumber: Bool { intValue != nil || doubleValue != nil }
+  package var text: UTF8String? { if case .string(let text) = self { text } else { nil } }
 }
 
 extension [StateValue] {
   /// The items' IDs, or nil unless every item has a different one.
-  var itemIDs: [StateValue]? { itemIDs(in: "id") }
+  package var itemIDs: [StateValue]? { itemIDs(in: "id") }
 
   /// The items' values of a field, or nil unless every item has a different one.
-  func itemIDs(in field: UTF8String) -> [StateValue]? {
+  package func itemIDs(in field: UTF8String) -> [StateValue]? {
     var ids: [StateValue] = []
     for item in self {
       guard let id = item.objectValue?[field] else { return nil }

@@ -1,30 +1,30 @@
-import MoaiCRDT
+package import MoaiCRDT
 
 /// The state of one three-way merge: where it is, and what it has found.
 ///
 /// The merge continues after a conflict, so that it finds all of them. The result has the stored side there.
-struct Merger {
+package struct Merger {
   /// A conflict or a duplicate, with its position in the stored value, which identifies the other author.
-  struct Finding<Item: Sendable>: Sendable {
-    var item: Item
-    let position: StoredPosition
+  package struct Finding<Item: Sendable>: Sendable {
+    package var item: Item
+    package let position: StoredPosition
   }
 
-  let sameChange: DocumentMerge.SameChange
+  package let sameChange: DocumentMerge.SameChange
   /// Returns the side that wins a conflict, or nil to report it.
   let choose: (MergeConflict) -> MergeConflict.Side?
-  var rules = MergeRules()
+  package var rules = MergeRules()
   /// In a rewind, a removal leaves what the stored side has added inside the removed part, or right after it.
-  var isRewind = false
+  package var isRewind = false
   /// For a copy, whose edit never repeats an earlier one. Equal insertions then both stay. Equal new numbers and equal
   /// changes of a list's items conflict, because both sides may have taken one job from a queue.
-  var countsRepeats = false
+  package var countsRepeats = false
 
-  private(set) var conflicts: [Finding<MergeConflict>] = []
-  private(set) var dropped: [Finding<MergeConflict>] = []
-  private(set) var duplicates: [Finding<DuplicateChange>] = []
+  package private(set) var conflicts: [Finding<MergeConflict>] = []
+  package private(set) var dropped: [Finding<MergeConflict>] = []
+  package private(set) var duplicates: [Finding<DuplicateChange>] = []
   /// It exceeds the number of ``conflicts`` if their paths were too long to keep.
-  private(set) var conflictCount = 0
+  package private(set) var conflictCount = 0
 
   var diff = SequenceDiff()
   /// The bytes that may still be compared to pair edited lines.
@@ -33,13 +33,13 @@ struct Merger {
   private var steps: [PathStep] = []
   private var pathRoom = DocumentPatch.pathBytesLimit
 
-  init(sameChange: DocumentMerge.SameChange, choose: @escaping (MergeConflict) -> MergeConflict.Side?) {
+  package init(sameChange: DocumentMerge.SameChange, choose: @escaping (MergeConflict) -> MergeConflict.Side?) {
     self.sameChange = sameChange
     self.choose = choose
   }
 
   /// Nil is an absent value.
-  mutating func merge(_ base: StateValue?, _ stored: StateValue?, _ written: StateValue?) -> StateValue? {
+  package mutating func merge(_ base: StateValue?, _ stored: StateValue?, _ written: StateValue?) -> StateValue? {
     if let rule, base != written, base != stored {
       switch rule {
       // A rewind must not replace a later write.
@@ -115,7 +115,7 @@ struct Merger {
   /// - Parameters:
   ///   - segment: names the part for the reader.
   ///   - step: finds the part in the stored value.
-  mutating func within<Result>(_ segment: UTF8String, _ step: PathStep, _ body: (inout Merger) -> Result) -> Result {
+  package mutating func within<Result>(_ segment: UTF8String, _ step: PathStep, _ body: (inout Merger) -> Result) -> Result {
     path.append(segment)
     steps.append(step)
     defer {
@@ -126,7 +126,7 @@ struct Merger {
   }
 
   /// Runs `body` at a path below the root.
-  mutating func within<Result>(_ path: DocumentPath, _ steps: [PathStep], _ body: (inout Merger) -> Result) -> Result {
+  package mutating func within<Result>(_ path: DocumentPath, _ steps: [PathStep], _ body: (inout Merger) -> Result) -> Result {
     self.path = path.segments
     self.steps = steps
     defer {
@@ -137,7 +137,7 @@ struct Merger {
   }
 
   /// Records a conflict at the current path, and returns the side to use.
-  mutating func conflict(
+  package mutating func conflict(
     _ reason: MergeConflict.Reason, _ base: StateValue?, _ stored: StateValue?, _ written: StateValue?,
     at span: StoredPosition.Span = .whole
   ) -> MergeConflict.Side {
@@ -173,8 +173,8 @@ struct Merger {
 }
 
 /// A part of the stored value, by its indices.
-struct StoredPosition: Sendable {
-  enum Span: Sendable {
+package struct StoredPosition: Sendable {
+  package enum Span: Sendable {
     case whole
     /// An empty range is the gap that a removal left.
     case items(Range<Int>)
@@ -184,8 +184,8 @@ struct StoredPosition: Sendable {
     var line: Int? { if case .lines(let range) = self { range.lowerBound + 1 } else { nil } }
   }
 
-  let steps: [PathStep]
-  let span: Span
+  package let steps: [PathStep]
+  package let span: Span
 }
 
 /// The three versions in a merge.

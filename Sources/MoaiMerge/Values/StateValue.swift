@@ -19,9 +19,9 @@ public enum StateValue: Sendable {
 public struct StateObject: Sendable {
   public struct Field: Sendable {
     public let name: UTF8String
-    public internal(set) var value: StateValue
+    public package(set) var value: StateValue
   }
 
   /// Strictly ascending by name.
-  public internal(set) var fields: [Field]
+  public package(set) var fields: [Field]
 }

@@ -1,8 +1,8 @@
-import MoaiCRDT
+package import MoaiCRDT
 
 /// The escapes of the canonical form: `"` and `\`, the five short ones, `\u00xx` in lower case for the other control
 /// characters, and nothing else.
-enum JSONEscape {
+package enum JSONEscape {
   /// The canonical bytes of one byte of a string.
   static func text(_ byte: UInt8) -> [UInt8] {
     switch byte {
@@ -24,7 +24,7 @@ enum JSONEscape {
   }
 
   /// Bytes of the string with its quotation marks and escapes.
-  static func quotedSize(_ text: UTF8String) -> Int {
+  package static func quotedSize(_ text: UTF8String) -> Int {
     let bytes = text.string.utf8
     return text.count + 2 + (bytes.withContiguousStorageIfAvailable(addedSize) ?? addedSize(Array(bytes)))
   }

@@ -1,20 +1,7 @@
-import MoaiCRDT
+package import MoaiCRDT
 
 extension MergeConflict {
-  package static let form = JSONRecord<MergeConflict>(.field("path", \.path, .path), .field("reason", \.reason, .word))
-  { MergeConflict(path: $0, reason: $1) }
-  .adding(\.key) { .optional("state_key", $0, .key) }
-  .adding(\.index) { .optional("index", $0, .count) }
-  .adding(\.line) { .optional("line", $0, .count) }
-  .adding(\.base) { .optional("base", $0, .anything) }
-  .adding(\.stored) { .optional("stored", $0, .anything) }
-  .adding(\.written) { .optional("written", $0, .anything) }
-  .adding(\.agent) { .optional("agent_id", $0, .author) }
-  .adding(\.isShortened) { .mark("shortened", $0) }
-
-  package var json: StateValue { MergeConflict.form.json(of: self) }
-
-  func encode(into writer: inout ByteWriter) {
+  package func encode(into writer: inout ByteWriter) {
     writer.maybe(key) { $1.string($0.name.string) }
     writer.path(path)
     writer.maybe(index) { $1.count($0) }
@@ -25,7 +12,7 @@ extension MergeConflict {
     writer.bool(isShortened)
   }
 
-  init(from reader: inout ByteReader) throws(DecodingFailure) {
+  package init(from reader: inout ByteReader) throws(DecodingFailure) {
     key = try reader.bool("conflict.key") ? try reader.key("conflict.key") : nil
     path = try reader.path("conflict.path")
     index = try reader.bool("conflict.index") ? try reader.position("conflict.index") : nil
@@ -40,12 +27,7 @@ extension MergeConflict {
 }
 
 extension DuplicateChange {
-  package static let form = JSONRecord<DuplicateChange>(
-    .field("path", \.path, .path), .optional("index", \.index, .count), .optional("line", \.line, .count),
-    .mark("number", \.isNumber), .optional("agent_id", \.agent, .author)
-  ) { DuplicateChange(path: $0, index: $1, line: $2, isNumber: $3, agent: $4) }
-
-  func encode(into writer: inout ByteWriter) {
+  package func encode(into writer: inout ByteWriter) {
     writer.path(path)
     writer.maybe(index) { $1.count($0) }
     writer.maybe(line) { $1.count($0) }
@@ -53,7 +35,7 @@ extension DuplicateChange {
     writer.maybe(agent) { $1.string($0.name.string) }
   }
 
-  init(from reader: inout ByteReader) throws(DecodingFailure) {
+  package init(from reader: inout ByteReader) throws(DecodingFailure) {
     path = try reader.path("duplicate.path")
     index = try reader.bool("duplicate.index") ? try reader.position("duplicate.index") : nil
     line = try reader.bool("duplicate.line") ? try reader.position("duplicate.line") : nil

@@ -1,4 +1,4 @@
-import MoaiCRDT
+package import MoaiCRDT
 
 extension DocumentPatch {
   /// The steps that turn one value into another. Unlike ``changes``, they never end early.
@@ -30,7 +30,7 @@ extension [DocumentChange] {
 
 extension DocumentChange {
   /// Whether the step replaces and removes nothing.
-  var onlyInserts: Bool { old == .none || index != nil && old == [] || line != nil && old == "" }
+  package var onlyInserts: Bool { old == .none || index != nil && old == [] || line != nil && old == "" }
 
   fileprivate func apply(to part: inout StateValue?) -> Bool {
     if let index {
@@ -67,7 +67,7 @@ extension StateValue {
   }
 
   /// Changes the part at a path in place. Nil is an absent part. After an error, the value is unspecified.
-  static func update(
+  package static func update(
     _ value: inout StateValue?, at path: ArraySlice<UTF8String>,
     _ change: (inout StateValue?) throws(DocumentPatch.Mismatch) -> Void
   ) throws(DocumentPatch.Mismatch) {

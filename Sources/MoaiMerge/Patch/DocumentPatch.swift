@@ -17,6 +17,11 @@ package indirect enum DocumentPatch: Sendable, Hashable {
   package struct FieldChange: Sendable, Hashable {
     package let name: UTF8String
     package let patch: DocumentPatch
+
+    package init(name: UTF8String, patch: DocumentPatch) {
+      self.name = name
+      self.patch = patch
+    }
   }
 
   package enum ItemChange: Sendable, Hashable {
@@ -32,7 +37,9 @@ package indirect enum DocumentPatch: Sendable, Hashable {
   }
 
   /// The patch was made for another value.
-  package struct Mismatch: Error {}
+  package struct Mismatch: Error {
+    package init() {}
+  }
 
   /// Leaves any value as it is.
   package static let unchanged = DocumentPatch.fields([])
@@ -142,7 +149,7 @@ extension DocumentPatch {
   }
 
   /// The approximate number of bytes that it takes in memory.
-  var approximateSize: Int {
+  package var approximateSize: Int {
     switch self {
     case .replace(let old, let new): 32 + (old?.encodedSize ?? 0) + (new?.encodedSize ?? 0)
     case .fields(let changes): changes.reduce(32) { $0 + $1.name.count + $1.patch.approximateSize }
@@ -158,7 +165,7 @@ extension DocumentPatch {
   }
 
   /// The top-level fields that it changes in an object.
-  var fieldNames: [UTF8String] {
+  package var fieldNames: [UTF8String] {
     switch self {
     case .fields(let changes): changes.map(\.name)
     case .replace(_, let new): new?.objectValue?.fields.map(\.name) ?? []
@@ -168,7 +175,7 @@ extension DocumentPatch {
 }
 
 extension DocumentPatch.ItemChange {
-  var oldRange: Range<Int> {
+  package var oldRange: Range<Int> {
     switch self {
     case .splice(let index, let old, _): index..<index + old.count
     case .edit(let index, _): index..<index + 1

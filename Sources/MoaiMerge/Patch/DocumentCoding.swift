@@ -1,26 +1,26 @@
-import MoaiCRDT
+package import MoaiCRDT
 
 // The pieces that the binary forms of documents share.
 extension ByteWriter {
-  mutating func list<Element>(_ elements: [Element], _ encode: (Element, inout ByteWriter) -> Void) {
+  package mutating func list<Element>(_ elements: [Element], _ encode: (Element, inout ByteWriter) -> Void) {
     count(elements.count)
     for element in elements { encode(element, &self) }
   }
 
-  mutating func maybe<Element>(_ element: Element?, _ encode: (Element, inout ByteWriter) -> Void) {
+  package mutating func maybe<Element>(_ element: Element?, _ encode: (Element, inout ByteWriter) -> Void) {
     bool(element != nil)
     if let element { encode(element, &self) }
   }
 
-  mutating func optionalValue(_ value: StateValue?) { maybe(value) { $0.encode(into: &$1) } }
-  mutating func path(_ path: DocumentPath) { list(path.segments) { $1.string($0.string) } }
+  package mutating func optionalValue(_ value: StateValue?) { maybe(value) { $0.encode(into: &$1) } }
+  package mutating func path(_ path: DocumentPath) { list(path.segments) { $1.string($0.string) } }
 
   /// Writes a case of a string enum by its name, which the HTTP API already keeps stable.
-  mutating func word(_ word: some RawRepresentable<String>) { string(word.rawValue) }
+  package mutating func word(_ word: some RawRepresentable<String>) { string(word.rawValue) }
 }
 
 extension ByteReader {
-  mutating func list<Element>(
+  package mutating func list<Element>(
     _ field: String, _ decode: (inout ByteReader) throws(DecodingFailure) -> Element
   ) throws(DecodingFailure) -> [Element] {
     var elements: [Element] = []
@@ -28,33 +28,33 @@ extension ByteReader {
     return elements
   }
 
-  mutating func maybe<Element>(
+  package mutating func maybe<Element>(
     _ field: String, _ decode: (inout ByteReader) throws(DecodingFailure) -> Element
   ) throws(DecodingFailure) -> Element? {
     try bool(field) ? try decode(&self) : nil
   }
 
-  mutating func optionalValue(_ field: String, depth: Int = ValueLimits.default.depth) throws(DecodingFailure)
+  package mutating func optionalValue(_ field: String, depth: Int = ValueLimits.default.depth) throws(DecodingFailure)
     -> StateValue?
   {
     try bool(field) ? .some(try StateValue(from: &self, limits: ValueLimits(depth: depth))) : .none
   }
 
-  mutating func values(_ field: String, depth: Int) throws(DecodingFailure) -> [StateValue] {
+  package mutating func values(_ field: String, depth: Int) throws(DecodingFailure) -> [StateValue] {
     try list(field) { reader throws(DecodingFailure) in try StateValue(from: &reader, limits: ValueLimits(depth: depth))
     }
   }
 
   /// An index, a line number or a count of things that are not in the input.
-  mutating func position(_ field: String) throws(DecodingFailure) -> Int {
+  package mutating func position(_ field: String) throws(DecodingFailure) -> Int {
     try count(field, bytesPerElement: 0, limit: Int(Int32.max))
   }
 
-  mutating func path(_ field: String) throws(DecodingFailure) -> DocumentPath {
+  package mutating func path(_ field: String) throws(DecodingFailure) -> DocumentPath {
     DocumentPath(segments: try list(field) { reader throws(DecodingFailure) in UTF8String(try reader.string(field)) })
   }
 
-  mutating func word<Word: RawRepresentable<String>>(_ field: String) throws(DecodingFailure) -> Word {
+  package mutating func word<Word: RawRepresentable<String>>(_ field: String) throws(DecodingFailure) -> Word {
     let name = try string(field, limit: 32)
     guard let word = Word(rawValue: name) else { throw failure(.malformed("\(name) is not a known word"), field) }
     return word

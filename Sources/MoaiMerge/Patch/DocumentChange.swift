@@ -13,14 +13,17 @@ public struct DocumentChange: Sendable, Hashable {
   public let old: StateValue?
   /// Nil if the part was removed.
   public let new: StateValue?
+
+  package init(path: DocumentPath, index: Int?, line: Int?, old: StateValue?, new: StateValue?) {
+    self.path = path
+    self.index = index
+    self.line = line
+    self.old = old
+    self.new = new
+  }
 }
 
 extension DocumentChange {
-  package static let form = JSONRecord<DocumentChange>(
-    .field("path", \.path, .path), .optional("index", \.index, .count), .optional("line", \.line, .count),
-    .optional("old", \.old, .anything), .optional("new", \.new, .anything)
-  ) { DocumentChange(path: $0, index: $1, line: $2, old: $3, new: $4) }
-
   /// The path and line, for a message. It is empty for the whole value.
   package var place: String { path.place(index: index, line: line) }
 
@@ -47,7 +50,7 @@ extension DocumentPatch {
   }
 
   /// The patch as steps, or nil if their paths exceed ``pathBytesLimit``.
-  var allChanges: [DocumentChange]? {
+  package var allChanges: [DocumentChange]? {
     var changes: [DocumentChange] = []
     var room = DocumentPatch.pathBytesLimit
     collect(at: .root, into: &changes, room: &room)
@@ -84,9 +87,5 @@ extension DocumentPatch {
 }
 
 extension DocumentPath {
-  var approximateSize: Int { segments.reduce(0) { $0 + 1 + $1.count } }
-}
-
-extension JSONForm where Value == DocumentPath {
-  package static var path: JSONForm { .name(DocumentPath.syntax) { DocumentPath($0) } }
+  package var approximateSize: Int { segments.reduce(0) { $0 + 1 + $1.count } }
 }

@@ -1,4 +1,4 @@
-import MoaiCRDT
+package import MoaiCRDT
 
 /// How a part of a document merges if both sides changed it (rule §3.11).
 @nonexhaustive
@@ -47,7 +47,7 @@ public struct MergeRules: Sendable, Hashable {
 
   public var isEmpty: Bool { entries.isEmpty }
 
-  func rule(at path: [UTF8String]) -> MergeRule? {
+  package func rule(at path: [UTF8String]) -> MergeRule? {
     entries.first { $0.path.segments.count == path.count && MergeRules.matches($0.path, startOf: path) }?.rule
   }
 
@@ -56,10 +56,10 @@ public struct MergeRules: Sendable, Hashable {
     entries.contains { $0.path.segments.count >= path.count && MergeRules.matches($0.path, startOf: path) }
   }
 
-  var hasSum: Bool { entries.contains { $0.rule == .sum } }
+  package var hasSum: Bool { entries.contains { $0.rule == .sum } }
 
   /// Whether the part at this path can have the rule `sum`. A nil segment is any item of a list.
-  func maySum(at path: [UTF8String?]) -> Bool {
+  package func maySum(at path: [UTF8String?]) -> Bool {
     let names = path.compactMap { $0 }
     if names.count == path.count { return rule(at: names) == .sum }
     return entries.contains { entry in
@@ -120,10 +120,6 @@ extension MergeRules {
     let fields = entries.map { StateObject.Field(UTF8String($0.path.description), $0.rule.json) }
     return .object(StateObject(ascending: fields.sorted { $0.name < $1.name }))
   }
-
-  static let form = JSONForm<MergeRules>(schema: ["type": "object"], write: \.json) { json, place throws(WireError) in
-    try MergeRules(json: json, at: place)
-  }
 }
 
 extension MergeRule {
@@ -142,5 +138,5 @@ extension MergeRule {
 
 extension MergeRule? {
   /// The field that identifies the items of a list with this rule.
-  var itemField: UTF8String { if case .key(let field)? = self { UTF8String(field) } else { "id" } }
+  package var itemField: UTF8String { if case .key(let field)? = self { UTF8String(field) } else { "id" } }
 }

@@ -2,7 +2,7 @@ import MoaiCRDT
 import MoaiFlowTesting
 import Testing
 
-@testable import MoaiFlow
+@testable import MoaiMerge
 
 @Suite struct MergePropertyTests {
   /// A small value with many equal parts, which are the hard case for a diff.

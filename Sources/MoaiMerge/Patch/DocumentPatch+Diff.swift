@@ -1,4 +1,4 @@
-import MoaiCRDT
+package import MoaiCRDT
 
 extension DocumentPatch {
   /// The patch that turns one value into another. Nil is an absent value.
@@ -83,7 +83,7 @@ extension StateObject {
   }
 
   /// Calls `body` for each name that one of three objects has, in ascending order, with their values.
-  static func forEachName(
+  package static func forEachName(
     in first: StateObject, _ second: StateObject, _ third: StateObject,
     _ body: (UTF8String, StateValue?, StateValue?, StateValue?) -> Void
   ) {

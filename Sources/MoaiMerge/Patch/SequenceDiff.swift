@@ -183,7 +183,7 @@ struct SequenceDiff {
 }
 
 extension Range<Int> {
-  func shifted(by offset: Int) -> Range<Int> { lowerBound + offset..<upperBound + offset }
+  package func shifted(by offset: Int) -> Range<Int> { lowerBound + offset..<upperBound + offset }
 }
 
 extension [Int] {

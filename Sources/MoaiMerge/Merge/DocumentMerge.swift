@@ -32,7 +32,7 @@ public struct DocumentMerge: Sendable, Hashable {
   ///   - base: the version that both sides started from, or nil if both created the value.
   ///   - stored: the earlier side. Its insertions come first.
   ///   - written: the later side.
-  ///   - rules: how particular parts merge, as in a ``KeyPolicy``.
+  ///   - rules: how particular parts merge, as in a key's policy.
   public func merge(base: StateValue?, stored: StateValue, written: StateValue, rules: MergeRules = MergeRules())
     -> MergeOutcome
   {
@@ -54,12 +54,13 @@ public struct MergeOutcome: Sendable, Hashable {
   public let dropped: [MergeConflict]
   /// The changes that both sides made, and that count once.
   public let duplicates: [DuplicateChange]
-}
 
-extension MergeOutcome {
-  package static let form = JSONRecord<MergeOutcome>(
-    .optional("value", \.value, .anything), .field("conflicts", \.conflicts, .list(MergeConflict.form.form)),
-    .field("dropped", \.dropped, .list(MergeConflict.form.form)),
-    .field("duplicates", \.duplicates, .list(DuplicateChange.form.form))
-  ) { MergeOutcome(value: $0, conflicts: $1, dropped: $2, duplicates: $3) }
+  package init(
+    value: StateValue?, conflicts: [MergeConflict], dropped: [MergeConflict], duplicates: [DuplicateChange]
+  ) {
+    self.value = value
+    self.conflicts = conflicts
+    self.dropped = dropped
+    self.duplicates = duplicates
+  }
 }
