@@ -2,6 +2,10 @@ import MoaiCRDT
 package import MoaiFlow
 
 extension JSONText: SetupText {
+  package init(_ bytes: [UInt8]) throws(SetupProblem) {
+    do { try self.init(scanning: bytes) } catch { throw SetupProblem(error.description) }
+  }
+
   package func value(at place: SetupPlace) throws(SetupProblem) -> StateValue? {
     guard let path = try path(to: place), let item = path.last else { return nil }
     return plain(item.value)

@@ -5,8 +5,9 @@
 ///     let outcome = DocumentMerge().merge(base: ["a"], stored: ["a", "b"], written: ["a", "c"])
 ///     // outcome.value is ["a", "b", "c"]
 ///
-/// Objects merge field by field, lists item by item, and texts by lines and then by words. The cost is close to linear
-/// in the size of the values. Where comparing would cost more, the merge reports a conflict.
+/// Objects merge field by field, and lists item by item. Texts merge by lines, by words, or as an outline of their
+/// sections, keys and items. Each result is checked against the laws of rule §3.12. The cost is close to linear in the
+/// size of the values. Where comparing would cost more, the merge reports a conflict.
 public struct DocumentMerge: Sendable, Hashable {
   /// The rule for a change that both sides made.
   @nonexhaustive
@@ -36,12 +37,33 @@ public struct DocumentMerge: Sendable, Hashable {
   public func merge(base: StateValue?, stored: StateValue, written: StateValue, rules: MergeRules = MergeRules())
     -> MergeOutcome
   {
+    merge(base: base, stored: stored, written: written, rules: rules, format: .text)
+  }
+
+  /// Merges values of which the outermost may be a text in a known format.
+  ///
+  /// - Parameters:
+  ///   - base: the version that both sides started from, or nil if both created the value.
+  ///   - stored: the earlier side. Its insertions come first.
+  ///   - written: the later side.
+  ///   - rules: how particular parts merge, as in a key's policy.
+  ///   - format: the format of the value, if that is a text. ``DocumentFormat/init(fileName:)`` finds it for a file.
+  public func merge(
+    base: StateValue?, stored: StateValue, written: StateValue, rules: MergeRules = MergeRules(), format: DocumentFormat
+  ) -> MergeOutcome {
     var merger = Merger(sameChange: sameChange) { [prefer] _ in prefer }
     merger.rules = rules
-    let value = merger.merge(base, stored, written)
+    merger.format = format
+    return merger.outcome(base, stored, written)
+  }
+}
+
+extension Merger {
+  package mutating func outcome(_ base: StateValue?, _ stored: StateValue, _ written: StateValue) -> MergeOutcome {
+    let value = merge(base, stored, written)
     return MergeOutcome(
-      value: merger.conflictCount == 0 ? value : .none, conflicts: merger.conflicts.map(\.item),
-      dropped: merger.dropped.map(\.item), duplicates: merger.duplicates.map(\.item))
+      value: conflictCount == 0 ? value : .none, conflicts: conflicts.map(\.item), dropped: dropped.map(\.item),
+      duplicates: duplicates.map(\.item), combined: conflictCount == 0 ? combined : [])
   }
 }
 
@@ -54,13 +76,17 @@ public struct MergeOutcome: Sendable, Hashable {
   public let dropped: [MergeConflict]
   /// The changes that both sides made, and that count once.
   public let duplicates: [DuplicateChange]
+  /// The parts of the value that rest on a guess. Read them before you rely on the value.
+  public let combined: [CombinedChange]
 
   package init(
-    value: StateValue?, conflicts: [MergeConflict], dropped: [MergeConflict], duplicates: [DuplicateChange]
+    value: StateValue?, conflicts: [MergeConflict], dropped: [MergeConflict], duplicates: [DuplicateChange],
+    combined: [CombinedChange] = []
   ) {
     self.value = value
     self.conflicts = conflicts
     self.dropped = dropped
     self.duplicates = duplicates
+    self.combined = combined
   }
 }

@@ -43,3 +43,21 @@ extension DuplicateChange {
     agent = try reader.bool("duplicate.agent") ? try reader.agent("duplicate.agent") : nil
   }
 }
+
+extension CombinedChange {
+  package func encode(into writer: inout ByteWriter) {
+    writer.path(path)
+    writer.maybe(index) { $1.count($0) }
+    writer.maybe(line) { $1.count($0) }
+    writer.word(reason)
+    value.encode(into: &writer)
+  }
+
+  package init(from reader: inout ByteReader) throws(DecodingFailure) {
+    self.init(
+      path: try reader.path("combined.path"),
+      index: try reader.bool("combined.index") ? try reader.position("combined.index") : nil,
+      line: try reader.bool("combined.line") ? try reader.position("combined.line") : nil,
+      reason: try reader.word("combined.reason"), value: try StateValue(from: &reader, limits: .default))
+  }
+}

@@ -141,7 +141,7 @@ extension MergeConflict {
     let texts = values.map { value in value.map { $0.text ?? UTF8String(JSONWriter.text($0)) } }
     let common = [(texts[1], texts[2]), (texts[0], texts[1]), (texts[0], texts[2])].lazy.compactMap { left, right in
       guard let left, let right, left != right else { return Int?.none }
-      return left.sharedEnds(with: right).head
+      return left.withBytes { left in right.withBytes { left.sharedEnds(with: $0).head } }
     }
     let start = max(0, (common.first ?? 0) - MergeConflict.contextBytes)
     let excerpts = zip(values, texts).map { value, text -> StateValue? in
@@ -158,7 +158,7 @@ extension MergeConflict {
 }
 
 extension UTF8String {
-  fileprivate func excerpt(from offset: Int, bytes length: Int) -> UTF8String {
+  func excerpt(from offset: Int, bytes length: Int) -> UTF8String {
     withBytes { bytes in
       func boundary(_ offset: Int) -> Int {
         var offset = min(offset, bytes.count)

@@ -13,6 +13,10 @@ public enum MergeRule: Sendable, Hashable {
   case whole
   /// A list merges item by item, and this field identifies an item in place of `id`.
   case key(String)
+  /// Here and in every part below, a merge that would list a ``CombinedChange`` is a conflict.
+  case lines
+  /// A text has this format, whatever its key's extension is. With `lines`, the rule ``lines`` applies as well.
+  case format(DocumentFormat, lines: Bool = false)
 }
 
 /// The ``MergeRule``s for the parts of a document, by path.
@@ -31,7 +35,9 @@ public struct MergeRules: Sendable, Hashable {
   public static let limit = 256
   private static let pathBytesLimit = 512
   private static let wildcard: UTF8String = "*"
-  private static let words: [UTF8String: MergeRule] = ["last": .last, "sum": .sum, "set": .set, "whole": .whole]
+  private static let words: [UTF8String: MergeRule] = [
+    "last": .last, "sum": .sum, "set": .set, "whole": .whole, "lines": .lines,
+  ]
 
   /// In the order of precedence.
   private var entries: [Entry] = []
@@ -48,12 +54,36 @@ public struct MergeRules: Sendable, Hashable {
   public var isEmpty: Bool { entries.isEmpty }
 
   package func rule(at path: [UTF8String]) -> MergeRule? {
-    entries.first { $0.path.segments.count == path.count && MergeRules.matches($0.path, startOf: path) }?.rule
+    entries.first { entry in
+      entry.rule != .lines && entry.path.segments.count == path.count && MergeRules.matches(entry.path, startOf: path)
+    }?.rule
+  }
+
+  /// Whether the rule `lines` applies to the part at this path.
+  func refusesGuesses(at path: [UTF8String]) -> Bool {
+    entries.contains { entry in
+      entry.rule.refusesGuesses && entry.path.segments.count <= path.count
+        && MergeRules.matches(entry.path, startOf: path)
+    }
+  }
+
+  /// The rules with `lines` for the whole value.
+  package var refusingGuesses: MergeRules {
+    var rules = self
+    rules.entries.append(Entry(path: .root, rule: .lines))
+    return rules
+  }
+
+  /// Whether a rule is `lines` or names a format. Release 0.5.0 cannot read such rules.
+  package var describesTexts: Bool {
+    entries.contains { if case .format = $0.rule { true } else { $0.rule == .lines } }
   }
 
   /// Whether a rule applies to the part at this path, or to a part inside it.
   func hasRule(within path: [UTF8String]) -> Bool {
-    entries.contains { $0.path.segments.count >= path.count && MergeRules.matches($0.path, startOf: path) }
+    entries.contains {
+      $0.rule != .lines && $0.path.segments.count >= path.count && MergeRules.matches($0.path, startOf: path)
+    }
   }
 
   package var hasSum: Bool { entries.contains { $0.rule == .sum } }
@@ -113,7 +143,14 @@ extension MergeRules {
     if json.objectValue?.count == 1, let field = json["key"]?.stringValue, field.utf8.count <= pathBytesLimit {
       return .key(field)
     }
-    throw WireError(place, #"must be "last", "sum", "set", "whole" or {"key": FIELD}"#)
+    if let name = json["format"], json.objectValue?.count == (json["lines"]?.boolValue == nil ? 1 : 2) {
+      guard let format = name.stringValue.flatMap(DocumentFormat.init(rawValue:)) else {
+        let names = DocumentFormat.allCases.map(\.rawValue).joined(separator: ", ")
+        throw WireError(place.appending("format"), "must be one of \(names)")
+      }
+      return .format(format, lines: json["lines"] == true)
+    }
+    throw WireError(place, #"must be "last", "sum", "set", "whole", "lines", {"key": FIELD} or {"format": NAME}"#)
   }
 
   public var json: StateValue {
@@ -130,10 +167,15 @@ extension MergeRule {
     case .set: "set"
     case .whole: "whole"
     case .key(let field): ["key": StateValue(field)]
+    case .lines: "lines"
+    case .format(let format, lines: false): ["format": StateValue(format.rawValue)]
+    case .format(let format, lines: true): ["format": StateValue(format.rawValue), "lines": true]
     }
   }
 
-  fileprivate var mergesAsOnePart: Bool { self == .last || self == .whole || self == .set }
+  fileprivate var refusesGuesses: Bool { if case .format(_, let lines) = self { lines } else { self == .lines } }
+
+  var mergesAsOnePart: Bool { self == .last || self == .whole || self == .set }
 }
 
 extension MergeRule? {

@@ -34,9 +34,13 @@ extension Merger {
       items[id] = mergeItem(versions, storedAt: places.stored[id] ?? gap)
       if let index = places.stored[id] { gap = index + 1 }
     }
-    let isShared = ids.indices.map { places.base[$0] != nil && places.stored[$0] != nil && places.written[$0] != nil }
-    let kept = orders.map { $0.filter { items[$0] != .none } }
-    return mergeOrder(kept, isShared: isShared, ids: ids).compactMap { items[$0] }
+    let order = SiblingOrder(orders.map { $0.filter { items[$0] != .none } }, count: ids.count)
+    var winner = MergeConflict.Side.stored
+    if order.conflicts {
+      let lists = order.shared.map { StateValue.array($0.map { ids[$0] }) }
+      winner = conflict(.moved, lists.base, lists.stored, lists.written)
+    }
+    return order.merged(preferring: winner).compactMap { items[$0] }
   }
 
   private mutating func mergeItem(_ item: Sides<StateValue?>, storedAt index: Int) -> StateValue? {
@@ -48,47 +52,13 @@ extension Merger {
     return within(ListSelector.segment(of: any, at: index), step) { merger in
       if merger.countsRepeats, item.stored == .none, item.written == .none {
         _ = merger.conflict(.sameChange, item.base, .none, .none)
+        merger.decidedItems.insert(any)
         return .none
       }
-      if isInAll || item.stored == item.written { return merger.merge(item.base, item.stored, item.written) }
+      if isInAll || item.stored == item.written { return merger.mergeParts(item.base, item.stored, item.written) }
       // Two new items with one ID are two items, and a removed item cannot keep only some of its fields.
       let reason: MergeConflict.Reason = item.base == .none ? .changed : .removed
       return merger.conflict(reason, item.base, item.stored, item.written) == .stored ? item.stored : item.written
     }
-  }
-
-  /// Takes the order of the side that moved items, and puts the other side's new items after their neighbours.
-  ///
-  /// - Parameter isShared: by ID, whether all three lists have the item.
-  private mutating func mergeOrder(_ orders: Sides<[Int]>, isShared: [Bool], ids: [StateValue]) -> [Int] {
-    let shared = orders.map { $0.filter { isShared[$0] } }
-    var leader: MergeConflict.Side = shared.written == shared.base ? .stored : .written
-    if shared.stored != shared.base, shared.written != shared.base, shared.stored != shared.written {
-      let lists = shared.map { StateValue.array($0.map { ids[$0] }) }
-      leader = conflict(.moved, lists.base, lists.stored, lists.written)
-    }
-    // Base IDs ascend in base order, so the items that did not move are a longest ascending run.
-    let order = leader == .stored ? shared.stored : shared.written
-    var isAnchor = [Bool](repeating: false, count: ids.count)
-    for index in shared.stored == shared.written ? Array(order.indices) : order.longestAscendingRun() {
-      isAnchor[order[index]] = true
-    }
-    var followers: [Int?: [Int]] = [:]
-    var isPlaced = isAnchor
-    for (side, list) in [(MergeConflict.Side.stored, orders.stored), (.written, orders.written)] {
-      var anchor: Int?
-      for id in list {
-        if isAnchor[id] { anchor = id }
-        guard !isPlaced[id], side == leader || !isShared[id] else { continue }
-        followers[anchor, default: []].append(id)
-        isPlaced[id] = true
-      }
-    }
-    var result = followers[nil] ?? []
-    for anchor in order where isAnchor[anchor] {
-      result.append(anchor)
-      result += followers[anchor] ?? []
-    }
-    return result
   }
 }

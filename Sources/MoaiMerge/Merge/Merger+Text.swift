@@ -1,80 +1,56 @@
 import MoaiCRDT
 
 extension Merger {
-  mutating func mergeText(_ base: UTF8String, _ stored: UTF8String, _ written: UTF8String) -> UTF8String {
-    // A last line without a line break must not look changed when a line is added after it. So every line gets one
-    // here, and whether the text ends with one merges separately.
-    let texts = Sides(base: base, stored: stored, written: written)
-    let isClosed = texts.map { $0.count == 0 || $0.endsLine }
-    let lineBreak = [base, stored, written].first(where: \.hasLineBreak)?.usesCRLF == true ? "\r\n" : "\n"
-    let lines = texts.map { text in
-      (text.count == 0 || text.endsLine ? text : UTF8String(text.string + lineBreak)).lines.map(StateValue.string)
+  /// Returns nil if the strings are not texts, so that they merge as a whole.
+  mutating func mergeText(_ strings: Sides<UTF8String>) -> UTF8String? {
+    let format = textFormat
+    let hasLines = strings.all.contains(where: \.hasLineBreak)
+    guard hasLines || format == .json || isInsideFile else { return nil }
+    let texts = strings.map { Array($0.string.utf8) }
+    if format == .json, let file = mergeJSONFile(texts) { return UTF8String(bytes: file) }
+    guard hasLines else { return isInsideFile ? mergeWords(texts) : nil }
+    let merge = TextMerge(texts, options: textOptions(format)) { earlierPart()?.text.map { Array($0.string.utf8) } }
+    for lines in merge.draft.duplicates { noteDuplicate(at: .lines(lines)) }
+    let winners = zip(merge.draft.conflicts, merge.draft.conflictTexts).map { conflict, texts in
+      self.conflict(conflict.reason, texts, at: conflict.storedLines)
     }
-    let merged = UTF8String(joining: mergeSequences(lines, of: .lines).lazy.compactMap(\.text))
-    if isClosed.base == isClosed.stored ? isClosed.written : isClosed.stored { return merged }
-    let bytes = merged.string.utf8
-    let hasAdded = bytes.reversed().starts(with: lineBreak.utf8.reversed())
-    return UTF8String(bytes: bytes.dropLast(hasAdded ? lineBreak.utf8.count : 1))
+    let result = merge.result(choosing: winners)
+    for lines in result.combined {
+      noteGuess(lines.reason, line: lines.line, value: .string(UTF8String(bytes: lines.text)))
+    }
+    return UTF8String(bytes: result.text)
   }
 
-  /// Splits a hunk into the lines that were edited, and the blocks that were added or removed between them.
-  ///
-  /// Two lines are a pair only if nothing else could be: a wrong pair would put an edit into the wrong line.
-  mutating func pairingLines(of hunk: Hunk, _ base: [StateValue], _ side: [StateValue]) -> [Hunk] {
-    guard !hunk.isCoarse, !hunk.old.isEmpty, !hunk.new.isEmpty, hunk.old.count + hunk.new.count > 2 else {
-      return [hunk]
-    }
-    func resemble(_ old: Int, _ new: Int) -> Bool {
-      guard let left = base[old].text, let right = side[new].text else { return false }
-      return left.resembles(right)
-    }
-    var pairs = Array(zip(hunk.old, hunk.new))
-    if hunk.old.count != hunk.new.count || !pairs.allSatisfy(resemble) {
-      let bytes = [base[hunk.old], side[hunk.new]].map { $0.reduce(0) { $0 + 16 + ($1.text?.count ?? 0) } }
-      let cost = hunk.new.count * bytes[0] + hunk.old.count * bytes[1]
-      guard cost <= pairingBudget else { return [hunk] }
-      pairingBudget -= cost
-      let candidates = hunk.old.map { old in hunk.new.filter { resemble(old, $0) } }
-      var claims = [Int](repeating: 0, count: hunk.new.count)
-      for new in candidates.joined() { claims[new - hunk.new.lowerBound] += 1 }
-      pairs = zip(hunk.old, candidates).compactMap { old, found in
-        found.count == 1 && claims[found[0] - hunk.new.lowerBound] == 1 ? (old, found[0]) : nil
-      }
-      guard zip(pairs, pairs.dropFirst()).allSatisfy({ $0.1 < $1.1 }) else { return [hunk] }
-    }
-    var pieces: [Hunk] = []
-    var rest = hunk
-    for (old, new) in pairs {
-      pieces.append(Hunk(old: rest.old.lowerBound..<old, new: rest.new.lowerBound..<new))
-      pieces.append(Hunk(old: old..<old + 1, new: new..<new + 1))
-      rest = Hunk(old: old + 1..<rest.old.upperBound, new: new + 1..<rest.new.upperBound)
-    }
-    return (pieces + [rest]).filter { !$0.old.isEmpty || !$0.new.isEmpty }
+  mutating func conflict(_ reason: MergeConflict.Reason, _ texts: Sides<[UInt8]>, at lines: Range<Int>)
+    -> MergeConflict.Side
+  {
+    let values = texts.map { StateValue.string(UTF8String(bytes: $0)) }
+    return conflict(reason, values.base, values.stored, values.written, at: .lines(lines))
   }
 
-  /// Merges one line by words. Returns nil if the sides changed words that overlap or touch.
-  mutating func mergeWords(_ line: Sides<UTF8String>) -> UTF8String? {
-    let words = line.map(\.words)
-    var edits =
-      diff.hunks(from: words.base, to: words.stored).map { (old: $0.old, new: words.stored[$0.new]) }
-      + diff.hunks(from: words.base, to: words.written).map { (old: $0.old, new: words.written[$0.new]) }
-    edits.sort { $0.old.lowerBound < $1.old.lowerBound }
-    var merged: [UTF8String] = []
-    var done = 0
-    for (index, edit) in edits.enumerated() {
-      if index > 0, edit.old.lowerBound <= done {
-        guard edit == edits[index - 1], sameChange != .refuse else { return nil }
-        continue
-      }
-      merged += words.base[done..<edit.old.lowerBound] + edit.new
-      done = edit.old.upperBound
-    }
-    return UTF8String(joining: merged + words.base[done...])
+  func textOptions(_ format: DocumentFormat) -> TextOptions {
+    TextOptions(
+      format: format, sameChange: sameChange, countsRepeats: countsRepeats, isRewind: isRewind,
+      refusesGuesses: refusesGuesses, budget: budget)
   }
-}
 
-extension UTF8String {
-  fileprivate var usesCRLF: Bool {
-    withBytes { bytes in bytes[..<bytes.endOfLine(at: 0)].suffix(2).elementsEqual("\r\n".utf8) }
+  /// The format of the current part. A rule names it, or else the extension of the key or of the part's field.
+  private var textFormat: DocumentFormat {
+    // A file inside a file is an escaped string there, and merges as one.
+    if isInsideFile { return .text }
+    if case .format(let format, _)? = rule { return format }
+    return path.last.map { DocumentFormat(fileName: $0.string) } ?? format
+  }
+
+  /// Combines changes to different words of a string in a JSON file, as on any other line of a text.
+  private mutating func mergeWords(_ texts: Sides<[UInt8]>) -> UTF8String? {
+    guard texts.diverge, !treatsFilesAsValues, !refusesGuesses else { return nil }
+    var text: [UInt8] = []
+    for piece in WordMerge(texts, refusesSameChange: sameChange == .refuse, budget: budget).pieces {
+      guard case .text(let words) = piece else { return nil }
+      text += words
+    }
+    noteGuess(.bothChanged, value: .string(UTF8String(bytes: text)))
+    return UTF8String(bytes: text)
   }
 }

@@ -19,19 +19,35 @@ package struct Merger {
   /// For a copy, whose edit never repeats an earlier one. Equal insertions then both stay. Equal new numbers and equal
   /// changes of a list's items conflict, because both sides may have taken one job from a queue.
   package var countsRepeats = false
+  /// The format of the outermost value, if that is a text.
+  package var format = DocumentFormat.text
+  /// The value that the author last sent from the same base. What the write repeats of it counts once.
+  package var earlierWrite: StateValue?
+  /// Whether a JSON file merges strictly as its value, and has its conflicts at paths instead of lines.
+  package var treatsFilesAsValues = false
+  /// Set for the value of a JSON file. As in any text, changes to one item or one line can then be combined.
+  var isInsideFile = false
 
   package private(set) var conflicts: [Finding<MergeConflict>] = []
   package private(set) var dropped: [Finding<MergeConflict>] = []
   package private(set) var duplicates: [Finding<DuplicateChange>] = []
   /// It exceeds the number of ``conflicts`` if their paths were too long to keep.
   package private(set) var conflictCount = 0
+  package private(set) var combined: [CombinedChange] = []
+  /// Whether an ``earlierWrite`` could change the result. Finding that value is costly, so callers wait for this.
+  package private(set) var needsEarlierWrite = false
 
-  var diff = SequenceDiff()
-  /// The bytes that may still be compared to pair edited lines.
-  var pairingBudget = 12_000_000
-  private(set) var path: [UTF8String] = []
-  private var steps: [PathStep] = []
+  var budget = MergeBudget()
+  /// Whether both sides have taken one item out of a list. One of them may have put it elsewhere.
+  var hasSharedRemoval = false
+  /// The items of the base whose fate a conflict or a guess has decided.
+  var decidedItems: Set<StateValue> = []
+  var path: [UTF8String] = []
+  private(set) var steps: [PathStep] = []
   private var pathRoom = DocumentPatch.pathBytesLimit
+  private var guessRoom = DocumentPatch.pathBytesLimit
+  /// The number of segments of ``path`` that lead to ``earlierWrite``.
+  private var earlierDepth = 0
 
   package init(sameChange: DocumentMerge.SameChange, choose: @escaping (MergeConflict) -> MergeConflict.Side?) {
     self.sameChange = sameChange
@@ -40,13 +56,30 @@ package struct Merger {
 
   /// Nil is an absent value.
   package mutating func merge(_ base: StateValue?, _ stored: StateValue?, _ written: StateValue?) -> StateValue? {
+    let versions = Sides(base: base, stored: stored, written: written)
+    var second = self
+    let value = mergeAndCheckMoves(versions)
+    guard refusalCount > second.refusalCount, let carried = second.carryingEditsOfMovedItems(versions) else {
+      return value
+    }
+    let carriedValue = second.mergeAndCheckMoves(carried.versions)
+    guard second.refusalCount < refusalCount else { return value }
+    self = second
+    noteGuesses(carried.guesses, in: carriedValue)
+    return carriedValue
+  }
+
+  /// The number of conflicts, whether or not a side has won them.
+  var refusalCount: Int { conflictCount + dropped.count }
+
+  mutating func mergeParts(_ base: StateValue?, _ stored: StateValue?, _ written: StateValue?) -> StateValue? {
     if let rule, base != written, base != stored {
       switch rule {
       // A rewind must not replace a later write.
       case .last: return isRewind ? stored : written
       case .whole: return mergeIndivisible(base, stored, written)
       case .sum, .set: if let combined = combine(base, stored, written, by: rule) { return combined }
-      case .key: break
+      case .key, .lines, .format: break
       }
     }
     // Comparing the objects first would compare their deepest fields once for each level.
@@ -58,17 +91,16 @@ package struct Merger {
     if base == stored { return written }
     // An optional part is often stored as null. If both sides fill it in, the rules inside it must apply.
     if base?.isNull == true, let empty = stored?.emptied, written?.emptied == empty, rules.hasRule(within: path) {
-      return merge(empty, stored, written)
+      return mergeParts(empty, stored, written)
     }
     switch (base, stored, written) {
     case (.none, .object(let stored), .object(let written)): return .object(mergeObjects(.empty, stored, written))
     case (.none, .array(let stored), .array(let written)): return .array(mergeLists([], stored, written))
     case (.array(let base), .array(let stored), .array(let written)): return .array(mergeLists(base, stored, written))
-    case (.string(let base), .string(let stored), .string(let written))
-    where base.hasLineBreak || base.count == 0 && stored.hasLineBreak && written.hasLineBreak:
-      return .string(mergeText(base, stored, written))
+    case (.string(let base), .string(let stored), .string(let written)):
+      if let text = mergeText(Sides(base: base, stored: stored, written: written)) { return .string(text) }
     case (let base?, _, .none) where isRewind:
-      if let empty = base.emptied, stored?.emptied == empty { return merge(base, stored, empty) }
+      if let empty = base.emptied, stored?.emptied == empty { return mergeParts(base, stored, empty) }
     default: break
     }
     return mergeIndivisible(base, stored, written)
@@ -81,6 +113,7 @@ package struct Merger {
       let reason: MergeConflict.Reason = stored == .none || written == .none ? .removed : .changed
       return conflict(reason, base, stored, written) == .stored ? stored : written
     }
+    if stored == .none { hasSharedRemoval = true }
     let isNumber = base?.isNumber == true && stored?.isNumber == true
     if sameChange == .refuse || isNumber && sameChange == .standard || countsRepeats && stored?.isNumber == true {
       _ = conflict(.sameChange, base, stored, written)
@@ -95,17 +128,11 @@ package struct Merger {
     var fields: [StateObject.Field] = []
     fields.reserveCapacity(max(stored.count, written.count))
     StateObject.forEachName(in: base, stored, written) { name, base, stored, written in
-      if let value = within(name, .field(name), { $0.merge(base, stored, written) }) {
+      if let value = within(name, .field(name), { $0.mergeParts(base, stored, written) }) {
         fields.append(.init(name, value))
       }
     }
     return StateObject(ascending: fields)
-  }
-
-  private mutating func mergeLists(_ base: [StateValue], _ stored: [StateValue], _ written: [StateValue])
-    -> [StateValue]
-  {
-    mergeByID(base, stored, written) ?? mergeSequences(Sides(base: base, stored: stored, written: written), of: .items)
   }
 
   // MARK: Findings
@@ -115,7 +142,9 @@ package struct Merger {
   /// - Parameters:
   ///   - segment: names the part for the reader.
   ///   - step: finds the part in the stored value.
-  package mutating func within<Result>(_ segment: UTF8String, _ step: PathStep, _ body: (inout Merger) -> Result) -> Result {
+  package mutating func within<Result>(_ segment: UTF8String, _ step: PathStep, _ body: (inout Merger) -> Result)
+    -> Result
+  {
     path.append(segment)
     steps.append(step)
     defer {
@@ -126,12 +155,25 @@ package struct Merger {
   }
 
   /// Runs `body` at a path below the root.
-  package mutating func within<Result>(_ path: DocumentPath, _ steps: [PathStep], _ body: (inout Merger) -> Result) -> Result {
+  package mutating func within<Result>(_ path: DocumentPath, _ steps: [PathStep], _ body: (inout Merger) -> Result)
+    -> Result
+  {
     self.path = path.segments
     self.steps = steps
     defer {
       self.path = []
       self.steps = []
+    }
+    return body(&self)
+  }
+
+  /// Runs `body` at a path below the current part.
+  mutating func below<Result>(_ path: [UTF8String], _ steps: [PathStep], _ body: (inout Merger) -> Result) -> Result {
+    self.path += path
+    self.steps += steps
+    defer {
+      self.path.removeLast(path.count)
+      self.steps.removeLast(steps.count)
     }
     return body(&self)
   }
@@ -164,6 +206,40 @@ package struct Merger {
     duplicates.append(Finding(item: duplicate, position: StoredPosition(steps: steps, span: span)))
   }
 
+  /// Records a guess about the current part, or about a part at another path.
+  mutating func noteGuess(
+    _ reason: CombinedChange.Reason, at other: [UTF8String]? = nil, index: Int? = nil, line: Int? = nil,
+    value: StateValue
+  ) {
+    let path = DocumentPath(segments: other ?? path)
+    guessRoom -= path.approximateSize
+    guard guessRoom >= 0 || combined.isEmpty else { return }
+    combined.append(CombinedChange(path: path, index: index, line: line, reason: reason, value: value))
+  }
+
+  /// The current part in the author's earlier write.
+  mutating func earlierPart() -> StateValue? {
+    needsEarlierWrite = true
+    guard let earlierWrite, budget.earlierLookups > 0 else { return .none }
+    budget.earlierLookups -= 1
+    return earlierWrite[path: DocumentPath(segments: path.dropFirst(earlierDepth).map(\.self))]
+  }
+
+  /// A merger for the value of the JSON file at the current path. It reports its conflicts through `choose`.
+  func forFile(sameChange: DocumentMerge.SameChange, choose: @escaping (MergeConflict) -> MergeConflict.Side?) -> Merger
+  {
+    var inner = Merger(sameChange: sameChange, choose: choose)
+    inner.rules = rules
+    inner.isRewind = isRewind
+    inner.countsRepeats = countsRepeats
+    inner.treatsFilesAsValues = treatsFilesAsValues
+    inner.isInsideFile = true
+    inner.path = path
+    inner.earlierDepth = path.count
+    inner.budget = budget
+    return inner
+  }
+
   private static let duplicateLimit = 20
 
   private mutating func takeRoom() -> Bool {
@@ -186,17 +262,6 @@ package struct StoredPosition: Sendable {
 
   package let steps: [PathStep]
   package let span: Span
-}
-
-/// The three versions in a merge.
-struct Sides<Value> {
-  var base: Value
-  var stored: Value
-  var written: Value
-
-  func map<Other>(_ transform: (Value) -> Other) -> Sides<Other> {
-    Sides<Other>(base: transform(base), stored: transform(stored), written: transform(written))
-  }
 }
 
 extension StateValue {

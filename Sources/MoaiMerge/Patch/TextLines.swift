@@ -35,68 +35,28 @@ extension UTF8String {
     }
   }
 
-  /// The words, each with the white space that follows it. Leading white space is a word of its own.
-  var words: [UTF8String] {
-    withBytes { bytes in
-      var words: [UTF8String] = []
-      var start = 0
-      for index in bytes.indices where index + 1 == bytes.count || bytes[index].isBlank && !bytes[index + 1].isBlank {
-        words.append(UTF8String(bytes: UnsafeBufferPointer(rebasing: bytes[start...index])))
-        start = index + 1
-      }
-      return words
-    }
-  }
-
-  /// Whether it has a letter, a digit or a character outside ASCII. Blank lines and rules such as `---` do not.
-  var hasWord: Bool {
-    string.utf8.contains { $0 >= 0x80 || 0x30...0x39 ~= $0 || 0x61...0x7A ~= $0 | 0x20 }
-  }
-
-  /// The numbers of bytes that two texts share at their start, and then at their end.
-  func sharedEnds(with other: UTF8String) -> (head: Int, tail: Int) {
-    withBytes { left in
-      other.withBytes { right in
-        let shorter = min(left.count, right.count)
-        var head = 0
-        while head < shorter, left[head] == right[head] { head += 1 }
-        var tail = 0
-        while head + tail < shorter, left[left.count - tail - 1] == right[right.count - tail - 1] { tail += 1 }
-        return (head, tail)
-      }
-    }
-  }
-
-  /// Whether this line looks like an edit of the other: their equal ends make up most of the shorter one.
-  func resembles(_ other: UTF8String) -> Bool {
-    let shared = sharedEnds(with: other)
-    return hasWord && other.hasWord && 3 * (shared.head + shared.tail) > 2 * min(count, other.count)
-  }
-
   /// The byte offsets of the first `limit` occurrences of a non-empty text, which may overlap. O(n + m).
   package func offsets(of wanted: UTF8String, limit: Int) -> [Int] {
-    // Knuth, Morris and Pratt, "Fast Pattern Matching in Strings", 1977.
-    let pattern = Array(wanted.string.utf8)
-    var borders = [Int](repeating: 0, count: pattern.count)
-    func extend(_ length: Int, by byte: UInt8) -> Int {
-      var length = length
-      while length > 0, length == pattern.count || pattern[length] != byte { length = borders[length - 1] }
-      return pattern[length] == byte ? length + 1 : 0
-    }
-    for index in pattern.indices.dropFirst() { borders[index] = extend(borders[index - 1], by: pattern[index]) }
-    return withBytes { bytes in
-      var offsets: [Int] = []
-      var length = 0
-      for index in bytes.indices where offsets.count < limit {
-        length = extend(length, by: bytes[index])
-        if length == pattern.count { offsets.append(index + 1 - length) }
-      }
-      return offsets
-    }
+    withBytes { $0.starts(of: Array(wanted.string.utf8), limit: limit) }
   }
 }
 
-extension UnsafeBufferPointer<UInt8> {
+extension Bytes {
+  func part(_ range: Range<Int>) -> Bytes { Bytes(rebasing: self[range]) }
+
+  /// Whether it has a letter, a digit or a character outside ASCII. Blank lines and rules such as `---` do not.
+  var hasWord: Bool { contains(where: \.isWordByte) }
+
+  /// The numbers of bytes that two texts share at their start, and then at their end.
+  func sharedEnds(with other: Bytes) -> (head: Int, tail: Int) {
+    let shorter = Swift.min(count, other.count)
+    var head = 0
+    while head < shorter, self[head] == other[head] { head += 1 }
+    var tail = 0
+    while head + tail < shorter, self[count - tail - 1] == other[other.count - tail - 1] { tail += 1 }
+    return (head, tail)
+  }
+
   /// The offset after the line that contains `offset`.
   func endOfLine(at offset: Int) -> Int {
     var end = offset
@@ -106,5 +66,13 @@ extension UnsafeBufferPointer<UInt8> {
 }
 
 extension UInt8 {
-  fileprivate var isBlank: Bool { self == 0x20 || 0x09...0x0D ~= self }
+  package var isSpace: Bool { isBlank || isEndOfLine }
+  package var isBlank: Bool { self == UInt8(ascii: " ") || self == UInt8(ascii: "\t") }
+  package var isEndOfLine: Bool { self == UInt8(ascii: "\n") || self == UInt8(ascii: "\r") }
+  var isDecimalDigit: Bool { self >= UInt8(ascii: "0") && self <= UInt8(ascii: "9") }
+
+  /// Whether it is a letter, a digit or part of a character outside ASCII.
+  var isWordByte: Bool {
+    self >= 0x80 || isDecimalDigit || self | 0x20 >= UInt8(ascii: "a") && self | 0x20 <= UInt8(ascii: "z")
+  }
 }

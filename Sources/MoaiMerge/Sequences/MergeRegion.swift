@@ -8,10 +8,6 @@ struct MergeRegion {
   /// Why its changes cannot be combined, unless both sides have the same result.
   var obstacle: MergeConflict.Reason?
 
-  func parts(of sides: Sides<[StateValue]>) -> Sides<ArraySlice<StateValue>> {
-    Sides(base: sides.base[ranges.base], stored: sides.stored[ranges.stored], written: sides.written[ranges.written])
-  }
-
   func touches(_ other: MergeRegion) -> Bool {
     ranges.base.upperBound == other.ranges.base.lowerBound || ranges.base.lowerBound == other.ranges.base.upperBound
   }
@@ -30,14 +26,13 @@ extension MergeRegion {
   }
 
   /// Groups both sides' hunks into regions, in order. Hunks share a region if they overlap or insert at one place.
-  static func regions(
-    of sides: Sides<[StateValue]>, stored: [Hunk], written: [Hunk], kind: Merger.SequenceKind,
-    removalKeepsAdditions: Bool
+  static func regions<Element>(
+    of sides: Sides<[Element]>, stored: [Hunk], written: [Hunk], options: SequenceMerge<Element>.Options
   ) -> [MergeRegion] {
     var edits = stored.map { Edit(side: .stored, hunk: $0) } + written.map { Edit(side: .written, hunk: $0) }
     edits.sort { ($0.hunk.old.lowerBound, $0.hunk.old.upperBound) < ($1.hunk.old.lowerBound, $1.hunk.old.upperBound) }
-    if kind == .lines, !removalKeepsAdditions { tieInsertionsToRemovals(&edits) }
-    tieMoves(&edits, sides, kind)
+    if options.areLines, !options.isRewind { tieInsertionsToRemovals(&edits) }
+    joinContestedMoves(&edits, sides, options.isDistinctive)
     var regions: [MergeRegion] = []
     var growth = Sides(base: 0, stored: 0, written: 0)
     var next = 0
@@ -80,24 +75,26 @@ extension MergeRegion {
 
   /// A diff shows a move as a removal and an insertion. If both sides take an element from its place, merging those
   /// parts separately would double it, or bring it back after a removal.
-  private static func tieMoves(_ edits: inout [Edit], _ sides: Sides<[StateValue]>, _ kind: Merger.SequenceKind) {
+  private static func joinContestedMoves<Element: Hashable>(
+    _ edits: inout [Edit], _ sides: Sides<[Element]>, _ isDistinctive: (Element) -> Bool
+  ) {
     var firstRemover = [Int?](repeating: nil, count: sides.base.count)
-    var takenByBoth: [StateValue: (removal: Int, insertions: [Int])] = [:]
+    var takenByBoth: [Element: (removal: Int, insertions: [Int])] = [:]
     for (position, edit) in edits.enumerated() where !edit.hunk.isCoarse {
       for index in edit.hunk.old {
-        if let first = firstRemover[index], kind.isDistinctive(sides.base[index]) {
+        if let first = firstRemover[index], isDistinctive(sides.base[index]) {
           takenByBoth[sides.base[index]] = (first, [])
         }
         firstRemover[index] = position
       }
     }
     guard !takenByBoth.isEmpty else { return }
-    var seen: Set<StateValue> = []
+    var seen: Set<Element> = []
     for element in sides.base where takenByBoth[element] != nil && !seen.insert(element).inserted {
       takenByBoth[element] = nil
     }
     for (position, edit) in edits.enumerated() {
-      for element in (edit.side == .stored ? sides.stored : sides.written)[edit.hunk.new] {
+      for element in sides[edit.side][edit.hunk.new] {
         takenByBoth[element]?.insertions.append(position)
       }
     }
@@ -105,7 +102,7 @@ extension MergeRegion {
     var compared: [Int: Bool] = [:]
     func beginAlike(_ first: Int, _ last: Int) -> Bool {
       guard edits[first].hunk.old == edits[last].hunk.old else { return false }
-      let runs = [edits[first], edits[last]].map { ($0.side == .stored ? sides.stored : sides.written)[$0.hunk.new] }
+      let runs = [edits[first], edits[last]].map { sides[$0.side][$0.hunk.new] }
       let areAlike = compared[first] ?? zip(runs[0], runs[1]).allSatisfy(==)
       compared[first] = areAlike
       return areAlike

@@ -1,9 +1,7 @@
-import MoaiFlow
-
-/// JSON as clients keep it, with comments and with commas behind last elements (JSONC): where everything stands in the text.
+/// The positions of the values in a JSON text, which may have comments and trailing commas (JSONC).
 ///
-/// Texts and numbers are not looked into, for clients write some that our strict parser refuses, as half an emoji at the end of a
-/// title that was cut.
+/// It does not validate strings and numbers, because other programs write some that ``JSONParser`` rejects, such as
+/// half an emoji at the end of a truncated title.
 package struct JSONText {
   package struct Node {
     package enum Content {
@@ -19,18 +17,23 @@ package struct JSONText {
   /// A field of an object, or an element of a list.
   package struct Item {
     package let name: String?
-    /// Where it begins: with its name, if it has one.
-    let start: Int
+    /// The offset of its name, or else of its value.
+    package let start: Int
     package let value: Node
-    /// Where the comma behind it stands.
-    fileprivate(set) var comma: Int?
+    /// The offset of the comma after it.
+    package fileprivate(set) var comma: Int?
+  }
+
+  /// Why a text is not JSON, with the line and column.
+  package struct Mistake: Error {
+    package let description: String
   }
 
   package let bytes: [UInt8]
-  /// Nil: the text has nothing but spaces and comments.
+  /// Nil if the text has only spaces and comments.
   package let root: Node?
 
-  package init(_ bytes: [UInt8]) throws(SetupProblem) {
+  package init(scanning bytes: [UInt8]) throws(JSONText.Mistake) {
     var scanner = JSONTextScanner(bytes)
     self.bytes = bytes
     root = try scanner.document()
@@ -45,8 +48,8 @@ extension JSONText.Node {
     }
   }
 
-  var isObject: Bool { if case .object = content { true } else { false } }
-  var isList: Bool { if case .list = content { true } else { false } }
+  package var isObject: Bool { if case .object = content { true } else { false } }
+  package var isList: Bool { if case .list = content { true } else { false } }
 }
 
 /// Reads a text of JSONC from its beginning to its end.
@@ -62,7 +65,7 @@ private struct JSONTextScanner {
     if bytes.starts(with: TextMark.bytes) { place = TextMark.bytes.count }
   }
 
-  mutating func document() throws(SetupProblem) -> JSONText.Node? {
+  mutating func document() throws(JSONText.Mistake) -> JSONText.Node? {
     if let fault = UTF8Fault(in: bytes[...]) { throw problem("\(fault)", at: fault.offset) }
     try skipSpace()
     guard place < bytes.count else { return nil }
@@ -72,7 +75,7 @@ private struct JSONTextScanner {
     return root
   }
 
-  private mutating func value(depth: Int) throws(SetupProblem) -> JSONText.Node {
+  private mutating func value(depth: Int) throws(JSONText.Mistake) -> JSONText.Node {
     guard depth < JSONTextScanner.depth else { throw problem("more than \(JSONTextScanner.depth) levels") }
     let start = place
     switch byte {
@@ -90,7 +93,7 @@ private struct JSONTextScanner {
 
   private mutating func items(
     until end: UInt8, named: Bool, depth: Int
-  ) throws(SetupProblem) -> [JSONText.Item] {
+  ) throws(JSONText.Mistake) -> [JSONText.Item] {
     var items: [JSONText.Item] = []
     place += 1
     try skipSpace()
@@ -110,7 +113,7 @@ private struct JSONTextScanner {
     return items
   }
 
-  private mutating func name() throws(SetupProblem) -> String {
+  private mutating func name() throws(JSONText.Mistake) -> String {
     let start = place
     guard byte == UInt8(ascii: "\"") else { throw problem("a field needs a name in quotation marks") }
     try skipString()
@@ -123,7 +126,7 @@ private struct JSONTextScanner {
     return (try? JSONParser().parse(Array(text)))?.stringValue ?? String(decoding: text, as: UTF8.self)
   }
 
-  private mutating func skipString() throws(SetupProblem) {
+  private mutating func skipString() throws(JSONText.Mistake) {
     let start = place
     place += 1
     while let next = byte, next != UInt8(ascii: "\""), next >= 0x20 {
@@ -139,7 +142,7 @@ private struct JSONTextScanner {
   }
 
   /// A number, `true`, `false` or `null`.
-  private mutating func skipWord() throws(SetupProblem) {
+  private mutating func skipWord() throws(JSONText.Mistake) {
     let start = place
     while let byte, byte.isWord { place += 1 }
     let word = String(decoding: bytes[start..<place], as: UTF8.self)
@@ -149,7 +152,7 @@ private struct JSONTextScanner {
     }
   }
 
-  private mutating func skipSpace() throws(SetupProblem) {
+  private mutating func skipSpace() throws(JSONText.Mistake) {
     while let next = byte {
       if next.isSpace {
         place += 1
@@ -165,21 +168,13 @@ private struct JSONTextScanner {
 
   private var byte: UInt8? { place < bytes.count ? bytes[place] : nil }
 
-  private func problem(_ text: String, at offset: Int? = nil) -> SetupProblem {
-    SetupProblem("is not JSON: \(text), at \(TextPlace(of: min(offset ?? place, bytes.count), in: bytes))")
+  private func problem(_ text: String, at offset: Int? = nil) -> JSONText.Mistake {
+    JSONText.Mistake(
+      description: "is not JSON: \(text), at \(TextPlace(of: min(offset ?? place, bytes.count), in: bytes))")
   }
 }
 
-/// The byte order mark that some editors put before a text.
-package enum TextMark {
-  package static let bytes: [UInt8] = [0xEF, 0xBB, 0xBF]
-}
-
 extension UInt8 {
-  package var isSpace: Bool { isBlank || isEndOfLine }
-  var isBlank: Bool { self == UInt8(ascii: " ") || self == UInt8(ascii: "\t") }
-  var isEndOfLine: Bool { self == UInt8(ascii: "\n") || self == UInt8(ascii: "\r") }
-
   fileprivate var isWord: Bool {
     switch self {
     case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
@@ -216,9 +211,8 @@ extension ArraySlice<UInt8> {
 }
 
 extension [UInt8] {
-  /// Where a comment of JSONC ends that begins at a place: before the end of its line, or behind `*/`. Nil: there is none, or it
-  /// has no end.
-  func endOfComment(at place: Int) -> Int? {
+  /// The end of the comment that starts at an offset: the end of its line, or after `*/`. Nil if there is no complete one.
+  package func endOfComment(at place: Int) -> Int? {
     if self[place...].starts(with: "//".utf8) { return self[place...].firstIndex(where: \.isEndOfLine) ?? count }
     guard self[place...].starts(with: "/*".utf8) else { return nil }
     var place = place + 2

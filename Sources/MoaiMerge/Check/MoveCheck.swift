@@ -1,0 +1,41 @@
+import MoaiCRDT
+
+/// Holds a merged value to the law of identity across its lists (rule §3.12).
+///
+/// If both sides took an item from its list, neither may have put it elsewhere, or rewritten it, on its own.
+enum MoveCheck {
+  struct Violation {
+    let item: ListChanges.Item
+    /// Where each side has put the item. Nil if it removed the item.
+    let destinations: Sides<ListChanges.Item?>
+  }
+
+  /// Returns nil if the budget did not suffice.
+  ///
+  /// - Parameter settled: the items that a conflict has already decided.
+  static func violations(
+    of versions: Sides<StateValue?>, rules: MergeRules, at path: [UTF8String], settled: Set<StateValue>,
+    budget: MergeBudget
+  ) -> [Violation]? {
+    let changes = [versions.stored, versions.written].map {
+      ListChanges(from: versions.base, to: $0, rules: rules, at: path)
+    }
+    let added = changes.map { Set($0.added) }
+    guard added[0] != added[1] else { return [] }
+    let taken = Set(changes[0].removed).intersection(changes[1].removed).filter { !settled.contains($0.value) }
+    let found = changes.map { $0.destinations(of: taken, budget: budget) }
+    guard budget.likeness > 0 || taken.isEmpty else { return nil }
+    var seen: Set<ListChanges.Item> = []
+    return changes[0].removed.filter { taken.contains($0) && seen.insert($0).inserted }.compactMap { item in
+      let own = found.map { $0[item].flatMap { $0.strength >= .most ? $0.item : nil } }
+      let isOneSided = (0...1).contains { side in own[side].map { !added[1 - side].contains($0) } ?? false }
+      // One ID in one list is one item, which the merge by IDs has handled.
+      let isSameItem = item.id != nil && own[0]?.list == own[1]?.list
+      // An item that keeps its name and its list was edited, not moved.
+      let isEdited =
+        item.value.name != nil && own.allSatisfy { $0?.list == item.list && $0?.value.name == item.value.name }
+      guard isOneSided, !isSameItem, !isEdited else { return nil }
+      return Violation(item: item, destinations: Sides(base: item, stored: own[0], written: own[1]))
+    }
+  }
+}

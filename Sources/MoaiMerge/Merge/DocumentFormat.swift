@@ -1,0 +1,39 @@
+import MoaiCRDT
+
+/// The syntax of a text, which tells the merge its sections, keys and items.
+@nonexhaustive
+public enum DocumentFormat: String, Sendable, CaseIterable {
+  /// Read as Markdown, except that a line which starts with `#` may be a comment.
+  case text
+  case markdown
+  case yaml
+  case toml
+  /// JSON, which may have comments and trailing commas.
+  case json
+  /// Source code. Only its indentation gives it a structure.
+  case code
+
+  /// The format that the extension of a file or key names. It is ``text`` without a known extension.
+  public init(fileName: String) {
+    let name = fileName.utf8
+    guard let dot = name.lastIndex(of: UInt8(ascii: ".")) else {
+      self = .text
+      return
+    }
+    self = DocumentFormat.byExtension[String(decoding: name[dot...].dropFirst(), as: UTF8.self).lowercased()] ?? .text
+  }
+
+  // An unknown extension is `text`, because a key such as `notes.alice` is more often prose than code.
+  private static let byExtension: [String: DocumentFormat] = {
+    let names: [DocumentFormat: String] = [
+      .markdown: "md markdown mdx mdc", .yaml: "yaml yml", .toml: "toml", .json: "json jsonc",
+      .code: """
+      bash c cc cjs clj cmake cpp cs css cxx dart erl ex exs fish go gradle graphql groovy h hcl hpp hs htm html java \
+      jl js jsx kt kts less lua m mjs mk ml mm nix php pl pm proto ps1 py pyi r rb rs scala scss sh sql svelte svg \
+      swift tf ts tsx vue xml zig zsh
+      """,
+    ]
+    return Dictionary(
+      uniqueKeysWithValues: names.flatMap { format, list in list.split(separator: " ").map { (String($0), format) } })
+  }()
+}

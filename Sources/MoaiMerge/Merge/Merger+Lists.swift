@@ -1,0 +1,176 @@
+import MoaiCRDT
+
+extension Merger {
+  mutating func mergeLists(_ base: [StateValue], _ stored: [StateValue], _ written: [StateValue]) -> [StateValue] {
+    if let merged = mergeByID(base, stored, written) { return merged }
+    var lists = Sides(base: base, stored: stored, written: written)
+    if repeatsKey(lists) { return refuse(lists, .changed) }
+    var sequence = mergeByPosition(lists)
+    if sequence.hasOverlap, let earlier = earlierPart()?.arrayValue,
+      let advanced = budget.diff.advance(base, by: earlier, repeatedIn: written)
+    {
+      for start in stored.starts(of: Array(advanced.repeated), limit: 1) {
+        noteDuplicate(at: .items(start..<start + advanced.repeated.count))
+      }
+      lists.base = advanced.base
+      sequence = mergeByPosition(lists)
+    }
+    let check = ListCheck(lists, keyField: countsRepeats && rule == nil ? nil : rule.itemField)
+    hasSharedRemoval = hasSharedRemoval || check.hasSharedRemoval
+    if !sequence.hasConflict, case let merged = sequence.result(choosing: { _ in .stored }), check.accepts(merged) {
+      noteDuplicates(of: sequence)
+      return merged
+    }
+    if let merged = mergeByLikeness(lists, check: check) { return merged }
+    guard sequence.hasConflict, check.keepsKeysUnique(sequence.result { _ in .stored }),
+      check.keepsKeysUnique(sequence.result { _ in .written })
+    else { return refuse(lists, .changed) }
+    noteDuplicates(of: sequence)
+    return sequence.result { step in
+      let parts = lists.map(with: step.ranges) { Array($0[$1]) }
+      decidedItems.formUnion(parts.base)
+      return conflict(
+        step.conflict ?? .changed, .array(parts.base), .array(parts.stored), .array(parts.written),
+        at: .items(step.ranges.stored))
+    }
+  }
+
+  /// Whether the items have keys, but a version repeats one. Their positions would not show which item is which.
+  private func repeatsKey(_ lists: Sides<[StateValue]>) -> Bool {
+    let field = rule.itemField
+    guard lists.all.joined().allSatisfy({ $0.objectValue?[field] != nil }) else { return false }
+    // Without a rule, an `id` that the base already repeats is no key, as in a list of events.
+    if case .key? = rule { return true }
+    return !countsRepeats && lists.base.count > 1 && lists.base.itemIDs(in: field) != nil
+  }
+
+  /// Makes one conflict of everything between the lists' common ends.
+  private mutating func refuse(_ lists: Sides<[StateValue]>, _ reason: MergeConflict.Reason) -> [StateValue] {
+    let shortest = min(lists.base.count, lists.stored.count, lists.written.count)
+    func agree(_ items: Sides<StateValue>) -> Bool { items.base == items.stored && items.base == items.written }
+    let head = (0..<shortest).prefix { index in agree(lists.map { $0[index] }) }.count
+    let tail = (0..<shortest - head).prefix { index in agree(lists.map { $0[$0.count - 1 - index] }) }.count
+    let parts = lists.map { Array($0.dropFirst(head).dropLast(tail)) }
+    guard parts.stored != parts.written || sameChange == .refuse else { return lists.stored }
+    decidedItems.formUnion(parts.base)
+    let span = StoredPosition.Span.items(head..<head + parts.stored.count)
+    return lists[conflict(reason, .array(parts.base), .array(parts.stored), .array(parts.written), at: span)]
+  }
+
+  private mutating func noteDuplicates(of sequence: SequenceMerge<StateValue>) {
+    for step in sequence.steps {
+      if let range = step.duplicate { noteDuplicate(at: .items(range), isNumber: step.isNumber) }
+    }
+  }
+
+  // MARK: By position
+
+  private func mergeByPosition(_ lists: Sides<[StateValue]>) -> SequenceMerge<StateValue> {
+    let isAligned = lists.stored.count == lists.base.count && lists.written.count == lists.base.count
+    let hunks = [lists.stored, lists.written].map { side in
+      let hunks = budget.diff.hunks(from: lists.base, to: side)
+      return isAligned ? withoutDoubtfulShifts(hunks, from: lists.base, to: side) : hunks
+    }
+    return SequenceMerge(
+      lists, stored: hunks[0], written: hunks[1],
+      options: .init(
+        areLines: false, sameChange: sameChange, countsRepeats: countsRepeats, isRewind: isRewind,
+        isDistinctive: { _ in true }, changesNumber: { $0.changesNumber(to: $1) }))
+  }
+
+  /// Reads a change position by position if its diff may rest on a coincidence.
+  ///
+  /// A diff reads `[1, 0]` to `[2, 1]` as an insertion and a removal, although two counters may have grown. The other
+  /// side's change of the 1 would then land on the wrong counter.
+  private func withoutDoubtfulShifts(_ hunks: [Hunk], from base: [StateValue], to side: [StateValue]) -> [Hunk] {
+    let shifted = zip(hunks, hunks.dropFirst()).filter { $0.0.old.upperBound != $0.0.new.upperBound }
+      .flatMap { base[$0.old.upperBound..<$1.old.lowerBound] }
+    guard !shifted.isEmpty else { return hunks }
+    let counts = Dictionary((base + side).lazy.map { ($0, 1) }, uniquingKeysWith: +)
+    let isRecognized = shifted.contains { counts[$0] == 2 && $0.isRecognizable }
+    guard sameChange == .refuse || !isRecognized else { return hunks }
+    var inPlace: [Hunk] = []
+    for index in base.indices where base[index] != side[index] {
+      let start = inPlace.last?.old.upperBound == index ? inPlace.removeLast().old.lowerBound : index
+      inPlace.append(Hunk(old: start..<index + 1, new: start..<index + 1))
+    }
+    return inPlace
+  }
+
+  // MARK: By likeness
+
+  /// Merges the items by their identities, so that an edit follows a moved item. Returns nil unless that is lawful.
+  private mutating func mergeByLikeness(_ lists: Sides<[StateValue]>, check: ListCheck) -> [StateValue]? {
+    guard sameChange != .refuse, let identities = ItemIdentities(lists, budget: budget) else { return nil }
+    var attempt = self
+    var items: [StateValue?] = []
+    var blended: Set<Int> = []
+    var guesses: [Int: CombinedChange.Reason] = [:]
+    for (identity, item) in identities.items.enumerated() {
+      let isSameChange = item.base != nil && item.stored != item.base && item.stored == item.written
+      if isSameChange, countsRepeats || item.base?.changesNumber(to: item.stored ?? .null) == true { return nil }
+      guard item.diverge else {
+        items.append(item.changed)
+        continue
+      }
+      guard let base = item.base, item.stored != nil, item.written != nil, blended.count < Merger.blendLimit,
+        let index = identities.orders.stored.firstIndex(of: identity)
+      else { return nil }
+      // Without an ID, only a name shows that both sides changed the same item, and did not replace it.
+      let names = item.map { $0?.name }
+      let isRenamed = names.stored != names.base || names.written != names.base
+      if names.base == nil || names.diverge {
+        guard isInsideFile else { return nil }
+        guesses[identity] = .bothChanged
+      } else if isRenamed {
+        guesses[identity] = .parentChanged
+      }
+      guard guesses.isEmpty || !refusesGuesses, path.count < Merger.nestingLimit else { return nil }
+      items.append(
+        attempt.within(UTF8String("\(index)"), .index(index)) { $0.mergeParts(item.base, item.stored, item.written) })
+      attempt.decidedItems.insert(base)
+      blended.insert(identity)
+    }
+    let order = SiblingOrder(identities.orders.map { $0.filter { items[$0] != .none } }, count: items.count)
+    guard attempt.refusalCount == refusalCount, !order.conflicts, !identities.movesRemovedItem else { return nil }
+    let merged = order.merged(preferring: .stored)
+    let result = merged.compactMap { items[$0] }
+    // The check knows only items that an author wrote, so it gets both sides' versions in place of a blend.
+    let unblended = merged.flatMap { identity in
+      blended.contains(identity)
+        ? [identities.items[identity].stored, identities.items[identity].written] : [items[identity]]
+    }
+    guard
+      blended.isEmpty
+        ? check.accepts(result) : check.keepsCounts(unblended.compactMap(\.self)) && check.keepsKeysUnique(result)
+    else {
+      return nil
+    }
+    self = attempt
+    for (index, identity) in merged.enumerated() {
+      if let reason = guesses[identity] { noteGuess(reason, index: index, value: result[index]) }
+    }
+    return result
+  }
+
+  /// The most items of one list in which changes are combined.
+  private static let blendLimit = 100
+  /// The longest path of such a list. Each level hashes the items inside it again, so this bounds the cost.
+  private static let nestingLimit = 8
+}
+
+extension StateValue {
+  /// Whether an equal value elsewhere is likely to be the same item. Equal numbers are usually a coincidence.
+  var isRecognizable: Bool { text != nil || isContainer }
+
+  /// Whether the new value has a different number in a place where this one has a number.
+  fileprivate func changesNumber(to new: StateValue) -> Bool {
+    switch (self, new) {
+    case (.object(let old), .object(let new)):
+      old.fields.contains { field in new[field.name].map(field.value.changesNumber) ?? false }
+    case (.array(let old), .array(let new)):
+      old.count == new.count && zip(old, new).contains { $0.changesNumber(to: $1) }
+    default: isNumber && new.isNumber && self != new
+    }
+  }
+}

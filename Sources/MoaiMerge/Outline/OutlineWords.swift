@@ -1,0 +1,68 @@
+/// The words of the parts of outlines, for ``Likeness``. It reads the base only when it is first needed.
+final class OutlineWords {
+  private let table: LineTable
+  private let base: Outline
+  let budget: MergeBudget
+  private var vocabulary: Vocabulary?
+
+  init(_ table: LineTable, base: Outline, budget: MergeBudget) {
+    self.table = table
+    self.base = base
+    self.budget = budget
+  }
+
+  /// Compares parts of the base with parts of another version.
+  func likeness(of old: [Int], to new: [Int], in outline: Outline) -> Likeness {
+    var vocabulary = exchange(&self.vocabulary, with: nil) ?? readBase()
+    let oldWords = old.map { words(in: $0, of: base, &vocabulary) }
+    let newWords = new.map { words(in: $0, of: outline, &vocabulary) }
+    self.vocabulary = vocabulary
+    return Likeness(old: oldWords, new: newWords, vocabulary: vocabulary, budget: budget)
+  }
+
+  /// The words of each part's own line, in their order. Equal words have equal numbers.
+  func lineWords(of parts: [(outline: Outline, part: Int)]) -> [[Int]] {
+    var vocabulary = Vocabulary()
+    return parts.map { outline, part in
+      var words: [Int] = []
+      addWords(of: outline.parts[part], in: outline, &vocabulary, to: &words)
+      return words
+    }
+  }
+
+  /// Whether a line has as many numbers as another, and one of them differs.
+  func changesNumber(from old: Int, to new: Int) -> Bool {
+    let numbers = [old, new].map { table[$0].split { !$0.isDecimalDigit } }
+    return numbers[0].count == numbers[1].count && numbers[0] != numbers[1]
+  }
+
+  private func readBase() -> Vocabulary {
+    var vocabulary = Vocabulary()
+    var words: [Int] = []
+    for part in base.parts where part.hasLine {
+      words.removeAll(keepingCapacity: true)
+      addWords(of: part, in: base, &vocabulary, to: &words)
+      vocabulary.count(words)
+    }
+    return vocabulary
+  }
+
+  private func words(in part: Int, of outline: Outline, _ vocabulary: inout Vocabulary) -> [Int] {
+    guard budget.likeness > 0 else { return [] }
+    var words: [Int] = []
+    for part in outline.parts[part..<outline.parts[part].end] where part.hasLine {
+      addWords(of: part, in: outline, &vocabulary, to: &words)
+    }
+    budget.likeness -= 8 * (words.count + outline.parts[part].end - part)
+    return words.distinct()
+  }
+
+  private func addWords(
+    of part: Outline.Part, in outline: Outline, _ vocabulary: inout Vocabulary, to words: inout [Int]
+  ) {
+    table.withBytes(of: outline.lines[part.line]) { line in
+      let start = part.number == nil ? 0 : line.skipping { $0.isBlank || $0.isDecimalDigit }
+      vocabulary.addWords(of: line.rest(from: start), to: &words)
+    }
+  }
+}

@@ -1,0 +1,47 @@
+/// The three versions in a merge.
+struct Sides<Value> {
+  var base: Value
+  var stored: Value
+  var written: Value
+
+  var all: [Value] { [base, stored, written] }
+
+  subscript(side: MergeConflict.Side) -> Value {
+    get { side == .stored ? stored : written }
+    _modify { if side == .stored { yield &stored } else { yield &written } }
+  }
+
+  func map<Other>(_ transform: (Value) -> Other) -> Sides<Other> {
+    Sides<Other>(base: transform(base), stored: transform(stored), written: transform(written))
+  }
+
+  func map<Second, Other>(with second: Sides<Second>, _ transform: (Value, Second) -> Other) -> Sides<Other> {
+    Sides<Other>(
+      base: transform(base, second.base), stored: transform(stored, second.stored),
+      written: transform(written, second.written))
+  }
+
+  /// Nil unless the transform gives a value for each version.
+  func compactMap<Other>(_ transform: (Value) -> Other?) -> Sides<Other>? {
+    guard let base = transform(base), let stored = transform(stored), let written = transform(written) else {
+      return nil
+    }
+    return Sides<Other>(base: base, stored: stored, written: written)
+  }
+}
+
+extension Sides {
+  init(repeating value: Value) { self.init(base: value, stored: value, written: value) }
+}
+
+extension Sides: Equatable where Value: Equatable {
+  /// The value of the side that changed it. If both did, that of the stored side.
+  var changed: Value { stored == base ? written : stored }
+
+  /// Whether both sides changed the value, and in different ways.
+  var diverge: Bool { stored != base && written != base && stored != written }
+}
+
+extension MergeConflict.Side {
+  var other: MergeConflict.Side { self == .stored ? .written : .stored }
+}

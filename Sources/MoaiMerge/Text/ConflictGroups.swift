@@ -1,0 +1,98 @@
+import MoaiCRDT
+
+/// Groups the steps of a merge by lines into conflicts, each of which a settlement decides as a whole.
+///
+/// The steps at the lines of one violation form a group. So do the two ends of a move, because deciding only one end
+/// would lose or double the line.
+struct ConflictGroups {
+  struct Group {
+    /// The group's first step.
+    let first: Int
+    let reason: MergeConflict.Reason
+    /// Whether it is a single step that the merge itself refused.
+    let isOneStep: Bool
+  }
+
+  private let sequence: SequenceMerge<Int>
+  /// For each step, an earlier step of its group, or itself.
+  private var links: [Int]
+  private var reasons: [MergeConflict.Reason?]
+  private var isJoined: [Bool]
+
+  init(_ sequence: SequenceMerge<Int>, violations: [Violation], isDistinctive: (Int) -> Bool) {
+    self.sequence = sequence
+    links = Array(sequence.steps.indices)
+    reasons = sequence.steps.map(\.conflict)
+    isJoined = sequence.steps.map { _ in false }
+    for violation in violations { add(violation) }
+    if reasons.contains(where: { $0 != nil }) { joinMoves(isDistinctive) }
+    for step in links.indices { links[step] = links[links[step]] }
+  }
+
+  /// Nil if the step merges.
+  subscript(step: Int) -> Group? {
+    let first = links[step]
+    return reasons[first].map { Group(first: first, reason: $0, isOneStep: !isJoined[first]) }
+  }
+
+  private mutating func add(_ violation: Violation) {
+    let steps = sequence.steps
+    var found: [Int] = []
+    for version: KeyPath<Sides<Range<Int>>, Range<Int>> in [\.base, \.stored, \.written] {
+      for lines in violation.lines {
+        let range = lines[keyPath: version]
+        guard !range.isEmpty else { continue }
+        let start = steps.partitioningIndex { $0.ranges[keyPath: version].upperBound > range.lowerBound }
+        found += (start..<steps.count).prefix { steps[$0].ranges[keyPath: version].lowerBound < range.upperBound }
+      }
+    }
+    guard let first = found.min() else { return }
+    // A violation takes a change from each side. If its lines show only one, the other side's nearest change is the cause.
+    for side in MergeConflict.Side.allCases where !found.contains(where: { changes($0, side) }) {
+      let nearby = (max(0, first - 8)..<min(steps.count, first + 8)).filter { changes($0, side) }
+      let distance = { abs(steps[$0].ranges.base.lowerBound - steps[first].ranges.base.lowerBound) }
+      if let nearest = nearby.min(by: { distance($0) < distance($1) }) { found.append(nearest) }
+    }
+    for step in found { join(first, step) }
+    let root = root(of: first)
+    reasons[root] = reasons[root] ?? violation.reason
+  }
+
+  private func changes(_ step: Int, _ side: MergeConflict.Side) -> Bool {
+    let ranges = sequence.steps[step].ranges
+    return sequence.sides.base[ranges.base] != sequence.sides[side][ranges[side]]
+  }
+
+  private mutating func joinMoves(_ isDistinctive: (Int) -> Bool) {
+    let lineCount = (sequence.sides.all.compactMap { $0.max() }.max() ?? 0) + 1
+    for side in MergeConflict.Side.allCases {
+      var counts = [Int](repeating: 0, count: lineCount)
+      for line in [sequence.sides.base, sequence.sides[side]].joined() { counts[line] += 1 }
+      var sources = [Int?](repeating: nil, count: lineCount)
+      for (index, step) in sequence.steps.enumerated() {
+        for line in sequence.sides.base[step.ranges.base] where counts[line] == 2 { sources[line] = index }
+      }
+      for (index, step) in sequence.steps.enumerated() {
+        for line in sequence.sides[side][step.ranges[side]] {
+          if let source = sources[line], source != index, isDistinctive(line) { join(source, index) }
+        }
+      }
+    }
+  }
+
+  private mutating func root(of step: Int) -> Int {
+    var step = step
+    while links[step] != step {
+      links[step] = links[links[step]]
+      step = links[step]
+    }
+    return step
+  }
+
+  private mutating func join(_ left: Int, _ right: Int) {
+    let roots = [root(of: left), root(of: right)].sorted()
+    links[roots[1]] = roots[0]
+    reasons[roots[0]] = reasons[roots[0]] ?? reasons[roots[1]]
+    isJoined[roots[0]] = true
+  }
+}

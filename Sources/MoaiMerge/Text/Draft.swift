@@ -1,0 +1,88 @@
+import MoaiCRDT
+
+/// A proposed merge of a text, in which each conflict is still open.
+struct Draft {
+  enum Piece {
+    case text([UInt8])
+    /// One place of a conflict. A conflict about a move has two.
+    case choice(conflict: Int, Sides<[UInt8]>)
+  }
+
+  struct Conflict {
+    let reason: MergeConflict.Reason
+    /// The affected lines of the stored text.
+    let storedLines: Range<Int>
+  }
+
+  private(set) var pieces: [Piece] = []
+  var conflicts: [Conflict] = []
+  /// The stored lines with changes that both sides made.
+  var duplicates: [Range<Int>] = []
+  /// The lines of each version that a conflict covers. A settlement decides them, so the check skips them.
+  var disputed = Sides<[Range<Int>]>(repeating: [])
+
+  mutating func add(_ text: [UInt8]) { if !text.isEmpty { pieces.append(.text(text)) } }
+
+  mutating func add(_ choice: Sides<[UInt8]>, to conflict: Int) {
+    guard case .choice(conflict, let last)? = pieces.last else {
+      return pieces.append(.choice(conflict: conflict, choice))
+    }
+    pieces[pieces.count - 1] = .choice(conflict: conflict, last.map(with: choice, +))
+  }
+
+  /// Appends the draft of some lines.
+  ///
+  /// - Parameter starts: the index of their first line in each version.
+  mutating func append(_ other: Draft, at starts: Sides<Int>) {
+    for piece in other.pieces {
+      switch piece {
+      case .text(let text): add(text)
+      case .choice(let conflict, let choice): add(choice, to: conflicts.count + conflict)
+      }
+    }
+    conflicts += other.conflicts.map {
+      Conflict(reason: $0.reason, storedLines: $0.storedLines.shifted(by: starts.stored))
+    }
+    duplicates += other.duplicates.map { $0.shifted(by: starts.stored) }
+    let lines = other.disputed.map(with: starts) { ranges, start in ranges.map { $0.shifted(by: start) } }
+    disputed.base += lines.base
+    for side in MergeConflict.Side.allCases { disputed[side] += lines[side] }
+  }
+
+  mutating func dispute(_ lines: Sides<Range<Int>>) {
+    disputed.base.append(lines.base)
+    for side in MergeConflict.Side.allCases { disputed[side].append(lines[side]) }
+  }
+
+  /// The three texts of each conflict.
+  var conflictTexts: [Sides<[UInt8]>] {
+    var texts = [Sides<[UInt8]>](repeating: Sides(repeating: []), count: conflicts.count)
+    for case .choice(let conflict, let choice) in pieces {
+      texts[conflict].base += choice.base
+      for side in MergeConflict.Side.allCases { texts[conflict][side] += choice[side] }
+    }
+    return texts
+  }
+
+  /// The size of the conflicts, which a settlement may give up.
+  var disputedBytes: Int { conflictTexts.reduce(0) { $0 + $1.stored.count + $1.written.count } }
+
+  /// The text, and the byte ranges that conflicts have filled.
+  ///
+  /// - Parameter resolve: returns the text for one place of a conflict.
+  func render(_ resolve: (_ conflict: Int, Sides<[UInt8]>) -> [UInt8]) -> (text: [UInt8], settled: [Range<Int>]) {
+    if pieces.count == 1, case .text(let text) = pieces[0] { return (text, []) }
+    var text: [UInt8] = []
+    var settled: [Range<Int>] = []
+    for piece in pieces {
+      switch piece {
+      case .text(let bytes): text += bytes
+      case .choice(let conflict, let choice):
+        let start = text.count
+        text += resolve(conflict, choice)
+        settled.append(start..<text.count)
+      }
+    }
+    return (text, settled)
+  }
+}

@@ -1,0 +1,156 @@
+import MoaiCRDT
+
+/// Merges a text by lines, and a line that both sides changed by words.
+struct LineMerge {
+  /// A short line with one collision is reported whole, because a word alone would say too little.
+  private static let shortLineBytes = 80
+
+  private let table: LineTable
+  private let options: TextOptions
+  private let sequence: SequenceMerge<Int>
+
+  init(_ lines: Sides<[Int]>, in table: LineTable, options: TextOptions) {
+    self.table = table
+    self.options = options
+    let hunks = [lines.stored, lines.written].map { side in
+      options.budget.diff.hunks(from: lines.base, to: side).flatMap {
+        table.pairingLines(of: $0, lines.base, side, budget: options.budget)
+      }
+    }
+    sequence = SequenceMerge(
+      lines, stored: hunks[0], written: hunks[1],
+      options: .init(
+        areLines: true, sameChange: options.sameChange, countsRepeats: options.countsRepeats,
+        isRewind: options.isRewind, isDistinctive: table.hasWord, changesNumber: { _, _ in false }))
+  }
+
+  /// See ``SequenceMerge/hasOverlap``.
+  var hasOverlap: Bool { sequence.hasOverlap }
+
+  /// - Parameter violations: the changes at their lines become conflicts, too.
+  func draft(refusing violations: [Violation] = []) -> Draft {
+    let steps = sequence.steps
+    let groups = ConflictGroups(sequence, violations: violations, isDistinctive: table.hasWord)
+    var draft = Draft()
+    var numbers: [Int: Int] = [:]
+    var text: [UInt8] = []
+    var done = 0
+    for (index, step) in steps.enumerated() {
+      table.append(sequence.sides.base[done..<step.ranges.base.lowerBound], to: &text)
+      done = step.ranges.base.upperBound
+      guard let group = groups[index] else {
+        table.append(step.elements, to: &text)
+        if let duplicate = step.duplicate { draft.duplicates.append(duplicate) }
+        continue
+      }
+      draft.add(exchange(&text, with: []))
+      if group.isOneStep, step.conflict == .changed, addWords(of: step.ranges, to: &draft) { continue }
+      if numbers[group.first] == nil {
+        numbers[group.first] = draft.conflicts.count
+        draft.conflicts.append(.init(reason: group.reason, storedLines: step.ranges.stored))
+      }
+      draft.add(texts(of: step.ranges), to: numbers[group.first] ?? 0)
+      draft.dispute(step.ranges)
+    }
+    table.append(sequence.sides.base[done...], to: &text)
+    draft.add(text)
+    return draft
+  }
+
+  /// A draft with one conflict from the first change to the last. Either side of it is a text that an author wrote.
+  func wholeConflict(_ reason: MergeConflict.Reason) -> Draft {
+    var draft = Draft()
+    guard let first = sequence.steps.first, let last = sequence.steps.last else { return self.draft() }
+    let ranges = first.ranges.map(with: last.ranges) { $0.lowerBound..<$1.upperBound }
+    draft.conflicts = [.init(reason: reason, storedLines: ranges.stored)]
+    draft.add(table.bytes(of: sequence.sides.base[..<ranges.base.lowerBound]))
+    draft.add(texts(of: ranges), to: 0)
+    draft.add(table.bytes(of: sequence.sides.base[ranges.base.upperBound...]))
+    draft.dispute(ranges)
+    return draft
+  }
+
+  private func texts(of ranges: Sides<Range<Int>>) -> Sides<[UInt8]> {
+    sequence.sides.map(with: ranges) { table.bytes(of: $0[$1]) }
+  }
+
+  /// Merges a region by words, line by line if it has as many lines in each version. Returns false if that is unsafe.
+  private func addWords(of region: Sides<Range<Int>>, to draft: inout Draft) -> Bool {
+    guard !options.refusesGuesses else { return false }
+    let isAligned = region.base.count == region.stored.count && region.base.count == region.written.count
+    let spans = isAligned ? (0..<region.base.count).map { at in region.map { $0.dropFirst(at).prefix(1) } } : [region]
+    if !isAligned, !sequence.sides.map(with: region, { $0[$1].allSatisfy(table.hasWord) }).all.allSatisfy(\.self) {
+      return false
+    }
+    let merges = spans.map { span -> WordMerge? in
+      let lines = sequence.sides.map(with: span) { $0[$1] }
+      let isSameChange = lines.base != lines.stored && lines.stored == lines.written
+      guard lines.diverge || isSameChange && options.sameChange == .refuse else { return nil }
+      return WordMerge(texts(of: span), refusesSameChange: options.sameChange == .refuse, budget: options.budget)
+    }
+    // Without a collision, lines that were wrapped again would merge, but the check could not follow them.
+    guard !merges.contains(where: { $0?.hasCollision == true && $0?.isRewrite == true }),
+      isAligned || merges[0]?.hasCollision == true
+    else { return false }
+    for (span, merge) in zip(spans, merges) {
+      let texts = texts(of: span)
+      guard let merge else {
+        draft.add(texts.changed)
+        continue
+      }
+      if merge.hasCollision { draft.dispute(span) }
+      let isWhole = merge.hasCollision && merge.changeCount == 1 && texts.base.count <= LineMerge.shortLineBytes
+      for piece in isWhole ? [.collision(texts)] : merge.pieces {
+        switch piece {
+        case .text(let text): draft.add(text)
+        case .collision(let words):
+          draft.add(words, to: draft.conflicts.count)
+          draft.conflicts.append(.init(reason: .changed, storedLines: span.stored))
+        }
+      }
+    }
+    return true
+  }
+}
+
+extension LineTable {
+  /// Splits a hunk into the lines that were edited, and the blocks that were added or removed between them.
+  ///
+  /// Two lines are a pair only if nothing else could be: a wrong pair would put an edit into the wrong line.
+  fileprivate func pairingLines(of hunk: Hunk, _ base: [Int], _ side: [Int], budget: MergeBudget) -> [Hunk] {
+    guard !hunk.isCoarse, !hunk.old.isEmpty, !hunk.new.isEmpty, hunk.old.count + hunk.new.count > 2 else {
+      return [hunk]
+    }
+    // A line looks like an edit of another if their equal ends make up most of the shorter one.
+    func resemble(_ old: Int, _ new: Int) -> Bool {
+      withBytes(of: base[old]) { left in
+        withBytes(of: side[new]) { right in
+          let shared = left.sharedEnds(with: right)
+          return 3 * (shared.head + shared.tail) > 2 * min(left.count, right.count) && left.hasWord && right.hasWord
+        }
+      }
+    }
+    var pairs = Array(zip(hunk.old, hunk.new))
+    if hunk.old.count != hunk.new.count || !pairs.allSatisfy(resemble) {
+      let bytes = [base[hunk.old], side[hunk.new]].map { $0.reduce(0) { $0 + 16 + length(of: $1) } }
+      let cost = hunk.new.count * bytes[0] + hunk.old.count * bytes[1]
+      guard cost <= budget.pairing else { return [hunk] }
+      budget.pairing -= cost
+      let candidates = hunk.old.map { old in hunk.new.filter { resemble(old, $0) } }
+      var claims = [Int](repeating: 0, count: hunk.new.count)
+      for new in candidates.joined() { claims[new - hunk.new.lowerBound] += 1 }
+      pairs = zip(hunk.old, candidates).compactMap { old, found in
+        found.count == 1 && claims[found[0] - hunk.new.lowerBound] == 1 ? (old, found[0]) : nil
+      }
+      guard zip(pairs, pairs.dropFirst()).allSatisfy({ $0.1 < $1.1 }) else { return [hunk] }
+    }
+    var pieces: [Hunk] = []
+    var rest = hunk
+    for (old, new) in pairs {
+      pieces.append(Hunk(old: rest.old.lowerBound..<old, new: rest.new.lowerBound..<new))
+      pieces.append(Hunk(old: old..<old + 1, new: new..<new + 1))
+      rest = Hunk(old: old + 1..<rest.old.upperBound, new: new + 1..<rest.new.upperBound)
+    }
+    return (pieces + [rest]).filter { !$0.old.isEmpty || !$0.new.isEmpty }
+  }
+}
