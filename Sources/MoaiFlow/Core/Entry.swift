@@ -99,7 +99,7 @@ public struct Entry: Sendable, Hashable {
   /// The same entry under the rules for documents.
   func with(_ envelope: DocumentEnvelope) -> Entry {
     var entry = self
-    entry.version = envelope.needsCopyRules ? Entry.copyRulesVersion : max(version, Entry.documentRulesVersion)
+    entry.version = max(version, envelope.needsCopyRules ? Entry.copyRulesVersion : Entry.documentRulesVersion)
     entry.boxedEnvelope = envelope == DocumentEnvelope() ? nil : .value(envelope)
     return entry
   }
@@ -115,9 +115,14 @@ public struct Entry: Sendable, Hashable {
       return self
     }
     var entry = self
-    entry.version = Entry.copyRulesVersion
+    entry.version = max(version, Entry.copyRulesVersion)
     return entry
   }
+
+  /// The first version that release 9dea53e0 reports as written by a newer program. It has the rules of version 7.
+  ///
+  /// Only an entry with a ``CombinedChange``, or with merge rules for texts, has this version.
+  package static let guessesVersion: UInt64 = 8
 
   /// Whether the entry adds tasks and gives them numbers (rule §9.15).
   var numbersTasks: Bool { followsSessionRules && command.addsTasks }
@@ -172,7 +177,7 @@ extension Entry {
       sentAt = try reader.signed("entry.sent_at")
       version = try reader.varint("entry.version")
     }
-    guard version <= Entry.copyRulesVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
+    guard version <= Entry.guessesVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
     let author = try reader.agent("entry.author")
     let via = try reader.bool("entry.via") ? try reader.agent("entry.via") : nil
     let id = CommandID(high: try reader.fixed64("entry.id"), low: try reader.fixed64("entry.id"))
@@ -184,7 +189,7 @@ extension Entry {
     }
     let hasEnvelope = version >= Entry.documentRulesVersion && command.canHaveEnvelope
     var envelope = hasEnvelope ? try DocumentEnvelope.decode(from: &reader) : nil
-    if hasEnvelope, version == Entry.copyRulesVersion {
+    if hasEnvelope, version >= Entry.copyRulesVersion {
       envelope?.copyEdit = try reader.maybe("entry.copy", CopyEditStamp.init(from:))
       envelope?.copyCommand = try reader.maybe("entry.copies", CopyCommand.init(from:))
       let isTick = command == .journal(.tick)
@@ -227,6 +232,13 @@ extension Command {
     } else {
       false
     }
+  }
+
+  fileprivate var needsGuessesVersion: Bool {
+    if case .settings(.replace(let settings)) = self {
+      return settings.policies.contains(where: \.merge.describesTexts)
+    }
+    return writesThatMayBeDocuments?.contains { $0.document?.report.combined.isEmpty == false } == true
   }
 
   fileprivate var addsTasks: Bool {
@@ -286,6 +298,9 @@ extension Command {
   }
 
   fileprivate func allows(_ version: UInt64) -> Bool {
+    if version == Entry.guessesVersion || needsGuessesVersion {
+      return version == Entry.guessesVersion && needsGuessesVersion
+    }
     if setsDocumentPolicies { return version == Entry.copyRulesVersion }
     if version == Entry.copyRulesVersion, self == .journal(.tick) { return true }
     if version >= Entry.documentRulesVersion, writesThatMayBeDocuments != nil { return true }
@@ -298,6 +313,7 @@ extension Command {
 
   /// The default version: the oldest that can express the command, so that older hubs can read it if possible.
   fileprivate var version: UInt64 {
+    if needsGuessesVersion { return Entry.guessesVersion }
     if writesThatMayBeDocuments?.contains(where: { $0.patchWrite != nil }) == true { return Entry.documentRulesVersion }
     if setsDocumentPolicies { return Entry.copyRulesVersion }
     if needsWorkerRules { return Entry.workerRulesVersion }

@@ -49,8 +49,8 @@ struct EntryEffects: Sendable {
     case .message(.send, _): sendsMessages = true
     default: break
     }
-    var patches: [StateKey: DocumentPatch] = [:]
-    if entry.followsDocumentRules { for write in entry.writes { patches[write.key] = write.document?.patch } }
+    var patches: [StateKey: PatchWrite] = [:]
+    if entry.followsDocumentRules { for write in entry.writes { patches[write.key] = write.document } }
     for change in applied.changes {
       let header = state.state.keys.slot(of: change.key).map { state.state.keys[$0].record.header }
       let isAuthors = change.agent == author
@@ -60,9 +60,11 @@ struct EntryEffects: Sendable {
         type: change.type, version: header?.version ?? 0,
         isCreation: isWhole && !state.state.replacedKeys.contains(change.key),
         content: change.content, rewind: isAuthors ? rewind : nil)
-      if case .operations = change.content, !patches.isEmpty, let patch = patches[change.key] {
+      if case .operations = change.content, !patches.isEmpty, let write = patches[change.key] {
         item.content = .operations([])
-        item.documentPatch = patch
+        item.documentPatch = write.patch
+        item.combined = write.report.combined
+        bytes += item.combined.reduce(0) { $0 + $1.value.encodedSize }
       }
       changes.append((change.key, item))
       let size = item.documentPatch?.approximateSize ?? change.approximateSize
@@ -176,7 +178,8 @@ extension HistoryPage.Change {
     writer.timestamp(timestamp)
     writer.byte(type.tag)
     writer.signed(version)
-    writer.bool(isCreation)
+    writer.byte((isCreation ? 1 : 0) | (combined.isEmpty ? 0 : 2))
+    if !combined.isEmpty { writer.list(combined) { $0.encode(into: &$1) } }
     switch content {
     case _ where journalContent != nil:
       writer.byte(4)
@@ -203,7 +206,10 @@ extension HistoryPage.Change {
     timestamp = try reader.timestamp("history.timestamp")
     type = try reader.type("history.crdt_type")
     version = try reader.signed("history.version")
-    isCreation = try reader.bool("history.created")
+    let flags = try reader.byte("history.created")
+    guard flags < 4 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "history.created") }
+    isCreation = flags & 1 != 0
+    if flags & 2 != 0 { combined = try reader.combinedChanges("history.combined") }
     switch try reader.byte("history.content") {
     case 0: content = .deleted
     case 1: content = .value(try StateValue(from: &reader))

@@ -38,7 +38,9 @@ public struct HistoryPage: Sendable, Hashable {
     public let rewind: RewindTarget?
     /// For a document write, the exact parts that changed.
     public internal(set) var patch: [DocumentChange] = []
-    /// The same in the form that the history index stores.
+    /// For a document write, up to 20 parts of the new value that rest on a guess of the merge.
+    public internal(set) var combined: [CombinedChange] = []
+    /// The patch in the form that the history index stores.
     var documentPatch: DocumentPatch?
     /// Set if the content or the patch must still be read from the journal.
     var journalContent: JournalContent?

@@ -115,6 +115,9 @@ struct RewindPlanner: Sendable {
       }
     }
     var report = report(of: command, affected, blocked, expiring, scan)
+    for (index, change) in report.changes.enumerated() {
+      report.changes[index].combined = (try? documents[change.key]?.get())?.combined ?? []
+    }
     report.conflicts = Array(conflicts.prefix(RewindReport.dependentLimit))
     return Plan(command: isStopped ? nil : command, report: report)
   }

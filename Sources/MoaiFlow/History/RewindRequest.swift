@@ -43,6 +43,8 @@ public struct RewindReport: Sendable, Hashable {
     public let after: StateValue?
     /// For a document, the exact parts that change.
     public internal(set) var patch: [DocumentChange] = []
+    /// For a document, up to 20 parts in which the rewind was combined with a later change.
+    public internal(set) var combined: [CombinedChange] = []
   }
 
   /// Why a key cannot be rewound.
@@ -86,7 +88,7 @@ public struct RewindReport: Sendable, Hashable {
   /// Entries whose writes are taken back, or return.
   public let entries: Int
   /// The keys whose value changes, in the order of their bytes.
-  public let changes: [Change]
+  public internal(set) var changes: [Change]
   /// Keys on which everything that would be taken back was overwritten or removed by others since.
   public let unchanged: [StateKey]
   public let blocked: [Blocked]

@@ -123,6 +123,7 @@ extension KeyWrite {
   package static let answered =
     delta(JSONSchema.open(StateOperation.answered)) + [
       .number("base"), .number("if_revision"), .list("patch", DocumentChange.form.answered),
+      .list("combined", CombinedChange.form.answered),
     ]
 
   /// Of a write of an offline replica, which has its base for all.
@@ -146,6 +147,9 @@ extension KeyWrite {
     case .delete: fields.add("delete", true)
     }
     fields.add("patch", document.map { .array($0.patch.changes.map(DocumentChange.form.json)) })
+    if let combined = document?.report.combined, !combined.isEmpty {
+      fields.add("combined", .array(combined.map(CombinedChange.form.json)))
+    }
     fields.add("base", base.map { .int($0) })
     fields.add("if_revision", condition.map { .int($0) })
     fields.add("crdt_type", declaredType.map { .string(UTF8String($0.rawValue)) })

@@ -24,6 +24,7 @@ extension HistoryPage.Change {
       revision: $0, agent: $1, via: $2, timestamp: $3, type: $4, version: $5, isCreation: $6, content: $7, rewind: $8)
   }
   .adding(\.patch) { .some("patch", $0, DocumentChange.form.form) }
+  .adding(\.combined) { .some("combined", $0, CombinedChange.form.form) }
 }
 
 extension TaskHistoryPage {

@@ -4,8 +4,9 @@ extension MergeOutcome {
   package static let form = JSONRecord<MergeOutcome>(
     .optional("value", \.value, .anything), .field("conflicts", \.conflicts, .list(MergeConflict.form.form)),
     .field("dropped", \.dropped, .list(MergeConflict.form.form)),
-    .field("duplicates", \.duplicates, .list(DuplicateChange.form.form))
-  ) { MergeOutcome(value: $0, conflicts: $1, dropped: $2, duplicates: $3) }
+    .field("duplicates", \.duplicates, .list(DuplicateChange.form.form)),
+    .some("combined", \.combined, CombinedChange.form.form)
+  ) { MergeOutcome(value: $0, conflicts: $1, dropped: $2, duplicates: $3, combined: $4) }
 }
 
 extension MergeConflict {
@@ -28,6 +29,13 @@ extension DuplicateChange {
     .field("path", \.path, .path), .optional("index", \.index, .count), .optional("line", \.line, .count),
     .mark("number", \.isNumber), .optional("agent_id", \.agent, .author)
   ) { DuplicateChange(path: $0, index: $1, line: $2, isNumber: $3, agent: $4) }
+}
+
+extension CombinedChange {
+  package static let form = JSONRecord<CombinedChange>(
+    .field("path", \.path, .path), .optional("index", \.index, .count), .optional("line", \.line, .count),
+    .field("reason", \.reason, .word), .field("value", \.value, .anything)
+  ) { CombinedChange(path: $0, index: $1, line: $2, reason: $3, value: $4) }
 }
 
 extension DocumentChange {

@@ -125,6 +125,7 @@ extension RewindReport.Change {
     .content(\.content), value("before", \.before), value("after", \.after)
   ) { RewindReport.Change(key: $0, type: $1, entries: $2, content: $3, before: $4, after: $5) }
   .adding(\.patch) { .some("patch", $0, DocumentChange.form.form) }
+  .adding(\.combined) { .some("combined", $0, CombinedChange.form.form) }
 
   /// Bytes of a value that a report carries; a larger one is left out, and its `delta` says what changes.
   private static let valueBytes = 4096

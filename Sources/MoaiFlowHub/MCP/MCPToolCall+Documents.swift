@@ -107,6 +107,13 @@ extension MCPToolCall {
         """)
       break
     }
+    if response["combined"] != nil {
+      warnings.append(
+        """
+        Your write was stored, but the merge had to guess at the parts in "combined", because another agent changed \
+        them too. Read them there, and correct any that is not what you meant
+        """)
+    }
     return response
   }
 

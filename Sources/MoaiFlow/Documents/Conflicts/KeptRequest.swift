@@ -34,7 +34,9 @@ package struct KeptRequest: Sendable {
         writer.maybe(other) { DocumentPatch(from: sight.value, to: $0).encode(into: &$1) }
       }
       writer.maybe(sight.scope) { $1.varint($0) }
-      writer.byte((sight.isRecreated ? 1 : 0) | (sight.isFromCopy ? 2 : 0) | (sight.followsRejected ? 4 : 0))
+      let flags = [sight.isRecreated, sight.isFromCopy, sight.followsRejected, sight.earlierWrite != nil]
+      writer.byte(flags.reversed().reduce(0) { $0 << 1 | ($1 ? 1 : 0) })
+      if let earlier = sight.earlierWrite { DocumentPatch(from: sight.value, to: earlier).encode(into: &writer) }
     }
     writer.maybe(lease) { $1.lease($0) }
     writer.list(conflicts) { $0.encode(into: &$1) }
@@ -57,10 +59,11 @@ extension KeptRequest {
       sight.certain = try reader.value("kept.certain", from: sight.value)
       sight.scope = try reader.bool("kept.scope") ? try reader.varint("kept.scope") : nil
       let flags = try reader.byte("kept.flags")
-      guard flags < 8 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "kept.flags") }
+      guard flags < 16 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "kept.flags") }
       sight.isRecreated = flags & 1 != 0
       sight.isFromCopy = flags & 2 != 0
       sight.followsRejected = flags & 4 != 0
+      if flags & 8 != 0 { sight.earlierWrite = try reader.patched("kept.earlier", from: sight.value) }
       sights[write.key] = sight
       write.documentStage = .value(.requested(document))
       return write
@@ -74,7 +77,11 @@ extension KeptRequest {
 
 extension ByteReader {
   fileprivate mutating func value(_ field: String, from base: StateValue?) throws(DecodingFailure) -> StateValue? {
-    guard let patch = try maybe(field, DocumentPatch.init(from:)) else { return nil }
+    try bool(field) ? try patched(field, from: base) : .none
+  }
+
+  fileprivate mutating func patched(_ field: String, from base: StateValue?) throws(DecodingFailure) -> StateValue? {
+    let patch = try DocumentPatch(from: &self)
     do { return try patch.applied(to: base) } catch { throw failure(.malformed("the patch does not fit"), field) }
   }
 }

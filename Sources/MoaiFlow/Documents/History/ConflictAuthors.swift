@@ -41,7 +41,7 @@ struct ConflictAuthors {
 
 extension DocumentVersions {
   /// How many patches are searched for an author. The lower bound covers a base that does not tell what was seen.
-  private static let authorSearch = 256...4_096
+  static let authorSearch = 256...4_096
 
   /// Reads the key's recent patches, if the evaluation has anything to attribute.
   ///

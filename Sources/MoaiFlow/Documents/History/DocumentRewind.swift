@@ -9,6 +9,7 @@ struct DocumentRewind {
     let record: KeyRecord?
     /// The parts that stay, because other entries have changed them since.
     let conflicts: [MergeConflict]
+    var combined: [CombinedChange] = []
   }
 
   private let key: StateKey
@@ -80,13 +81,16 @@ struct DocumentRewind {
     var rewound = value
     var after = value
     var conflicts: [MergeConflict] = []
+    var combined: [CombinedChange] = []
     for step in steps.reversed() {
       let before = try? step.patch.reversed.applied(to: after)
       if covered.contains(step.revision) {
         var merger = Merger(sameChange: .accept) { _ in .stored }
         merger.isRewind = true
         merger.rules = end.settings.settings.policy(for: key)?.merge ?? MergeRules()
+        merger.format = DocumentFormat(of: key)
         rewound = merger.merge(after, rewound, before)
+        combined += merger.combined.prefix(DocumentResult.conflictLimit - combined.count).map(\.shortened)
         for finding in merger.dropped.prefix(max(0, RewindReport.dependentLimit - conflicts.count)) {
           conflicts.append(finding.item.shortened)
           conflicts[conflicts.count - 1].key = key
@@ -94,7 +98,8 @@ struct DocumentRewind {
       }
       after = before
     }
-    return Result(record: rewound.map { record(showing: $0, from: current, header, end) }, conflicts: conflicts)
+    return Result(
+      record: rewound.map { record(showing: $0, from: current, header, end) }, conflicts: conflicts, combined: combined)
   }
 
   /// The current record with the parts that differ replaced. A part that returns to its old value keeps its old author.

@@ -39,6 +39,24 @@ extension DocumentVersions {
     return resolved
   }
 
+  /// The value that an author's latest document write sent. Nil if it has made none since the base.
+  ///
+  /// - Parameter base: the revision of the base, if it has one.
+  func lastValue(sentBy author: AgentID, since base: Revision?) async throws(SwarmError) -> StateValue? {
+    var position = snapshot.revision
+    for _ in 0..<(base == nil ? DocumentVersions.authorSearch.lowerBound : DocumentVersions.authorSearch.upperBound) {
+      guard position > base ?? 0, let link = try await link(at: position) else { break }
+      if link.author == author, let sent = link.write?.sent {
+        do { return sent.recipe == nil ? try await value(at: position) : try await sentValue(at: position) } catch {
+          guard case .trimmed = error else { throw error }
+          break
+        }
+      }
+      position = link.previous
+    }
+    return nil
+  }
+
   /// The value that the write at a revision sent. Nil if that write left no way to rebuild it.
   private func sentValue(at revision: Revision) async throws(SwarmError) -> StateValue? {
     var patches: [DocumentPatch] = []

@@ -32,13 +32,20 @@ struct DocumentPlanner: Sendable {
       let field = job.field(of: index)
       let stored = versions.currentValue()
       let base = try await base(of: document, versions, stored: stored)
-      sights[write.key] = base.sight
       let bytes = max(versions.snapshot.size, document.size)
-      let evaluation = try await MergeLane.run(bytes: bytes) {
-        [job, rules = versions.snapshot.rules] () throws(SwarmError) in
-        try document.evaluate(
-          on: stored, of: write.key, seeing: base.sight, rules: rules, choices: job.choices, field: field)
+      func evaluate(seeing sight: DocumentSight) async throws(SwarmError) -> DocumentEvaluation {
+        try await MergeLane.run(bytes: bytes) { [job, rules = versions.snapshot.rules] () throws(SwarmError) in
+          try document.evaluate(
+            on: stored, of: write.key, seeing: sight, rules: rules, choices: job.choices, field: field)
+        }
       }
+      var sight = base.sight
+      var evaluation = try await evaluate(seeing: sight)
+      if evaluation.needsEarlierWrite, job.sights[write.key] == nil {
+        sight.earlierWrite = try await versions.lastValue(sentBy: author, since: base.token?.revision)
+        if sight.earlierWrite != nil { evaluation = try await evaluate(seeing: sight) }
+      }
+      sights[write.key] = sight
       let authors = try await versions.authors(for: evaluation, since: base.token?.revision)
       conflicts += evaluation.conflicts.map(authors.naming)
       conflictCount += evaluation.conflictCount
@@ -49,7 +56,7 @@ struct DocumentPlanner: Sendable {
         conflictCount += repeated.count
       }
       guard conflictCount == 0 else { continue }
-      var patch = try await MergeLane.run(bytes: bytes) { () throws(SwarmError) -> PatchWrite in
+      var patch = try await MergeLane.run(bytes: bytes) { [evaluation] () throws(SwarmError) -> PatchWrite in
         try self.patch(for: write, evaluation, stored: stored, base, versions.snapshot, field: field)
       }
       patch.report.duplicates = evaluation.duplicates.map(authors.naming)
@@ -57,6 +64,8 @@ struct DocumentPlanner: Sendable {
         authors.naming($0).shortened
       }
       patch.report.droppedCount = evaluation.dropped.count
+      patch.report.combined = evaluation.combined.prefix(DocumentResult.conflictLimit).map(\.shortened)
+      patch.report.combinedCount = evaluation.combined.count
       if patch.sent?.recipe != nil { sent[write.key] = evaluation.sent }
       writes[index].documentStage = .value(.planned(KeyWrite(key: write.key, patch, at: versions.snapshot.revision)))
     }

@@ -14,6 +14,8 @@ struct DocumentSight: Sendable, Hashable {
   var isFromCopy = false
   /// Whether ``value`` includes an edit that was rejected afterwards.
   var followsRejected = false
+  /// The value that the author last sent, if the write may repeat a part of it. See ``Merger/earlierWrite``.
+  var earlierWrite: StateValue?
 }
 
 /// The result of merging one document write with the stored value.
@@ -28,6 +30,9 @@ struct DocumentEvaluation: Sendable {
   var conflictCount: Int
   var dropped: [Merger.Finding<MergeConflict>]
   var duplicates: [Merger.Finding<DuplicateChange>]
+  var combined: [CombinedChange]
+  /// See ``Merger/needsEarlierWrite``.
+  var needsEarlierWrite: Bool
 }
 
 extension DocumentWrite {
@@ -39,12 +44,15 @@ extension DocumentWrite {
     choices: [MergeConflict: MergeConflict.Side],
     field: String
   ) throws(SwarmError) -> DocumentEvaluation {
+    var settlement = SettlementChoices(choices, on: stored)
     var merger = Merger(sameChange: merge.sameChange) { [prefer = merge.prefer] conflict in
       var conflict = conflict
       conflict.key = key
-      return choices.isEmpty ? prefer : choices[conflict.withoutPosition] ?? choices[conflict.ownChange] ?? prefer
+      return settlement.winner(of: conflict) ?? prefer
     }
     merger.rules = rules
+    merger.format = key.map(DocumentFormat.init(of:)) ?? .text
+    merger.earlierWrite = sight.earlierWrite
     merger.countsRepeats = sight.isFromCopy
     var sight = sight
     var value = stored
@@ -76,7 +84,8 @@ extension DocumentWrite {
     }
     return DocumentEvaluation(
       value: value, sent: sent, scope: sight.scope, conflicts: merger.conflicts, conflictCount: merger.conflictCount,
-      dropped: merger.dropped, duplicates: merger.duplicates)
+      dropped: merger.dropped, duplicates: merger.duplicates, combined: merger.combined,
+      needsEarlierWrite: merger.needsEarlierWrite)
   }
 
   /// Checks the write and merges it without a swarm, for simulations and fuzzing. Returns nil after a conflict.
@@ -125,6 +134,7 @@ extension Merger {
     _ base: StateValue?, beyond certain: StateValue, in written: StateValue?, stored: StateValue?
   ) -> StateValue? {
     var careful = Merger(sameChange: .accept) { _ in .stored }
+    careful.format = format
     let kept = careful.merge(certain, base, written)
     guard kept != written else { return nil }
     for change in DocumentPatch(from: written, to: kept).changes.prefix(DocumentResult.conflictLimit) {
@@ -136,4 +146,8 @@ extension Merger {
     }
     return kept
   }
+}
+
+extension DocumentFormat {
+  init(of key: StateKey) { self.init(fileName: key.name.string) }
 }

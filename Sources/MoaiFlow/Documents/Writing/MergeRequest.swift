@@ -7,6 +7,7 @@ package struct MergeRequest: Sendable {
   package let written: StateValue
   package let merge: DocumentMerge
   package var rules: MergeRules?
+  package var format: DocumentFormat?
 
   package init(base: StateValue?, stored: StateValue, written: StateValue, merge: DocumentMerge) {
     self.base = base
@@ -21,6 +22,7 @@ package struct MergeRequest: Sendable {
     .all(of: \.merge, DocumentMerge.form)
   ) { MergeRequest(base: $0, stored: $1, written: $2, merge: $3) }
   .adding(\.rules) { .optional("merge", $0, MergeRules.form) }
+  .adding(\.format) { .optional("format", $0, .word) }
 
   /// Checks the values against the limits of a swarm, and merges them.
   package func outcome() async throws(SwarmError) -> MergeOutcome {
@@ -28,7 +30,7 @@ package struct MergeRequest: Sendable {
     try stored.checkAsDocument(field: "/stored")
     try written.checkAsDocument(field: "/written")
     return await MergeLane.run(bytes: max(base?.encodedSize ?? 0, stored.encodedSize, written.encodedSize)) {
-      merge.merge(base: base, stored: stored, written: written, rules: rules ?? MergeRules())
+      merge.merge(base: base, stored: stored, written: written, rules: rules ?? MergeRules(), format: format ?? .text)
     }
   }
 }

@@ -13,6 +13,8 @@ public struct CopyChange: Sendable, Hashable {
   public internal(set) var lost: [LostEdit] = []
   /// Why the swarm rejected an edit of this copy. The copy has undone it.
   public internal(set) var rejection: Refusal?
+  /// The parts of the new value that rest on a guess of the merge. Changes that arrive as one list none.
+  public internal(set) var combined: [CombinedChange] = []
 }
 
 /// The changes of a ``SynchronizedCopy``. It ends when the copy closes, and throws if the copy fails.

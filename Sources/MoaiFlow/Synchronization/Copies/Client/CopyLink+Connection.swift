@@ -135,6 +135,7 @@ extension CopyLink {
     change.agent = update.agent
     change.isOwn = member.state.value.pending.count < pending
     change.lost = update.lost
+    change.combined = update.combined
     change.rejection = rejected.isEmpty ? nil : update.rejection?.refusal
     member.reports.note(change, rejecting: rejected, of: member.state.key)
     schedule(id)

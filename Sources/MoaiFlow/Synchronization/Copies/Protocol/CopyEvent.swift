@@ -25,6 +25,8 @@ package struct CopyUpdate: Sendable {
   package var decided: UInt64?
   package var rejection: CopyRejection?
   package var lost: [LostEdit] = []
+  /// The guesses of the merge that made the change.
+  package var combined: [CombinedChange] = []
 }
 
 /// Edits of a copy that the swarm did not apply.
@@ -72,6 +74,7 @@ extension CopyUpdate {
   .adding(\.decided) { .optional("decided", $0, .number) }
   .adding(\.rejection) { .optional("rejection", $0, CopyRejection.form) }
   .adding(\.lost) { .some("lost", $0, LostEdit.form.form) }
+  .adding(\.combined) { .some("combined", $0, CombinedChange.form.form) }
 }
 
 extension CopyRejection {

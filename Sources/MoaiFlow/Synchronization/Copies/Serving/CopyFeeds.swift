@@ -65,6 +65,7 @@ struct CopyFeeds: Sendable {
       let delta = advance(by: applied.changes, of: change.key, entry, core)
       let last = applied.changes.last { $0.key == change.key } ?? change
       var update = CopyUpdate(copies: [], cursor: cursor, agent: last.agent)
+      update.combined = entry.guesses(about: change.key)
       if case .value = last.content { update.type = last.type }
       for (stream, copies) in keys[change.key]?.copies.sorted(by: { $0.key < $1.key }) ?? [] {
         update.copies = outcomes.isEmpty ? copies : copies.filter { !outcomes.contains($0) }
@@ -75,7 +76,11 @@ struct CopyFeeds: Sendable {
       }
     }
     for copy in unsent.sorted() {
-      let update = CopyUpdate(copies: [], cursor: cursor, agent: entry.author)
+      var update = CopyUpdate(copies: [], cursor: cursor, agent: entry.author)
+      // An edit that changed nothing can still rest on a guess, if both sides changed a number alike.
+      if case .state = applied.outcome.result, let key = core.copies[copy]?.key {
+        update.combined = entry.guesses(about: key)
+      }
       if let stream = streamOfCopy[copy] {
         put(.update(update.with(newsOf: copy, since: core.revision - 1, core), nil), in: stream)
       }
@@ -144,6 +149,12 @@ struct CopyFeeds: Sendable {
 
   private func put(_ news: CopyNews, in stream: CopyStreamID) {
     _ = streams[stream]?.mailbox.put(news, weight: news.weight)
+  }
+}
+
+extension Entry {
+  fileprivate func guesses(about key: StateKey) -> [CombinedChange] {
+    version == Entry.guessesVersion ? writes.first { $0.key == key }?.document?.report.combined ?? [] : []
   }
 }
 
