@@ -38,6 +38,12 @@ enum DiffText {
     return text
   }
 
+  /// A guess of the merge, with the lines or the item that it produced.
+  static func lines(of change: CombinedChange) -> [String] {
+    ["combined: " + change.description.harmless.replacing("\n", with: " ")]
+      + lines(of: change.value, isText: change.line != nil, isItems: false).map { "  " + $0 }
+  }
+
   private static func lines(of value: StateValue?, isText: Bool, isItems: Bool) -> [String] {
     guard let value else { return [] }
     let all =

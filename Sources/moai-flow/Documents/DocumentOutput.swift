@@ -55,5 +55,9 @@ extension KeyResult {
       Terminal.note("\(key) \(place): \(duplicate.agent?.description ?? "another agent") had already made this change")
     }
     for conflict in document?.dropped ?? [] { Terminal.note("settled: \(conflict)") }
+    for line in (document?.combined ?? []).flatMap(DiffText.lines) { Terminal.writeError(line) }
+    if let document, document.combinedCount > document.combined.count {
+      Terminal.writeError("combined: \(document.combinedCount - document.combined.count) more parts")
+    }
   }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import MoaiCRDT
 import MoaiFlow
 
 /// `moai-flow merge`: the three-way merge of documents, on files.
@@ -7,12 +8,15 @@ struct MergeCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "merge", abstract: "Merge two versions of a JSON or text file.",
     discussion: """
-      Prints the merged file as UTF-8, and changes none of the three. Files that end with .json are merged as JSON, and printed \
-      with their fields in the order of OURS. Other files are merged as text. On a conflict, prints each conflict to \
-      standard error and exits with 1.
+      Prints the merged file as UTF-8, and changes none of the three. The files' extension names their format. Lines that \
+      rest on a guess go to standard error. On a conflict, prints each conflict to standard error and exits with 1.
 
-      Example:
+      With PATH, it is a git merge driver. It then writes the result to OURS, treats each guess as a conflict, and \
+      leaves conflict markers.
+
+      Examples:
         moai-flow merge base.json ours.json theirs.json > merged.json
+        git config merge.moai.driver 'moai-flow merge -- %O %A %B %P'
       """)
 
   @Argument(help: "The version that both sides started from.", completion: .file())
@@ -24,6 +28,9 @@ struct MergeCommand: AsyncParsableCommand {
   @Argument(help: "The second version.", completion: .file())
   var theirs: String
 
+  @Argument(help: "The file's path in the repository, whose extension names the format.", completion: .file())
+  var path: String?
+
   @Option(
     help: ArgumentHelp(
       #"Rules for parts of a JSON file, as in a key policy, such as '{"/updated_at": "last"}'."#, valueName: "json"))
@@ -32,38 +39,64 @@ struct MergeCommand: AsyncParsableCommand {
   @OptionGroup var output: OutputOptions
 
   /// Indented JSON takes more bytes than the same value in a swarm.
-  private static let limits = JSONLimits(bytes: 16 << 20, depth: ValueLimits.default.depth)
+  static let limits = JSONLimits(bytes: 16 << 20, depth: ValueLimits.default.depth)
 
   func run() async throws {
     let rules = try mergeRules()
-    let files = [base, ours, theirs].map { InputFile(path: $0) }
-    let isJSON = files.contains { $0.path.lowercased().hasSuffix(".json") }
-    let saved = try files.map { try $0.text(limit: MergeCommand.limits.bytes) }
-    // An editor that converts all line endings has not changed the lines.
-    let isCRLF = saved.map { $0.contains("\r\n") }
-    let isMixed = saved.contains { $0.contains("\r\n") && $0.contains { $0 == "\n" } }
-    let texts = isMixed ? saved : saved.map { $0.replacing("\r\n", with: "\n") }
-    let values = try zip(files, texts).map { file, text -> StateValue in
-      guard isJSON else { return StateValue(text) }
-      do { return try JSONParser(limits: MergeCommand.limits).parse(text) } catch {
-        // Version control gives an empty base for a file that both sides added.
-        if file.path == base, text.isEmpty { return .null }
-        throw Failure(.usage, "\(file.name): \(error)")
-      }
+    if let path {
+      guard !output.json else { throw Failure(.usage, "--json cannot be combined with PATH") }
+      return try MergeDriver(base: base, ours: ours, theirs: theirs, path: path).run(rules: rules)
     }
-    let outcome = DocumentMerge().merge(
-      base: isJSON && texts[0].isEmpty ? nil : values[0], stored: values[1], written: values[2], rules: rules)
-    if output.json { try output.write(MergeOutcome.form.json(of: outcome)) }
-    guard let merged = outcome.value else {
+    let files = [base, ours, theirs].map { InputFile(path: $0) }
+    let formats = files.map { DocumentFormat(fileName: $0.path) }
+    let format = formats.first { $0 == .json } ?? formats.first { $0 != .text } ?? .text
+    let texts = try files.map { try $0.text(limit: MergeCommand.limits.bytes) }
+    if format == .json { try checkJSON(texts, of: files) }
+    var merger = Merger(sameChange: .standard) { _ in nil }
+    merger.rules = rules
+    merger.format = format
+    merger.treatsFilesAsValues = true
+    let outcome = merger.outcome(StateValue(texts[0]), StateValue(texts[1]), StateValue(texts[2]))
+    if output.json { try output.write(json(of: outcome, in: format)) }
+    guard let merged = outcome.value?.stringValue else {
       for conflict in outcome.conflicts where !output.json {
         for line in DiffText.lines(of: conflict, labels: ["base", "ours", "theirs"]) { Terminal.writeError(line) }
       }
       throw Failure(.no, outcome.conflicts.count == 1 ? "1 conflict" : "\(outcome.conflicts.count) conflicts")
     }
     guard !output.json else { return }
-    let text = isJSON ? JSONFileText(like: Array(texts.dropFirst())).text(of: merged) : merged.stringValue ?? ""
-    let needsCRLF = !isMixed && (isCRLF[0] == isCRLF[1] ? isCRLF[2] : isCRLF[1])
-    try Terminal.write(byteOrderMark + (needsCRLF ? text.replacing("\n", with: "\r\n") : text).utf8)
+    for line in outcome.combined.flatMap(DiffText.lines) { Terminal.writeError(line) }
+    let bytes = byteOrderMark + (format == .json ? layingOut(merged, like: texts) : merged).utf8
+    try Terminal.write(bytes)
+    // Git ignores a driver's output, and would commit only our side of a merge that succeeded.
+    if MergeDriver.isTemporaryFileOfGit(ours) { try MergeDriver.write(bytes, to: ours) }
+  }
+
+  /// A merged JSON text with a final line break. If the files share no indentation, it gets the layout of OURS.
+  private func layingOut(_ merged: String, like texts: [String]) -> String {
+    let lineBreak = merged.contains("\r\n") ? "\r\n" : "\n"
+    let margins = Set(texts.map { JSONFile.indentation(of: Array($0.utf8)) })
+    let parser = JSONParser(limits: MergeCommand.limits)
+    guard margins.count > 1 || margins == [[]], let value = try? parser.parse(merged),
+      texts.dropFirst().allSatisfy({ (try? parser.parse($0)) != nil })
+    else { return merged.utf8.last == UInt8(ascii: "\n") ? merged : merged + lineBreak }
+    return JSONFileText(like: Array(texts.dropFirst())).text(of: value).replacing("\n", with: lineBreak)
+  }
+
+  /// With `--json`, the value of a JSON file is its parsed content.
+  private func json(of outcome: MergeOutcome, in format: DocumentFormat) -> StateValue {
+    var json = MergeOutcome.form.json(of: outcome)
+    if format == .json, let text = outcome.value?.stringValue { json["value"] = JSONFile(Array(text.utf8))?.value }
+    return json
+  }
+
+  private func checkJSON(_ texts: [String], of files: [InputFile]) throws(Failure) {
+    // Version control gives an empty base for a file that both sides added.
+    for (file, text) in zip(files, texts).dropFirst(texts[0].isEmpty ? 1 : 0) where JSONFile(Array(text.utf8)) == nil {
+      do { _ = try JSONParser(limits: MergeCommand.limits).parse(text) } catch {
+        throw Failure(.usage, "\(file.name): \(error)")
+      }
+    }
   }
 
   private func mergeRules() throws -> MergeRules {
@@ -75,11 +108,10 @@ struct MergeCommand: AsyncParsableCommand {
 
   /// The UTF-8 mark that OURS begins with, if any. Reading the text has removed it.
   private var byteOrderMark: [UInt8] {
-    let mark: [UInt8] = [0xEF, 0xBB, 0xBF]
     let url = URL(filePath: ours).resolvingSymlinksInPath()
     guard (try? url.resourceValues(forKeys: [.isRegularFileKey]))?.isRegularFile == true,
-      let start = try? FileHandle(forReadingFrom: url).read(upToCount: mark.count)
+      let start = try? FileHandle(forReadingFrom: url).read(upToCount: TextMark.bytes.count)
     else { return [] }
-    return start.elementsEqual(mark) ? mark : []
+    return start.elementsEqual(TextMark.bytes) ? TextMark.bytes : []
   }
 }

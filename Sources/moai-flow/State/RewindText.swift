@@ -54,6 +54,7 @@ struct RewindText {
       let parts = change.words
       for part in parts.prefix(RewindText.partLimit) { text.add(part, indentation: 4) }
       addRest(parts.count - RewindText.partLimit, indentation: 4, to: &text)
+      for line in change.combined.flatMap(DiffText.lines) { text.add(line, indentation: 4) }
     }
     addRest(report.changes.count - RewindText.keyLimit, indentation: 2, to: &text)
   }

@@ -42,11 +42,14 @@ struct StateHistory: SwarmCommand {
       var table = TextTable("REV", "TIME", "AGENT", "CHANGE")
       for change in page.changes {
         let summary = Terminal.isInteractive && !change.patch.isEmpty ? "edited" : change.summary
-        table.add(["\(change.revision)", TimeText.text(change.timestamp), change.agent.description, summary])
+        let mark = change.combined.isEmpty ? "" : "(combined) "
+        table.add(["\(change.revision)", TimeText.text(change.timestamp), change.agent.description, mark + summary])
       }
       // On a terminal, each row is followed by its diff. In a pipe, a change stays one line.
       let lines = page.changes.isEmpty ? [] : table.lines(isInteractive: Terminal.isInteractive, width: Terminal.width)
-      let diffs = Terminal.isInteractive ? [[]] + page.changes.map { DiffText.lines(of: $0.patch) } : []
+      let diffs =
+        Terminal.isInteractive
+        ? [[]] + page.changes.map { DiffText.lines(of: $0.patch) + $0.combined.flatMap(DiffText.lines) } : []
       for (index, line) in lines.enumerated() {
         try Terminal.write(line)
         for step in index < diffs.count ? diffs[index] : [] { try Terminal.write("    " + step) }
