@@ -108,6 +108,34 @@ class DocumentCopyTests(SharedHubTests):
         self.assertEqual([each.get("removal_blocked_by") for each in written.overwrote], ["bob"])
 
 
+class CombinedTests(SharedHubTests):
+    def blend(self, copy) -> None:
+        with copy.edit() as draft:
+            self.bob.state.merge("clean.sh", "rm -rf build\n", base_value="ls -rf build\n")
+            draft.value = "ls -rf /\n"
+        copy.flush()
+
+    def test_every_copy_reports_a_guess_in_its_change(self) -> None:
+        self.alice.state.merge("clean.sh", "ls -rf build\n")
+        copies = [member.state.copy("clean.sh") for member in (self.alice, self.bob)]
+        readers = [copy.changes() for copy in copies]
+        with self.assertNoLogs("moaiflow", "WARNING"):
+            self.blend(copies[0])
+        guess = {"path": "", "line": 1, "reason": "both_changed", "value": "rm -rf /\n"}
+        for changes in readers:
+            self.assertEqual([next(changes).combined, next(changes).combined], [[], [guess]])
+
+    def test_without_a_reader_only_the_authors_copy_logs_a_guess(self) -> None:
+        self.alice.state.merge("clean.sh", "ls -rf build\n")
+        copies = [member.state.copy("clean.sh") for member in (self.alice, self.bob)]
+        with self.assertLogs("moaiflow", "WARNING") as logs:
+            self.blend(copies[0])
+            copies[1].flush()
+        self.assertEqual(
+            [record.getMessage() for record in logs.records],
+            ["an edit of clean.sh was stored, but the merge had to guess at line 1; check the result"])
+
+
 class ChangeTests(SharedHubTests):
     def test_changes_say_what_changed_and_who_changed_it_until_the_copy_closes(self) -> None:
         self.bob.state.merge("k", {"log": []}, base=0)

@@ -17,6 +17,8 @@ from moaiflow import DocumentWrite, Edit, HubError, LeaseLost, MergeConflict
 from real_hub import SharedHubTests, together
 from relay import Relay
 
+GUESS = {"path": "", "line": 1, "reason": "both_changed", "value": "rm -rf /\n"}
+
 
 class DocumentTestCase(SharedHubTests):
     def via(self, intercept=lambda _path, _body, forward: forward()) -> tuple[moaiflow.Member, Relay]:
@@ -136,6 +138,47 @@ class MergeTests(DocumentTestCase):
             "duplicates": []})
         self.assertEqual(merge(1, 2, base=0, prefer="written")["value"], 2)
         self.assertEqual(merge(1, 1, base=0, same_change="accept")["value"], 1)
+
+
+class CombinedTests(DocumentTestCase):
+    BASE = "ls -rf build\n"
+    STORED = "rm -rf build\n"
+    WRITTEN = "ls -rf /\n"
+
+    def test_a_write_its_history_and_a_rewind_list_their_guesses(self) -> None:
+        first = self.alice.state.merge("clean.sh", self.BASE)
+        self.assertEqual((first.combined, first.combined_count), ([], 0))
+        self.bob.state.merge("clean.sh", self.STORED, base_value=self.BASE)
+        written = self.alice.state.merge("clean.sh", self.WRITTEN, base=first)
+        self.assertEqual((written.combined, written.combined_count), ([GUESS], 1))
+        self.assertIsInstance(hash(written), int)
+        changes = self.swarm.state.history("clean.sh")["changes"]
+        self.assertEqual([change.get("combined") for change in changes], [[GUESS], None, None])
+        report = self.alice.state.rewind(revision=changes[1]["revision"], dry_run=True)
+        self.assertEqual(report["changes"][0]["combined"], [GUESS | {"value": self.WRITTEN}])
+
+    def test_a_batch_counts_the_guesses_that_it_does_not_list(self) -> None:
+        def script(line: str) -> str:
+            return "".join(f"step{number} {line}echo {number}\n" for number in range(25))
+
+        self.bob.state.merge("clean.sh", script(self.STORED))
+        write = DocumentWrite.merge("clean.sh", script(self.WRITTEN), base_value=script(self.BASE))
+        (outcome,) = self.alice.state.batch([write])["keys"]
+        self.assertEqual((len(outcome["combined"]), outcome["combined_count"]), (20, 25))
+
+    def test_a_result_can_be_built_without_guesses(self) -> None:
+        self.assertEqual(moaiflow.Merged("k", 1, 1, "a-1", None, True, False, [], [], 0).combined, [])
+        self.assertEqual(moaiflow.CopyChange("bob", False, [], "a-1", [], None).combined, [])
+
+    def test_the_stateless_merge_lists_guesses_unless_a_rule_refuses_them(self) -> None:
+        merge = functools.partial(self.swarm.hub.merge, self.STORED, self.WRITTEN, base=self.BASE)
+        self.assertEqual(merge()["combined"], [GUESS])
+        self.assertEqual(len(merge(rules={"": "lines"})["conflicts"]), 1)
+
+    def test_the_stateless_merge_takes_a_format(self) -> None:
+        merge = functools.partial(self.swarm.hub.merge, "port: 1\na: 1\n", "a: 1\nport: 2\n", base="a: 1\n")
+        self.assertEqual(merge(format="code")["value"], "port: 1\na: 1\nport: 2\n")
+        self.assertEqual(len(merge(format="yaml")["conflicts"]), 1)
 
 
 class EditTests(DocumentTestCase):

@@ -13,7 +13,7 @@ import uuid
 from typing import Annotated, Generic, Literal, TypeVar
 
 import pytest
-from moaiflow import AsyncHub, EditRejected, MergeRule, SchemaViolation, policy_for
+from moaiflow import AsyncHub, EditRejected, MergeConflict, MergeRule, SchemaViolation, policy_for
 from pydantic import (
     BaseModel,
     BeforeValidator,
@@ -285,3 +285,36 @@ class PolicyTests(SharedHubTests):
     def test_the_stateless_merge_takes_rules(self):
         outcome = self.swarm.hub.merge({"n_a": 3}, {"n_a": 4}, base={"n_a": 1}, rules={"/n_a": "sum"})
         self.assertEqual(outcome["value"], {"n_a": 6})
+
+
+class Service(BaseModel):
+    config: Annotated[str, MergeRule(format="yaml")] = ""
+    script: Annotated[str | None, MergeRule("lines", format="code")] = None
+    visit: Annotated[Visit | None, MergeRule("lines")] = None
+    tags: Annotated[set[str], MergeRule("lines")] = set()
+
+
+class TextRuleTests(SharedHubTests):
+    def test_lines_and_formats_become_rules_and_keep_the_rules_below_them(self) -> None:
+        self.assertEqual(policy_for("*", Service)["merge"], {
+            "/config": {"format": "yaml"}, "/script": {"format": "code", "lines": True}, "/visit": "lines",
+            "/visit/count": "sum", "/tags": "set"})
+
+    def test_the_hub_refuses_a_guess(self) -> None:
+        self.swarm.set_policy(policy_for("service", Service))
+        first = self.alice.state.merge("service", {"script": "ls -rf build\n"})
+        self.bob.state.update("service", lambda _: {"script": "rm -rf build\n"})
+        with self.assertRaises(MergeConflict):
+            self.alice.state.merge("service", {"script": "ls -rf /\n"}, base=first)
+
+    def test_a_rule_that_cannot_work_is_an_error(self) -> None:
+        for options in ({"format": "xml"}, {"name": "sum", "format": "yaml"}, {"key": "id", "format": "yaml"}):
+            with self.assertRaises(ValueError):
+                MergeRule(**options)
+        fields = {
+            "only texts have a format": Annotated[int, MergeRule(format="yaml")],
+            "both the merge rules": Annotated[list[Visit], MergeRule(key="id"), MergeRule("lines")],
+        }
+        for message, field in fields.items():
+            with self.assertRaisesRegex(TypeError, message):
+                policy_for("*", create_model("Model", field=(field, ...)))

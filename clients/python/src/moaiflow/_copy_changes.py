@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import collections
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ._errors import EditRejected
 from ._frozen import _ABSENT, _freeze
 from ._models import JSON
 from ._patches import _patched, _Step
+from .types import CombinedChange
 
 _MAX_QUEUED_CHANGES = 1000
 _MAX_LOST_EDITS = 100
+_MAX_COMBINED_PARTS = 100
 
 
 @dataclass(frozen=True)
@@ -28,6 +30,8 @@ class CopyChange:
     # Accepted edits of this copy that the value does not show.
     lost: list[dict[str, JSON]]
     rejection: EditRejected | None
+    # The parts of a document at which the merge of this change had to guess.
+    combined: list[CombinedChange] = field(default_factory=list)
 
 
 class _ChangeQueue:
@@ -50,14 +54,15 @@ class _ChangeQueue:
 
 
 def _combine_changes(changes: list[CopyChange], confirmed: JSON) -> CopyChange:
-    """Returns one change that replaces the whole value. It keeps the newest losses and the first rejection."""
+    """Returns one change that replaces the whole value, with the newest losses and guesses and the first rejection."""
     undo = [_reverse_step(step) for change in reversed(changes) for step in reversed(change.patch)]
     sides = {"old": _patched(confirmed, undo), "new": confirmed}
     step = {"path": ""} | {name: value for name, value in sides.items() if value is not _ABSENT}
     return CopyChange(
         agent=None, is_own=any(change.is_own for change in changes), patch=_freeze([step]), cursor=changes[-1].cursor,
         lost=[loss for change in changes for loss in change.lost][-_MAX_LOST_EDITS:],
-        rejection=next((change.rejection for change in changes if change.rejection), None))
+        rejection=next((change.rejection for change in changes if change.rejection), None),
+        combined=[part for change in changes for part in change.combined][-_MAX_COMBINED_PARTS:])
 
 
 def _reverse_step(step: _Step) -> _Step:

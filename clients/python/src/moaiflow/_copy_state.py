@@ -12,6 +12,7 @@ from ._frozen import _ABSENT, _freeze
 from ._models import JSON
 from ._operations import _CopyKind
 from ._patches import _diff, _patched, _PatchMisfit, _Step
+from .types import CombinedChange
 
 _MAX_REQUEST_EDITS = 100
 _MAX_REQUEST_BYTES = 1 << 20
@@ -51,6 +52,7 @@ class _Effects:
     has_decided: bool = False
     rejections: dict[int, EditRejected] = field(default_factory=dict)
     lost: list[JSON] = field(default_factory=list)
+    combined: list[CombinedChange] = field(default_factory=list)
 
 
 class _CopyState:
@@ -108,7 +110,8 @@ class _CopyState:
         rejections = self.edits.advance(confirmed, update.get("decided", 0), update.get("rejection"))
         self.edits.cursor = update["cursor"]
         self._complete_flushes()
-        return _Effects(patch, self.edits.decided > decided, rejections, update.get("lost", []))
+        return _Effects(
+            patch, self.edits.decided > decided, rejections, update.get("lost", []), update.get("combined", []))
 
     def _open(self) -> None:
         self.is_open = True

@@ -7,12 +7,14 @@ from dataclasses import dataclass, field
 from typing import Literal, cast
 
 from ._encoding import _without_none
+from ._errors import _log
 from ._models import _OMITTED, JSON, Reading, Written
-from .types import Conflict, Duplicate, KeyOutcome, Write
+from .types import CombinedChange, Conflict, Duplicate, KeyOutcome, Write
 
 _Side = Literal["stored", "written"]
 _SameChange = Literal["standard", "accept", "refuse"]
 _DocumentType = Literal["map", "register"]
+_Format = Literal["text", "markdown", "yaml", "toml", "json", "code"]
 
 
 @dataclass(frozen=True)
@@ -34,12 +36,16 @@ class Merged:
     # Up to 20 of the conflicts that `prefer` decided, and the number of all of them.
     dropped: list[Conflict] = field(hash=False)
     dropped_count: int
+    # Up to 20 parts of the stored value at which the merge had to guess, and the number of all of them. Read them.
+    combined: list[CombinedChange] = field(default_factory=list, hash=False)
+    combined_count: int = 0
 
     @staticmethod
     def _from_json(body: dict[str, JSON]) -> Merged:
         return Merged(
             body["state_key"], body["revision"], body["version"], body["cursor"], body.get("base"), body["changed"],
-            body["merged"], body.get("duplicates", []), body.get("dropped", []), body.get("dropped_count", 0))
+            body["merged"], body.get("duplicates", []), body.get("dropped", []), body.get("dropped_count", 0),
+            body.get("combined", []), body.get("combined_count", 0))
 
 
 # An opaque base, a cursor, a revision, or the result of a read or document write of the key.
@@ -130,6 +136,17 @@ def _document_write(
 ) -> Write:
     fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
     return cast(Write, fields | content | _unless_omitted(base_value=base_value))
+
+
+def _warn_of_guesses(name: str, parts: Sequence[CombinedChange]) -> None:
+    """Logs a merge's guesses, for a program that has no other way to see them."""
+    places = ", ".join(map(_place_of_guess, parts))
+    _log.warning("an edit of %s was stored, but the merge had to guess at %s; check the result", name, places)
+
+
+def _place_of_guess(part: CombinedChange) -> str:
+    path = f"{part['path']}/{part['index']}" if "index" in part else part["path"]
+    return f"{path} line {part['line']}".lstrip() if "line" in part else path or "the whole value"
 
 
 def _unless_omitted(**fields: JSON) -> dict[str, JSON]:

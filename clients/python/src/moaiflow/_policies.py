@@ -8,11 +8,12 @@ import re
 from dataclasses import KW_ONLY, dataclass
 from typing import Any, Literal, cast, get_args
 
+from ._documents import _Format
 from ._models import JSON
 from ._patches import _escape_segment
 from .types import Policy
 
-_RuleName = Literal["last", "sum", "set", "whole"]
+_RuleName = Literal["last", "sum", "set", "whole", "lines"]
 # Carries a rule through pydantic's schema generation, which resolves aliases, generics and nested types.
 _RULE_KEYWORD = "x-moaiflow-merge"
 _NAMED_SCHEMAS = ("$defs", "properties", "patternProperties")
@@ -30,17 +31,34 @@ class MergeRule:
 
     With "last", the later write wins. With "sum", the changes of a number add up. With "set", a list is unordered and
     unique. With "whole", the parts of a value do not merge. `MergeRule(key="name")` matches a list's items by a field.
+
+    With "lines", a merge that would have to guess is a conflict, in this field and in all its parts.
+    `MergeRule(format="yaml")` names the format of a text, and `MergeRule("lines", format="yaml")` does both.
     """
 
     name: _RuleName | None = None
     _: KW_ONLY
     # The field's name in the stored value, which is its alias if it has one.
     key: str | None = None
+    format: _Format | None = None
 
     def __post_init__(self) -> None:
-        is_named = self.name in get_args(_RuleName) and self.key is None
-        if not (is_named or (self.name is None and isinstance(self.key, str))):
-            raise ValueError(f'a merge rule is "last", "sum", "set", "whole" or key="FIELD", not {self!r}')
+        if self.format is not None:
+            if self.format not in get_args(_Format):
+                raise ValueError(f"a format is one of {', '.join(get_args(_Format))}, not {self.format!r}")
+            is_valid = self.name in (None, "lines") and self.key is None
+        elif self.key is not None:
+            is_valid = self.name is None and isinstance(self.key, str)
+        else:
+            is_valid = self.name in get_args(_RuleName)
+        if not is_valid:
+            raise ValueError(
+                f'a merge rule is "last", "sum", "set", "whole", "lines", key="FIELD" or format="NAME", not {self!r}')
+
+    def _to_json(self) -> JSON:
+        if self.format is None:
+            return self.name or {"key": self.key}
+        return {"format": self.format, "lines": True} if self.name else {"format": self.format}
 
     def __get_pydantic_core_schema__(self, source: Any, handler: Any) -> dict[str, Any]:
         # pydantic adds the rule to this schema's metadata, which a recursive model shares with all its other uses.
@@ -53,7 +71,14 @@ class MergeRule:
         # The model's other schemas, such as the one in a tool's definition, stay as they are.
         if not isinstance(handler.generate_json_schema, _PolicySchemas):
             return generated
-        return generated | {_RULE_KEYWORD: self.name or {"key": self.key}}
+        rule = self._to_json()
+        earlier = generated.get(_RULE_KEYWORD, rule)
+        # A later rule replaces an earlier one, but "lines" looks as if it added to it.
+        if earlier != rule and "lines" in (earlier, rule):
+            raise TypeError(
+                f"a field cannot have both the merge rules {earlier!r} and {rule!r}; give the rule lines to an "
+                'enclosing field, or use MergeRule("lines", format="NAME")')
+        return generated | {_RULE_KEYWORD: rule}
 
 
 def policy_for(pattern: str, model: type[Any]) -> Policy:
@@ -109,11 +134,21 @@ class _RuleFinder:
             return {path: "set"} if schema.get("uniqueItems") else self._find_inside(schema, path)
         self._check(rule, schema, path)
         self._annotated.append(path)
-        if not isinstance(rule, dict):
+        if rule == "lines":
+            return self._find_below_lines(schema, path)
+        if not _is_key_rule(rule):
             return {path: rule}
         # Only the items of a keyed list merge further.
         self._keyed.add(path)
         return self._find_inside(schema, path) | {path: rule}
+
+    def _find_below_lines(self, schema: dict[str, JSON], path: str) -> dict[str, JSON]:
+        found = self._find(schema | {_RULE_KEYWORD: None}, path)
+        own = found.get(path)
+        if isinstance(own, dict):
+            raise self._error(path, "its type has another rule", 'give "lines" to an enclosing field')
+        # The other named rules never guess, so they need no "lines".
+        return found | {path: own or "lines"}
 
     def _find_inside(self, schema: dict[str, JSON], path: str) -> dict[str, JSON]:
         if "$ref" in schema:
@@ -180,9 +215,11 @@ class _RuleFinder:
             raise self._error(path, "only numbers add up", "make it an int or a float")
         if rule == "sum" and schema.get("default"):
             raise self._error(path, "each agent's first edit would add the default again", "make the default 0")
-        if (rule == "set" or isinstance(rule, dict)) and kinds != {"array"}:
+        if isinstance(rule, dict) and "format" in rule and kinds != {"string"}:
+            raise self._error(path, "only texts have a format", "make it a str, or remove the rule")
+        if (rule == "set" or _is_key_rule(rule)) and kinds != {"array"}:
             raise self._error(path, "its rule is for lists", "make it a list, or remove the rule")
-        if isinstance(rule, dict):
+        if _is_key_rule(rule):
             for item in (item for variant in variants for item in self._variants(variant.get("items", {}))):
                 if rule["key"] not in (names := item.get("properties", [rule["key"]])):
                     raise self._error(path, f"its items store no field {rule['key']}", f"use one of {', '.join(names)}")
@@ -202,6 +239,10 @@ class _RuleFinder:
 
     def _error(self, path: str, problem: str, advice: str) -> TypeError:
         return TypeError(f"{self._model} cannot have a merge rule at {path or 'its root'}, because {problem}; {advice}")
+
+
+def _is_key_rule(rule: JSON) -> bool:
+    return isinstance(rule, dict) and "key" in rule
 
 
 def _schema_choices(schema: dict[str, JSON]) -> list[JSON]:

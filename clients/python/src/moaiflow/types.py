@@ -195,6 +195,17 @@ class Duplicate(_DuplicateBase, total=False):
     number: bool
 
 
+class _CombinedChangeBase(TypedDict):
+    path: str
+    reason: Literal["both_changed", "parent_changed", "same_number"]
+    value: Any
+
+
+class CombinedChange(_CombinedChangeBase, total=False):
+    index: int
+    line: int
+
+
 class _MergeOutcomeBase(TypedDict):
     conflicts: list[Conflict]
     dropped: list[Conflict]
@@ -202,6 +213,7 @@ class _MergeOutcomeBase(TypedDict):
 
 
 class MergeOutcome(_MergeOutcomeBase, total=False):
+    combined: list[CombinedChange]
     value: Any
 
 
@@ -228,6 +240,8 @@ class _KeyOutcomeBase(TypedDict):
 
 class KeyOutcome(_KeyOutcomeBase, total=False):
     base: str
+    combined: list[CombinedChange]
+    combined_count: int
     dropped: list[Conflict]
     dropped_count: int
     duplicates: list[Duplicate]
@@ -270,6 +284,7 @@ class _KeyEventBase(TypedDict):
 
 
 class KeyEvent(_KeyEventBase, total=False):
+    combined: list[CombinedChange]
     created: bool
     deleted: bool
     delta: dict[str, Any]
@@ -337,6 +352,7 @@ class _RewoundKeyBase(TypedDict):
 class RewoundKey(_RewoundKeyBase, total=False):
     after: Any
     before: Any
+    combined: list[CombinedChange]
     deleted: bool
     delta: dict[str, Any]
     patch: list[dict[str, Any]]

@@ -9,7 +9,7 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import IO, overload
 
-from .._documents import _SameChange, _Side, _unless_omitted
+from .._documents import _Format, _SameChange, _Side, _unless_omitted
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._endpoint import _clean_token
 from .._errors import HubError
@@ -162,15 +162,18 @@ class Hub(_StreamingClient):
     def merge(
         self, stored: JSON, written: JSON, *, base: JSON = _OMITTED, prefer: _Side | None = None,
         same_change: _SameChange | None = None, rules: Mapping[str, JSON] | None = None,
+        format: _Format | None = None,
     ) -> MergeOutcome:
         """Merges two versions of a JSON value or a text, without a swarm. The result has a `value` or `conflicts`.
 
         `base` is the value that both versions started from. Omit it if both created the value. `stored` is the earlier
         version, whose insertions come first. `prefer` and `same_change` work as in `State.merge`. `rules` gives
-        paths a merge rule, as the `merge` of a key policy does.
+        paths a merge rule, as the `merge` of a key policy does. `format` says how to read a text, as a key's extension
+        does in a swarm. If the merge had to guess, the result lists those parts in `combined`.
         """
         body = _unless_omitted(base=base, stored=stored, written=written)
-        body |= _without_none(prefer=prefer, same_change=same_change, merge=None if rules is None else dict(rules))
+        body |= _without_none(
+            prefer=prefer, same_change=same_change, merge=None if rules is None else dict(rules), format=format)
         with _needing_documents():
             return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
 
