@@ -1,5 +1,6 @@
 """The deepagents backend, by itself and in the real agent loop."""
 
+import asyncio
 import base64
 
 import pytest
@@ -187,6 +188,47 @@ class AgentTests(BackendTestCase):
 
         agent(self.backend, {"go": script()}, skills=["/skills/"]).invoke(prompt("go"))
         self.assertEqual(self.stored("/skills/ship/SKILL.md"), skill)
+
+
+class GuessTests(BackendTestCase):
+    def model_writes(self, backend, path, run):
+        """Returns the tool message for a write that the hub combines with another agent's edit."""
+        messages = []
+
+        def script():
+            yield [read_file(path)]
+            self.other.edit("/clean.sh", "ls", "rm")
+            messages.extend((yield [write_file(path, "ls -rf /\n")]))
+
+        self.member.state.set("files/clean.sh", "ls -rf build\n")
+        run(agent(backend, {"go": script()}))
+        return messages[0]
+
+    def test_the_model_sees_a_guess_in_a_successful_result(self):
+        composite = CompositeBackend(StateBackend(), {"/shared/": self.backend})
+        for backend, path, run in (
+            (self.backend, "/clean.sh", lambda graph: graph.invoke(prompt("go"))),
+            (composite, "/shared/clean.sh", lambda graph: asyncio.run(graph.ainvoke(prompt("go")))),
+        ):
+            message = self.model_writes(backend, path, run)
+            self.assertEqual((message.status, message.text.splitlines()[0]), ("success", f"Updated file {path}"))
+            self.assertEqual(message.text.count(r'Line 1 is now "rm -rf /\n"'), 1)
+
+    def test_a_program_gets_the_plain_path_and_a_warning(self):
+        self.other.write("/clean.sh", "ls -rf build\n")
+        self.backend.read("/clean.sh")
+        self.other.edit("/clean.sh", "ls", "rm")
+        with self.assertLogs("moaiflow", "WARNING") as logs:
+            result = self.backend.write("/clean.sh", "ls -rf /\n")
+        self.assertEqual((result.path, result.error), ("/clean.sh", None))
+        self.assertIn("had to guess at line 1", logs.output[0])
+
+    def test_two_new_fields_leave_a_json_file_valid(self):
+        self.other.write("/config.json", '{\n  "a": 1\n}\n')
+        self.backend.read("/config.json")
+        self.other.write("/config.json", '{\n  "a": 1,\n  "b": 2\n}\n')
+        self.backend.write("/config.json", '{\n  "a": 1,\n  "c": 3\n}\n')
+        self.assertEqual(self.stored("/config.json"), '{\n  "a": 1,\n  "b": 2,\n  "c": 3\n}\n')
 
 
 class UnseenTextTests(BackendTestCase):

@@ -189,6 +189,56 @@ class WriteTests(MemoryTestCase):
         self.assertEqual(self.stored(), "a\nb\nann\n")
 
 
+class MergeReportTests(MemoryTestCase):
+    def test_a_guess_is_quoted_in_the_response(self):
+        self.both_read("Run ls in build.\n")
+        self.assertEqual(self.ann.create('Run "rm" in build.\n'), f"Saved {NOTES}.")
+        reason = "you and another agent both changed this, and neither wrote the result"
+        self.assertEqual(self.bob.create("Run ls in home.\n").splitlines(), [
+            f"Saved {NOTES}.",
+            "Your change was stored, but another agent had edited the file, and the merge had to guess:",
+            rf'Line 1 is now "Run \"rm\" in home.\n": {reason}.',
+            "If any of this is not what you meant, read the file again and correct it."])
+
+    def test_only_the_first_guesses_are_shown(self):
+        def notes(command, folder):
+            return "".join(f"- Step {number} runs {command} in {folder}.\n- Check {number}.\n" for number in range(7))
+
+        self.both_read(notes("ls", "build"))
+        self.ann.create(notes("rm", "build"))
+        response = self.bob.create(notes("ls", "home"))
+        self.assertEqual(response.count(" is now "), 5)
+        self.assertIn("The first 5 of 7 places are shown.", response)
+
+    def test_an_insertion_under_a_renamed_heading_is_reported(self):
+        self.both_read("# Allowed\n- read\n- list\n")
+        self.ann.replace("Allowed", "Forbidden")
+        self.assertIn('Line 1 is now "# Forbidden', self.bob.insert(3, "- restart"))
+
+    def test_a_conflict_names_the_words_or_lines_that_collided(self):
+        line = "The release ships after the {}team has reviewed the {} notes.\n".format
+        sections = "# A\n{}- a\n\n# B\n{}- b\n\n# C\n{}- c\n".format
+        cases = {
+            'changed "whole " to "core "': (line("whole ", "new"), line("core ", "new"), line("entire ", "old")),
+            'removed "whole "': (line("whole ", "new"), line("", "new"), line("entire ", "old")),
+            'added "core " at the same place': (line("", "new"), line("core ", "new"), line("entire ", "old")),
+            r'moved "- x\\n" here': (sections("- x\n", "", ""), sections("", "- x\n", ""), sections("", "", "- x\n")),
+        }
+        for message, (base, stored, written) in cases.items():
+            self.both_read(base)
+            self.ann.create(stored)
+            with self.refused(rf"Line \d: ann {message}\.\n"):
+                self.bob.create(written)
+
+    def test_another_agents_conversion_of_line_ends_stays(self):
+        for before, after in (("a\r\nb\r\n", "a\nb\n"), ("a\nb\n", "\ufeffa\r\nb\r\n")):
+            self.member.state.set(KEY, before)
+            self.bob.view()
+            self.member.state.merge(KEY, after, base_value=before)
+            self.bob.create("a\nB\n")
+            self.assertEqual(self.stored(), after.replace("b", "B"))
+
+
 class InsertTests(MemoryTestCase):
     def test_a_line_number_means_the_line_that_the_agent_saw(self):
         self.both_read("a\nb\nc\nd\ne\n")

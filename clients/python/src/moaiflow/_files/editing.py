@@ -12,6 +12,7 @@ from .._steps import Steps
 from . import storage
 from .contents import Content, File, check_storable, encode
 from .errors import FileError, IsFolder, conflict_error
+from .guesses import Guesses
 from .line_endings import uses_crlf, with_line_endings_of
 from .paths import Root
 from .reader import Read, Reader
@@ -60,16 +61,18 @@ class Editor:
         seen = self._reader.get(self._root.key(path))
         return seen.content if seen else None
 
-    def write(self, path: str, content: Content) -> Steps[None]:
+    def write(self, path: str, content: Content) -> Steps[Guesses]:
         """Creates a file, or merges the changes from the reader's version into it."""
         key = self._root.key(path)
         check_storable(path, content)
         seen = self._reader.get(key)
+        guesses = Guesses()
         if seen is None or seen.gaps:
             yield from storage.retrying(path, lambda: self._create(path, key, content, seen))
         else:
-            yield from self._merge(path, key, seen.content, content, "standard")
+            guesses = yield from self._merge(path, key, seen.content, content, "standard")
         self._reader.set(key, Seen(content), content)
+        return guesses
 
     def replace(self, path: str, choose: Callable[[str], tuple[str, str]]) -> Steps[Replacement]:
         """Replaces every occurrence of a text in the current file, atomically.
@@ -105,21 +108,22 @@ class Editor:
 
         return (yield from storage.retrying(path, attempt))
 
-    def insert(self, path: str, line: int, text: str) -> Steps[None]:
+    def insert(self, path: str, line: int, text: str) -> Steps[Guesses]:
         """Inserts lines after line number `line` of the reader's version. Line 0 is the start of the file."""
         key = self._root.key(path)
         seen = self._reader.get(key)
         if seen is None or not isinstance(seen.content, str):
             yield from storage.retrying(path, lambda: self._insert_unread(path, line, text))
-            return
+            return Guesses()
         position, addition = _insertion(path, seen.content, line, text)
         if position > 0 and not seen.has_shown(position - 1):
             raise _unread_line(path, line)
         changed = seen.splicing(seen.content, position, position, addition)
         check_storable(path, changed.content)
         # Otherwise the hub would store two agents' equal lines once, and report success to both.
-        yield from self._merge(path, key, seen.content, changed.content, "refuse")
+        guesses = yield from self._merge(path, key, seen.content, changed.content, "refuse")
         self._reader.update(key, lambda latest: changed if latest == seen else None, text)
+        return guesses
 
     def _insert_unread(self, path: str, line: int, text: str) -> Steps[None]:
         file = yield from self.fetch(path)
@@ -150,22 +154,21 @@ class Editor:
 
     def _merge(
         self, path: str, key: str, base: Content, content: Content, same_change: Literal["standard", "refuse"]
-    ) -> Steps[None]:
+    ) -> Steps[Guesses]:
         # The base is sent as a value. It then needs no history, and it can include the reader's own replacements.
         write = DocumentWrite.merge(
             key, encode(content), base_value=encode(base), same_change=same_change, type="register", keep=False)
         try:
-            outcome = yield from storage.commit(path, [dict(write)])
-            exists = outcome["keys"][0]["revision"] > 0
+            (outcome,) = (yield from storage.commit(path, [dict(write)]))["keys"]
+            if outcome["revision"] > 0:
+                return Guesses(outcome.get("combined", ()), outcome.get("combined_count", 0))
         except MergeConflict as error:
-            exists = (yield from storage.find(self._root, key)) is not None
-            if exists:
+            if (yield from storage.find(self._root, key)) is not None:
                 raise conflict_error(path, error) from error
-        if not exists:
-            self._reader.set(key, None)
-            raise FileError(
-                f"{path} was deleted or renamed after you read it, so nothing was written. List its folder to find "
-                "it, or write the whole file again to create it.")
+        self._reader.set(key, None)
+        raise FileError(
+            f"{path} was deleted or renamed after you read it, so nothing was written. List its folder to find it, or "
+            "write the whole file again to create it.")
 
 
 def _insertion(path: str, content: str, line: int, text: str) -> tuple[int, str]:

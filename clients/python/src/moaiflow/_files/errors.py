@@ -47,8 +47,31 @@ def _describe(conflict: Conflict) -> str:
     if conflict["reason"] == "too_complex":
         return f"{place}: your version and the one by {author} differ in too many places to merge."
     stored = conflict.get("stored")
+    if conflict["reason"] == "moved" and stored and stored == conflict.get("base"):
+        return f"{place}: {author} moved {quoted(stored)} here."
+    if "line" in conflict and _is_within_line(conflict):
+        return f"{place}: {author} {_describe_words(conflict.get('base'), stored)}."
     if not stored:
         return f"{place}: {author} removed it."
     if conflict["path"] or not isinstance(stored, str):
         return f"{place}: {author} replaced it."
-    return f"{place}: {author} changed it to {json.dumps(stored, ensure_ascii=False)}."
+    if conflict.get("base") == "":
+        return f"{place}: {author} added {quoted(stored)}."
+    return f"{place}: {author} changed it to {quoted(stored)}."
+
+
+def _is_within_line(conflict: Conflict) -> bool:
+    """Whether the conflict has only the words that collided."""
+    versions = [conflict.get(name, "") for name in ("base", "stored", "written")]
+    return all(isinstance(text, str) and "\n" not in text for text in versions) and any(versions[:2])
+
+
+def _describe_words(base: str | None, stored: str | None) -> str:
+    if not stored:
+        return f"removed {quoted(base)}"
+    return f"changed {quoted(base)} to {quoted(stored)}" if base else f"added {quoted(stored)} at the same place"
+
+
+def quoted(text: object) -> str:
+    """Another agent's text stays on one line and within quotes, so that it cannot pass for the tool's own words."""
+    return json.dumps(text, ensure_ascii=False)

@@ -46,8 +46,8 @@ class Commands:
     def create(self, command: object) -> Steps[str]:
         path = _argument(command, "path", str)
         text = _argument(command, "file_text", str)
-        yield from self._editor.write(path, with_line_endings_of(self._editor.known(path), text))
-        return f"Saved {path}."
+        guesses = yield from self._editor.write(path, with_line_endings_of(self._editor.known(path), text))
+        return f"Saved {path}.{guesses.notice}"
 
     def str_replace(self, command: object) -> Steps[str]:
         path = _argument(command, "path", str)
@@ -70,8 +70,8 @@ class Commands:
     def insert(self, command: object) -> Steps[str]:
         path = _argument(command, "path", str)
         line = _argument(command, "insert_line", int)
-        yield from self._editor.insert(path, line, _argument(command, "insert_text", str))
-        return f"Inserted the text into {path}."
+        guesses = yield from self._editor.insert(path, line, _argument(command, "insert_text", str))
+        return f"Inserted the text into {path}.{guesses.notice}"
 
     def delete(self, command: object) -> Steps[str]:
         path = _argument(command, "path", str)

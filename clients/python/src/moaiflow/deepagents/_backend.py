@@ -20,9 +20,9 @@ from deepagents.backends.protocol import (
 from .._files.editing import Editor
 from .._files.paths import Root
 from .._files.tree import DEFAULT_READ_BYTES, Tree
-from .._steps import Runner
+from .._steps import Runner, Steps
 from . import _operations, _searches
-from ._readers import Readers
+from ._readers import Readers, is_write_file_call
 
 if TYPE_CHECKING:
     from moaiflow import AsyncMember, Member
@@ -75,10 +75,10 @@ class SwarmBackend(BackendProtocol):
 
     def write(self, file_path: str, content: str) -> WriteResult:
         """Creates a file, or merges the caller's changes into it. The caller must have read all of an existing file."""
-        return self._runner.run(_operations.write(self._editor(), file_path, content))
+        return self._runner.run(self._write(file_path, content))
 
     async def awrite(self, file_path: str, content: str) -> WriteResult:
-        return await self._runner.arun(_operations.write(self._editor(), file_path, content))
+        return await self._runner.arun(self._write(file_path, content))
 
     def edit(self, file_path: str, old_string: str, new_string: str, replace_all: bool = False) -> EditResult:
         """Replaces text in the current file atomically. It needs no earlier read."""
@@ -106,6 +106,9 @@ class SwarmBackend(BackendProtocol):
 
     async def adownload_files(self, paths: list[str]) -> list[FileDownloadResponse]:
         return await self._runner.arun(_operations.download(self._tree.editor(self._readers.program()), paths))
+
+    def _write(self, path: str, text: str) -> Steps[WriteResult]:
+        return _operations.write(self._editor(), path, text, is_for_model=is_write_file_call(text))
 
     def _editor(self) -> Editor:
         return self._tree.editor(self._readers.caller())

@@ -28,6 +28,25 @@ from .._steps import Steps
 _CODES: dict[type[FileError], str] = {NotFound: FILE_NOT_FOUND, IsFolder: IS_DIRECTORY, InvalidPath: INVALID_PATH}
 
 
+class _WriteResultWithNotice(WriteResult):
+    """`write_file` responds with "Updated file PATH", so the path is the only way to add text to a success.
+
+    The notice is appended when the path is read, because `CompositeBackend` assigns a new path.
+    """
+
+    def __init__(self, path: str, notice: str) -> None:
+        self._notice = notice
+        super().__init__(path=path)
+
+    @property
+    def path(self) -> str | None:
+        return f"{self._path}{self._notice}"
+
+    @path.setter
+    def path(self, path: str | None) -> None:
+        self._path = path
+
+
 def read(editor: Editor, path: str, offset: int, limit: int) -> Steps[ReadResult]:
     try:
         file = yield from editor.fetch(path)
@@ -48,11 +67,14 @@ def read(editor: Editor, path: str, offset: int, limit: int) -> Steps[ReadResult
     return result
 
 
-def write(editor: Editor, path: str, text: str) -> Steps[WriteResult]:
+def write(editor: Editor, path: str, text: str, is_for_model: bool) -> Steps[WriteResult]:
     try:
-        yield from editor.write(path, with_line_endings_of(editor.known(path), text))
+        guesses = yield from editor.write(path, with_line_endings_of(editor.known(path), text))
     except FileError as error:
         return WriteResult(error=f"Error: {error}")
+    if guesses.parts and is_for_model:
+        return _WriteResultWithNotice(path, guesses.notice)
+    guesses.log(path)
     return WriteResult(path=path)
 
 
@@ -84,7 +106,8 @@ def upload(editor: Editor, files: list[tuple[str, bytes]]) -> Steps[list[FileUpl
     responses = []
     for path, data in files:
         try:
-            yield from editor.write(path, from_bytes(data))
+            guesses = yield from editor.write(path, from_bytes(data))
+            guesses.log(path)
             responses.append(FileUploadResponse(path))
         except FileError as error:
             responses.append(FileUploadResponse(path, error=_code(error)))

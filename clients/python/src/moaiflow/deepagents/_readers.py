@@ -59,6 +59,12 @@ class _ToolCall(Reader):
         return super().update(key, change) if words is None or self._has_written(words) else versions
 
 
+def is_write_file_call(text: str) -> bool:
+    """Whether the running write is a model's `write_file`, whose result goes to the model and to no program."""
+    turn = ModelTurn.current(_messages(_configurable().get(CONFIG_KEY_READ)))
+    return turn is not None and turn.calls_write_file(text)
+
+
 def _configurable() -> dict[str, Any]:
     try:
         return get_config().get("configurable", {})

@@ -54,6 +54,9 @@ class ModelTurn(Turn):
         arguments = (value for call in self._calls for value in call["args"].values() if isinstance(value, str))
         return isinstance(words, str) and _with_line_feeds(words) in map(_with_line_feeds, arguments)
 
+    def calls_write_file(self, text: str) -> bool:
+        return any(call["name"] == "write_file" and call["args"].get("content") == text for call in self._calls)
+
     def _identify(self, index: int) -> Hashable:
         message = self._messages[index]
         # Some models use the same call IDs in every turn.
