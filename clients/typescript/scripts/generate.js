@@ -108,6 +108,7 @@ const RESPONSE_TYPES = {
   DocumentWritten: ["POST ~/state/{state_key}/merge"],
   DocumentConflict: ["POST /v1/merge", "conflicts"],
   DuplicateChange: ["POST /v1/merge", "duplicates"],
+  CombinedChange: ["POST /v1/merge", "combined"],
   DocumentChange: ["GET ~/state/{state_key}/history", "changes", "patch"],
   KeptWrite: ["GET ~/conflicts/{conflict}"],
   MergeOutcome: ["POST /v1/merge"],

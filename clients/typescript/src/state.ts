@@ -2,12 +2,12 @@ import {Api, paginate, paginateBack, split} from "./api.js";
 import {ChangeFeed, readChanges} from "./changes.js";
 import {SynchronizedCopy} from "./copy/copy.js";
 import type {CopyKind} from "./copy/state/operations.js";
-import type {DocumentEdit, DocumentOptions, Settlement, UpdateOptions} from "./documents/types.js";
+import type {DocumentEdit, DocumentOptions, DocumentResult, Settlement, UpdateOptions} from "./documents/types.js";
 import {PreparedWrites, updateDocument, writeDocument} from "./documents/writes.js";
 import {unlessMissing} from "./errors.js";
 import type {Operation, Write} from "./generated/requests.js";
 import type {BatchResult, Change, KeySummary, Reading, Written} from "./generated/responses.js";
-import type {DocumentWritten, Explanation, KeptWrite, KeyEvent, RewindReport} from "./generated/responses.js";
+import type {Explanation, KeptWrite, KeyEvent, RewindReport} from "./generated/responses.js";
 import {Json, JsonObject, stringify} from "./json.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
 import {removalsOf, restoreOperations} from "./plain-writes.js";
@@ -205,13 +205,13 @@ export class State extends StateReader {
    * Writes a whole value to a map or a register, and keeps the changes that others have made since `base`. Rejects with
    * a `MergeConflict` if they collide, unless `prefer` chooses a side. Pass the result as the base of your next write.
    */
-  async merge(key: string, value: unknown, options: DocumentOptions = {}): Promise<DocumentWritten> {
+  async merge(key: string, value: unknown, options: DocumentOptions = {}): Promise<DocumentResult> {
     if (value === undefined) throw new TypeError(`cannot merge undefined into "${key}"; pass a JSON value`);
     return writeDocument(this.api, this.agentId, key, {merge: value}, options);
   }
 
   /** Applies operations to a document, in order and atomically. Rejects with a `MergeConflict` like `merge`. */
-  edit(key: string, edits: readonly DocumentEdit[], options: DocumentOptions = {}): Promise<DocumentWritten> {
+  edit(key: string, edits: readonly DocumentEdit[], options: DocumentOptions = {}): Promise<DocumentResult> {
     return writeDocument(this.api, this.agentId, key, {edits}, options);
   }
 
@@ -224,7 +224,7 @@ export class State extends StateReader {
    */
   update<T extends {}|null = Json>(
       key: string, change: (value: T|undefined) => T | PromiseLike<T>,
-      options: UpdateOptions = {}): Promise<DocumentWritten> {
+      options: UpdateOptions = {}): Promise<DocumentResult> {
     const read = () => this.read(key, {signal: options.signal});
     return updateDocument(this.api, this.agentId, key, read, value => change(value as T | undefined), options);
   }

@@ -270,3 +270,23 @@ test("floats survive in edited items, old values and parts, unless exactFloats i
   await exact.state.update("plan", plan => ({...plan, rate: 3}));
   assert.deepEqual(await exact.state.get("plan"), {...NUMBERS, rate: 3, steps: []});
 });
+
+test("a write, its history and the stateless merge list their guesses", async ({hub, alice, bob}) => {
+  const versions = {base: "ls -rf build\n", stored: "rm -rf build\n", written: "ls -rf /\n"};
+  const guess = {path: "", line: 1, reason: "both_changed", value: "rm -rf /\n"};
+  const first = await bob.state.merge("clean.sh", versions.stored);
+  assert.deepEqual([first.combined, first.combinedCount], [[], 0]);
+  const written = await alice.state.merge("clean.sh", versions.written, {baseValue: versions.base});
+  assert.deepEqual([written.combined, written.combinedCount], [[guess], 1]);
+  const changes = await collect(alice.state.history("clean.sh"));
+  assert.deepEqual(changes.map(change => change.combined), [[guess], undefined]);
+  assert.deepEqual((await hub.merge(versions)).combined, [guess]);
+  assert.equal((await hub.merge(versions, {rules: {"": "lines"}})).conflicts.length, 1);
+});
+
+test("the stateless merge takes a format", async ({hub}) => {
+  const versions = {base: "a: 1\n", stored: "port: 1\na: 1\n", written: "a: 1\nport: 2\n"};
+  assert.equal((await hub.merge(versions, {format: "code"})).value, "port: 1\na: 1\nport: 2\n");
+  assert.equal((await hub.merge(versions, {format: "yaml"})).conflicts.length, 1);
+  assert.equal((await hub.merge(versions, {rules: {"": {format: "yaml"}}})).conflicts.length, 1);
+});

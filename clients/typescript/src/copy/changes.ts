@@ -1,5 +1,6 @@
 import {after, onAbort} from "../abort.js";
 import type {EditRejectedError} from "../errors.js";
+import type {CombinedChange} from "../generated/responses.js";
 import type {LostEdit} from "./state/messages.js";
 import {Patch, PatchStep, replacement} from "./state/patch.js";
 import {freeze} from "./values/frozen.js";
@@ -7,6 +8,7 @@ import type {Maybe} from "./values/tree.js";
 
 const MAX_QUEUED_CHANGES = 1000;
 export const MAX_LOST_EDITS = 100;
+const MAX_COMBINED_PARTS = 100;
 
 /** A change that the hub has confirmed, or the outcome of one of the copy's own edits. */
 export interface CopyChange {
@@ -21,6 +23,8 @@ export interface CopyChange {
   readonly lost: readonly LostEdit[];
   /** Set if the hub has rejected an edit of this copy. The copy has undone that edit. */
   readonly rejection: EditRejectedError|undefined;
+  /** The parts of a document at which the merge of this change had to guess. */
+  readonly combined: readonly Readonly<CombinedChange>[];
 }
 
 /** A change, with the confirmed values before and after it. */
@@ -86,7 +90,8 @@ export class ChangeDelivery {
   }
 
   publish(given: CopyChange, before: Maybe, after: Maybe): void {
-    const change = {...given, patch: this.present(given.patch)};
+    const combined = given.combined.map(part => ({...part, value: freeze(part.value, this.exactFloats)}));
+    const change = {...given, patch: this.present(given.patch), combined};
     for (const reader of this.readers) {
       reader.queue.push({change, before, after});
       if (reader.queue.length > MAX_QUEUED_CHANGES) reader.queue = [this.collapse(reader.queue)];
@@ -115,6 +120,7 @@ export class ChangeDelivery {
       cursor,
       lost: changes.flatMap(each => each.lost).slice(-MAX_LOST_EDITS),
       rejection: changes.find(each => each.rejection)?.rejection,
+      combined: changes.flatMap(each => each.combined).slice(-MAX_COMBINED_PARTS),
     };
     return {change, before, after};
   }

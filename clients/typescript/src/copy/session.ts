@@ -2,7 +2,7 @@ import {abortable, after, Scope} from "../abort.js";
 import type {Api} from "../api.js";
 import {EditRejectedError, MoaiFlowError, UnreachableError} from "../errors.js";
 import {withPlainNumbers} from "../floats.js";
-import type {DocumentConflict} from "../generated/responses.js";
+import type {CombinedChange, DocumentConflict} from "../generated/responses.js";
 import type {Json} from "../json.js";
 import {atExit} from "../platform/at-exit.js";
 import {randomId} from "../platform/random.js";
@@ -124,7 +124,8 @@ export class CopySession {
   }
 
   /** Changes the state, and then tells the program. */
-  private advance({patch, reset, agentId, lost = []}: Omit<Update, "cursor">, change: () => Outcome): void {
+  private advance(update: Omit<Update, "cursor">, change: () => Outcome): void {
+    const {patch, reset, agentId, lost = [], combined = []} = update;
     const {state, changes} = this;
     const before = state.confirmed;
     const mayBeSilent = changes.hasListeners && (patch.length === 0 || reset);
@@ -133,12 +134,17 @@ export class CopySession {
     const rejection = rejected && this.noteRejection(rejected);
     this.noteLosses(lost);
     this.flushes.settle();
-    if (!changes.hasListeners) return;
+    const isOwn = decidedCount > 0;
+    if (!changes.hasListeners) {
+      if (isOwn) this.warnOfGuesses(combined);
+      return;
+    }
     // A listener's previous value is the confirmed one, also after a reset.
     const steps = reset ? diff(before, state.confirmed) : patch;
-    if (steps.length === 0 && lost.length === 0 && !rejection && isEqual(shown, state.shown)) return;
+    const hasNews = steps.length > 0 || lost.length > 0 || combined.length > 0 || rejection;
+    if (!hasNews && isEqual(shown, state.shown)) return;
     const {cursor = "", confirmed} = state;
-    changes.publish({agentId, isOwn: decidedCount > 0, patch: steps, cursor, lost, rejection}, before, confirmed);
+    changes.publish({agentId, isOwn, patch: steps, cursor, lost, rejection, combined}, before, confirmed);
   }
 
   private async finish(): Promise<void> {
@@ -206,6 +212,16 @@ export class CopySession {
     if (lost.length === 0) return;
     this.lostEdits = Object.freeze([...this.lostEdits, ...lost].slice(-MAX_LOST_EDITS));
     for (const {detail} of lost) this.api.transport.warn(`an edit of "${this.state.key}" was lost: ${detail}`);
+  }
+
+  private warnOfGuesses(parts: readonly CombinedChange[]): void {
+    if (parts.length === 0) return;
+    const places = parts.map(({path, index, line}) => {
+      if (line !== undefined) return `${path} line ${line}`.trimStart();
+      return index === undefined ? path || "the whole value" : `${path}/${index}`;
+    });
+    const guess = `the merge had to guess at ${places.join(", ")}`;
+    this.api.transport.warn(`an edit of "${this.state.key}" was stored, but ${guess}; check the result`);
   }
 
   private throwRejection(): void {

@@ -1,4 +1,4 @@
-import type {DocumentWritten, KeyResult, Reading} from "../generated/responses.js";
+import type {CombinedChange, DocumentWritten, KeyResult, Reading} from "../generated/responses.js";
 import type {ReadOptions, WriteOptions} from "../options.js";
 import type {Fields} from "../route-types.js";
 
@@ -7,6 +7,13 @@ import type {Fields} from "../route-types.js";
  * A cursor or a revision also works. After a write, the base names the value that you sent, not the merged value.
  */
 export type DocumentBase = Reading|DocumentWritten|KeyResult|string|number;
+
+/** The result of a document write. */
+export interface DocumentResult extends DocumentWritten {
+  /** Up to 20 parts of the stored value at which the merge had to guess. Read them. */
+  combined: CombinedChange[];
+  combinedCount: number;
+}
 
 /** One side of a conflict: the value that the hub has, or the value that was sent. */
 export type MergeSide = "stored"|"written";
@@ -54,10 +61,17 @@ export interface MergeVersions {
   written: unknown;
 }
 
-/** How concurrent edits of a path merge. `{key}` names the field that identifies a list's items. */
-export type MergeRule = "last"|"sum"|"set"|"whole"|{key: string};
+/** How a text is read. In a swarm, the key's extension names the format. */
+export type DocumentFormat = "text"|"markdown"|"yaml"|"toml"|"json"|"code";
+
+/**
+ * How concurrent edits of a path merge. `{key}` names the field that identifies a list's items, and `{format}` the
+ * format of a text. With `lines`, a merge that would have to guess is a conflict, at the path and below it.
+ */
+export type MergeRule = "last"|"sum"|"set"|"whole"|"lines"|{key: string}|{format: DocumentFormat, lines?: boolean};
 
 export interface MergeOptions extends ReadOptions, Pick<DocumentOptions, "prefer"|"sameChange"> {
   /** Gives paths a rule, as the `merge` of a key policy does. In a path, `*` matches any field or item. */
   rules?: Readonly<Record<string, MergeRule>>;
+  format?: DocumentFormat;
 }

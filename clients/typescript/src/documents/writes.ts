@@ -4,11 +4,11 @@ import {sleep} from "../abort.js";
 import {Api, split} from "../api.js";
 import {hasCode} from "../errors.js";
 import type {EditFields, Write} from "../generated/requests.js";
-import type {DocumentWritten, KeyResult, MergeOutcome, Reading} from "../generated/responses.js";
+import type {KeyResult, MergeOutcome, Reading} from "../generated/responses.js";
 import type {Json} from "../json.js";
 import {restoreOperations} from "../plain-writes.js";
 import {Original, Originals, partsOf, valueOf} from "./originals.js";
-import type {DocumentBase, DocumentOptions, MergeOptions, MergeVersions, UpdateOptions} from "./types.js";
+import type {DocumentBase, DocumentOptions, DocumentResult, MergeOptions, MergeVersions, UpdateOptions} from "./types.js";
 
 const DEFAULT_ATTEMPTS = 100;
 // The pause after a conflict is random, up to a limit that doubles. Longer pauses waste fewer requests on a contended
@@ -56,12 +56,13 @@ function baseText(key: string, base: DocumentBase|undefined): string|number|unde
 }
 
 export async function writeDocument(
-    api: Api, agentId: string, stateKey: string, content: Content, options: DocumentOptions): Promise<DocumentWritten> {
+    api: Api, agentId: string, stateKey: string, content: Content, options: DocumentOptions): Promise<DocumentResult> {
   const {originals} = api.transport;
   const [call, {include, ...given}] = split(options);
   const {fields, sent} = prepare(originals, stateKey, {...given, ...content});
   const parts = {path: {stateKey}, query: {include}, body: {...fields, agentId}};
-  const result = await api.call("POST ~/state/{state_key}/merge", parts, call);
+  const written = await api.call("POST ~/state/{state_key}/merge", parts, call);
+  const result = Object.assign(written, {combined: written.combined ?? [], combinedCount: written.combinedCount ?? 0});
   originals.remember(result, sent);
   return result;
 }
@@ -90,7 +91,7 @@ export class PreparedWrites<Writes extends readonly Write[]|undefined> {
 
 export async function updateDocument(
     api: Api, agentId: string, key: string, read: () => Promise<Reading|undefined>,
-    change: (value: Json|undefined) => unknown, options: UpdateOptions): Promise<DocumentWritten> {
+    change: (value: Json|undefined) => unknown, options: UpdateOptions): Promise<DocumentResult> {
   const {attempts = DEFAULT_ATTEMPTS, ...fields} = options;
   if (!Number.isInteger(attempts) || attempts < 1) {
     throw new RangeError(`attempts must be an integer, at least 1, not ${String(attempts)}`);

@@ -114,6 +114,8 @@ export interface BatchResult {
 export interface KeyResult {
   base?: string;
   changed: boolean;
+  combined?: Array<CombinedChange>;
+  combinedCount?: number;
   dropped?: Array<DocumentConflict>;
   droppedCount?: number;
   duplicates?: Array<DuplicateChange>;
@@ -128,6 +130,8 @@ export interface DocumentWritten {
   agentId?: string;
   base?: string;
   changed: boolean;
+  combined?: Array<CombinedChange>;
+  combinedCount?: number;
   crdtType?: "counter" | "set" | "map" | "register";
   cursor: string;
   dropped?: Array<DocumentConflict>;
@@ -181,6 +185,14 @@ export interface DuplicateChange {
   path: string;
 }
 
+export interface CombinedChange {
+  index?: number;
+  line?: number;
+  path: string;
+  reason: "both_changed" | "parent_changed" | "same_number";
+  value: Json;
+}
+
 export interface DocumentChange {index?: number; line?: number; new?: Json; old?: Json; path: string}
 
 export interface KeptWrite {
@@ -194,6 +206,7 @@ export interface KeptWrite {
 }
 
 export interface MergeOutcome {
+  combined?: Array<CombinedChange>;
   conflicts: Array<DocumentConflict>;
   dropped: Array<DocumentConflict>;
   duplicates: Array<DuplicateChange>;
@@ -435,6 +448,7 @@ export interface ProposalSummary {
 
 export interface PendingWrite {
   base?: number;
+  combined?: Array<CombinedChange>;
   crdtType?: "counter" | "set" | "map" | "register";
   delete?: boolean;
   ifRevision?: number;
@@ -501,6 +515,7 @@ export interface MemoryUsage {
 
 export interface KeyEvent {
   agentId: string;
+  combined?: Array<CombinedChange>;
   crdtType: "counter" | "set" | "map" | "register";
   created?: boolean;
   deleted?: boolean;
@@ -635,6 +650,7 @@ export interface RewindReport {
   changes: Array<{
     after?: Json;
     before?: Json;
+    combined?: Array<CombinedChange>;
     crdtType: "counter" | "set" | "map" | "register";
     deleted?: boolean;
     delta?: {ops?: Array<AppliedOperation>; replace?: Json};

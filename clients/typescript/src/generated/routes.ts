@@ -27,6 +27,7 @@ export interface Routes {
   "POST /v1/merge": {
     body: {
       base?: unknown;
+      format?: "text" | "markdown" | "yaml" | "toml" | "json" | "code";
       merge?: Record<string, unknown>;
       prefer?: "stored" | "written";
       sameChange?: "standard" | "accept" | "refuse";

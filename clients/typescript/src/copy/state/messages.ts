@@ -1,6 +1,6 @@
 // The messages of docs/internals/CopyProtocol.md that the state of a copy reads and writes. Their numbers are exact.
 
-import type {AppliedOperation, DocumentConflict, ErrorCode, Violation} from "../../generated/responses.js";
+import type {AppliedOperation, CombinedChange, DocumentConflict, ErrorCode, Violation} from "../../generated/responses.js";
 import type {CrdtType} from "../../resolution.js";
 import type {Patch} from "./patch.js";
 
@@ -37,6 +37,7 @@ export interface Update {
   decided?: number;
   rejection?: Rejection;
   lost?: LostEdit[];
+  combined?: CombinedChange[];
 }
 
 export interface Opening {
