@@ -314,6 +314,52 @@ class EditorTests(DocumentTestCase):
         self.assertEqual(failures, [])
 
 
+class CombinedTests(DocumentTestCase):
+    def test_a_combined_write_is_marked_in_the_histories(self) -> None:
+        self.write("ann", "clean.sh", "ls -rf build\n")
+        self.write("ann", "clean.sh", "rm -rf build\n")
+        written = f"ls -rf {HOSTILE_LINE}\n"
+        self.post("/state/clean.sh/merge", {"agent_id": "ben", "merge": written, "base_value": "ls -rf build\n"})
+        for view in ("history", "state/key/clean.sh"):
+            self.open(view)
+            self.sees("line 1 · Both sides changed this, and neither wrote the result.")
+            self.assertEqual(self.texts(".combined .badge"), ["Combined"])
+            self.assertRegex(self.texts(".combined pre")[0], "^rm -rf <img src=x")
+            self.assertNoInjection()
+        self.nothingWentWrong("agents/kim")
+
+    @pytest.mark.slow
+    def test_the_guesses_of_completions_copies_and_reverts_are_shown(self) -> None:
+        for key in ("task.sh", "copy.sh"):
+            self.write("ann", key, "ls -rf build\n")
+        self.write("ann", "task.sh", "rm -rf build\n")
+        self.ann.add_task("Clean up")
+        (lease,) = self.ben.claim()
+        self.ben.complete(
+            lease.token, writes=[{"state_key": "task.sh", "merge": "ls -rf task\n", "base_value": "ls -rf build\n"}])
+        with self.ben.state.copy("copy.sh") as copy, copy.edit() as draft:
+            self.write("ann", "copy.sh", "rm -rf build\n")
+            draft.value = "ls -rf copy\n"
+        self.open("history")
+        self.sees("rm -rf copy")
+        self.assertEqual(self.texts(".combined pre"), ["rm -rf copy", "rm -rf task"])
+        self.write("ann", "copy.sh", "echo -rf copy\n")
+        self.open("state/key/copy.sh")
+        revision = self.swarm.state.history("copy.sh")["changes"][1]["revision"]
+        self.field(f"[data-focus='revert {revision}']").click()
+        eventually(lambda: self.texts("dialog .combined pre") == ["echo -rf build"], 15)
+
+    def test_a_conflict_within_a_line_shows_its_words_and_keeps_the_rest(self) -> None:
+        line = "The release ships on Friday, after the {}team has reviewed the notes and the {} build.\n"
+        conflict = self.conflict(
+            "notes.md", line.format("whole ", "final"), line.format("", "final"), line.format("entire ", "last"))
+        self.open(f"conflicts/{conflict}")
+        self.sees("Both sides changed these words.")
+        self.assertEqual(self.texts(".sides > div > :is(pre, .muted)"), ["whole", "No words", "entire"])
+        self.press("Keep all stored")
+        self.becomes("notes.md", line.format("", "last"))
+
+
 class DocumentHistoryTests(DocumentTestCase):
     def test_a_key_shows_its_patches_and_authors_and_a_revert_the_parts_that_stay(self) -> None:
         self.write("ann", "plan", PLAN)

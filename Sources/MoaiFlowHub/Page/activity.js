@@ -1,8 +1,9 @@
 // Describes log entries as sentences.
+import {combinedParts} from "./combined.js";
 import {avatar, rows, sentence} from "./components.js";
 import {inline, joined, plural, time} from "./format.js";
 import {agentLink, link, url} from "./links.js";
-import {refusalOf, subjectOf, verdictOf, writesOf, writtenKeys} from "./log-entries.js";
+import {combinedPartsOf, refusalOf, subjectOf, verdictOf, writesOf, writtenKeys} from "./log-entries.js";
 import {reservedItems} from "./reservations.js";
 import {revertButton} from "./rewind.js";
 import {briefReason, hasGivenUp, isRunner} from "./runner-records.js";
@@ -177,7 +178,11 @@ export function activityList(entries, context, settings = {}) {
   const items = entries.map((entry) => {
     const hasWritten = writesOf(entry).length > 0 && !refusalOf(entry);
     const revert = settings.canRevert && hasWritten && revertButton(entry, context);
-    return [avatar(subjectOf(entry)), sentence(describeEntry(entry, context)), revert, time(entry.appended_at)];
+    const parts = combinedPartsOf(entry);
+    // The list is drawn once, so that it stays expanded.
+    const combined = parts.length > 0 && context.memo(`combined ${entry.revision}`, () => combinedParts(parts));
+    const text = sentence(describeEntry(entry, context), combined);
+    return [avatar(subjectOf(entry)), text, revert, time(entry.appended_at)];
   });
   return items.length > 0 && rows(items);
 }

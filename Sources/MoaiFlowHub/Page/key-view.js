@@ -1,4 +1,5 @@
 // One state key: its value, who wrote which part, and its earlier versions.
+import {combinedParts} from "./combined.js";
 import {avatar, breadcrumb, button, grow, muted, rows, section, viewHeader} from "./components.js";
 import {diff} from "./diff.js";
 import {documentPatch} from "./document-patch.js";
@@ -66,7 +67,7 @@ function historySection(changes, context) {
   const items = changes.map((change) => {
     // A change is drawn once, which saves comparing its words again and keeps its patch expanded.
     const text = context.memo(`change ${change.revision} ${change.timestamp}`, () => {
-      return grow(agentLink(change.agent_id), describeChange(change));
+      return grow(agentLink(change.agent_id), describeChange(change), combinedParts(change.combined));
     });
     return [avatar(change.agent_id), text, revertButton(change, context), time(change.timestamp)];
   });

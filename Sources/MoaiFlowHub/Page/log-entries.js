@@ -38,6 +38,20 @@ export function writtenKeys(entry) {
 export function writesOf({writes, replica}) { return writes ?? replica?.delta?.ops ?? []; }
 
 /**
+ * The parts at which the merges of an entry had to guess. They have a `state_key` if the entry wrote several keys.
+ * @param {Json} entry
+ * @returns {Json[]}
+ */
+export function combinedPartsOf(entry) {
+  if (refusalOf(entry)) return [];
+  // A task's completion has its guesses only in its outcome.
+  const writes = writesOf(entry).length ? writesOf(entry) : writtenKeys(entry);
+  return writes.flatMap(({state_key: key, combined = []}) => {
+    return combined.map((/** @type {Json} */ part) => ({...part, state_key: writes.length > 1 && key}));
+  });
+}
+
+/**
  * Why the hub rejected an entry. A rejected delta counts as applied, because it uses up its numbers.
  * @param {Json} entry
  * @returns {Json | undefined}

@@ -1,4 +1,5 @@
 // Previews and reverts state writes: one write, or everything that an agent wrote since some point.
+import {combinedParts} from "./combined.js";
 import {badge, button, field, growingList, muted, options} from "./components.js";
 import {openDialog} from "./dialog.js";
 import {diff} from "./diff.js";
@@ -39,7 +40,7 @@ function partsThatStay(conflicts) {
 function preview({changes, blocked, conflicts = [], dependents, dependent_count: dependentCount}) {
   const keys = changes.slice(0, keyLimit).map((change) => {
     const name = h("strong", {}, inline(change.state_key), " ", change.deleted && badge("danger", "Will be deleted"));
-    return h("div", {class: "panel card"}, name, changeDetails(change));
+    return h("div", {class: "panel card"}, name, changeDetails(change), combinedParts(change.combined));
   });
   const skipped = blocked.slice(0, keyLimit).map(({state_key: key, detail}) => {
     return h(

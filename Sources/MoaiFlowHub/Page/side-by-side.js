@@ -25,8 +25,27 @@ const reasons = {
   exists: "The edit adds a part that already exists."
 };
 
+/**
+ * Whether a conflict in a text has only the words that collided, and not whole lines.
+ * @param {Json} conflict
+ */
+function isWithinLine({line, shortened, base, stored, written}) {
+  return line !== undefined && !shortened && ![base, stored, written].some(isText);
+}
+
 /** @param {Json} conflict */
-export function explainReason({reason}) { return reasons[reason] ?? inline(reason); }
+export function explainReason(conflict) {
+  if (conflict.reason === "changed" && isWithinLine(conflict)) {
+    return "Both sides changed these words. The choice does not affect the rest of the line.";
+  }
+  return reasons[conflict.reason] ?? inline(conflict.reason);
+}
+
+/** @param {Json} conflict */
+function absentLabel(conflict) {
+  if (conflict.line !== undefined) return isWithinLine(conflict) ? "No words" : "No lines";
+  return conflict.index === undefined ? "No value" : "No items";
+}
 
 /**
  * Returns the content of each version's cell, by the version's name.
@@ -60,7 +79,7 @@ function versionCells(conflict) {
  */
 export function sideBySide(conflict, headings, {note, showsKey}) {
   const cells = versionCells(conflict);
-  const absent = conflict.line === undefined ? conflict.index === undefined ? "No value" : "No items" : "No lines";
+  const absent = absentLabel(conflict);
   const columns = Object.entries(headings).map(([name, heading]) => {
     return h("div", {"data-side": name}, h("div", {class: "side-heading"}, heading), cells[name] ?? muted(absent));
   });
