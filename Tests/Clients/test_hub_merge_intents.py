@@ -13,6 +13,7 @@ from intents.intent import Agreement
 from intents.orders import acceptable_orders
 from intents.readers import Malformed
 from intents.shapes import SHAPES
+from intents.shapes.markdown import BULLET, HANDBOOK, PARAGRAPH, PROSE_SUBSECTION, SECTION
 from intents.shapes.plain_text import GROUP, OWNERS, RULE
 from intents.tree import Node
 from intents.trials import count_verdicts, hub_ways
@@ -174,6 +175,30 @@ def test_a_move_against_a_removal_may_be_refused_but_must_not_restore_the_line()
 )
 def test_only_the_order_that_no_writer_chose_is_open(writes, orders):
     assert set(map("".join, acceptable_orders(set("".join(writes)), "abc", writes))) == orders
+
+
+def handbook(*parts: str) -> Node:
+    """A handbook with one subsection. A part's name starts with "-" if it is a bullet."""
+
+    def node(kind, name, **children):
+        fields = {"name": name} | {field: values[0] for field, values in kind.fields.items()}
+        return Node(name, kind, fields, {slot: children.get(slot, []) for slot in kind.slots})
+
+    blocks = [node(PARAGRAPH, name) for name in parts if not name.startswith("-")]
+    bullets = [node(BULLET, name) for name in parts if name.startswith("-")]
+    subsection = node(PROSE_SUBSECTION, "Backups", blocks=blocks, bullets=bullets)
+    return node(HANDBOOK.root, "root", sections=[node(SECTION, "Storage", subsections=[subsection])])
+
+
+def test_a_new_bullet_and_a_new_paragraph_at_one_place_may_come_in_either_order():
+    case = Case("handbook", HANDBOOK, handbook("old"), [handbook("old", "-bullet"), handbook("old", "new")])
+    *headings, old, new, bullet = case.meant.removesuffix("\n").split("\n\n")
+
+    def verdict(*blocks):
+        return case.judge(Accepted("\n\n".join([*headings, *blocks]) + "\n"))
+
+    assert verdict(old, new, bullet) is verdict(old, bullet, new) is Verdict.AS_MEANT
+    assert verdict(bullet, old, new) is Verdict.SILENTLY_WRONG
 
 
 # The readers

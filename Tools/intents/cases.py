@@ -41,6 +41,7 @@ class Case:
         self.base = shape.render(base)
         self.writes = [shape.render(write) for write in writes]
         self.intent = Intent(base, writes)
+        self._trees = (base, writes)
 
     @property
     def meant(self) -> Version | None:
@@ -58,7 +59,15 @@ class Case:
     def _is_meant(self, result: Version) -> bool:
         if isinstance(result, str) != isinstance(self.base, str):
             return False
-        versions = [self.shape.render(tree) for tree in self.intent.results()]
+        return self._allows(self.intent, result) or self._allows(self._joined_intent(), result)
+
+    def _joined_intent(self) -> Intent:
+        """At the boundary of two adjoining slots, two writers' insertions are at one place, so either may be first."""
+        base, writes = self._trees
+        return Intent(base.joined(), [write.joined() for write in writes])
+
+    def _allows(self, intent: Intent, result: Version) -> bool:
+        versions = [self.shape.render(tree) for tree in intent.results()]
         if isinstance(result, str) and result in versions:
             return True
         try:

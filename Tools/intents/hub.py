@@ -27,7 +27,7 @@ class HubWriters:
                 written = writer.merge(key, version, base=base, keep=False)
             except MergeConflict:
                 return Refused()
-            has_warning |= bool(getattr(written, "combined", None))
+            has_warning |= bool(written.combined)
         return Accepted(self._owner.value(key), has_warning)
 
     def edit_copies(self, case: Case) -> Outcome:
@@ -49,7 +49,7 @@ class HubWriters:
                     raise
                 return Refused(is_by_design=case.intent.has_equal_edits)
             value = second.value
-        return Accepted(value, any(getattr(change, "combined", None) for change in changes))
+        return Accepted(value, any(change.combined for change in changes))
 
     def _store_base(self, case: Case) -> str:
         key = f"cases/{next(self._numbers)}" + (f".{case.shape.extension}" if case.shape.extension else "")

@@ -43,6 +43,8 @@ class Kind:
     operations: Operation = ITEM
     # A key's name is unique only among its siblings, so two writers can add the same key. Other names never repeat.
     is_key: bool = False
+    # Slots whose children are rendered as one sequence. A text does not show where one of them ends.
+    adjoining: tuple[str, ...] = ()
 
 
 class Place(NamedTuple):
@@ -66,6 +68,14 @@ class Node:
 
     def copy(self) -> "Node":
         children = {slot: [child.copy() for child in nodes] for slot, nodes in self.children.items()}
+        return Node(self.id, self.kind, dict(self.fields), children)
+
+    def joined(self) -> "Node":
+        """Returns a copy in which the first of a kind's adjoining slots has the children of all of them."""
+        children = {slot: [child.joined() for child in nodes] for slot, nodes in self.children.items()}
+        for slot in self.kind.adjoining[1:]:
+            children[self.kind.adjoining[0]] += children[slot]
+            children[slot] = []
         return Node(self.id, self.kind, dict(self.fields), children)
 
     def descendants(self) -> Iterator[tuple["Node", Place]]:

@@ -1,5 +1,6 @@
 """Markdown: a handbook with all kinds of block, a nested checklist and a changelog."""
 
+import itertools
 import textwrap
 from collections.abc import Iterable, Iterator
 
@@ -21,7 +22,11 @@ BULLET = Kind("bullet", SUBJECTS, {"action": ACTIONS, "stage": STAGES})
 BLOCKS = Slot([PARAGRAPH, PARAGRAPH, FENCE], 1, 2)
 TABLE_SUBSECTION = Kind("table subsection", TOPICS, slots={"rows": Slot([ROW], 2, 3)}, operations=PARENT)
 PROSE_SUBSECTION = Kind(
-    "prose subsection", TOPICS, slots={"blocks": BLOCKS, "bullets": Slot([BULLET], 0, 3)}, operations=PARENT
+    "prose subsection",
+    TOPICS,
+    slots={"blocks": BLOCKS, "bullets": Slot([BULLET], 0, 3)},
+    operations=PARENT,
+    adjoining=("blocks", "bullets"),
 )
 SECTION = Kind(
     "section",
@@ -47,8 +52,11 @@ def subsection_blocks(subsection: Node) -> Iterator[str]:
         rows = [row.fill("| {name} | {owner} | {period} |") for row in subsection["rows"]]
         yield "\n".join(["| Data | Owner | Review |", "| --- | --- | --- |", *rows])
     else:
-        yield from map(render_block, subsection["blocks"])
-        yield "\n".join(bullet.fill("- Always {action} the {name} in {stage}.") for bullet in subsection["bullets"])
+        for kind, parts in itertools.groupby(subsection["blocks"] + subsection["bullets"], lambda part: part.kind):
+            if kind is BULLET:
+                yield "\n".join(bullet.fill("- Always {action} the {name} in {stage}.") for bullet in parts)
+            else:
+                yield from map(render_block, parts)
 
 
 def render_handbook(root: Node) -> str:
