@@ -32,6 +32,8 @@ package struct Merge: Equatable, Sendable {
   /// The conflicting files that have a merge driver, and the drivers' error output.
   package var driverFiles: Set<String> = []
   package var driverErrors = ""
+  /// The changelogs and union files that have both sides of a conflict, without markers. A person should read them.
+  package var keptBoth: [String] = []
 
   package init(tip: ObjectID, tree: ObjectID, conflicts: [String] = [], conflictEntries: [String] = []) {
     (self.tip, self.tree, self.conflicts, self.conflictEntries) = (tip, tree, conflicts, conflictEntries)

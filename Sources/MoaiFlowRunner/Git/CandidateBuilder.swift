@@ -34,8 +34,9 @@ struct CandidateBuilder: Sendable {
   {
     try stage.repair()
     var merge = try merge(work, onto: tip, since: bases)
-    if message.text.contains(LoggedCommit.revertPrefix), message.task == nil {
-      merge = try removingRevertedLines(of: work, from: merge)
+    if message.text.contains(LoggedCommit.revertPrefix), message.task == nil, merge.conflicts.isEmpty {
+      let files = UnionFiles(git: stage.git, slot: slot, template: project.template)
+      merge.tree = try files.removingLines(revertedBy: work, from: merge)
     }
     guard merge.conflicts.isEmpty else { return .conflict(merge) }
     if try stage.git.run(["rev-parse", "\(tip)^{tree}"]) == merge.tree { return .empty }
@@ -66,7 +67,8 @@ struct CandidateBuilder: Sendable {
     let options = ["--no-gpg-sign", "-m", "Target"] + bases.flatMap { ["-p", $0] }
     let target = try git.run(["commit-tree"] + options + ["\(tip)^{tree}"])
     let sides = [target, work].map { $0 + ConflictMarkers.labelSuffix }
-    let output = try git.output(["merge-tree", "--write-tree", "-z", "--no-messages"] + sides, allowing: 0...1)
+    let command = ["merge-tree", "--write-tree", "-z", "--no-messages"] + sides
+    let output = try git.output(command, allowing: 0...1)
     let entries = Array(output.fields.dropFirst())
     // A merge driver's own output comes before the tree.
     guard let tree = output.fields.first.map({ String($0.suffix(tip.count)) }), (output.status == 0) == entries.isEmpty
@@ -75,36 +77,14 @@ struct CandidateBuilder: Sendable {
         outcome: .failed("git cannot merge the work with the target: \(output.errors)", mayRetry: true))
     }
     var merge = Merge(tip: tip, tree: tree, conflicts: Set(entries.map(\.afterTab)).sorted(), conflictEntries: entries)
+    merge = try UnionFiles(git: git, slot: slot, template: project.template).remerge(merge, madeBy: command)
     guard !entries.isEmpty else { return merge }
     merge.driverFiles = try filesWithDrivers(among: merge.conflicts, using: git)
     if !merge.driverFiles.isEmpty { merge.driverErrors = project.redactor.redact(output.errors).oneLine(bytes: 500) }
-    return try regenerateConflicts(of: merge).map { Merge(tip: tip, tree: $0) } ?? merge
-  }
-
-  /// A union merge keeps a line that a revert deletes, if later work has added lines beside it.
-  private func removingRevertedLines(of work: ObjectID, from merge: Merge) throws -> Merge {
-    var git = stage.git
-    try PrivateFiles.write(project.template.attributes.utf8, to: slot.path("attributes"))
-    git.settings.append("core.attributesFile=\(slot.path("attributes"))")
-    var merge = merge
-    for change in merge.conflicts.isEmpty ? try git.changes(from: "\(work)^", to: work) : []
-    where try git.output(["check-attr", "-z", "merge", "--", change.path]).fields.last == "union" {
-      let versions = try ["\(work)^", work, merge.tip, merge.tree].map {
-        try git.output(["cat-file", "blob", "\($0):\(change.path)"], allowing: 0...128).bytes.split(
-          separator: 10, omittingEmptySubsequences: false)
-      }
-      let deleted = Set(versions[0]).subtracting(versions[1]).filter { line in
-        versions[2].count { $0 == line } == 1 && line.first != UInt8(ascii: "#")
-      }
-      guard versions[3].contains(where: deleted.contains) else { continue }
-      let blob = try git.run(
-        ["hash-object", "-w", "--stdin"],
-        input: Array(versions[3].filter { !deleted.contains($0) }.joined(separator: [10])))
-      try stage.reset(to: merge.tree, head: merge.tip, deleting: .nothing)
-      try git.run(["update-index", "--cacheinfo", "100644", blob, change.path])
-      merge = Merge(tip: merge.tip, tree: try git.run(["write-tree"]))
-    }
-    return merge
+    guard let regenerated = try regenerateConflicts(of: merge) else { return merge }
+    var resolved = Merge(tip: tip, tree: regenerated)
+    resolved.keptBoth = merge.keptBoth
+    return resolved
   }
 
   private func filesWithDrivers(among paths: [String], using git: Git) throws -> Set<String> {

@@ -83,6 +83,9 @@ struct CloneTemplate: Sendable {
     attributes = union.joined() + "*.json !merge\n" + global
   }
 
+  /// The settings that define the project's merge drivers.
+  var mergeDriverKeys: [String] { drivers.keys.filter { $0.hasSuffix(".driver") } }
+
   var filterNames: Set<String> {
     Set(
       drivers.keys.filter { $0.hasPrefix("filter.") }.map {

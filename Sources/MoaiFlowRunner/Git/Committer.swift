@@ -29,7 +29,7 @@ struct Committer: Sendable {
       try stage.git.run(["update-index", "-z", "--remove", "--stdin"], input: changed)
       let tree = try stage.git.run(["write-tree"])
       if tree != merge.tree, fixes < Committer.fixLimit {
-        merge = Merge(tip: merge.tip, tree: tree)
+        merge.tree = tree
         fixes += 1
       } else if let next = message.withFallbackSubject {
         message = next

@@ -132,6 +132,9 @@ struct Landing: Sendable {
       result.testChanges.append("\(tests.count - RunnerLimits.listLength) more changes to tests are not listed")
     }
     for finding in result.testChanges { attempt.progress.note("\(attempt.title): \(finding)", tone: .warning) }
+    if !candidate.merge.keptBoth.isEmpty {
+      attempt.progress.note("\(attempt.title): \(UnionFiles.warning(about: candidate.merge.keptBoth))", tone: .warning)
+    }
     guard let task = attempt.task else { return }
     result.size = try await onThread { try attempt.git.size(of: candidate.commit, since: candidate.merge.tip) }
     result.files = candidate.changes.prefix(RunnerLimits.listLength).map { $0.path.shortened(bytes: 200) }
@@ -140,6 +143,7 @@ struct Landing: Sendable {
     try await task.renew(stop: attempt.stop)
     task.record { [result] work in
       work.result = result
+      work.addKeptBoth(of: candidate.merge)
       work.droppedEdits = Set(work.conflicts).subtracting(candidate.changes.map(\.path)).sorted()
     }
     try await task.flush(attempt.log.record.cost, to: attempt.state)

@@ -51,6 +51,7 @@ struct AgentSession: Sendable {
     self.merge = merge
     attempt.task?.record {
       $0.conflicts = Array(Set($0.conflicts + merge.conflicts).sorted().prefix(RunnerLimits.listLength))
+      $0.addKeptBoth(of: merge)
     }
     try await onThread { [folder] in try folder.update(to: merge) }
   }

@@ -69,6 +69,7 @@ package struct TaskReport: Sendable {
       result?.testChanges ?? [],
       work.droppedEdits.isEmpty || result == nil
         ? [] : ["Dropped its own edit in a conflict: \(work.droppedEdits.summarized)"],
+      work.keptBoth.isEmpty || result == nil ? [] : [UnionFiles.warning(about: work.keptBoth)],
       weakCheck.map { [$0] } ?? [],
       outcome == .noChange && result?.taskCheck == nil
         ? ["The task has no check of its own to confirm that it needed no change"] : [],

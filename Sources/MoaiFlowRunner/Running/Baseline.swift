@@ -40,6 +40,7 @@ struct Baseline: Sendable {
     if let note = proposal.note { attempt.progress.note(note) }
     let tip = proposal.new
     if let warning = proposal.warning { try await warn(warning) }
+    if !proposal.keptBoth.isEmpty { try await warn(UnionFiles.warning(about: proposal.keptBoth.sorted())) }
     let hint = try await onThread { try PullRequestHint(for: project, bodyFile: context.access.runs.reportFile) }
     try await context.run.update { run in
       run.pullRequest = hint

@@ -18,6 +18,8 @@ struct TaskWork: Equatable, Sendable {
   var conflicts: [String] = []
   /// The conflicts that the agent resolved by dropping its own edit.
   var droppedEdits: [String] = []
+  /// The files of ``Merge/keptBoth`` in all merges that became a part of the work.
+  var keptBoth: [String] = []
   /// The work that last passed all gates.
   var result: WorkResult?
   var isReverted = false
@@ -35,10 +37,15 @@ struct TaskWork: Equatable, Sendable {
     .adding(\.flakes) { .some("flakes", $0, .string) }
     .adding(\.conflicts) { .some("conflicts", $0, .string) }
     .adding(\.droppedEdits) { .some("dropped_edits", $0, .string) }
+    .adding(\.keptBoth) { .some("kept_both", $0, .string) }
     .adding(\.result) { .optional("result", $0, WorkResult.form.form) }
     .adding(\.isReverted) { .field("reverted", $0, .flag) }
     .adding(\.copy) { .optional("copy", $0, .task) }
     .adding(\.original) { .optional("original", $0, .task) }
+
+  mutating func addKeptBoth(of merge: Merge) {
+    keptBoth = Array(Set(keptBoth + merge.keptBoth).sorted().prefix(RunnerLimits.listLength))
+  }
 }
 
 /// The description of work that has passed all gates.

@@ -46,7 +46,7 @@ package struct RunnerSettings: Sendable {
   package var copied: [String] = []
   /// Untracked files that survive from one check to the next, in the syntax of `.gitignore`.
   package var cached: [String] = []
-  /// Files in which a merge keeps the lines of both sides, in the syntax of `.gitattributes`.
+  /// Files that are merged like changelogs and never conflict, in the syntax of `.gitattributes`.
   package var union: [String] = []
   package var regenerations: [Regeneration] = []
   package var capabilities: [String] = []

@@ -10,6 +10,8 @@ struct TargetRefresh: Sendable {
     /// Whether the new tip has only the base and work for it.
     var followsBase = true
     var warning: String?
+    /// The files of ``Merge/keptBoth`` in the merges that lead to the new tip.
+    var keptBoth: Set<String> = []
   }
 
   let project: RunnerProject
@@ -81,9 +83,9 @@ struct TargetRefresh: Sendable {
       // A merge keeps the IDs of the commits, which may be in an open pull request.
       let isWhole = unmerged.count == search.commits.count
       if isWhole, try git.isAncestor(base.commit, of: tip) { return Proposal(old: tip, new: tip) }
-      let note =
+      proposal = isWhole ? try merge(into: tip) : try rebase(unmerged.map(\.id), from: tip)
+      proposal.note =
         "\(name) starts from the latest \(base.label), and carries over \(counted(unmerged.count, "unmerged commit"))."
-      proposal = Proposal(old: tip, new: isWhole ? try merge(into: tip) : try rebase(unmerged.map(\.id)), note: note)
     }
     if case let edited = work.filter({ search.edited[$0.id] != nil }), !edited.isEmpty {
       proposal.warning =
@@ -92,16 +94,21 @@ struct TargetRefresh: Sendable {
     return proposal
   }
 
-  private func merge(into tip: ObjectID) throws -> ObjectID {
+  private func merge(into tip: ObjectID) throws -> Proposal {
     let bases = [tip] + (try project.target.landedSources(of: base.commit, notIn: tip, using: git))
-    let tree = try cleanTree(of: try builder.merge(base.commit, onto: tip, since: bases))
-    return try commit(tree, parents: [tip, base.commit], message: "Merge \(base.label) into \(name)\n", using: git)
+    let merge = try builder.merge(base.commit, onto: tip, since: bases)
+    let message = "Merge \(base.label) into \(name)\n"
+    let new = try commit(try cleanTree(of: merge), parents: [tip, base.commit], message: message, using: git)
+    return Proposal(old: tip, new: new, keptBoth: Set(merge.keptBoth))
   }
 
-  private func rebase(_ commits: [ObjectID]) throws -> ObjectID {
-    try commits.reduce(base.commit) { tip, original in
+  private func rebase(_ commits: [ObjectID], from old: ObjectID) throws -> Proposal {
+    var keptBoth: Set<String> = []
+    let new = try commits.reduce(base.commit) { tip, original in
       if try git.presence(of: original, since: "\(original)^", in: tip) == .present { return tip }
-      let tree = try cleanTree(of: try builder.merge(original, onto: tip, since: ["\(original)^"]))
+      let merge = try builder.merge(original, onto: tip, since: ["\(original)^"])
+      let tree = try cleanTree(of: merge)
+      keptBoth.formUnion(merge.keptBoth)
       let fields = try git.run(["log", "-1", "--format=%an%x00%ae%x00%aI%x00%B", original, "--"])
         .split(separator: "\0", omittingEmptySubsequences: false).map(String.init)
       var asAuthor = git
@@ -110,6 +117,7 @@ struct TargetRefresh: Sendable {
       }
       return try commit(tree, parents: [tip], message: fields.last ?? "", using: asAuthor)
     }
+    return Proposal(old: old, new: new, keptBoth: keptBoth)
   }
 
   private func cleanTree(of merge: Merge) throws(WorkspaceError) -> ObjectID {

@@ -47,7 +47,8 @@ struct LandingOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "Merge these files by keeping the lines of both sides, as for changelogs. Can be repeated.", valueName: "pattern")
+      "Merge these files like changelogs: where edits conflict, keep both sides. Can be repeated.",
+      valueName: "pattern")
   )
   var union: [String] = []
 

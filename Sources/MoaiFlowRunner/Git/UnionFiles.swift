@@ -1,0 +1,112 @@
+import Foundation
+import MoaiCRDT
+import MoaiFlow
+import MoaiFlowWorkspace
+
+/// Merges changelogs and other files with the attribute `merge=union` by their structure, with `FileMerge`.
+///
+/// Git's union merge interleaves two sections that share lines, and can put an entry under the wrong heading. It still
+/// runs first, so that git decides about renames, modes and deletions. Only the contents are then replaced.
+struct UnionFiles {
+  /// Runs in the stage. To merge, it needs ``CloneTemplate/attributes``.
+  let git: Git
+  let slot: Slot
+  let template: CloneTemplate
+
+  /// - Parameters:
+  ///   - merge: git's own result.
+  ///   - command: the `git merge-tree` command that gave this result.
+  func remerge(_ merge: Merge, madeBy command: [String]) throws(WorkspaceError) -> Merge {
+    var merge = merge
+    var updates: [String] = []
+    let files = Dictionary(grouping: try unionEntries(of: command), by: \.afterTab)
+    for (path, entries) in files.sorted(by: { $0.key < $1.key }) where !merge.conflicts.contains(path) {
+      guard let mode = try mode(of: path, in: merge.tree), let result = try fileMerge(of: entries, at: path) else {
+        // Git's result stays, and may have interleaved the two sides.
+        merge.keptBoth.append(path)
+        continue
+      }
+      if result.conflictCount > 0 { merge.keptBoth.append(path) }
+      let blob = try git.run(["hash-object", "-w", "--stdin"], input: result.text)
+      updates.append("\(mode) \(blob)\t\(path)")
+    }
+    merge.tree = try writeTree(merge.tree, with: updates)
+    return merge
+  }
+
+  /// Finishes a revert in the files that have kept both sides, and returns the new tree.
+  ///
+  /// A revert that removes a heading conflicts with later entries under it. Keeping both would keep the reverted entry too.
+  func removingLines(revertedBy work: ObjectID, from merge: Merge) throws -> ObjectID {
+    let lineFeed = UInt8(ascii: "\n")
+    var updates: [String] = []
+    for path in merge.keptBoth {
+      func lines(in revision: String) throws -> [ArraySlice<UInt8>] {
+        try git.output(["cat-file", "blob", "\(revision):\(path)"], allowing: 0...128).bytes
+          .split(separator: lineFeed, omittingEmptySubsequences: false)
+      }
+      let onTip = try lines(in: merge.tip)
+      let reverted = Set(try lines(in: "\(work)^")).subtracting(try lines(in: work)).filter { line in
+        onTip.count { $0 == line } == 1 && line.first != UInt8(ascii: "#")
+      }
+      guard !reverted.isEmpty, let mode = try mode(of: path, in: merge.tree) else { continue }
+      let text = try lines(in: merge.tree).filter { !reverted.contains($0) }.joined(separator: [lineFeed])
+      let blob = try git.run(["hash-object", "-w", "--stdin"], input: Array(text))
+      updates.append("\(mode) \(blob)\t\(path)")
+    }
+    return try writeTree(merge.tree, with: updates)
+  }
+
+  /// The warning for a person about ``Merge/keptBoth``.
+  static func warning(about paths: [String]) -> String {
+    "Kept both sides of overlapping edits in \(paths.summarized). Read the result, and remove what is repeated or outdated"
+  }
+
+  /// Repeats the merge with a union driver that always reports a conflict, which makes git list the three versions.
+  ///
+  /// - Returns: the entries of the union files that both sides changed, and of the files that really conflict.
+  private func unionEntries(of command: [String]) throws(WorkspaceError) -> [String] {
+    let union = "merge.union.driver"
+    guard !template.mergeDriverKeys.contains(union) else { return [] }
+    var git = git
+    // The project's drivers have already run. Ours still merges, because git may use its result as one of the versions.
+    git.settings += template.mergeDriverKeys.map { "\($0)=true" }
+    git.settings.append("\(union)=git merge-file --union %A %O %B; exit 1")
+    return Array(try git.output(command, allowing: 0...1).fields.dropFirst())
+  }
+
+  /// Nil if a version is not UTF-8 text, or is too large.
+  private func fileMerge(of entries: [String], at path: String) throws(WorkspaceError) -> FileMerge? {
+    var texts: [Substring: UTF8String] = [:]
+    for entry in entries {
+      // The format is "MODE BLOB STAGE\tPATH".
+      let fields = entry.prefix { $0 != "\t" }.split(separator: " ")
+      let blob = String(fields[1])
+      guard let size = Int(try git.run(["cat-file", "-s", blob])), size <= JSONLimits.default.bytes,
+        let text = FileMerge.text(of: try git.output(["cat-file", "blob", blob]).bytes)
+      else { return nil }
+      texts[fields[2]] = text
+    }
+    guard let ours = texts["2"], let theirs = texts["3"] else { return nil }
+    return FileMerge(
+      base: texts["1"], ours: ours, theirs: theirs, format: DocumentFormat(fileName: path), style: .bothBlocks)
+  }
+
+  /// Nil if git cannot find the file, because its real name is not UTF-8.
+  private func mode(of path: String, in tree: ObjectID) throws(WorkspaceError) -> Substring? {
+    try git.output(["ls-tree", "-z", tree, "--", ":(literal)\(path)"]).fields.first?.prefix(while: \.isNumber)
+  }
+
+  /// Uses a temporary index, because the stage's index must keep describing the stage's files.
+  private func writeTree(_ tree: ObjectID, with updates: [String]) throws(WorkspaceError) -> ObjectID {
+    guard !updates.isEmpty else { return tree }
+    let index = slot.path("union.index")
+    unlink(index + ".lock")
+    defer { unlink(index) }
+    var git = git
+    git.environment["GIT_INDEX_FILE"] = index
+    try git.run(["read-tree", tree])
+    try git.run(["update-index", "-z", "--index-info"], input: updates.nulSeparated)
+    return try git.run(["write-tree"])
+  }
+}
