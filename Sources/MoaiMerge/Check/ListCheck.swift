@@ -4,28 +4,37 @@ import MoaiCRDT
 ///
 /// ``MoveCheck`` covers items that went to another list.
 struct ListCheck {
+  private let whole: Sides<[StateValue]>
+  private let middle: ([StateValue]) -> [StateValue]
+  /// The middle of each version.
   private let lists: Sides<[StateValue]>
   private let keyField: UTF8String?
   private let stored: [StateValue: Int]
   private let written: [StateValue: Int]
 
-  /// - Parameter keyField: the field whose values must not repeat.
-  init(_ lists: Sides<[StateValue]>, keyField: UTF8String?) {
-    self.lists = lists
+  /// - Parameters:
+  ///   - keyField: the field whose values must not repeat.
+  ///   - changed: the items of the base that any side may have changed. The others are not compared.
+  init(_ lists: Sides<[StateValue]>, keyField: UTF8String?, changed: Range<Int>? = nil) {
+    whole = lists
     self.keyField = keyField
-    stored = lists.stored.growth(since: lists.base)
-    written = lists.written.growth(since: lists.base)
+    let head = changed?.lowerBound ?? 0
+    let tail = lists.base.count - (changed?.upperBound ?? lists.base.count)
+    middle = { Array($0.dropFirst(head).dropLast(tail)) }
+    self.lists = lists.map(middle)
+    stored = self.lists.stored.growth(since: self.lists.base)
+    written = self.lists.written.growth(since: self.lists.base)
   }
 
   var hasSharedRemoval: Bool { written.contains { $0.value < 0 && stored[$0.key] ?? 0 < 0 } }
 
   func accepts(_ result: [StateValue]) -> Bool {
-    keepsCounts(result) && keepsKeysUnique(result) && keepsInsertionsWhole(result)
+    keepsCounts(result) && keepsKeysUnique(result) && keepsInsertionsWhole(middle(result))
   }
 
   /// Whether the result has each item as often as the changes of both sides demand.
   func keepsCounts(_ result: [StateValue]) -> Bool {
-    let applied = result.growth(since: lists.stored)
+    let applied = middle(result).growth(since: lists.stored)
     return applied.keys.allSatisfy { written[$0] != nil }
       && written.allSatisfy { item, wanted in
         // A change that both sides made counts once or twice.
@@ -44,7 +53,7 @@ struct ListCheck {
       return Set(items.lazy.compactMap { $0.objectValue?[keyField] }.filter { !seen.insert($0).inserted })
     }
     let repeated = repeatedKeys(result)
-    return repeated.isEmpty || repeated.isSubset(of: repeatedKeys(lists.stored).union(repeatedKeys(lists.written)))
+    return repeated.isEmpty || repeated.isSubset(of: repeatedKeys(whole.stored).union(repeatedKeys(whole.written)))
   }
 
   /// Whether each side that only inserted some items has them in the result in one piece.

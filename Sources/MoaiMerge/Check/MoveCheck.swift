@@ -20,6 +20,8 @@ enum MoveCheck {
     let changes = [versions.stored, versions.written].map {
       ListChanges(from: versions.base, to: $0, rules: rules, at: path)
     }
+    guard changes[0].added != changes[1].added else { return [] }
+    guard budget.spend(changes[0].cost + changes[1].cost) else { return nil }
     let added = changes.map { Set($0.added) }
     guard added[0] != added[1] else { return [] }
     let taken = Set(changes[0].removed).intersection(changes[1].removed).filter { !settled.contains($0.value) }

@@ -157,3 +157,21 @@ struct PartCensus {
     }
   }
 }
+
+extension PartCensus {
+  /// The next part below the same parent. The lines of a block count as siblings of the parts around the block.
+  func sibling(after part: Int, in version: Version) -> Int? {
+    let parts = self[version].parts
+    var next = parts[part].end
+    if next < parts.count, parts[next].isBlock { next += 1 }
+    return next < parts.count && parent(of: next, in: version) == parent(of: part, in: version) ? next : nil
+  }
+
+  func sibling(before part: Int, in version: Version) -> Int? {
+    let own = parent(of: part, in: version)
+    var previous = part - 1
+    if self[version].parts[previous].isBlock { previous -= 1 }
+    while previous != own, parent(of: previous, in: version) != own { previous = parent(of: previous, in: version) }
+    return previous == own ? nil : previous
+  }
+}

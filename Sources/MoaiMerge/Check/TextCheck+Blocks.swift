@@ -34,7 +34,7 @@ extension TextCheck {
       guard unexpected.contains(census.identity(of: part, in: .result)) else { continue }
       let parent = census.parentIdentity(of: part, in: .result)
       let own = lines(of: part, in: .result)
-      let strays = own.filter { spareLines[parent]?.contains($0) != true }
+      let strays = own.filter { census.count($0, in: .base) > 0 && spareLines[parent]?.contains($0) != true }
       guard strays.isEmpty else {
         refuse(.identity, .changed, [census.identity(of: part, in: .result)] + strays)
         continue

@@ -146,46 +146,26 @@ extension TextCheck {
       }
     }
     guard hasReordered else { return }
-    // The parts of each identity that stays below one parent.
-    let places = (0..<census.identityCount).map { identity -> (parent: Int, parts: [Int])? in
-      guard Version.allCases.allSatisfy({ census.count(identity, in: $0) == 1 }) else { return nil }
-      let parts = Version.allCases.map { census.first(identity, in: $0) ?? 0 }
-      let parents = zip(parts, Version.allCases).map(census.parentIdentity)
-      guard parts[0] > 0, !census[.base].parts[parts[0]].isBlock, parents.allSatisfy({ $0 == parents[0] }) else {
-        return nil
+    // For each identity that stays below one parent, that parent.
+    let parents = (0..<census.identityCount).map { identity -> Int? in
+      guard let old = census.only(identity, in: .base), old > 0, !census[.base].parts[old].isBlock else { return nil }
+      let parent = census.parentIdentity(of: old, in: .base)
+      func stays(in version: Version) -> Bool {
+        census.only(identity, in: version).map { census.parentIdentity(of: $0, in: version) } == parent
       }
-      return (parents[0], parts)
+      return stays(in: .stored) && stays(in: .written) && stays(in: .result) ? parent : nil
     }
     for version in [Version.stored, .written, .result] {
-      var previous: [Int: Int] = [:]
+      var previous = [Int?](repeating: nil, count: census.identityCount)
       for part in census[version].parts.indices {
         let identity = census.identity(of: part, in: version)
-        guard let place = places[identity], let before = previous.updateValue(identity, forKey: place.parent),
-          let other = places[before]
-        else { continue }
-        let ascends = zip(other.parts, place.parts).map(<)
-        if ascends[3] != Sides(base: ascends[0], stored: ascends[1], written: ascends[2]).changed {
-          refuse(.place, .moved, [before, identity])
+        guard let parent = parents[identity], let before = exchange(&previous[parent], with: identity) else { continue }
+        func ascends(in version: Version) -> Bool {
+          census.first(before, in: version) ?? 0 < census.first(identity, in: version) ?? 0
         }
+        let authors = Sides(base: ascends(in: .base), stored: ascends(in: .stored), written: ascends(in: .written))
+        if ascends(in: .result) != authors.changed { refuse(.place, .moved, [before, identity]) }
       }
     }
-  }
-}
-
-extension PartCensus {
-  /// The next part below the same parent. The lines of a block count as siblings of the parts around the block.
-  func sibling(after part: Int, in version: Version) -> Int? {
-    let parts = self[version].parts
-    var next = parts[part].end
-    if next < parts.count, parts[next].isBlock { next += 1 }
-    return next < parts.count && parent(of: next, in: version) == parent(of: part, in: version) ? next : nil
-  }
-
-  func sibling(before part: Int, in version: Version) -> Int? {
-    let own = parent(of: part, in: version)
-    var previous = part - 1
-    if self[version].parts[previous].isBlock { previous -= 1 }
-    while previous != own, parent(of: previous, in: version) != own { previous = parent(of: previous, in: version) }
-    return previous == own ? nil : previous
   }
 }

@@ -20,6 +20,9 @@ struct TextCheck {
     var guesses: [(reason: CombinedChange.Reason, lines: Range<Int>)] = []
     /// Whether steps that each side has numbered in sequence are out of sequence. That breaks no law.
     var isMisnumbered = false
+
+    /// The budget did not suffice for the check.
+    static let tooComplex = Verdict(violations: [Violation(law: .identity, reason: .tooComplex)])
   }
 
   /// The most violations that get their lines. A text with more is one conflict.
@@ -46,9 +49,7 @@ struct TextCheck {
     options: TextOptions
   ) -> Verdict {
     var check = TextCheck(census: PartCensus(versions, result: result), words: words, options: options)
-    guard check.census.findRewrites(using: words) else {
-      return Verdict(violations: [Violation(law: .identity, reason: .tooComplex)])
-    }
+    guard check.census.findRewrites(using: words) else { return .tooComplex }
     for (version, ranges) in zip(Version.allCases, settled) { check.noteSettled(ranges, in: version) }
     check.checkForm()
     check.checkIdentities()

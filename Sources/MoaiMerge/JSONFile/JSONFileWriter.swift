@@ -76,6 +76,9 @@ struct JSONFileWriter {
     if let side = fitting.first(where: isAlone) ?? (isContainer ? nil : fitting.first) {
       return text += sources[side]?.text ?? []
     }
+    // Without the budget, the text stays incomplete, and its check fails.
+    let count = sources.all.reduce(0) { $0 + ($1?.node.items.count ?? 0) }
+    guard budget.spend(min(budget.work, count * MergeBudget.Cost.jsonMember / 3)), budget.work > 0 else { return }
     let containers = sources.map { isContainer && $0?.value.kindName == value.kindName ? $0.map(container) : nil }
     guard containers.stored != nil || containers.written != nil else {
       return text += JSONWriter.bytes(value, style: .spaced)
@@ -88,7 +91,7 @@ struct JSONFileWriter {
       openings.stored == nil || openings.stored == openings.base && openings.written != nil ? .written : .stored]
     let hasTrailingComma = containers.map { $0?.hasTrailingComma ?? false }.changed
     text.append(UInt8(ascii: value.objectValue == nil ? "[" : "{"))
-    for (index, member) in members.enumerated() {
+    for (index, member) in members.enumerated() where budget.work > 0 {
       text += fitted(mergeTrivia(member.versions.map { $0?.lead }), isFirst: index == 0, to: layout)
       let label = member.versions.map { $0?.label }
       text +=

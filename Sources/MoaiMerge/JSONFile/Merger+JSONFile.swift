@@ -8,6 +8,7 @@ extension Merger {
 
   /// Returns nil unless each version parses. The base may be empty.
   mutating func mergeJSONFile(_ texts: Sides<[UInt8]>) -> [UInt8]? {
+    guard budget.spend(MergeBudget.Cost.jsonFile) else { return nil }
     let conventions = TextConventions(texts)
     let base = JSONFile(conventions.texts.base)
     guard base != nil || conventions.texts.base.allSatisfy(\.isSpace), let stored = JSONFile(conventions.texts.stored),
@@ -15,7 +16,10 @@ extension Merger {
     else { return nil }
     let values = Sides<StateValue?>(base: base?.value, stored: stored.value, written: written.value)
     var attempt = self
-    let merged = attempt.mergeValues(values, storedAs: stored)
+    let allLines = 0..<texts.stored.count { $0 == UTF8String.lineFeed }
+    guard let merged = attempt.mergeValues(values, storedAs: stored) else {
+      return texts[conflict(.tooComplex, texts, at: allLines)]
+    }
     let comments = Sides(base: base?.comments ?? [], stored: stored.comments, written: written.comments)
     func accepting(_ text: [UInt8]?) -> JSONFile? {
       // A settlement may give up a part together with its comments.
@@ -26,7 +30,7 @@ extension Merger {
     }
     let writer = JSONFileWriter(Sides(base: base, stored: stored, written: written), budget: budget)
     guard let file = accepting(mergeLines(conventions.texts)) ?? accepting(merged.value.flatMap(writer.text)) else {
-      return texts[conflict(.changed, texts, at: 0..<UTF8String(bytes: texts.stored).lineCount)]
+      return texts[conflict(budget.work < MergeBudget.Cost.jsonFile ? .tooComplex : .changed, texts, at: allLines)]
     }
     self = attempt
     noteGuesses(merged.guesses, in: file)
@@ -43,8 +47,10 @@ extension Merger {
   }
 
   /// Merges the files' values, and reports their conflicts and duplicates as those of the text.
+  ///
+  /// Returns nil if there are too many.
   private mutating func mergeValues(_ values: Sides<StateValue?>, storedAs file: JSONFile)
-    -> (value: StateValue?, guesses: [CombinedChange])
+    -> (value: StateValue?, guesses: [CombinedChange])?
   {
     // In a text, a number that both sides changed alike is a guess. In a value, it is a conflict.
     let listsNumbers = sameChange != .refuse && !treatsFilesAsValues && !refusesGuesses
@@ -65,8 +71,8 @@ extension Merger {
     }
     let inner = result.merger
     guard inner.conflictCount > 0 || !inner.duplicates.isEmpty else { return (result.value, inner.combined) }
-    guard inner.conflicts.count == inner.conflictCount else {
-      return (values[conflict(.tooComplex, values.base, values.stored, values.written)], [])
+    guard inner.conflicts.count == inner.conflictCount, budget.spend(inner.conflictCount * MergeBudget.Cost.list) else {
+      return nil
     }
     let lines = JSONLines(file)
     var winners: [MergeConflict: MergeConflict.Side] = [:]

@@ -1,3 +1,5 @@
+import MoaiCRDT
+
 /// Merges two versions of a JSON value or a text that have a common base (rule §3.10).
 ///
 /// The result has every change of both sides, or else the merge reports conflicts. It needs no swarm:
@@ -60,6 +62,7 @@ public struct DocumentMerge: Sendable, Hashable {
 
 extension Merger {
   package mutating func outcome(_ base: StateValue?, _ stored: StateValue, _ written: StateValue) -> MergeOutcome {
+    budget = MergeBudget(forBytes: max(stored.text?.count ?? 0, written.text?.count ?? 0))
     let value = merge(base, stored, written)
     return MergeOutcome(
       value: conflictCount == 0 ? value : .none, conflicts: conflicts.map(\.item), dropped: dropped.map(\.item),

@@ -100,6 +100,9 @@ struct ListChanges {
     for index in rest.values.joined().sorted() { compare(.none, new[index], at: .named(new[index].name), named: "0") }
   }
 
+  /// The cost of searching these changes for moves.
+  var cost: Int { MergeBudget.Cost.item * (removed.count + added.count + edited.count) }
+
   /// For some removed items, the added item that is equal to it or is its likeness.
   func destinations(of wanted: Set<Item>, budget: MergeBudget) -> [Item: (item: Item, strength: Likeness.Strength)] {
     guard !wanted.isEmpty, !added.isEmpty else { return [:] }

@@ -5,6 +5,7 @@ extension Merger {
     if let merged = mergeByID(base, stored, written) { return merged }
     var lists = Sides(base: base, stored: stored, written: written)
     if repeatsKey(lists) { return refuse(lists, .changed) }
+    guard budget.spend(MergeBudget.Cost.list) else { return refuse(lists, .tooComplex) }
     var sequence = mergeByPosition(lists)
     if sequence.hasOverlap, let earlier = earlierPart()?.arrayValue,
       let advanced = budget.diff.advance(base, by: earlier, repeatedIn: written)
@@ -15,7 +16,8 @@ extension Merger {
       lists.base = advanced.base
       sequence = mergeByPosition(lists)
     }
-    let check = ListCheck(lists, keyField: countsRepeats && rule == nil ? nil : rule.itemField)
+    let check = ListCheck(
+      lists, keyField: countsRepeats && rule == nil ? nil : rule.itemField, changed: sequence.changedRange)
     hasSharedRemoval = hasSharedRemoval || check.hasSharedRemoval
     if !sequence.hasConflict, case let merged = sequence.result(choosing: { _ in .stored }), check.accepts(merged) {
       noteDuplicates(of: sequence)
@@ -101,7 +103,10 @@ extension Merger {
 
   /// Merges the items by their identities, so that an edit follows a moved item. Returns nil unless that is lawful.
   private mutating func mergeByLikeness(_ lists: Sides<[StateValue]>, check: ListCheck) -> [StateValue]? {
-    guard sameChange != .refuse, let identities = ItemIdentities(lists, budget: budget) else { return nil }
+    guard sameChange != .refuse,
+      budget.spend(MergeBudget.Cost.list + MergeBudget.Cost.item * (lists.stored.count + lists.written.count)),
+      let identities = ItemIdentities(lists, budget: budget)
+    else { return nil }
     var attempt = self
     var items: [StateValue?] = []
     var blended: Set<Int> = []

@@ -32,10 +32,13 @@ extension Merger {
   func carryingEditsOfMovedItems(_ versions: Sides<StateValue?>) -> (
     versions: Sides<StateValue?>, guesses: [ListChanges.Item]
   )? {
-    guard sameChange != .refuse, !isRewind, versions.base?.objectValue != nil || versions.base?.arrayValue != nil else {
+    guard sameChange != .refuse, !isRewind, budget.spend(MergeBudget.Cost.list),
+      versions.base?.objectValue != nil || versions.base?.arrayValue != nil
+    else {
       return nil
     }
     let changes = versions.map { ListChanges(from: versions.base, to: $0, rules: rules, at: path) }
+    guard budget.spend(2 * (changes.stored.cost + changes.written.cost)) else { return nil }
     var carried = versions
     var guesses: [ListChanges.Item] = []
     var room = Merger.movedItemLimit

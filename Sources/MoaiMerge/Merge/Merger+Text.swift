@@ -6,6 +6,11 @@ extension Merger {
     let format = textFormat
     let hasLines = strings.all.contains(where: \.hasLineBreak)
     guard hasLines || format == .json || isInsideFile else { return nil }
+    guard budget.work >= (format == .json ? MergeBudget.Cost.jsonFile : MergeBudget.Cost.check) else {
+      let span = StoredPosition.Span.lines(0..<strings.stored.lineCount)
+      return strings[
+        conflict(.tooComplex, .string(strings.base), .string(strings.stored), .string(strings.written), at: span)]
+    }
     let texts = strings.map { Array($0.string.utf8) }
     if format == .json, let file = mergeJSONFile(texts) { return UTF8String(bytes: file) }
     guard hasLines else { return isInsideFile ? mergeWords(texts) : nil }
@@ -14,7 +19,7 @@ extension Merger {
     let winners = zip(merge.draft.conflicts, merge.draft.conflictTexts).map { conflict, texts in
       self.conflict(conflict.reason, texts, at: conflict.storedLines)
     }
-    let result = merge.result(choosing: winners)
+    let result = merge.result(choosing: winners, findsGuesses: conflictCount == 0)
     for lines in result.combined {
       noteGuess(lines.reason, line: lines.line, value: .string(UTF8String(bytes: lines.text)))
     }
@@ -44,7 +49,9 @@ extension Merger {
 
   /// Combines changes to different words of a string in a JSON file, as on any other line of a text.
   private mutating func mergeWords(_ texts: Sides<[UInt8]>) -> UTF8String? {
-    guard texts.diverge, !treatsFilesAsValues, !refusesGuesses else { return nil }
+    guard texts.diverge, !treatsFilesAsValues, !refusesGuesses, budget.spend(MergeBudget.Cost.wordMerge) else {
+      return nil
+    }
     var text: [UInt8] = []
     for piece in WordMerge(texts, refusesSameChange: sameChange == .refuse, budget: budget).pieces {
       guard case .text(let words) = piece else { return nil }

@@ -26,6 +26,8 @@ struct LineToken {
   let marker: UInt8
   /// In YAML and TOML, whether the line starts a value that later lines can continue.
   var opensValue = false
+  /// In YAML, whether the value starts with an anchor or is an alias.
+  var hasAnchor = false
 
   init(_ body: Bytes, indent: Int) {
     self.indent = indent
@@ -69,7 +71,7 @@ struct LineTokens {
 final class OutlineReader {
   let table: LineTable
   let format: DocumentFormat
-  private var tokens: [LineToken] = []
+  @exclusivity(unchecked) private var tokens: [LineToken] = []
 
   init(_ table: LineTable, format: DocumentFormat) {
     self.table = table

@@ -12,7 +12,9 @@ enum YAMLReader {
       let colon = endOfKey(in: rest)
       token.kind = isItem ? .item : colon == nil ? .plain : .entry
       token.size = token.indent + (colon == nil ? 0 : start)
-      token.opensValue = hasValue(rest.rest(from: colon.map { $0 + 1 } ?? 0))
+      let value = rest.rest(from: colon.map { $0 + 1 } ?? 0).trimmed
+      token.opensValue = hasValue(value)
+      token.hasAnchor = token.kind != .plain && (value.has("&", at: 0) || value.has("*", at: 0))
       guard let colon else { return }
       let key = rest.part(0..<colon).trimmed
       token.name = Digest(key.hasQuote(at: 0) ? key.part(1..<key.count - 1) : key)
@@ -49,11 +51,12 @@ enum YAMLReader {
       return (OutlineBuilder.rank(atIndent: token.indent) + (token.kind == .item ? 1 : 0), false)
     }
     // By parent, the rank that all its keys or items must have.
-    var ranks: [Int: Int] = [:]
+    var ranks: [Int?] = []
     var anchors: Set<Digest> = []
     func add(_ kind: Outline.Part.Kind, _ token: LineToken?, line: Int, rank: Int) {
       let part = builder.add(kind, token, line: line, rank: rank)
-      if ranks.updateValue(rank, forKey: builder.parts[part].parent) ?? rank != rank { builder.noteFault() }
+      while ranks.count < part { ranks.append(nil) }
+      if exchange(&ranks[builder.parts[part].parent], with: rank) ?? rank != rank { builder.noteFault() }
     }
     var index = range.lowerBound
     while index < range.upperBound {
@@ -68,7 +71,7 @@ enum YAMLReader {
       case .item, .entry: add(token.kind == .item ? .item : .entry, token, line: index, rank: rank(of: index).rank)
       default: builder.add(.line, token, line: index, rank: rank(of: index).rank, isSection: token.kind == .rule)
       }
-      if token.kind == .item || token.kind == .entry, !tokens.withBody(of: index, { resolvesAlias($0, &anchors) }) {
+      if token.hasAnchor, !tokens.withBody(of: index, { resolvesAlias($0, &anchors) }) {
         builder.noteFault()
       }
       if token.opensValue {
@@ -93,7 +96,6 @@ enum YAMLReader {
   /// Notes the anchor that a line defines. Returns false if its value is an alias without an anchor.
   private static func resolvesAlias(_ body: Bytes, _ anchors: inout Set<Digest>) -> Bool {
     var start = body.has("-", at: 0) ? body.skipping(from: 1, while: \.isBlank) : 0
-    guard body.contains(where: { $0 == UInt8(ascii: "&") || $0 == UInt8(ascii: "*") }) else { return true }
     if let colon = endOfKey(in: body.rest(from: start)) {
       start = body.skipping(from: start + colon + 1, while: \.isBlank)
     }

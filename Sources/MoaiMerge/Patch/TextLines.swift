@@ -60,6 +60,13 @@ extension Bytes {
   /// The offset after the line that contains `offset`.
   func endOfLine(at offset: Int) -> Int {
     var end = offset
+    // Skips eight bytes at a time while none of them is a line feed.
+    while end + 8 <= count {
+      let bits =
+        UnsafeRawBufferPointer(self).loadUnaligned(fromByteOffset: end, as: UInt64.self) ^ 0x0A0A_0A0A_0A0A_0A0A
+      guard (bits &- 0x0101_0101_0101_0101) & ~bits & 0x8080_8080_8080_8080 == 0 else { break }
+      end += 8
+    }
     while end < count, self[end] != UTF8String.lineFeed { end += 1 }
     return Swift.min(end + 1, count)
   }

@@ -49,6 +49,11 @@ struct SequenceMerge<Element: Hashable> {
     hasOverlap = !added.isEmpty && stored.contains { sides.stored[$0.new].contains(where: added.contains) }
   }
 
+  /// The elements of the base from the first change to the last.
+  var changedRange: Range<Int> {
+    (steps.first?.ranges.base.lowerBound ?? 0)..<(steps.last?.ranges.base.upperBound ?? 0)
+  }
+
   var hasConflict: Bool { steps.contains { $0.conflict != nil } }
 
   /// - Parameter choose: returns the side that wins a step with a conflict.

@@ -34,6 +34,16 @@ extension Sides {
   init(repeating value: Value) { self.init(base: value, stored: value, written: value) }
 }
 
+extension Sides where Value: RangeReplaceableCollection {
+  mutating func append(_ other: Sides<some Sequence<Value.Element>>) {
+    base += other.base
+    stored += other.stored
+    written += other.written
+  }
+}
+
+extension Sides: Sendable where Value: Sendable {}
+
 extension Sides: Equatable where Value: Equatable {
   /// The value of the side that changed it. If both did, that of the stored side.
   var changed: Value { stored == base ? written : stored }

@@ -25,7 +25,7 @@ struct ConflictGroups {
     reasons = sequence.steps.map(\.conflict)
     isJoined = sequence.steps.map { _ in false }
     for violation in violations { add(violation) }
-    if reasons.contains(where: { $0 != nil }) { joinMoves(isDistinctive) }
+    if links.count > 1, reasons.contains(where: { $0 != nil }) { joinMoves(isDistinctive) }
     for step in links.indices { links[step] = links[links[step]] }
   }
 
@@ -64,19 +64,24 @@ struct ConflictGroups {
   }
 
   private mutating func joinMoves(_ isDistinctive: (Int) -> Bool) {
-    let lineCount = (sequence.sides.all.compactMap { $0.max() }.max() ?? 0) + 1
+    let sides = sequence.sides
     for side in MergeConflict.Side.allCases {
-      var counts = [Int](repeating: 0, count: lineCount)
-      for line in [sequence.sides.base, sequence.sides[side]].joined() { counts[line] += 1 }
-      var sources = [Int?](repeating: nil, count: lineCount)
+      var sources: [Int: Int] = [:]
       for (index, step) in sequence.steps.enumerated() {
-        for line in sequence.sides.base[step.ranges.base] where counts[line] == 2 { sources[line] = index }
+        for line in sides.base[step.ranges.base] { sources[line] = index }
       }
+      var moves: [(line: Int, source: Int, target: Int)] = []
+      var counts: [Int: Int] = [:]
       for (index, step) in sequence.steps.enumerated() {
-        for line in sequence.sides[side][step.ranges[side]] {
-          if let source = sources[line], source != index, isDistinctive(line) { join(source, index) }
+        for line in sides[side][step.ranges[side]] {
+          guard let source = sources[line], source != index, isDistinctive(line) else { continue }
+          moves.append((line, source, index))
+          counts[line] = 0
         }
       }
+      guard !moves.isEmpty else { continue }
+      for line in sides.base + sides[side] { counts[line]? += 1 }
+      for move in moves where counts[move.line] == 2 { join(move.source, move.target) }
     }
   }
 

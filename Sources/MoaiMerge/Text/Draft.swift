@@ -24,10 +24,12 @@ struct Draft {
   mutating func add(_ text: [UInt8]) { if !text.isEmpty { pieces.append(.text(text)) } }
 
   mutating func add(_ choice: Sides<[UInt8]>, to conflict: Int) {
-    guard case .choice(conflict, let last)? = pieces.last else {
+    guard case .choice(conflict, var last)? = pieces.last else {
       return pieces.append(.choice(conflict: conflict, choice))
     }
-    pieces[pieces.count - 1] = .choice(conflict: conflict, last.map(with: choice, +))
+    pieces.removeLast()
+    last.append(choice)
+    pieces.append(.choice(conflict: conflict, last))
   }
 
   /// Appends the draft of some lines.
@@ -44,23 +46,15 @@ struct Draft {
       Conflict(reason: $0.reason, storedLines: $0.storedLines.shifted(by: starts.stored))
     }
     duplicates += other.duplicates.map { $0.shifted(by: starts.stored) }
-    let lines = other.disputed.map(with: starts) { ranges, start in ranges.map { $0.shifted(by: start) } }
-    disputed.base += lines.base
-    for side in MergeConflict.Side.allCases { disputed[side] += lines[side] }
+    disputed.append(other.disputed.map(with: starts) { ranges, start in ranges.map { $0.shifted(by: start) } })
   }
 
-  mutating func dispute(_ lines: Sides<Range<Int>>) {
-    disputed.base.append(lines.base)
-    for side in MergeConflict.Side.allCases { disputed[side].append(lines[side]) }
-  }
+  mutating func dispute(_ lines: Sides<Range<Int>>) { disputed.append(lines.map(CollectionOfOne.init)) }
 
   /// The three texts of each conflict.
   var conflictTexts: [Sides<[UInt8]>] {
     var texts = [Sides<[UInt8]>](repeating: Sides(repeating: []), count: conflicts.count)
-    for case .choice(let conflict, let choice) in pieces {
-      texts[conflict].base += choice.base
-      for side in MergeConflict.Side.allCases { texts[conflict][side] += choice[side] }
-    }
+    for case .choice(let conflict, let choice) in pieces { texts[conflict].append(choice) }
     return texts
   }
 

@@ -40,7 +40,8 @@ package struct FileMerge {
       conventions = TextConventions(Sides(base: results[0], stored: results[0], written: results[1]))
       draft = Draft(differencesOf: conventions.texts, undecided: outcomes[0].dropped)
     } else {
-      draft = TextMerge(texts, options: TextOptions(format: format, refusesGuesses: true)).draft
+      let budget = MergeBudget(forBytes: max(ours.count, theirs.count))
+      draft = TextMerge(texts, options: TextOptions(format: format, refusesGuesses: true, budget: budget)).draft
     }
     func marker(_ text: String) -> [UInt8] { text.utf8 + conventions.lineBreak }
     let rendered = draft.render { _, choice in

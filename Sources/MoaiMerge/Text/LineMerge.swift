@@ -27,6 +27,35 @@ struct LineMerge {
   /// See ``SequenceMerge/hasOverlap``.
   var hasOverlap: Bool { sequence.hasOverlap }
 
+  /// The changed lines of the base.
+  var changes: [Range<Int>] { sequence.steps.map(\.ranges.base) }
+
+  /// The three versions and the result without some lines that no side has changed. Nil if there is a conflict.
+  func versions(without omitted: [Range<Int>]) -> (sides: Sides<[Int]>, result: [Int])? {
+    guard !sequence.hasConflict else { return nil }
+    var sides = Sides<[Int]>(repeating: [])
+    var result: [Int] = []
+    var omitted = omitted[...]
+    var done = 0
+    func copyBase(upTo end: Int) {
+      while done < end {
+        let gap = omitted.first.flatMap { $0.lowerBound < end ? omitted.removeFirst() : nil } ?? end..<end
+        let lines = sequence.sides.base[done..<gap.lowerBound]
+        result += lines
+        sides.append(Sides(repeating: lines))
+        done = gap.upperBound
+      }
+    }
+    for step in sequence.steps {
+      copyBase(upTo: step.ranges.base.lowerBound)
+      result += step.elements
+      sides.append(sequence.sides.map(with: step.ranges) { $0[$1] })
+      done = step.ranges.base.upperBound
+    }
+    copyBase(upTo: sequence.sides.base.count)
+    return (sides, result)
+  }
+
   /// - Parameter violations: the changes at their lines become conflicts, too.
   func draft(refusing violations: [Violation] = []) -> Draft {
     let steps = sequence.steps
@@ -82,6 +111,7 @@ struct LineMerge {
     if !isAligned, !sequence.sides.map(with: region, { $0[$1].allSatisfy(table.hasWord) }).all.allSatisfy(\.self) {
       return false
     }
+    guard options.budget.spend(spans.count * MergeBudget.Cost.wordMerge) else { return false }
     let merges = spans.map { span -> WordMerge? in
       let lines = sequence.sides.map(with: span) { $0[$1] }
       let isSameChange = lines.base != lines.stored && lines.stored == lines.written

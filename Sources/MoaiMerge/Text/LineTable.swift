@@ -2,12 +2,13 @@ import MoaiCRDT
 
 /// The distinct lines of the texts in one merge. A text is then a list of line numbers, which are cheap to compare.
 final class LineTable {
-  private var storage: [UInt8] = []
+  // Checking exclusive access at run time would take a sixth of a merge. No method adds a line while it reads one.
+  @exclusivity(unchecked) private var storage: [UInt8] = []
   /// The offset in `storage` of each line, and then the end of the last one.
-  private var offsets = [0]
+  @exclusivity(unchecked) private var offsets = [0]
   /// For each line, the line that last followed it. Versions of a text mostly agree, which saves hashing their lines.
-  private var successors: [Int] = []
-  private var numbering: Numbering
+  @exclusivity(unchecked) private var successors: [Int] = []
+  @exclusivity(unchecked) private var numbering: Numbering
 
   init(expectingBytes count: Int) {
     storage.reserveCapacity(count + count / 8)

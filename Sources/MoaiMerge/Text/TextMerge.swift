@@ -19,19 +19,23 @@ struct TextOptions {
 final class TextMerge {
   /// How often the conflicts of a merge by lines grow to cover violations, before they become one conflict.
   private static let widenings = 2
-  /// The most lines for which the merge tries an outline and more than one widening. This bounds its time.
-  private static let thoroughLineLimit = 50_000
+  /// The lines from which the check first tries only the surroundings of the changes.
+  private static let abridgedLineCount = 64
 
   let conventions: TextConventions
   private let table: LineTable
   private let reader: OutlineReader
   private let options: TextOptions
   private var lines: Sides<[Int]>
-  private lazy var outlines = lines.map(reader.outline)
-  private lazy var words = OutlineWords(table, base: outlines.base, budget: options.budget)
+  private lazy var baseOutline = reader.outline(of: lines.base)
+  private lazy var outlines = Sides(
+    base: baseOutline, stored: reader.outline(of: lines.stored), written: reader.outline(of: lines.written))
+  private lazy var words = OutlineWords(table, base: baseOutline, budget: options.budget)
   private(set) var draft = Draft()
   /// The guesses of a draft without conflicts.
   private var verdict = TextCheck.Verdict()
+  private var isWholeConflict = false
+  private let unspent: MergeBudget
 
   /// - Parameter earlier: returns the author's earlier write from the same base. It is called only if that can matter.
   init(_ texts: Sides<[UInt8]>, options: TextOptions, earlier: () -> [UInt8]? = { nil }) {
@@ -39,6 +43,7 @@ final class TextMerge {
     table = LineTable(expectingBytes: texts.stored.count)
     reader = OutlineReader(table, format: options.format)
     self.options = options
+    unspent = options.budget.copy()
     lines = conventions.texts.map(table.lines)
     guard lines.base != lines.stored, lines.base != lines.written else {
       draft.add(conventions.texts.changed)
@@ -60,10 +65,18 @@ final class TextMerge {
 
   /// The merged text and its guesses.
   ///
-  /// - Parameter sides: the winner of each conflict of the draft.
-  func result(choosing sides: [MergeConflict.Side]) -> (text: [UInt8], combined: [CombinedLines]) {
+  /// - Parameters:
+  ///   - sides: the winner of each conflict of the draft.
+  ///   - findsGuesses: false if a conflict stays open, so that nothing is stored.
+  func result(choosing sides: [MergeConflict.Side], findsGuesses: Bool) -> (text: [UInt8], combined: [CombinedLines]) {
     let rendered = draft.render { $1[sides[$0]] }
-    let guesses = draft.conflicts.isEmpty ? verdict.guesses : check(rendered, of: draft).guesses
+    // This check depends on the choices, so it must not use up the budget of the value's other parts.
+    let guesses =
+      draft.conflicts.isEmpty
+      ? verdict.guesses
+      : !findsGuesses || isWholeConflict
+        ? []
+        : check(rendered, of: draft, words: OutlineWords(table, base: baseOutline, budget: unspent)).guesses
     let merged = guesses.isEmpty ? [] : table.lines(of: rendered.text)
     let combined = guesses.map {
       CombinedLines(
@@ -74,12 +87,15 @@ final class TextMerge {
 
   private func choose(_ byLines: LineMerge) {
     draft = byLines.draft()
+    if isPlainlyLawful(byLines) { return }
     let first = draft.conflicts.isEmpty ? check(draft) : nil
     verdict = first ?? verdict
     let isLawful = first?.violations.isEmpty == true
     if isLawful, verdict.guesses.isEmpty, !verdict.isMisnumbered { return }
-    let isThorough = lines.all.allSatisfy { $0.count <= TextMerge.thoroughLineLimit }
-    var byOutline = isThorough ? OutlineWriter.draft(of: outlines, reader: reader, words: words, options: options) : nil
+    // An outline is useless without its check.
+    var byOutline =
+      spend(checks: MergeBudget.Cost.outlineFactor, keeping: 1)
+      ? OutlineWriter.draft(of: outlines, reader: reader, words: words, options: options) : nil
     if let clean = byOutline, clean.conflicts.isEmpty {
       let second = check(clean)
       if second.violations.isEmpty,
@@ -93,32 +109,58 @@ final class TextMerge {
       byOutline = nil
     }
     if isLawful { return }
-    widen(byLines, covering: (first ?? check(draft)).violations, times: isThorough ? TextMerge.widenings : 0)
+    widen(byLines, covering: (first ?? check(draft)).violations)
     if let byOutline, byOutline.disputedBytes < draft.disputedBytes, check(byOutline).violations.isEmpty {
       draft = byOutline
     }
   }
 
   /// Grows the conflicts of the merge by lines until the rest of it is lawful, whichever side wins them.
-  private func widen(_ byLines: LineMerge, covering found: [Violation], times: Int) {
+  private func widen(_ byLines: LineMerge, covering found: [Violation]) {
     var all: [Violation] = []
     var open = found
-    for _ in 0..<times where !open.isEmpty && open.contains(where: { !$0.lines.isEmpty }) {
+    for _ in 0..<TextMerge.widenings where open.contains(where: { !$0.lines.isEmpty }) {
       all += open
       draft = byLines.draft(refusing: all)
       if !draft.conflicts.isEmpty { open = check(draft).violations }
     }
-    if let violation = open.first { draft = byLines.wholeConflict(draft.conflicts.first?.reason ?? violation.reason) }
+    guard let violation = open.first else { return }
+    draft = byLines.wholeConflict(draft.conflicts.first?.reason ?? violation.reason)
+    isWholeConflict = true
+  }
+
+  /// Whether the surroundings of the changes pass the check without any finding.
+  private func isPlainlyLawful(_ byLines: LineMerge) -> Bool {
+    guard draft.conflicts.isEmpty, lines.base.count >= TextMerge.abridgedLineCount,
+      case let omitted = baseOutline.lines(unrelatedTo: byLines.changes),
+      2 * omitted.reduce(0, { $0 + $1.count }) > lines.base.count, let short = byLines.versions(without: omitted),
+      options.budget.spend(short.result.count + short.sides.base.count + MergeBudget.Cost.check)
+    else { return false }
+    let versions = short.sides.map(reader.outline)
+    let words = OutlineWords(table, base: versions.base, budget: options.budget)
+    let verdict = TextCheck.verdict(on: reader.outline(of: short.result), of: versions, words: words, options: options)
+    return verdict.violations.isEmpty && verdict.guesses.isEmpty && !verdict.isMisnumbered
+  }
+
+  /// Takes the cost of some checks from the budget, unless that would leave too little for the `keeping` next ones.
+  private func spend(checks: Int, keeping: Int = 0) -> Bool {
+    let cost = lines.stored.count + lines.written.count + MergeBudget.Cost.check
+    return options.budget.work >= (checks + keeping) * cost && options.budget.spend(checks * cost)
   }
 
   /// Checks a draft with each side as the winner of all its conflicts.
   private func check(_ draft: Draft) -> TextCheck.Verdict {
-    var verdict = check(draft.render { $1.stored }, of: draft)
-    if !draft.conflicts.isEmpty, verdict.violations.isEmpty { verdict = check(draft.render { $1.written }, of: draft) }
+    var verdict = TextCheck.Verdict()
+    for side in MergeConflict.Side.allCases.prefix(draft.conflicts.isEmpty ? 1 : 2) where verdict.violations.isEmpty {
+      guard spend(checks: 1) else { return .tooComplex }
+      verdict = check(draft.render { $1[side] }, of: draft, words: words)
+    }
     return verdict
   }
 
-  private func check(_ rendered: (text: [UInt8], settled: [Range<Int>]), of draft: Draft) -> TextCheck.Verdict {
+  private func check(_ rendered: (text: [UInt8], settled: [Range<Int>]), of draft: Draft, words: OutlineWords)
+    -> TextCheck.Verdict
+  {
     let merged = table.lines(of: rendered.text)
     var settled: [[Range<Int>]] = []
     if !rendered.settled.isEmpty {
