@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 
 LIBRARIES := MoaiCRDT MoaiMerge MoaiFlow MoaiFlowSQLite MoaiFlowNATS MoaiFlowHub MoaiFlowClient MoaiFlowTesting
-FORMATTED := Package.swift $(wildcard Sources Tests Examples DevTools Fuzz Plugins)
+FORMATTED := Package.swift $(wildcard Sources Tests Examples DevTools Fuzz Plugins Tools/merge-bench)
 
 # From nothing on two cores a debug build is there in half the time of a release build, and `make test` uses it too.
 DEMO_CONFIGURATION ?= debug
@@ -213,6 +213,11 @@ bench-documents: setup ## measure documents, or only PART=disk, scaling, old-bas
 	@ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || Tools/apt-install.sh postgresql
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=Tools/peers python3 -B Tools/bench-documents .build/release/moai-flow $(PART)
+
+.PHONY: bench-merge
+bench-merge: setup ## time the merge alone, on ordinary inputs and on the worst known ones
+	@Tools/build --configuration release --product merge-bench
+	.build/release/merge-bench
 
 .PHONY: bench-copies
 bench-copies: setup ## compare synchronized copies with pycrdt-websocket

@@ -142,6 +142,8 @@ let package = Package(
       name: "simulate",
       dependencies: ["MoaiFlowTesting", .product(name: "ArgumentParser", package: "swift-argument-parser")],
       swiftSettings: features),
+    .executableTarget(
+      name: "merge-bench", dependencies: ["MoaiCRDT", "MoaiMerge"], path: "Tools/merge-bench", swiftSettings: features),
     .target(
       name: "FuzzTargets",
       dependencies: [
