@@ -50,17 +50,35 @@ struct MergeCase: Sendable, CustomTestStringConvertible {
     #expect(try outcome.value == value("merged"))
     #expect(texts(outcome.conflicts) == lines("conflict"))
     #expect(texts(outcome.dropped) == lines("dropped"))
+  }
+
+  func expectDuplicates(_ outcome: MergeOutcome) {
     #expect(outcome.duplicates.map { $0.path.place(index: $0.index, line: $0.line) } == lines("duplicate"))
+  }
+
+  func outcome() throws -> MergeOutcome {
+    merge.merge(
+      base: try value("base"), stored: try #require(try value("stored")), written: try #require(try value("written")),
+      rules: try MergeRules(json: value("rules") ?? [:]),
+      format: lines("format").first.flatMap { .init(rawValue: $0) } ?? .text)
   }
 }
 
 @Suite struct MergeCaseTests {
   @Test("§3.10 the merge of two versions", arguments: ["objects", "lists", "text"].flatMap(MergeCase.all))
   func merge(_ example: MergeCase) throws {
-    try example.expect(
-      example.merge.merge(
-        base: try example.value("base"), stored: try #require(try example.value("stored")),
-        written: try #require(try example.value("written"))))
+    try example.expect(example.outcome())
+    example.expectDuplicates(try example.outcome())
+  }
+
+  @Test(
+    "§3.12 the laws of the merge",
+    arguments: ["whole", "place", "identity", "form", "guesses"].flatMap { MergeCase.all(in: "Laws/\($0)") })
+  func laws(_ example: MergeCase) throws {
+    let outcome = try example.outcome()
+    try example.expect(outcome)
+    let combined = outcome.combined.map { "\($0.path.place(index: $0.index, line: $0.line)) \($0.reason.rawValue)" }
+    #expect(combined == example.lines("combined"))
   }
 
   @Test("§4.16 edits at paths", arguments: MergeCase.all(in: "edits"))
@@ -70,9 +88,10 @@ struct MergeCase: Sendable, CustomTestStringConvertible {
       on: try example.value("stored"), of: try StateKey("doc"), seeing: DocumentSight(value: try example.value("base")),
       rules: MergeRules(), choices: [:],
       field: "")
-    try example.expect(
-      MergeOutcome(
-        value: result.conflictCount == 0 ? result.value : nil, conflicts: result.conflicts.map(\.item),
-        dropped: result.dropped.map(\.item), duplicates: result.duplicates.map(\.item)))
+    let outcome = MergeOutcome(
+      value: result.conflictCount == 0 ? result.value : nil, conflicts: result.conflicts.map(\.item),
+      dropped: result.dropped.map(\.item), duplicates: result.duplicates.map(\.item))
+    try example.expect(outcome)
+    example.expectDuplicates(outcome)
   }
 }
