@@ -182,15 +182,25 @@ struct OutlineMerge {
     for parent in outline.parts.indices where outline.hasChildren(parent) && !outline.parts[parent].isBlock {
       let home = node(of: parent, in: side)
       var kept: [Int] = []
+      // The other side's part at the current place.
+      let otherParent = isNew(home) ? nil : index(ofBase: home, in: side.other)
+      var opposite = otherParent.map { $0 + 1 }
       for child in outline.children(of: parent) {
         let own = node(of: child, in: side)
         let hasStayed = !isNew(own) && base.parts[own].parent == home
         if hasStayed { kept.append(own) }
+        if hasStayed, let other = index(ofBase: own, in: side.other) { opposite = outlines[side.other].parts[other].end }
         if isRemoved(own) {
           let isEdited =
             base.parts[own].isBlock
             ? base.parts[own].content != outline.parts[child].content
             : base.parts[own].text != outline.parts[child].text
+          // What the other side added in its place may be a rewrite, which belongs in the same conflict.
+          if isEdited, hasStayed, let opposite, opposite < outlines[side.other].parts.count,
+            outlines[side.other].parts[opposite].parent == otherParent, baseIndex(of: opposite, in: side.other) == nil
+          {
+            throw Entangled()
+          }
           if isEdited || !hasStayed { try dispute(own, keptBy: side, isEdited ? .removed : .moved) }
         } else if isRemoved(home), !hasStayed, !followingNodes.contains(own) {
           try dispute(home, keptBy: side, .removed)

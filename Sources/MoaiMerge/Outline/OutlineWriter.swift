@@ -129,6 +129,7 @@ struct OutlineWriter {
     // A part that followed a sibling, or its parent, and still does, keeps its own blank lines.
     if joint.before != .heading, kind == .heading || !found.isEmpty && !joint.isDeeper && kind != .item { return found }
     if let usual = usualGap(at: joint) { return usual }
+    if kind == .item, previous.kind == .item { return [] }
     guard found.isEmpty, kind == .paragraph || previous.kind == .paragraph || previous.kind == .heading else {
       return found
     }
