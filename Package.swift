@@ -159,7 +159,8 @@ let package = Package(
       name: "MoaiCRDTTests", dependencies: ["MoaiCRDT", "MoaiFlowTesting"], swiftSettings: features),
     .testTarget(
       name: "MoaiMergeTests", dependencies: ["MoaiCRDT", "MoaiFlowTesting", "MoaiMerge"], swiftSettings: features),
-    .testTarget(name: "ReleasedProgramTests", dependencies: ["MoaiFlow"], swiftSettings: features),
+    // It has the default settings, as a user's program does.
+    .testTarget(name: "ReleasedProgramTests", dependencies: ["MoaiFlow"]),
     .testTarget(
       name: "MoaiFlowTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting", "MoaiMerge"],
       exclude: ["Consensus/votes.txt", "Documents/Cases", "StoredForms/stored-forms.txt"], swiftSettings: features),

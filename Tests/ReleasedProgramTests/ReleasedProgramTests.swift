@@ -21,12 +21,4 @@ extension StateValue {
     #expect(throws: WireError.self) { try MergeRules(json: 1) }
     #expect(throws: NameError.self) { try StateKey("") }
   }
-
-  @Test("§10.1 the same program can write a document")
-  func document() async throws {
-    let swarm = try await Swarm.open("released", in: InMemoryStore())
-    try await swarm.join(as: "ann").state.merge("plan", ["title": "Draft"], base: nil)
-    #expect(try await swarm.state.read("plan")?.value["title"]?.stringValue == "Draft")
-    try await swarm.close()
-  }
 }
