@@ -1397,6 +1397,263 @@ def _with_timestamps(task: Mapping[str, Any]) -> dict[str, JSON]:
     return dict(task) | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}
 
 
+# _documents.py: The edits, bases and results of document writes. The hub does all merging.
+
+_Side = Literal["stored", "written"]
+_SameChange = Literal["standard", "accept", "refuse"]
+_DocumentType = Literal["map", "register"]
+_Format = Literal["text", "markdown", "yaml", "toml", "json", "code"]
+
+
+@dataclass(frozen=True)
+class Merged:
+    """The result of a document write. Pass it as the `base` of your next write, unless you read the key again."""
+
+    key: str
+    revision: int
+    version: int
+    cursor: str
+    # Names the value that you sent, not the stored value. None after edits without a base.
+    base: str | None
+    # Whether the stored value changed.
+    changed: bool
+    # Whether the stored value has changes that you have not seen.
+    merged: bool
+    # Up to 20 of your changes that the value already had.
+    duplicates: list[Duplicate] = field(hash=False)
+    # Up to 20 of the conflicts that `prefer` decided, and the number of all of them.
+    dropped: list[Conflict] = field(hash=False)
+    dropped_count: int
+    # Up to 20 parts of the stored value at which the merge had to guess, and the number of all of them. Read them.
+    combined: list[CombinedChange] = field(default_factory=list, hash=False)
+    combined_count: int = 0
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> Merged:
+        return Merged(
+            body["state_key"], body["revision"], body["version"], body["cursor"], body.get("base"), body["changed"],
+            body["merged"], body.get("duplicates", []), body.get("dropped", []), body.get("dropped_count", 0),
+            body.get("combined", []), body.get("combined_count", 0))
+
+
+# An opaque base, a cursor, a revision, or the result of a read or document write of the key.
+_Base = str | int | Reading | Merged | KeyOutcome
+
+
+class Edit:
+    """Builds the operations for `State.edit`, which are plain dicts.
+
+    A path is a JSON Pointer such as "/todos/0/title", or "" for the whole value. In a list, "id=3" selects the item
+    whose `id` is 3, and "-" is the end.
+    """
+
+    @staticmethod
+    def set(path: str, value: JSON, *, old: JSON = _OMITTED) -> dict[str, JSON]:
+        """Sets a field or item, and creates missing objects. Replacing a value needs `old` or the write's `base`."""
+        return {"op": "set", "path": path, "value": value} | _unless_omitted(old=old)
+
+    @staticmethod
+    def remove(path: str, *, old: JSON = _OMITTED) -> dict[str, JSON]:
+        """Removes a field or item. It needs `old` or the write's `base`."""
+        return {"op": "remove", "path": path} | _unless_omitted(old=old)
+
+    @staticmethod
+    def append(path: str, value: JSON) -> dict[str, JSON]:
+        """Adds an item to the end of a list, or a string to the end of a text. An absent value becomes a list."""
+        return {"op": "append", "path": path, "value": value}
+
+    @staticmethod
+    def insert(path: str, value: JSON) -> dict[str, JSON]:
+        """Inserts an item before the item that `path` selects."""
+        return {"op": "insert", "path": path, "value": value}
+
+    @staticmethod
+    def move(source: str, path: str) -> dict[str, JSON]:
+        """Removes the part at `source`, and then inserts it into a list or adds it as a new field."""
+        return {"op": "move", "from": source, "path": path}
+
+    @staticmethod
+    def increment(path: str, by: float = 1) -> dict[str, JSON]:
+        """Adds to a number. An absent value counts as 0."""
+        return {"op": "increment", "path": path, "by": by}
+
+    @staticmethod
+    def replace_text(path: str, old: str, new: str) -> dict[str, JSON]:
+        """Replaces a text that occurs exactly once in the string at `path`."""
+        return {"op": "replace_text", "path": path, "old": old, "new": new}
+
+    @staticmethod
+    def path(*segments: str | int) -> str:
+        """Joins segments into a path, and escapes their `/` and `~`: `Edit.path("files", "src/main.py")`."""
+        return "".join("/" + str(segment).replace("~", "~0").replace("/", "~1") for segment in segments)
+
+
+class DocumentWrite:
+    """Builds document writes for `State.batch` and for the `writes` of a task's completion. They are plain dicts."""
+
+    @staticmethod
+    def merge(
+        key: str, value: JSON, *, base: _Base | None = None, base_value: JSON = _OMITTED, prefer: _Side | None = None,
+        same_change: _SameChange | None = None, keep: bool = True, if_revision: str | int | None = None,
+        type: _DocumentType | None = None,
+    ) -> Write:
+        """A whole value, as in `State.merge`."""
+        return _document_write(
+            key, {"merge": value}, base, base_value, keep, prefer=prefer, same_change=same_change,
+            if_revision=if_revision, crdt_type=type)
+
+    @staticmethod
+    def edit(
+        key: str, *edits: Mapping[str, JSON], base: _Base | None = None, base_value: JSON = _OMITTED,
+        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
+        if_revision: str | int | None = None, type: _DocumentType | None = None,
+    ) -> Write:
+        """Operations at paths, as in `State.edit`."""
+        for edit in edits:
+            if not isinstance(edit, Mapping):
+                raise TypeError(
+                    f"an edit must be a dict such as Edit.set(…), not {edit.__class__.__name__}; "
+                    "pass a list of edits as *edits")
+        return _document_write(
+            key, {"edits": list(map(dict, edits))}, base, base_value, keep, prefer=prefer, same_change=same_change,
+            if_revision=if_revision, crdt_type=type)
+
+
+def _document_write(
+    key: str, content: dict[str, JSON], base: _Base | None, base_value: JSON, keep: bool, **options: JSON
+) -> Write:
+    fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
+    return cast(Write, fields | content | _unless_omitted(base_value=base_value))
+
+
+def _unless_omitted(**fields: JSON) -> dict[str, JSON]:
+    return {name: value for name, value in fields.items() if value is not _OMITTED}
+
+
+def _base_reference(base: _Base | None, key: str) -> str | int | None:
+    """Converts the `base` argument of a write to `key` into the field of the request."""
+    if base is None or isinstance(base, (str, int)):
+        return base
+    reference: str | int | None
+    if isinstance(base, Reading):
+        owner = base.key
+        reference = base.base or base.cursor
+    elif isinstance(base, Merged):
+        owner = base.key
+        reference = base.base
+    elif isinstance(base, Mapping) and {"state_key", "changed", "merged"} <= base.keys():
+        owner = base["state_key"]
+        reference = base.get("base")
+    elif isinstance(base, Written) or (isinstance(base, Mapping) and {"state_key", "changed"} <= base.keys()):
+        # The position of a plain write includes other agents' changes, which its author may never have seen.
+        raise TypeError(
+            f"the result of a plain write, such as set, cannot be the base of a document write; read {key!r}, and "
+            "pass that reading")
+    else:
+        raise TypeError(
+            "base must be the result of a read or document write, its base, a cursor or a revision, not "
+            f"{type(base).__name__}; to send the value that you started from, pass base_value")
+    # The hub cannot detect this mistake, because a cursor is valid for every key.
+    if owner != key:
+        raise ValueError(f"the base is from the key {owner!r}, but the write is to {key!r}; read {key!r} first")
+    if reference is None:
+        # The write's cursor would claim that the author has seen the whole stored value.
+        raise ValueError(
+            f"this write to {key!r} returned no base, as happens after edits without one; read the key to get a base")
+    return reference
+
+
+def _is_document_write(write: object) -> bool:
+    return isinstance(write, Mapping) and ("merge" in write or "edits" in write)
+
+
+def _with_base_references(writes: Sequence[JSON] | None) -> list[JSON] | None:
+    """Converts the bases of the document writes among `writes`, which can be the results of reads and writes."""
+    if writes is None:
+        return None
+    return [
+        {**write, "base": _base_reference(write["base"], write["state_key"])}
+        if _is_document_write(write) and "base" in write and "state_key" in write else write
+        for write in writes]
+
+
+# _endpoint.py: Validates the addresses of hubs and access tokens.
+
+_DEFAULT_URL = "http://127.0.0.1:8420"
+# Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
+# drop it after a few minutes without any notice.
+_MAX_IDLE = 60.0
+# With several hubs: the seconds of silence after which a hub is probed, and the seconds that it has to respond.
+_PROBE_AFTER = 1.5
+_PROBE_TIMEOUT = 2.0
+
+
+class _Endpoint:
+    """The address of one hub. A URL with parts that the client would ignore is rejected."""
+
+    def __init__(self, url: str, hub_id: str | None = None) -> None:
+        # For a folder's hub, the id that makes any other hub at this address reject the request.
+        self.hub_id = hub_id
+        url = url.strip()
+        # Error messages must not reveal a password or token.
+        redacted, has_user = re.subn(r"^(\w+://)?[^/]*@", r"\1…@", url)
+        redacted, has_query = re.subn(r"[?#].*", "?…", redacted, flags=re.DOTALL)
+        try:
+            parts = urllib.parse.urlsplit(url)
+            port = parts.port
+        except ValueError:
+            parts, port = urllib.parse.urlsplit(""), 0
+        if has_user:
+            raise ValueError(f"{redacted!r} cannot have a user or password; pass a token instead: Hub(url, token=…)")
+        if has_query:
+            raise ValueError(f"{redacted!r} cannot have a query or fragment; remove everything after the path")
+        if parts.scheme not in ("http", "https") or not parts.hostname or port == 0:
+            raise ValueError(f"{redacted!r} is not the URL of a hub; it must have the form http://127.0.0.1:8420")
+        self.url = url.rstrip("/")
+        self.scheme = parts.scheme
+        self.host = parts.hostname
+        self.port = port or (443 if parts.scheme == "https" else 80)
+        self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
+        self._ready_at = -math.inf
+
+    @functools.cached_property
+    def authority(self) -> str:
+        """The value of the Host header."""
+        host = f"[{self.host.partition('%')[0]}]" if ":" in self.host else self.host.encode("idna").decode()
+        return host if self.port == (443 if self.scheme == "https" else 80) else f"{host}:{self.port}"
+
+    @property
+    def was_just_ready(self) -> bool:
+        """Whether the hub passed a probe so recently that another is not needed."""
+        return time.monotonic() - self._ready_at < _PROBE_AFTER / 3
+
+    def record_probe(self, status: int) -> bool:
+        """Returns whether a status from /readyz means ready. A proxy that does not forward the path counts as ready."""
+        if 502 <= status <= 504:
+            return False
+        self._ready_at = time.monotonic()
+        return True
+
+
+def _parse_endpoints(urls: str) -> list[_Endpoint]:
+    return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
+
+
+def _default_endpoints() -> list[_Endpoint]:
+    try:
+        return _parse_endpoints(os.environ.get("MOAI_FLOW_HUB", "").strip() or _DEFAULT_URL)
+    except ValueError as error:
+        raise ValueError(f"MOAI_FLOW_HUB is invalid: {error}") from None
+
+
+def _clean_token(token: str | None) -> str | None:
+    """Strips the line break and byte-order mark that a token has when it is read from a file."""
+    token = (token or "").strip("\ufeff \t\r\n")
+    if not (token.isascii() and token.isprintable()) or " " in token:
+        raise ValueError("the token contains invalid characters; use the output of 'moai-flow token create'")
+    return token or None
+
+
 # _errors.py: The exceptions that the clients raise, and the logger for errors that they handle.
 
 _log = logging.getLogger("moaiflow")
@@ -1553,274 +1810,6 @@ def _failure_reason(error: BaseException) -> str:
     message = str(error).strip() if isinstance(error, TaskFailure) else ""
     reason = message or "".join(traceback.format_exception_only(error)).strip()
     return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")
-
-
-# _documents.py: The edits, bases and results of document writes. The hub does all merging.
-
-_Side = Literal["stored", "written"]
-_SameChange = Literal["standard", "accept", "refuse"]
-_DocumentType = Literal["map", "register"]
-_Format = Literal["text", "markdown", "yaml", "toml", "json", "code"]
-
-
-@dataclass(frozen=True)
-class Merged:
-    """The result of a document write. Pass it as the `base` of your next write, unless you read the key again."""
-
-    key: str
-    revision: int
-    version: int
-    cursor: str
-    # Names the value that you sent, not the stored value. None after edits without a base.
-    base: str | None
-    # Whether the stored value changed.
-    changed: bool
-    # Whether the stored value has changes that you have not seen.
-    merged: bool
-    # Up to 20 of your changes that the value already had.
-    duplicates: list[Duplicate] = field(hash=False)
-    # Up to 20 of the conflicts that `prefer` decided, and the number of all of them.
-    dropped: list[Conflict] = field(hash=False)
-    dropped_count: int
-    # Up to 20 parts of the stored value at which the merge had to guess, and the number of all of them. Read them.
-    combined: list[CombinedChange] = field(default_factory=list, hash=False)
-    combined_count: int = 0
-
-    @staticmethod
-    def _from_json(body: dict[str, JSON]) -> Merged:
-        return Merged(
-            body["state_key"], body["revision"], body["version"], body["cursor"], body.get("base"), body["changed"],
-            body["merged"], body.get("duplicates", []), body.get("dropped", []), body.get("dropped_count", 0),
-            body.get("combined", []), body.get("combined_count", 0))
-
-
-# An opaque base, a cursor, a revision, or the result of a read or document write of the key.
-_Base = str | int | Reading | Merged | KeyOutcome
-
-
-class Edit:
-    """Builds the operations for `State.edit`, which are plain dicts.
-
-    A path is a JSON Pointer such as "/todos/0/title", or "" for the whole value. In a list, "id=3" selects the item
-    whose `id` is 3, and "-" is the end.
-    """
-
-    @staticmethod
-    def set(path: str, value: JSON, *, old: JSON = _OMITTED) -> dict[str, JSON]:
-        """Sets a field or item, and creates missing objects. Replacing a value needs `old` or the write's `base`."""
-        return {"op": "set", "path": path, "value": value} | _unless_omitted(old=old)
-
-    @staticmethod
-    def remove(path: str, *, old: JSON = _OMITTED) -> dict[str, JSON]:
-        """Removes a field or item. It needs `old` or the write's `base`."""
-        return {"op": "remove", "path": path} | _unless_omitted(old=old)
-
-    @staticmethod
-    def append(path: str, value: JSON) -> dict[str, JSON]:
-        """Adds an item to the end of a list, or a string to the end of a text. An absent value becomes a list."""
-        return {"op": "append", "path": path, "value": value}
-
-    @staticmethod
-    def insert(path: str, value: JSON) -> dict[str, JSON]:
-        """Inserts an item before the item that `path` selects."""
-        return {"op": "insert", "path": path, "value": value}
-
-    @staticmethod
-    def move(source: str, path: str) -> dict[str, JSON]:
-        """Removes the part at `source`, and then inserts it into a list or adds it as a new field."""
-        return {"op": "move", "from": source, "path": path}
-
-    @staticmethod
-    def increment(path: str, by: float = 1) -> dict[str, JSON]:
-        """Adds to a number. An absent value counts as 0."""
-        return {"op": "increment", "path": path, "by": by}
-
-    @staticmethod
-    def replace_text(path: str, old: str, new: str) -> dict[str, JSON]:
-        """Replaces a text that occurs exactly once in the string at `path`."""
-        return {"op": "replace_text", "path": path, "old": old, "new": new}
-
-    @staticmethod
-    def path(*segments: str | int) -> str:
-        """Joins segments into a path, and escapes their `/` and `~`: `Edit.path("files", "src/main.py")`."""
-        return "".join("/" + str(segment).replace("~", "~0").replace("/", "~1") for segment in segments)
-
-
-class DocumentWrite:
-    """Builds document writes for `State.batch` and for the `writes` of a task's completion. They are plain dicts."""
-
-    @staticmethod
-    def merge(
-        key: str, value: JSON, *, base: _Base | None = None, base_value: JSON = _OMITTED, prefer: _Side | None = None,
-        same_change: _SameChange | None = None, keep: bool = True, if_revision: str | int | None = None,
-        type: _DocumentType | None = None,
-    ) -> Write:
-        """A whole value, as in `State.merge`."""
-        return _document_write(
-            key, {"merge": value}, base, base_value, keep, prefer=prefer, same_change=same_change,
-            if_revision=if_revision, crdt_type=type)
-
-    @staticmethod
-    def edit(
-        key: str, *edits: Mapping[str, JSON], base: _Base | None = None, base_value: JSON = _OMITTED,
-        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
-        if_revision: str | int | None = None, type: _DocumentType | None = None,
-    ) -> Write:
-        """Operations at paths, as in `State.edit`."""
-        for edit in edits:
-            if not isinstance(edit, Mapping):
-                raise TypeError(
-                    f"an edit must be a dict such as Edit.set(…), not {edit.__class__.__name__}; "
-                    "pass a list of edits as *edits")
-        return _document_write(
-            key, {"edits": list(map(dict, edits))}, base, base_value, keep, prefer=prefer, same_change=same_change,
-            if_revision=if_revision, crdt_type=type)
-
-
-def _document_write(
-    key: str, content: dict[str, JSON], base: _Base | None, base_value: JSON, keep: bool, **options: JSON
-) -> Write:
-    fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
-    return cast(Write, fields | content | _unless_omitted(base_value=base_value))
-
-
-def _warn_of_guesses(name: str, parts: Sequence[CombinedChange]) -> None:
-    """Logs a merge's guesses, for a program that has no other way to see them."""
-    places = ", ".join(map(_place_of_guess, parts))
-    _log.warning("an edit of %s was stored, but the merge had to guess at %s; check the result", name, places)
-
-
-def _place_of_guess(part: CombinedChange) -> str:
-    path = f"{part['path']}/{part['index']}" if "index" in part else part["path"]
-    return f"{path} line {part['line']}".lstrip() if "line" in part else path or "the whole value"
-
-
-def _unless_omitted(**fields: JSON) -> dict[str, JSON]:
-    return {name: value for name, value in fields.items() if value is not _OMITTED}
-
-
-def _base_reference(base: _Base | None, key: str) -> str | int | None:
-    """Converts the `base` argument of a write to `key` into the field of the request."""
-    if base is None or isinstance(base, (str, int)):
-        return base
-    reference: str | int | None
-    if isinstance(base, Reading):
-        owner = base.key
-        reference = base.base or base.cursor
-    elif isinstance(base, Merged):
-        owner = base.key
-        reference = base.base
-    elif isinstance(base, Mapping) and {"state_key", "changed", "merged"} <= base.keys():
-        owner = base["state_key"]
-        reference = base.get("base")
-    elif isinstance(base, Written) or (isinstance(base, Mapping) and {"state_key", "changed"} <= base.keys()):
-        # The position of a plain write includes other agents' changes, which its author may never have seen.
-        raise TypeError(
-            f"the result of a plain write, such as set, cannot be the base of a document write; read {key!r}, and "
-            "pass that reading")
-    else:
-        raise TypeError(
-            "base must be the result of a read or document write, its base, a cursor or a revision, not "
-            f"{type(base).__name__}; to send the value that you started from, pass base_value")
-    # The hub cannot detect this mistake, because a cursor is valid for every key.
-    if owner != key:
-        raise ValueError(f"the base is from the key {owner!r}, but the write is to {key!r}; read {key!r} first")
-    if reference is None:
-        # The write's cursor would claim that the author has seen the whole stored value.
-        raise ValueError(
-            f"this write to {key!r} returned no base, as happens after edits without one; read the key to get a base")
-    return reference
-
-
-def _is_document_write(write: object) -> bool:
-    return isinstance(write, Mapping) and ("merge" in write or "edits" in write)
-
-
-def _with_base_references(writes: Sequence[JSON] | None) -> list[JSON] | None:
-    """Converts the bases of the document writes among `writes`, which can be the results of reads and writes."""
-    if writes is None:
-        return None
-    return [
-        {**write, "base": _base_reference(write["base"], write["state_key"])}
-        if _is_document_write(write) and "base" in write and "state_key" in write else write
-        for write in writes]
-
-
-# _endpoint.py: Validates the addresses of hubs and access tokens.
-
-_DEFAULT_URL = "http://127.0.0.1:8420"
-# Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
-# drop it after a few minutes without any notice.
-_MAX_IDLE = 60.0
-# With several hubs: the seconds of silence after which a hub is probed, and the seconds that it has to respond.
-_PROBE_AFTER = 1.5
-_PROBE_TIMEOUT = 2.0
-
-
-class _Endpoint:
-    """The address of one hub. A URL with parts that the client would ignore is rejected."""
-
-    def __init__(self, url: str, hub_id: str | None = None) -> None:
-        # For a folder's hub, the id that makes any other hub at this address reject the request.
-        self.hub_id = hub_id
-        url = url.strip()
-        # Error messages must not reveal a password or token.
-        redacted, has_user = re.subn(r"^(\w+://)?[^/]*@", r"\1…@", url)
-        redacted, has_query = re.subn(r"[?#].*", "?…", redacted, flags=re.DOTALL)
-        try:
-            parts = urllib.parse.urlsplit(url)
-            port = parts.port
-        except ValueError:
-            parts, port = urllib.parse.urlsplit(""), 0
-        if has_user:
-            raise ValueError(f"{redacted!r} cannot have a user or password; pass a token instead: Hub(url, token=…)")
-        if has_query:
-            raise ValueError(f"{redacted!r} cannot have a query or fragment; remove everything after the path")
-        if parts.scheme not in ("http", "https") or not parts.hostname or port == 0:
-            raise ValueError(f"{redacted!r} is not the URL of a hub; it must have the form http://127.0.0.1:8420")
-        self.url = url.rstrip("/")
-        self.scheme = parts.scheme
-        self.host = parts.hostname
-        self.port = port or (443 if parts.scheme == "https" else 80)
-        self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
-        self._ready_at = -math.inf
-
-    @functools.cached_property
-    def authority(self) -> str:
-        """The value of the Host header."""
-        host = f"[{self.host.partition('%')[0]}]" if ":" in self.host else self.host.encode("idna").decode()
-        return host if self.port == (443 if self.scheme == "https" else 80) else f"{host}:{self.port}"
-
-    @property
-    def was_just_ready(self) -> bool:
-        """Whether the hub passed a probe so recently that another is not needed."""
-        return time.monotonic() - self._ready_at < _PROBE_AFTER / 3
-
-    def record_probe(self, status: int) -> bool:
-        """Returns whether a status from /readyz means ready. A proxy that does not forward the path counts as ready."""
-        if 502 <= status <= 504:
-            return False
-        self._ready_at = time.monotonic()
-        return True
-
-
-def _parse_endpoints(urls: str) -> list[_Endpoint]:
-    return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
-
-
-def _default_endpoints() -> list[_Endpoint]:
-    try:
-        return _parse_endpoints(os.environ.get("MOAI_FLOW_HUB", "").strip() or _DEFAULT_URL)
-    except ValueError as error:
-        raise ValueError(f"MOAI_FLOW_HUB is invalid: {error}") from None
-
-
-def _clean_token(token: str | None) -> str | None:
-    """Strips the line break and byte-order mark that a token has when it is read from a file."""
-    token = (token or "").strip("\ufeff \t\r\n")
-    if not (token.isascii() and token.isprintable()) or " " in token:
-        raise ValueError("the token contains invalid characters; use the output of 'moai-flow token create'")
-    return token or None
 
 
 # _folder.py: Finds the `moai-flow` binary, and finds or starts the hub of a data folder.
@@ -3962,8 +3951,6 @@ class _LiveCopy:
         for loss in effects.lost:
             _log.warning("an edit of %s was lost: %s", self.key, loss["detail"])
             self.lost.append(loss)
-        if effects.combined and effects.has_decided and not self.queues:
-            _warn_of_guesses(self.key, effects.combined)
         edits = self.state.edits
         has_news = effects.patch or effects.lost or effects.rejections or effects.combined
         if self.queues and (has_news or not _is_same(before, edits.value)):

@@ -125,16 +125,6 @@ class CombinedTests(SharedHubTests):
         for changes in readers:
             self.assertEqual([next(changes).combined, next(changes).combined], [[], [guess]])
 
-    def test_without_a_reader_only_the_authors_copy_logs_a_guess(self) -> None:
-        self.alice.state.merge("clean.sh", "ls -rf build\n")
-        copies = [member.state.copy("clean.sh") for member in (self.alice, self.bob)]
-        with self.assertLogs("moaiflow", "WARNING") as logs:
-            self.blend(copies[0])
-            copies[1].flush()
-        self.assertEqual(
-            [record.getMessage() for record in logs.records],
-            ["an edit of clean.sh was stored, but the merge had to guess at line 1; check the result"])
-
 
 class ChangeTests(SharedHubTests):
     def test_changes_say_what_changed_and_who_changed_it_until_the_copy_closes(self) -> None:

@@ -37,9 +37,7 @@ test("two agents edit the fields, a list and a text of one document at once", as
   });
   const {result} = await swarm.state.sync("plan", {all: true});
   const merged = {meta: {owner: "bob", title: "Launch"}, notes: "1\ntwo\n3\n", steps: ["design", "build", "test"]};
-  assert.deepEqual([first.value, second.value, result.value], [merged, merged, merged]);
-  // The three lines are one paragraph, which neither agent wrote.
-  assert.match(warnings.join("\n"), /^.*had to guess at \/notes line 1.*$/);
+  assert.deepEqual([first.value, second.value, result.value, warnings], [merged, merged, merged, []]);
 });
 
 test("a change names its author and its patch, and untouched parts stay the same objects", async context => {
@@ -178,13 +176,4 @@ test("a change lists the merge's guesses", async context => {
   await blend(context, held);
   const guess = {path: "/notes", line: 1, reason: "both_changed", value: "1\ntwo\n3\n"};
   assert.deepEqual([changes.map(change => change.combined), context.warnings], [[[], [guess]], []]);
-});
-
-test("without a listener, only the author's copy warns of a guess", async context => {
-  const held = await heldCopy(context);
-  const other = await context.alice.state.copy("plan");
-  await blend(context, held);
-  await other.flush();
-  const warning = `an edit of "plan" was stored, but the merge had to guess at /notes line 1; check the result`;
-  assert.deepEqual(context.warnings.splice(0), [warning]);
 });

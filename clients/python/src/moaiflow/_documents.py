@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from typing import Literal, cast
 
 from ._encoding import _without_none
-from ._errors import _log
 from ._models import _OMITTED, JSON, Reading, Written
 from .types import CombinedChange, Conflict, Duplicate, KeyOutcome, Write
 
@@ -136,17 +135,6 @@ def _document_write(
 ) -> Write:
     fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
     return cast(Write, fields | content | _unless_omitted(base_value=base_value))
-
-
-def _warn_of_guesses(name: str, parts: Sequence[CombinedChange]) -> None:
-    """Logs a merge's guesses, for a program that has no other way to see them."""
-    places = ", ".join(map(_place_of_guess, parts))
-    _log.warning("an edit of %s was stored, but the merge had to guess at %s; check the result", name, places)
-
-
-def _place_of_guess(part: CombinedChange) -> str:
-    path = f"{part['path']}/{part['index']}" if "index" in part else part["path"]
-    return f"{path} line {part['line']}".lstrip() if "line" in part else path or "the whole value"
 
 
 def _unless_omitted(**fields: JSON) -> dict[str, JSON]:

@@ -9,7 +9,6 @@ from collections.abc import Callable
 
 from ._copy_changes import _MAX_LOST_EDITS, CopyChange, _ChangeQueue
 from ._copy_state import _CopyState, _EditRequest, _Effects
-from ._documents import _warn_of_guesses
 from ._errors import EditRejected, HubError, Unreachable, _log
 from ._models import JSON
 from ._operations import _CopyKind
@@ -83,8 +82,6 @@ class _LiveCopy:
         for loss in effects.lost:
             _log.warning("an edit of %s was lost: %s", self.key, loss["detail"])
             self.lost.append(loss)
-        if effects.combined and effects.has_decided and not self.queues:
-            _warn_of_guesses(self.key, effects.combined)
         edits = self.state.edits
         has_news = effects.patch or effects.lost or effects.rejections or effects.combined
         if self.queues and (has_news or not _is_same(before, edits.value)):

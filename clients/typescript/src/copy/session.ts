@@ -2,7 +2,7 @@ import {abortable, after, Scope} from "../abort.js";
 import type {Api} from "../api.js";
 import {EditRejectedError, MoaiFlowError, UnreachableError} from "../errors.js";
 import {withPlainNumbers} from "../floats.js";
-import type {CombinedChange, DocumentConflict} from "../generated/responses.js";
+import type {DocumentConflict} from "../generated/responses.js";
 import type {Json} from "../json.js";
 import {atExit} from "../platform/at-exit.js";
 import {randomId} from "../platform/random.js";
@@ -135,10 +135,7 @@ export class CopySession {
     this.noteLosses(lost);
     this.flushes.settle();
     const isOwn = decidedCount > 0;
-    if (!changes.hasListeners) {
-      if (isOwn) this.warnOfGuesses(combined);
-      return;
-    }
+    if (!changes.hasListeners) return;
     // A listener's previous value is the confirmed one, also after a reset.
     const steps = reset ? diff(before, state.confirmed) : patch;
     const hasNews = steps.length > 0 || lost.length > 0 || combined.length > 0 || rejection;
@@ -212,16 +209,6 @@ export class CopySession {
     if (lost.length === 0) return;
     this.lostEdits = Object.freeze([...this.lostEdits, ...lost].slice(-MAX_LOST_EDITS));
     for (const {detail} of lost) this.api.transport.warn(`an edit of "${this.state.key}" was lost: ${detail}`);
-  }
-
-  private warnOfGuesses(parts: readonly CombinedChange[]): void {
-    if (parts.length === 0) return;
-    const places = parts.map(({path, index, line}) => {
-      if (line !== undefined) return `${path} line ${line}`.trimStart();
-      return index === undefined ? path || "the whole value" : `${path}/${index}`;
-    });
-    const guess = `the merge had to guess at ${places.join(", ")}`;
-    this.api.transport.warn(`an edit of "${this.state.key}" was stored, but ${guess}; check the result`);
   }
 
   private throwRejection(): void {

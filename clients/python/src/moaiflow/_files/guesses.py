@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from .._documents import _warn_of_guesses
+from .._errors import _log
 from ..types import CombinedChange
 from .errors import quoted
 
@@ -36,8 +36,10 @@ class Guesses:
         return "\n".join(lines)
 
     def log(self, path: str) -> None:
+        """Logs the guesses, for a program that has no other way to see them."""
         if self.parts:
-            _warn_of_guesses(path, self.parts)
+            places = ", ".join(f"line {part.get('line', 1)}" for part in self.parts)
+            _log.warning("an edit of %s was stored, but the merge had to guess at %s; check the result", path, places)
 
 
 def _describe(part: CombinedChange) -> str:
