@@ -11,6 +11,7 @@ import json
 import pathlib
 import re
 import sys
+from collections.abc import Iterable
 
 # What programs import. The suites of MoaiFlowTesting may change with what they test.
 LIBRARIES = ("MoaiCRDT", "MoaiMerge", "MoaiFlow", "MoaiFlowSQLite", "MoaiFlowNATS", "MoaiFlowHub", "MoaiFlowClient")
@@ -79,6 +80,12 @@ def inherited(folder: pathlib.Path, own: list[str]) -> set[str]:
     return lines | {line.replace(" :: func ", " :: nonisolated func ") for line in lines}
 
 
+def exported(lines: Iterable[str]) -> list[str]:
+    """The symbols of exported modules, as symbols of the modules that export them."""
+    parts = (line.partition(" ") for line in lines)
+    return [f"{EXPORTERS[module]} {symbol}" for module, _, symbol in parts if module in EXPORTERS]
+
+
 def breaking_cases(now: list[str], released: set[str]) -> list[str]:
     """The cases that no release had, in enums that a released program could switch over without a default."""
     exhaustive = set()
@@ -101,8 +108,7 @@ def main() -> int:
         print("\n".join(now))
         return 0
     known = set(now) | inherited(pathlib.Path(sys.argv[1]), now)
-    for module, exporter in EXPORTERS.items():
-        known |= {exporter + line.removeprefix(module) for line in known if line.startswith(f"{module} ")}
+    known |= set(exported(known))
     gone = 0
     for released in sys.argv[2:]:
         for line in sorted(set(pathlib.Path(released).read_text().splitlines())):
@@ -110,8 +116,7 @@ def main() -> int:
                 print(f"{released}: gone or changed: {line}")
                 gone += 1
     all_released = {line for file in sys.argv[2:] for line in pathlib.Path(file).read_text().splitlines()}
-    exported = [EXPORTERS[module] + line.removeprefix(module) for line in now if (module := line.split()[0]) in EXPORTERS]
-    added = breaking_cases(now + exported, all_released)
+    added = breaking_cases(now + exported(now), all_released)
     for line in added:
         print(f"a new case breaks `switch` statements over a released enum: {line}")
     return 1 if gone or added else 0
