@@ -35,6 +35,8 @@ extension TextCheck {
         }
         let parent = census.parentIdentity(of: stray, in: .result)
         let line = own.isBlock ? part + 1 : part
+        // An edited paragraph follows its old lines.
+        if own.isBlock, (line..<own.end).contains(where: { resultParent(of: $0, in: side) == parent }) { continue }
         if !belongs(line, of: places[line].map { insertions[$0] }, in: side, below: parent) {
           refuse(.place, .removed, [identity, census.parentIdentity(of: part, in: side), parent])
         }
@@ -122,8 +124,9 @@ extension TextCheck {
     if places[1] < places[0] || places[1] > places[2] { refuse(.place, .moved, identities) }
   }
 
-  /// Whether a new line may be below another parent than its author saw.
+  /// Whether a new line may be below a parent, which need not be the one that its author saw.
   private func belongs(_ line: Int, of insertion: Insertion?, in side: Version, below parent: Int) -> Bool {
+    if census.parentIdentity(of: line, in: side) == parent { return true }
     if let before = insertion?.before, let after = insertion?.after,
       [before, after].allSatisfy({ resultParent(of: $0, in: side) == parent })
     {

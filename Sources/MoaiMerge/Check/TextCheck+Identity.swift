@@ -6,14 +6,11 @@ extension TextCheck {
       let first = census.count(identity, in: .stored)
       let second = census.count(identity, in: .written)
       let found = census.count(identity, in: .result)
-      // A change that both sides made counts once or twice.
-      let twice = max(0, first + second - old)
-      let once =
-        first > old && second > old ? max(first, second) : first < old && second < old ? min(first, second) : twice
-      if found < min(once, twice) || found > max(once, twice) {
+      let lawful = Sides(base: old, stored: first, written: second).lawfulCounts
+      if !lawful.contains(found) {
         if old > 0 {
-          refuse(.identity, found > twice ? .moved : .removed, [identity])
-        } else if found > twice {
+          refuse(.identity, found > lawful.upperBound ? .moved : .removed, [identity])
+        } else if found > lawful.upperBound {
           unexpected.insert(identity)
         } else {
           missing.insert(identity)
@@ -83,12 +80,21 @@ extension TextCheck {
         } else if !isAnchored(old) {
           noteGuess(.bothChanged, at: merged, isWhole: true)
         }
-      } else if otherEdited, census[.base].hasChildren(old), parents[own] != parents.base,
-        census.count(parents[own], in: .base) == 0
-      {
-        // A new heading has taken over the section, as when a release is cut.
-        noteGuess(.parentChanged, at: merged, related: [parents[own]])
+      } else if otherEdited, census[.base].hasChildren(old), parents[own] != parents.base {
+        // A new heading has taken over the section, as when a release is cut. Or the other side has passed the name on.
+        let isTakenOver = census.count(parents[own], in: .base) == 0
+        guard isTakenOver || hasLostItsChildren(old, in: side.other) else { continue }
+        noteGuess(.parentChanged, at: merged, related: isTakenOver ? [parents[own]] : [])
       }
+    }
+  }
+
+  /// Whether a side has all children of a part of the base below other parents.
+  private func hasLostItsChildren(_ part: Int, in side: Version) -> Bool {
+    let own = census.identity(of: part, in: .base)
+    return census[.base].children(of: part).allSatisfy { child in
+      let moved = census.only(census.identity(of: child, in: .base), in: side)
+      return moved.map { census.parentIdentity(of: $0, in: side) != own } ?? false
     }
   }
 
@@ -115,11 +121,8 @@ extension TextCheck {
     var counts = [Int](repeating: 0, count: 4 * ((lines.joined().max() ?? 0) + 1))
     for (version, words) in lines.enumerated() { for word in words { counts[4 * word + version] += 1 } }
     return stride(from: 0, to: counts.count, by: 4).allSatisfy { start in
-      let first = counts[start + 1] - counts[start]
-      let second = counts[start + 2] - counts[start]
-      let found = counts[start + 3] - counts[start]
-      let once = first * second > 0 ? (abs(first) > abs(second) ? first : second) : first + second
-      return min(once, first + second) <= found && found <= max(once, first + second)
+      Sides(base: counts[start], stored: counts[start + 1], written: counts[start + 2]).lawfulCounts.contains(
+        counts[start + 3])
     }
   }
 

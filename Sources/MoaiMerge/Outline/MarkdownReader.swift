@@ -22,6 +22,20 @@ enum MarkdownReader {
       token.text = Digest(body.rest(from: digits))
     default: break
     }
+    token.isLabel =
+      token.kind == .plain
+      && (body.last == UInt8(ascii: ":") || token.marker == UInt8(ascii: "*") && body.last == token.marker)
+  }
+
+  /// In plain text, `[name]` starts a section as in an INI file, and more characters can underline a heading.
+  static func classifyPlainText(_ token: inout LineToken, _ body: Bytes) {
+    classify(&token, body)
+    if token.indent == 0, body.has("[", at: 0), body.firstIndex(of: UInt8(ascii: "]")) == body.count - 1 {
+      token.kind = .heading
+      token.size = 1
+    } else if "~^".utf8.contains(token.marker), body.count >= 3, body.allSatisfy({ $0 == token.marker }) {
+      token.kind = .rule
+    }
   }
 
   private static func classifyItem(_ token: inout LineToken, _ afterMarker: Bytes) {
@@ -55,7 +69,8 @@ enum MarkdownReader {
     var index = start
     while index < tokens.count {
       let token = tokens[index]
-      let rank = OutlineBuilder.rank(atIndent: token.indent)
+      // A list goes below its label even without indentation, so everything else ranks lower than an item.
+      let rank = OutlineBuilder.rank(atIndent: token.indent) + (token.kind == .item ? 1 : 0)
       let following = index + 1 < tokens.count ? tokens[index + 1] : nil
       var end = index + 1
       switch token.kind {
@@ -67,7 +82,7 @@ enum MarkdownReader {
         builder.addBlock(.verbatim, index..<end, of: tokens, rank: rank)
       case .row where following?.kind == .delimiter: end = addTable(at: index, of: tokens, to: &builder)
       case .plain where token.indent == 0 && following?.kind == .rule && following?.indent == 0:
-        let level = following?.marker == UInt8(ascii: "=") ? 1 : 2
+        let level = Array("=-~^".utf8).firstIndex { $0 == following?.marker }.map { $0 + 1 } ?? 2
         builder.add(.heading, token, line: index, rank: level, isSection: true)
         builder.add(.line, following, line: index + 1, rank: .max)
         end = index + 2
@@ -85,9 +100,10 @@ enum MarkdownReader {
     }
   }
 
-  /// Whether the next line is indented further, so that it belongs to this one.
+  /// Whether the next line belongs to this one: it is indented further, or it is a list that this line labels.
   private static func isParent(_ index: Int, of tokens: LineTokens) -> Bool {
-    tokens.next(after: index).map { tokens[$0].indent > tokens[index].indent } ?? false
+    guard let next = tokens.next(after: index).map({ tokens[$0] }) else { return false }
+    return next.indent > tokens[index].indent || tokens[index].isLabel && next.kind == .item
   }
 
   private static func endOfFence(at start: Int, of tokens: LineTokens) -> Int {

@@ -131,7 +131,13 @@ struct OutlineBuilder {
     let attached = next == end ? end : (start..<next).last { tokens[$0].kind == .blank } ?? start
     for line in start..<next where tokens[line].kind == .comment {
       let own = line < attached ? max(rank(line).rank, following.rank) : following.rank
-      add(.line, tokens[line], line: line, rank: own, isSection: line >= attached && following.isSection)
+      var token = tokens[line]
+      // Equal comments above different lines are different parts.
+      if line >= attached {
+        token.name = token.text.followed(by: tokens[next].name ?? tokens[next].text).followed(
+          by: tokens[next].kind == .item ? tokens[next].text : token.text)
+      }
+      add(.line, token, line: line, rank: own, isSection: line >= attached && following.isSection)
       close()
     }
     return next

@@ -189,7 +189,9 @@ struct OutlineMerge {
         let own = node(of: child, in: side)
         let hasStayed = !isNew(own) && base.parts[own].parent == home
         if hasStayed { kept.append(own) }
-        if hasStayed, let other = index(ofBase: own, in: side.other) { opposite = outlines[side.other].parts[other].end }
+        if hasStayed, let other = index(ofBase: own, in: side.other) {
+          opposite = outlines[side.other].parts[other].end
+        }
         if isRemoved(own) {
           let isEdited =
             base.parts[own].isBlock

@@ -28,6 +28,10 @@ struct LineToken {
   var opensValue = false
   /// In YAML, whether the value starts with an anchor or is an alias.
   var hasAnchor = false
+  /// In YAML and TOML, whether a mapping in braces has one key twice.
+  var repeatsInlineKey = false
+  /// In Markdown, whether the line ends with a colon or is emphasized as a whole, so that it can label a list.
+  var isLabel = false
 
   init(_ body: Bytes, indent: Int) {
     self.indent = indent
@@ -130,46 +134,12 @@ final class OutlineReader {
     var token = LineToken(body, indent: indent)
     guard !body.isEmpty else { return token }
     switch format {
-    case .text, .markdown: MarkdownReader.classify(&token, body)
+    case .text: MarkdownReader.classifyPlainText(&token, body)
+    case .markdown: MarkdownReader.classify(&token, body)
     case .yaml: YAMLReader.classify(&token, body)
     case .toml: TOMLReader.classify(&token, body)
     case .json, .code: CodeReader.classify(&token, body)
     }
     return token
   }
-}
-
-extension Bytes {
-  var trimmed: Bytes {
-    var start = 0
-    var end = count
-    while start < end, self[start].isSpace { start += 1 }
-    while start < end, self[end - 1].isSpace { end -= 1 }
-    return part(start..<end)
-  }
-
-  func rest(from offset: Int) -> Bytes { part(Swift.min(offset, count)..<count) }
-
-  /// Whether the byte at an offset is this ASCII character.
-  func has(_ character: Unicode.Scalar, at offset: Int) -> Bool {
-    offset >= 0 && offset < count && self[offset] == UInt8(ascii: character)
-  }
-
-  /// The offset of the first byte from `offset` on that fails a test.
-  func skipping(from offset: Int = 0, while test: (UInt8) -> Bool) -> Int {
-    var offset = offset
-    while offset < count, test(self[offset]) { offset += 1 }
-    return offset
-  }
-
-  /// The offset after the quoted string that starts at an offset, or nil if the line does not close it.
-  func endOfQuote(at start: Int) -> Int? {
-    var offset = start + 1
-    while offset < count, self[offset] != self[start] {
-      offset += has("\\", at: offset) && has("\"", at: start) ? 2 : 1
-    }
-    return offset < count ? offset + 1 : nil
-  }
-
-  func hasQuote(at offset: Int) -> Bool { has("\"", at: offset) || has("'", at: offset) }
 }

@@ -16,6 +16,7 @@ enum TOMLReader {
     var value = ValueScanner()
     if token.kind == .entry { value.scan(body.rest(from: name.end)) }
     token.opensValue = value.isOpen
+    token.repeatsInlineKey = body.contains(UInt8(ascii: "{")) && body.repeatsInlineKey(endingWith: "=")
   }
 
   /// The dotted name of a key or table, as a digest of each of its prefixes.
@@ -69,6 +70,7 @@ enum TOMLReader {
         builder.add(.entry, token, line: index, rank: OutlineBuilder.rank(atIndent: 0))
         let prefixes = tokens.withBody(of: index) { name(in: $0, below: tables.last?.name ?? Digest(0)).prefixes }
         if !definitions.add(prefixes, as: .entry, in: tables.last?.scope ?? 0) { builder.noteFault() }
+        if token.repeatsInlineKey { builder.noteFault() }
         if token.opensValue { end = addValue(ofKeyAt: index, of: tokens, to: &builder) }
       default:
         builder.add(.line, token, line: index, rank: OutlineBuilder.rank(atIndent: 0))

@@ -15,6 +15,8 @@ enum YAMLReader {
       let value = rest.rest(from: colon.map { $0 + 1 } ?? 0).trimmed
       token.opensValue = hasValue(value)
       token.hasAnchor = token.kind != .plain && (value.has("&", at: 0) || value.has("*", at: 0))
+      token.repeatsInlineKey =
+        (value.has("{", at: 0) || value.has("[", at: 0)) && value.repeatsInlineKey(endingWith: ":")
       guard let colon else { return }
       let key = rest.part(0..<colon).trimmed
       token.name = Digest(key.hasQuote(at: 0) ? key.part(1..<key.count - 1) : key)
@@ -74,6 +76,7 @@ enum YAMLReader {
       if token.hasAnchor, !tokens.withBody(of: index, { resolvesAlias($0, &anchors) }) {
         builder.noteFault()
       }
+      if token.repeatsInlineKey { builder.noteFault() }
       if token.opensValue {
         while let next = tokens.next(after: end - 1), next < range.upperBound, tokens[next].indent > token.size {
           end = next + 1
@@ -122,16 +125,5 @@ extension OutlineBuilder {
       }
       part -= 1
     }
-  }
-}
-
-extension Bytes {
-  /// The text up to a `#` outside quotation marks.
-  var beforeComment: Bytes {
-    var offset = 0
-    while offset < count, !has("#", at: offset) {
-      offset = hasQuote(at: offset) ? endOfQuote(at: offset) ?? count : offset + 1
-    }
-    return part(0..<offset).trimmed
   }
 }

@@ -14,6 +14,9 @@ struct SequenceMerge<Element: Hashable> {
     let isDistinctive: (Element) -> Bool
     /// Whether the second element has another number in a place where the first has one.
     let changesNumber: (Element, Element) -> Bool
+    /// Of two insertions at one place, the one that belongs to the element before it is below 0, and the one that
+    /// belongs to the element after it is above 0. It gets the insertion and its index in the base.
+    var leaning: (ArraySlice<Element>, Int) -> Int = { _, _ in 0 }
 
     var refusesSameChange: Bool { sameChange == .refuse || countsRepeats && !areLines }
   }
@@ -98,8 +101,12 @@ struct SequenceMerge<Element: Hashable> {
     func countOnce(_ elements: ArraySlice<Element>, isNumber: Bool = false) -> Step {
       Step(ranges: region.ranges, elements: elements, duplicate: region.ranges.stored, isNumber: isNumber)
     }
+    func keepBoth() -> Step {
+      let leanings = parts.map { options.leaning($0, region.ranges.base.lowerBound) }
+      return keep(leanings.written < leanings.stored ? parts.written + parts.stored : parts.stored + parts.written)
+    }
     let isAligned = parts.base.count == parts.stored.count && parts.base.count == parts.written.count
-    if options.countsRepeats, parts.base.isEmpty, region.obstacle == nil { return keep(parts.stored + parts.written) }
+    if options.countsRepeats, parts.base.isEmpty, region.obstacle == nil { return keepBoth() }
     if parts.stored == parts.written {
       let isNumber = isAligned && zip(parts.base, parts.stored).contains(where: options.changesNumber)
       if options.refusesSameChange || isNumber && options.sameChange == .standard { return refuse(.sameChange) }
@@ -110,7 +117,7 @@ struct SequenceMerge<Element: Hashable> {
       // An insertion counts once only if all of it is in the other.
       let shorter: MergeConflict.Side = parts.written.count < parts.stored.count ? .written : .stored
       guard parts[shorter].contains(where: options.isDistinctive), parts[shorter.other].containsRun(parts[shorter])
-      else { return keep(parts.stored + parts.written) }
+      else { return keepBoth() }
       return options.sameChange == .refuse ? refuse(.sameChange) : countOnce(parts[shorter.other])
     }
     if region.onlyRemoves, !options.refusesSameChange { return countOnce([]) }

@@ -52,6 +52,15 @@ extension Sides: Equatable where Value: Equatable {
   var diverge: Bool { stored != base && written != base && stored != written }
 }
 
+extension Sides<Int> {
+  /// How often a result may have something that the versions have this often. A change of both sides counts once or twice.
+  var lawfulCounts: ClosedRange<Int> {
+    let twice = Swift.max(0, stored + written - base)
+    if stored > base, written > base { return Swift.max(stored, written)...twice }
+    return stored < base && written < base ? twice...Swift.min(stored, written) : twice...twice
+  }
+}
+
 extension MergeConflict.Side {
   var other: MergeConflict.Side { self == .stored ? .written : .stored }
 }

@@ -21,7 +21,8 @@ struct LineMerge {
       lines, stored: hunks[0], written: hunks[1],
       options: .init(
         areLines: true, sameChange: options.sameChange, countsRepeats: options.countsRepeats,
-        isRewind: options.isRewind, isDistinctive: table.hasWord, changesNumber: { _, _ in false }))
+        isRewind: options.isRewind, isDistinctive: table.hasWord, changesNumber: { _, _ in false },
+        leaning: { table.leaning(of: $0, at: $1, in: lines.base, format: options.format) }))
   }
 
   /// See ``SequenceMerge/hasOverlap``.
@@ -144,6 +145,17 @@ struct LineMerge {
 }
 
 extension LineTable {
+  /// Whether an insertion belongs to the line before it (-1), to the line after it (1), or to neither or both (0).
+  ///
+  /// A line belongs to a neighbour unless a blank line separates them. A comment or an annotation belongs to what follows.
+  fileprivate func leaning(of run: ArraySlice<Int>, at index: Int, in base: [Int], format: DocumentFormat) -> Int {
+    func marker(_ line: Int?) -> UInt8? { line.flatMap { withBytes(of: $0) { $0.trimmed.first } } }
+    let before = index > 0 && marker(base[index - 1]) != nil && marker(run.first) != nil
+    guard index < base.count, marker(base[index]) != nil, let last = marker(run.last) else { return before ? -1 : 0 }
+    if format != .markdown, format != .text, "#@/".utf8.contains(last) { return 1 }
+    return before ? 0 : 1
+  }
+
   /// Splits a hunk into the lines that were edited, and the blocks that were added or removed between them.
   ///
   /// Two lines are a pair only if nothing else could be: a wrong pair would put an edit into the wrong line.

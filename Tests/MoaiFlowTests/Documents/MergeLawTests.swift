@@ -18,7 +18,7 @@ import Testing
     #expect(result.document?.combined == [blend] && result.document?.combinedCount == 1)
     try await doc.restart()
     #expect(try await doc.ann.merge("doc", "cp -r old there\n", base: doc.first, id: id) == result)
-    let history = try await doc.swarm.history(HistoryQuery(try StateKey("doc")))
+    let history = try await doc.ann.history(of: "doc")
     #expect(history.changes.map(\.combined) == [[blend], [], []])
   }
 
@@ -126,7 +126,7 @@ import Testing
   func copySeesGuess() async throws {
     let doc = try await DocumentBench("cp -r old here\n")
     try await doc.ben.merge("doc", "mv -r old here\n", base: doc.first)
-    let copy = try await doc.cid.copy("doc")
+    let copy = try await doc.cid.copy(of: "doc")
     var changes = await copy.changes().makeAsyncIterator()
     try await doc.ann.merge("doc", "cp -r old there\n", base: doc.first)
     #expect(try await changes.next()?.combined == [blend])
@@ -139,7 +139,7 @@ import Testing
     let own = try await doc.ann.merge("doc", "mv -r old here\n\n# Keep\n- logs\n# Delete\n- caches\n", base: doc.first)
     try await doc.ben.merge(
       "doc", "mv -r old there\n\n# Keep\n- logs\n# Delete\n- caches\n- users\n", base: own.document?.base)
-    let report = try await doc.swarm.rewind(RewindRequest(.revision(own.revision)))
+    let report = try await doc.cid.rewind(RewindRequest(.revision(.revision(own.revision))))
     #expect(try await doc.value == "cp -r old there\n\n# Keep\n- logs\n# Delete\n- caches\n- users\n")
     #expect(report.changes.first?.combined.map(\.value) == ["cp -r old there\n"] && report.conflicts.count == 1)
   }
