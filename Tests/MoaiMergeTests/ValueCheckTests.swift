@@ -36,7 +36,8 @@ import Testing
   func moves(written: StateValue, count: Int) {
     let versions = Sides<StateValue?>(
       base: ["a": ["oil the door"]], stored: ["a": [], "b": ["oil the door"]], written: written)
-    let found = MoveCheck.violations(of: versions, rules: MergeRules(), at: [], settled: [], budget: MergeBudget())
+    let found = MoveCheck.violations(
+      in: written, of: versions, rules: MergeRules(), at: [], settled: [], budget: MergeBudget())
     #expect(found?.count == count)
   }
 }

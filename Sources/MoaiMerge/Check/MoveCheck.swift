@@ -2,7 +2,8 @@ import MoaiCRDT
 
 /// Holds a merged value to the law of identity across its lists (rule §3.12).
 ///
-/// If both sides took an item from its list, neither may have put it elsewhere, or rewritten it, on its own.
+/// If both sides took an item from its list, neither may have put it elsewhere, or rewritten it, on its own. If both put it
+/// into one list, it is there once.
 enum MoveCheck {
   struct Violation {
     let item: ListChanges.Item
@@ -14,19 +15,30 @@ enum MoveCheck {
   ///
   /// - Parameter settled: the items that a conflict has already decided.
   static func violations(
-    of versions: Sides<StateValue?>, rules: MergeRules, at path: [UTF8String], settled: Set<StateValue>,
+    in result: StateValue?, of versions: Sides<StateValue?>, rules: MergeRules, at path: [UTF8String],
+    settled: Set<StateValue>,
     budget: MergeBudget
   ) -> [Violation]? {
     let changes = [versions.stored, versions.written].map {
-      ListChanges(from: versions.base, to: $0, rules: rules, at: path)
+      ListChanges(from: versions.base, to: $0, rules: rules, at: path, budget: budget)
     }
-    guard changes[0].added != changes[1].added else { return [] }
+    guard !changes[0].added.isEmpty || !changes[1].added.isEmpty else { return [] }
     guard budget.spend(changes[0].cost + changes[1].cost) else { return nil }
     let added = changes.map { Set($0.added) }
-    guard added[0] != added[1] else { return [] }
+    // The counts of the items in the lists to which both sides have added the same item.
+    var counts: [[ListChanges.Step]: [[StateValue: Int]]] = [:]
+    func isDoubled(_ item: ListChanges.Item) -> Bool {
+      if counts[item.list] == nil {
+        counts[item.list] = [versions.stored, versions.written, result].map { value in
+          Dictionary((value?.list(at: item.list)?.items ?? []).lazy.map { ($0, 1) }, uniquingKeysWith: +)
+        }
+      }
+      let found = counts[item.list]?.map { $0[item.value] ?? 0 } ?? []
+      return found[2] > max(found[0], found[1])
+    }
     let taken = Set(changes[0].removed).intersection(changes[1].removed).filter { !settled.contains($0.value) }
-    let found = changes.map { $0.destinations(of: taken, budget: budget) }
-    guard budget.likeness > 0 || taken.isEmpty else { return nil }
+    let found = changes.map { $0.destinations(of: taken) }
+    guard budget.likeness > 0 || taken.isEmpty || added[0] == added[1] else { return nil }
     var seen: Set<ListChanges.Item> = []
     return changes[0].removed.filter { taken.contains($0) && seen.insert($0).inserted }.compactMap { item in
       let own = found.map { $0[item].flatMap { $0.strength >= .most ? $0.item : nil } }
@@ -36,7 +48,9 @@ enum MoveCheck {
       // An item that keeps its name and its list was edited, not moved.
       let isEdited =
         item.value.name != nil && own.allSatisfy { $0?.list == item.list && $0?.value.name == item.value.name }
-      guard isOneSided, !isSameItem, !isEdited else { return nil }
+      guard isOneSided && !isSameItem && !isEdited || own[0] == own[1] && own[0].map(isDoubled) == true else {
+        return nil
+      }
       return Violation(item: item, destinations: Sides(base: item, stored: own[0], written: own[1]))
     }
   }

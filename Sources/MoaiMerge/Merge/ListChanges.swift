@@ -6,8 +6,16 @@ struct ListChanges {
   enum Step: Hashable {
     case field(UTF8String)
     case item(field: UTF8String, id: StateValue)
-    /// An item without an ID. See ``StateValue/name``.
-    case named(StateObject?)
+    case named(Names)
+  }
+
+  /// The ``StateValue/name`` of an item without an ID. Its name in the base identifies it for both sides.
+  struct Names: Hashable {
+    let original: StateObject?
+    let current: StateObject?
+
+    static func == (left: Names, right: Names) -> Bool { left.original == right.original }
+    func hash(into hasher: inout Hasher) { hasher.combine(original) }
   }
 
   struct Item: Hashable {
@@ -26,11 +34,13 @@ struct ListChanges {
   /// The base's items of the changed lists.
   private(set) var siblings: [StateValue] = []
   private let rules: MergeRules
+  private let budget: MergeBudget
   private var path: [UTF8String]
   private var steps: [Step] = []
 
   /// - Parameter path: the path of the values, for the rules.
-  init(from base: StateValue?, to side: StateValue?, rules: MergeRules, at path: [UTF8String]) {
+  init(from base: StateValue?, to side: StateValue?, rules: MergeRules, at path: [UTF8String], budget: MergeBudget) {
+    self.budget = budget
     self.rules = rules
     self.path = path
     compare(base, side)
@@ -93,18 +103,22 @@ struct ListChanges {
     guard steps.count(where: { if case .named = $0 { true } else { false } }) < ListChanges.namedDepthLimit else {
       return
     }
-    var rest = Dictionary(grouping: new.indices.reversed().filter { new[$0].name != nil }) { new[$0].name }
-    for item in old where item.name != nil {
-      compare(item, rest[item.name]?.popLast().map { new[$0] }, at: .named(item.name), named: "0")
+    let named = [old, new].map { $0.filter { $0.name != nil } }
+    var gone = Set(named[0].indices)
+    for (item, index) in zip(named[1], named[1].originals(in: named[0], atLeast: .sure, budget: budget)) {
+      let original = index.flatMap { gone.remove($0) }.map { named[0][$0] }
+      compare(original, item, at: .named(Names(original: (original ?? item).name, current: item.name)), named: "0")
     }
-    for index in rest.values.joined().sorted() { compare(.none, new[index], at: .named(new[index].name), named: "0") }
+    for item in gone.sorted().map({ named[0][$0] }) {
+      compare(item, .none, at: .named(Names(original: item.name, current: nil)), named: "0")
+    }
   }
 
   /// The cost of searching these changes for moves.
   var cost: Int { MergeBudget.Cost.item * (removed.count + added.count + edited.count) }
 
   /// For some removed items, the added item that is equal to it or is its likeness.
-  func destinations(of wanted: Set<Item>, budget: MergeBudget) -> [Item: (item: Item, strength: Likeness.Strength)] {
+  func destinations(of wanted: Set<Item>) -> [Item: (item: Item, strength: Likeness.Strength)] {
     guard !wanted.isEmpty, !added.isEmpty else { return [:] }
     let equal = Dictionary(added.map { ($0.value, $0) }) { first, _ in first }
     var found = Dictionary(
@@ -158,7 +172,8 @@ extension StateValue {
     switch step {
     case .field(let name): .field(name)
     case .item(let field, let id): arrayValue?.firstIndex { $0.objectValue?[field] == id }.map(PathStep.index)
-    case .named(let name): arrayValue?.firstIndex { $0.name == name }.map(PathStep.index)
+    case .named(let names):
+      arrayValue?.firstIndex { $0.name != nil && [names.current, names.original].contains($0.name) }.map(PathStep.index)
     }
   }
 }

@@ -10,7 +10,9 @@ extension Merger {
     var value = mergeParts(versions.base, versions.stored, versions.written)
     let settled = exchange(&decidedItems, with: [])
     guard exchange(&hasSharedRemoval, with: false) else { return value }
-    guard let violations = MoveCheck.violations(of: versions, rules: rules, at: path, settled: settled, budget: budget),
+    guard
+      let violations = MoveCheck.violations(
+        in: value, of: versions, rules: rules, at: path, settled: settled, budget: budget),
       violations.count <= Merger.movedItemLimit
     else { return versions[conflict(.tooComplex, versions.base, versions.stored, versions.written)] }
     for violation in violations {
@@ -20,7 +22,7 @@ extension Merger {
       let winner = below(source?.path ?? [], place?.position ?? source?.position ?? []) {
         $0.conflict(.moved, items.base, items.stored, items.written)
       }
-      guard let lost = violation.destinations[winner.other], lost != violation.destinations[winner] else { continue }
+      guard let lost = violation.destinations[winner.other] else { continue }
       value = value?.replacing(lost.value, with: .none, at: lost.list[...]) ?? value
     }
     return value
@@ -37,7 +39,7 @@ extension Merger {
     else {
       return nil
     }
-    let changes = versions.map { ListChanges(from: versions.base, to: $0, rules: rules, at: path) }
+    let changes = versions.map { ListChanges(from: versions.base, to: $0, rules: rules, at: path, budget: budget) }
     guard budget.spend(2 * (changes.stored.cost + changes.written.cost)) else { return nil }
     var carried = versions
     var guesses: [ListChanges.Item] = []
@@ -45,10 +47,10 @@ extension Merger {
     for mover in MergeConflict.Side.allCases {
       let editor = changes[mover.other]
       let touched = Set(editor.removed).union(editor.edited.keys).intersection(changes[mover].removed)
-      let moves = changes[mover].destinations(of: touched, budget: budget).filter {
+      let moves = changes[mover].destinations(of: touched).filter {
         $1.item.list != $0.list && $1.strength == .sure
       }
-      let rewrites = editor.destinations(of: Set(moves.keys.filter { $0.id == nil }), budget: budget)
+      let rewrites = editor.destinations(of: Set(moves.keys.filter { $0.id == nil }))
       for item in changes[mover].removed where room > 0 {
         let rewrite = rewrites[item].flatMap { $0.strength == .sure && $0.item.list == item.list ? $0.item.value : nil }
         guard let moved = moves[item]?.item, let edited = editor.edited[item] ?? rewrite,
