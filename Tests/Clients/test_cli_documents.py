@@ -146,7 +146,7 @@ def test_a_conflict_exits_with_1_and_prints_no_file(local, suffix, form, place):
     assert re.findall(r"(\w+): +(\d+)$", errors, re.MULTILINE) == [("base", "30"), ("ours", "60"), ("theirs", "90")]
 
 
-@pytest.mark.parametrize(("content", "cause"), [(b'{\n"a": 1,\n}', "line 3"), (b"", "ends"), (b'"caf\xe9"', "UTF-8")])
+@pytest.mark.parametrize(("content", "cause"), [(b'{\n"a": 1,\n]', "line 3"), (b"", "ends"), (b'"caf\xe9"', "UTF-8")])
 def test_an_unreadable_file_exits_with_2_and_is_named(local, content, cause):
     output, errors = local.merge_files(".json", "{}", content, "{}", status=2)
     assert (output, "ours.json" in errors, cause in errors) == ("", True, True), errors
@@ -326,7 +326,7 @@ def test_merge_keeps_the_spelling_of_numbers_the_line_endings_and_the_byte_order
     files = ['{\n  "a": 1.50,\n  "b": [1e3, 0.12345678901234567890123],\n  "c": ' + n + "\n}\n" for n in "112"]
     files[1] = "\ufeff" + files[1].replace("\n", "\r\n")
     merged, _ = Shell(tmp_path).merge_files(".json", *files)
-    lines = ["\ufeff{", '  "a": 1.50,', '  "b": [', "    1e3,", "    0.12345678901234567890123", "  ],", '  "c": 2']
+    lines = ["\ufeff{", '  "a": 1.50,', '  "b": [1e3, 0.12345678901234567890123],', '  "c": 2']
     assert merged == "\r\n".join([*lines, "}", ""])
 
 

@@ -1,0 +1,72 @@
+"""`moai-flow merge` as git's merge driver, and the guesses that commands print."""
+
+import json
+
+import pytest
+from test_cli_documents import Shell
+
+DRIVER = "moai-flow merge -- %O %A %B %P"
+
+
+class Repository:
+    def __init__(self, folder, driver=DRIVER):
+        self.shell = Shell(folder)
+        self.folder = folder
+        self.git("init", "--initial-branch", "main")
+        self.git("config", "merge.moai.driver", driver)
+        (folder / ".git/info/attributes").write_text("* merge=moai\n")
+
+    def git(self, *arguments, status=0):
+        identity = ("-c", "user.name=Ann", "-c", "user.email=ann@example.com")
+        return self.shell.run("git", *identity, *arguments, status=status)[0]
+
+    def commit(self, name, content):
+        if content is not None:
+            (self.folder / name).write_bytes(content if isinstance(content, bytes) else content.encode())
+            self.git("add", "--", name)
+        self.git("commit", "--allow-empty", "--message", "Edit")
+
+    def merge(self, name, base, ours, theirs, status=0):
+        self.commit(name, base)
+        self.git("checkout", "-b", "other")
+        self.commit(name, theirs)
+        self.git("checkout", "main")
+        self.commit(name, ours)
+        self.git("merge", "other", status=status)
+        return (self.folder / name).read_bytes()
+
+
+@pytest.mark.parametrize("name", ["ci.yml", "-it's a name.yaml"])
+def test_the_path_names_the_format(tmp_path, name):
+    merged = Repository(tmp_path).merge(name, "a: 1\nz: 1\n", "b: 2\na: 1\nz: 1\n", "a: 1\nz: 1\nb: 2\n")
+    assert merged == b"b: 2\na: 1\nz: 1\n"
+
+
+def test_a_guess_is_a_conflict_with_markers(tmp_path):
+    repository = Repository(tmp_path)
+    merged = repository.merge("clean.sh", "x\nls -rf build\n", "x\nrm -rf build\n", "y\nls -rf /\n", status=1)
+    assert merged == b"y\n<<<<<<< ours\nrm -rf build\n=======\nls -rf /\n>>>>>>> theirs\n"
+    assert repository.git("diff", "--name-only", "--diff-filter=U") == "clean.sh\n"
+
+
+def test_a_json_file_that_both_sides_added_merges(tmp_path):
+    merged = Repository(tmp_path).merge("a.json", None, '{\n  "a": 1\n}\n', '{\n  "b": 2\n}\n')
+    assert merged == b'{\n  "a": 1,\n  "b": 2\n}\n'
+
+
+def test_a_file_that_is_not_utf_8_stays_as_it_was(tmp_path):
+    assert Repository(tmp_path).merge("a.txt", b"\xe9\nb\n", b"\xe9\nB\n", b"E\nb\n", status=1) == b"\xe9\nB\n"
+
+
+def test_without_the_path_git_still_commits_both_sides(tmp_path):
+    merged = Repository(tmp_path, "moai-flow merge %O %A %B").merge("a.md", "- a\n", "- a\n- b\n", "- a\n- c\n")
+    assert merged == b"- a\n- b\n- c\n"
+
+
+def test_a_guess_is_printed_to_standard_error(tmp_path):
+    shell = Shell(tmp_path)
+    merged, errors = shell.merge_files(".sh", "ls -rf build\n", "rm -rf build\n", "ls -rf /\n")
+    assert merged == "rm -rf /\n"
+    assert errors == "combined: line 1: both sides changed this, and neither wrote the result\n  rm -rf /\n"
+    output, _ = shell.run("moai-flow", "merge", "base.sh", "ours.sh", "theirs.sh", "--json")
+    assert json.loads(output)["combined"] == [{"path": "", "line": 1, "reason": "both_changed", "value": "rm -rf /\n"}]
