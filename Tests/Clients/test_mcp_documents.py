@@ -337,3 +337,18 @@ def test_a_completion_merges_its_writes_and_keeps_the_task_after_a_conflict(ann,
     complete("old")
     assert ann.value == {"title": "bob", "log": ["bob", "ann"]}
     assert ann.get(state_key=journal["state_key"])["value"] == {"done": ["write"]}
+
+
+def test_a_guess_is_shown_to_the_model_and_a_clean_merge_has_no_warning(ann, bob):
+    ann.set("cp -r old here\n\nsync\n")
+    base = ann.get()["base"]
+    bob.set("mv -r old here\n\nsync\n", base=bob.get()["base"])
+    response = ann.set("cp -r old there\n\nsync\n", base=base)
+    assert "mv -r old there" in json.dumps(response["combined"])
+    assert "guess" in response["warning"]
+
+    base = ann.get()["base"]
+    bob.update(replace("", "sync", "sync -f"))
+    response = ann.set("mv -r new there\n\nsync\n", base=base)
+    assert not {"combined", "warning"} & set(response)
+    assert ann.value == "mv -r new there\n\nsync -f\n"
