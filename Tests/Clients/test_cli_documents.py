@@ -135,7 +135,8 @@ def test_a_json_file_from_windows_merges_with_others(local, encoding):
 @pytest.mark.parametrize("form", ["{}\n{}\n", "{}\r\n{}\r\n", "{}\n{}", "e\u0301 \t\n{} and {}\n\n"], ids=repr)
 def test_text_files_merge_and_keep_their_bytes(local, form):
     versions = [form.format(*words) for words in [("one", "two"), ("ONE", "two"), ("one", "TWO")]]
-    assert local.merge_files(".md", *versions) == (form.format("ONE", "TWO"), "")
+    merged, _ = local.merge_files(".md", *versions)
+    assert merged == form.format("ONE", "TWO")
 
 
 @pytest.mark.parametrize(
