@@ -35,8 +35,7 @@ extension TextCheck {
         }
         let parent = census.parentIdentity(of: stray, in: .result)
         let line = own.isBlock ? part + 1 : part
-        // An edited paragraph follows its old lines.
-        if own.isBlock, (line..<own.end).contains(where: { resultParent(of: $0, in: side) == parent }) { continue }
+        if own.isBlock, followsItsOldLines(line..<own.end, in: side, to: parent) { continue }
         if !belongs(line, of: places[line].map { insertions[$0] }, in: side, below: parent) {
           refuse(.place, .removed, [identity, census.parentIdentity(of: part, in: side), parent])
         }
@@ -46,6 +45,14 @@ extension TextCheck {
       refuse(.whole, .changed, [census.identity(of: part, in: .result)])
     }
     unexpected = Set(strays.values.joined().map { census.identity(of: $0, in: .result) })
+  }
+
+  /// Whether an edited paragraph is below the same parent as its old lines. A line that the side repeats is not
+  /// evidence, because the paragraph may be new.
+  private func followsItsOldLines(_ lines: Range<Int>, in side: Version, to parent: Int) -> Bool {
+    lines.contains {
+      census.count(census.identity(of: $0, in: side), in: side) == 1 && resultParent(of: $0, in: side) == parent
+    }
   }
 
   /// The parts that have one of the identities, unless their parent has one too.
