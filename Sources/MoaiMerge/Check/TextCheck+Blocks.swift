@@ -49,7 +49,7 @@ extension TextCheck {
     }
   }
 
-  /// Whether a part of the base is long and distinctive enough that changes to different lines of it are no guess.
+  /// Whether a part of the base is long and distinctive enough that changes to different lines of it are not a guess.
   ///
   /// A Markdown paragraph never is, because its lines are one statement.
   mutating func isAnchored(_ part: Int) -> Bool {

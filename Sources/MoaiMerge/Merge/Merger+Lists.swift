@@ -41,7 +41,7 @@ extension Merger {
   private func repeatsKey(_ lists: Sides<[StateValue]>) -> Bool {
     let field = rule.itemField
     guard lists.all.joined().allSatisfy({ $0.objectValue?[field] != nil }) else { return false }
-    // Without a rule, an `id` that the base already repeats is no key, as in a list of events.
+    // Without a rule, an `id` that the base already repeats is not a key, as in a list of events.
     if case .key? = rule { return true }
     return !countsRepeats && lists.base.count > 1 && lists.base.itemIDs(in: field) != nil
   }

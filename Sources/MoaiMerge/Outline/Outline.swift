@@ -32,7 +32,7 @@ struct Outline {
     var number: Int?
     /// Its own line, without indentation and step number.
     let text: Digest
-    /// What stays the same when it is edited.
+    /// The name that identifies the part across edits.
     var name: Digest
     /// Its text and that of all parts below it.
     var content: Digest

@@ -1,4 +1,4 @@
-// What happens when both sides add parts below one parent.
+// Merges the parts that both sides add below the same parent.
 extension OutlineMerge {
   /// Counts an addition once if both sides made it, joins new sections of one name, and finds contradictory additions.
   mutating func reconcileAdditions(below node: Int, in lists: inout Sides<[Int]>) throws(Entangled) {
@@ -30,7 +30,7 @@ extension OutlineMerge {
     let named = [lists.stored, lists.written].map { list in
       Dictionary(grouping: list.filter { part(of: $0).hasKey }) { part(of: $0).name }
     }
-    // The first cell is no name in a table that repeats one.
+    // If a table repeats a first cell, that cell is not a row's name.
     let repeatsRow = named.contains { $0.values.contains { $0.count > 1 && part(of: $0[0]).kind == .row } }
     for run in runs[1] {
       let sections = (runs[0].run(after: run.anchor) ?? []).filter { part(of: $0).hasKey }

@@ -197,7 +197,7 @@ struct OutlineMerge {
             base.parts[own].isBlock
             ? base.parts[own].content != outline.parts[child].content
             : base.parts[own].text != outline.parts[child].text
-          // What the other side added in its place may be a rewrite, which belongs in the same conflict.
+          // The other side's addition in its place may be a rewrite, which belongs in the same conflict.
           if isEdited, hasStayed, let opposite, opposite < outlines[side.other].parts.count,
             outlines[side.other].parts[opposite].parent == otherParent, baseIndex(of: opposite, in: side.other) == nil
           {

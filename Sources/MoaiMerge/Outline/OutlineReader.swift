@@ -1,4 +1,4 @@
-/// What one line is by itself. Its neighbours can still give it another meaning, as inside a fenced block.
+/// The kind of a line in isolation. Its neighbours can still give it another meaning, as inside a fenced block.
 struct LineToken {
   enum Kind {
     case blank, plain, comment, heading, item, row, fence, entry

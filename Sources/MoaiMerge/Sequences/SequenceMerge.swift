@@ -2,7 +2,7 @@
 ///
 /// It only proposes a result. The caller checks it, and reports its conflicts.
 struct SequenceMerge<Element: Hashable> {
-  /// What the elements are, and how changes that both sides made count.
+  /// The kind of the elements, and the treatment of changes that both sides made.
   struct Options {
     let areLines: Bool
     let sameChange: DocumentMerge.SameChange

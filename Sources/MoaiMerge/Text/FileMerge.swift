@@ -2,7 +2,7 @@ package import MoaiCRDT
 
 /// Merges a file for version control. It always gives a text, and it never guesses: the rule `lines` applies.
 package struct FileMerge {
-  /// What takes the place of a conflict.
+  /// The text that replaces a conflict.
   package enum Style {
     /// Both versions between git's conflict markers.
     case markers

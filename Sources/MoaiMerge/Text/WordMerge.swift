@@ -73,7 +73,7 @@ struct WordMerge {
   /// The offset of each word, and then the end. A word includes the white space that follows it.
   ///
   /// Chinese and Japanese have no spaces, so their clauses and punctuation marks count as words. So does the
-  /// inside of a checkbox, because a tick is no part of the text after it.
+  /// inside of a checkbox, because a tick is not part of the text after it.
   private static func wordStarts(_ text: [UInt8]) -> [Int] {
     var starts = [0]
     func isInBox(_ index: Int) -> Bool {
