@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import unittest
+from collections.abc import Callable
 
 from impostor import Impostor, answer
 
@@ -39,3 +40,17 @@ class Relay:
                 return answer(response.status, response.read())
             except (OSError, http.client.HTTPException):
                 return None
+
+
+def applying_once(
+    status: int, problem: dict[str, object], *, is_lost: bool = True
+) -> Callable[[str, dict, Callable[[], bytes | None]], bytes | None]:
+    """Lets the hub apply the first write, but responds with an error. If `is_lost`, only the retry gets that error."""
+    error = answer(status, {"detail": "", **problem})
+    responses = [None, error] if is_lost else [error]
+
+    def intercept(_path: str, body: dict, forward: Callable[[], bytes | None]) -> bytes | None:
+        response = forward()
+        return responses.pop(0) if body and responses else response
+
+    return intercept

@@ -15,7 +15,7 @@ import moaiflow
 from impostor import answer
 from moaiflow import DocumentWrite, Edit, HubError, LeaseLost, MergeConflict
 from real_hub import SharedHubTests, together
-from relay import Relay
+from relay import Relay, applying_once
 
 GUESS = {"path": "", "line": 1, "reason": "both_changed", "value": "rm -rf /\n"}
 
@@ -350,6 +350,39 @@ class UpdateTests(DocumentTestCase):
 
 
 class RetryTests(DocumentTestCase):
+    def test_an_update_that_may_have_been_applied_is_not_repeated(self) -> None:
+        cases = [
+            (410, {"code": "already_applied", "horizon": 9}, False),
+            (410, {"code": "trimmed", "horizon": 9}, False),
+            (410, {"code": "trimmed", "horizon": 9}, True),
+            (410, {"code": "trimmed", "horizon": 9, "state_key": "k"}, True),
+            (410, {"code": "trimmed"}, True),
+            (400, {"code": "future_revision"}, True),
+        ]
+        self.alice.state.merge("k", 0)
+        for count, (status, problem, is_lost) in enumerate(cases, 1):
+            with self.subTest(problem=problem, is_lost=is_lost):
+                alice, _ = self.via(applying_once(status, problem, is_lost=is_lost))
+                self.assertRaisesRegex(HubError, problem["code"], alice.state.update, "k", lambda n: n + 1)
+                self.assert_stored("k", count)
+
+    def test_a_stale_base_after_a_lost_response_says_that_the_write_may_have_been_applied(self) -> None:
+        alice, _ = self.via(applying_once(410, {"code": "trimmed"}))
+        self.assertRaisesRegex(HubError, "trimmed.*may have been applied", alice.state.merge, "k", 1)
+
+    def test_an_update_starts_again_after_a_conflict_whose_response_was_lost(self) -> None:
+        def race(path, _body, forward):
+            if not path.endswith("/merge") or len(relay.bodies("merge")) > 1:
+                return forward()
+            self.bob.state.edit("k", Edit.increment(""))
+            forward()
+            return None
+
+        self.alice.state.merge("k", 0)
+        alice, relay = self.via(race)
+        alice.state.update("k", lambda n: n + 10)
+        self.assert_stored("k", 11)
+
     def test_a_write_whose_response_is_lost_counts_once(self) -> None:
         def lose_first_response(_path, body, forward):
             response = forward()

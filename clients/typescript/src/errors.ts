@@ -1,5 +1,10 @@
 import type {AppliedOperation, DocumentConflict, ErrorCode, Problem, TaskRecord, Violation} from "./generated/responses.js";
 
+// The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts of a write.
+const CONCLUSIVE_STATUSES = [409, 412, 422];
+
+const inconclusive = new WeakSet<HubError>();
+
 /** The base class of the client's errors. An aborted call rejects with its signal's `reason` instead. */
 export class MoaiFlowError extends Error {
   override name = "MoaiFlowError";
@@ -110,6 +115,30 @@ export function errorFor(problem: Problem, request: string): HubError {
 /** @internal */
 export function hasCode(error: unknown, ...codes: ErrorCode[]): boolean {
   return error instanceof HubError && codes.includes(error.code);
+}
+
+/**
+ * Records that the error is the response to a retry, and that an earlier attempt of the write has an unknown outcome.
+ * @internal
+ */
+export function noteLostResponse(error: HubError): void {
+  if (CONCLUSIVE_STATUSES.includes(error.status) || mayHaveApplied(error)) return;
+  inconclusive.add(error);
+  const {message} = error;
+  error.message += "; an earlier attempt may have been applied, so check before you repeat it";
+  error.stack = error.stack?.replace(message, () => error.message);
+}
+
+/**
+ * Whether a write may have been applied despite the hub's error. It must then not be repeated under a new key.
+ * @internal
+ */
+export function mayHaveApplied(error: unknown): boolean {
+  if (!(error instanceof HubError)) return false;
+  const {code, horizon, stateKey}: {code: string, horizon?: number, stateKey?: string} = error.problem;
+  // Hubs up to 0.5.0 report `already_applied` as `trimmed`, with a horizon and without a key.
+  const isOlderForm = code === "trimmed" && horizon !== undefined && stateKey === undefined;
+  return code === "already_applied" || isOlderForm || inconclusive.has(error);
 }
 
 /**

@@ -142,6 +142,31 @@ test("an update reads again if its base is trimmed", async ({connect, proxy}) =>
   assert.deepEqual([await alice.state.get("usage"), rejections], [{count: 1}, 2]);
 });
 
+test("an update that may have been applied is not repeated", async ({connect, proxy}) => {
+  const cases = [
+    [{code: "already_applied", horizon: 9}],
+    [{code: "trimmed", horizon: 9}],
+    [undefined, {code: "trimmed", horizon: 9}],
+    [undefined, {code: "trimmed", horizon: 9, state_key: "usage"}],
+    [undefined, {code: "trimmed"}],
+  ];
+  let problems;
+  const {url} = await proxy(async ({method}, response, ask) => {
+    if (method !== "POST" || problems.length === 0) return false;
+    (await ask()).resume();
+    const problem = problems.shift();
+    return problem ? response.writeHead(410).end(JSON.stringify({detail: "", ...problem})) : response.destroy();
+  });
+  const {alice} = connect(url);
+  let error;
+  for (const [index, responses] of cases.entries()) {
+    problems = [...responses];
+    error = await rejectionOf(alice.state.update("usage", count));
+    assert.deepEqual([error.code, await alice.state.get("usage")], [responses.at(-1).code, {count: index + 1}]);
+  }
+  assert.match(error.stack, /may have been applied/);
+});
+
 test("a write whose response is lost counts once", async ({connect, proxy}) => {
   const seen = new Set();
   const {url, bodies} = await proxy(async ({headers}, response, ask) => {

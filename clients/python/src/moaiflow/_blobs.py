@@ -261,7 +261,8 @@ class Upload:
             # The swarm was restored, recreated or trimmed since the cached state was read.
             if error.code in ("trimmed", "future_revision"):
                 self.is_reusable = False
-                raise Conflict from error
+                if not error._may_have_applied:
+                    raise Conflict from error
             # The values here are strings, so the hub can find them invalid only because of their size.
             if error.code == "value_too_large" or (error.code == "invalid" and (error.field or "").endswith("/value")):
                 raise StorageError(

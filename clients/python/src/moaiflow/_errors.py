@@ -16,6 +16,8 @@ _log = logging.getLogger("moaiflow")
 _MAX_REASON_BYTES = 1024
 # The hub's limit for the delay before a retry.
 _MAX_RETRY_DELAY_MS = 366 * 86_400_000
+# The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts of a write.
+_CONCLUSIVE_STATUSES = (409, 412, 422)
 
 
 class HubError(Exception):
@@ -33,12 +35,20 @@ class HubError(Exception):
         self.request = request
         # Whether an earlier attempt of this request may have been applied.
         self._was_retried = False
+        # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
+        self._may_have_applied = _reports_applied_write(problem)
         location = f"{self.field}: " if self.field and self.field not in self.detail else ""
         super().__init__(f"{status} {self.code}: {location}{self.detail}" + (f" ({request})" if request else ""))
 
     def __reduce__(self) -> tuple[Any, ...]:
         # By default, unpickling passes only the message to __init__. That fails, and breaks a process pool.
         return type(self), (self.status, self.problem, self.request)
+
+    def _note_lost_response(self) -> None:
+        """Records that an earlier attempt of the write has an unknown outcome."""
+        if self.status not in _CONCLUSIVE_STATUSES and not self._may_have_applied:
+            self._may_have_applied = True
+            self.args = (f"{self.args[0]}; an earlier attempt may have been applied, so check before you repeat it",)
 
 
 class LeaseLost(HubError):
@@ -152,6 +162,14 @@ class WaitEnded(BaseException):
 
     # Whether an attempt of the interrupted request may have been applied.
     _may_be_applied = True
+
+
+def _reports_applied_write(problem: dict[str, JSON]) -> bool:
+    """Whether the hub has handled the request before, and no longer has its response."""
+    if problem.get("code") == "trimmed":
+        # Hubs up to 0.5.0 have one code for this and for a stale base.
+        return "horizon" in problem and "state_key" not in problem
+    return problem.get("code") == "already_applied"
 
 
 def _is_transient(error: HubError | Unreachable) -> bool:

@@ -2,7 +2,7 @@
 
 import {sleep} from "../abort.js";
 import {Api, split} from "../api.js";
-import {hasCode} from "../errors.js";
+import {hasCode, mayHaveApplied} from "../errors.js";
 import type {EditFields, Write} from "../generated/requests.js";
 import type {KeyResult, MergeOutcome, Reading} from "../generated/responses.js";
 import type {Json} from "../json.js";
@@ -113,7 +113,8 @@ export async function updateDocument(
     try {
       return await writeDocument(api, agentId, key, {merge}, {...fields, ...start, sameChange: "refuse", keep: false});
     } catch (error) {
-      if (attempt === attempts || !hasCode(error, "merge_conflict", "trimmed", "condition_failed")) throw error;
+      const isOutdated = hasCode(error, "merge_conflict", "trimmed", "condition_failed");
+      if (!isOutdated || mayHaveApplied(error) || attempt === attempts) throw error;
     }
     const scope = api.transport.scope(options.signal);
     const pauseMs = Math.random() * Math.min(FIRST_PAUSE_MS * 2 ** (attempt - 1), MAX_PAUSE_MS);

@@ -1,6 +1,6 @@
 import {abortable, Liveness, Scope} from "../abort.js";
 import {Originals} from "../documents/originals.js";
-import {hasCode, HubError, MoaiFlowError} from "../errors.js";
+import {hasCode, HubError, MoaiFlowError, noteLostResponse} from "../errors.js";
 import type {JsonObject} from "../json.js";
 import {checkDuration, HubOptions} from "../options.js";
 import type {HttpResponse} from "../platform/http.js";
@@ -121,6 +121,7 @@ export class Transport {
         try {
           return await this.sendOnce(endpoint, request, signal);
         } catch (fault) {
+          if (mayHaveApplied && fault instanceof HubError) noteLostResponse(fault);
           if (!(fault instanceof Fault)) throw fault;
           if (fault.isUncertain && request.method !== "GET") {
             mayHaveApplied = true;

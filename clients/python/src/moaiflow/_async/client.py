@@ -108,6 +108,8 @@ class _AsyncClient:
                         is_ambiguous=is_ambiguous) from failure.error
             except HubError as error:
                 error._was_retried = may_be_applied
+                if is_ambiguous:
+                    error._note_lost_response()
                 raise
 
     async def _pages(

@@ -76,6 +76,10 @@ def commit(path: str, writes: list[Write]) -> Steps[BatchOutcome]:
     try:
         return (yield from _steps.write(writes))
     except HubError as error:
+        if error._may_have_applied:
+            raise FileError(
+                f"{path} may have been changed, but the hub's response was lost ({error.code}). Read it, and repeat "
+                "the change only if it is missing.") from error
         if error.code == "condition_failed":
             raise Outdated from error
         if error.status in _REFUSALS and not isinstance(error, MergeConflict):

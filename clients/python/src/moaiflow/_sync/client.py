@@ -109,6 +109,8 @@ class _Client:
                         is_ambiguous=is_ambiguous) from failure.error
             except HubError as error:
                 error._was_retried = may_be_applied
+                if is_ambiguous:
+                    error._note_lost_response()
                 raise
 
     def _pages(

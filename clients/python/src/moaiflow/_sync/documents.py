@@ -121,6 +121,8 @@ class _DocumentWriter:
 
         Raises:
             MergeConflict: All `attempts` met a conflict. The hub does not keep these writes.
+            HubError: With the code `already_applied` or `trimmed`, a response was lost and the history was then
+                trimmed. The write is not repeated. Read the key to see whether it was applied.
             TypeError: `function` returned None for a value that is not a dict or list.
         """
         if attempts < 1:
@@ -139,7 +141,8 @@ class _DocumentWriter:
                     if_revision=0 if reading is None else None, lease=lease)
             except HubError as error:
                 attempts -= 1
-                if error.code not in ("merge_conflict", "trimmed", "condition_failed") or attempts < 1:
+                is_outdated = error.code in ("merge_conflict", "trimmed", "condition_failed")
+                if not is_outdated or error._may_have_applied or attempts < 1:
                     raise
                 if not self._swarm.hub._runtime.sleep(random.uniform(0, longest_pause)):
                     raise
