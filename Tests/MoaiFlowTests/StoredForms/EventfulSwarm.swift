@@ -141,6 +141,52 @@ struct EventfulSwarm {
     append(.close([ids[1]]))
   }
 
+  /// A sixth swarm with the combinations of a command and its terms that the others lack.
+  init(combinations: Void) throws {
+    writesReleasedVersions = false
+    let key = try StateKey("doc")
+    let copy = ReplicaID(0xC1)
+    var count: Int64 = 0
+    func patch(changes: Bool = true) -> [KeyWrite] {
+      let old = harness.value("doc")
+      count += 1
+      let write = PatchWrite(type: .map, patch: changes ? DocumentPatch(from: old, to: ["n": .int(count)]) : .unchanged)
+      return [KeyWrite(key: key, write, at: harness.reading("doc")?.revision ?? 0)]
+    }
+    func stamp(_ number: UInt64) -> CopyEditStamp { CopyEditStamp(copy: copy, number: number, first: number) }
+    let conflict = MergeConflict(key: key, path: .root, reason: .changed, base: 1, stored: 2, written: 3, agent: ben)
+    func refuse(kept: [UInt8]? = [1], settles: Revision? = nil, edit: CopyEditStamp? = nil) -> Revision {
+      let refusal = DocumentEnvelope.Refused(conflicts: [conflict], count: 2, kept: kept)
+      let envelope = DocumentEnvelope(settles: settles, refusal: refusal, copyEdit: edit)
+      return apply(.state(.write(patch(changes: false))), envelope: envelope).revision
+    }
+    let verdicts = [SchemaVerdict(premise: .init(key: key, touchedAt: 1, schema: 2), violations: [])]
+    let opening = CopyCommand.open([CopyOpening(copy: copy, key: key)], stream: 5, isInProcess: false)
+    apply(.journal(.tick), envelope: DocumentEnvelope(copyCommand: opening))
+    apply(.state(.write(patch())), envelope: DocumentEnvelope(verdicts: verdicts))
+    apply(.state(.write(patch())), envelope: DocumentEnvelope(copyEdit: stamp(1), verdicts: verdicts))
+    _ = refuse(kept: nil)
+    let replaced = refuse(edit: stamp(2))
+    let discarded = refuse(settles: replaced)
+    apply(.state(.write([])), envelope: DocumentEnvelope(settles: discarded))
+    let settled = refuse()
+    apply(.state(.write(patch())), envelope: DocumentEnvelope(settles: settled, verdicts: verdicts))
+    let plain = [KeyWrite(key: key, content: .operations([.put(field: "plain", 1)]))]
+    apply(.state(.write(plain)), envelope: DocumentEnvelope())
+    apply(.state(.write(plain)), envelope: DocumentEnvelope(verdicts: verdicts))
+    let task = TaskID(epoch: epoch, revision: next)
+    apply(.task(.create(TaskSpecification(payload: 1)), epoch))
+    let token = LeaseToken(task: task, epoch: epoch, revision: next)
+    apply(.task(.take(task, leaseMilliseconds: 60_000), epoch))
+    apply(.task(.write(token, patch()), epoch))
+    let leased = refuse()
+    apply(.task(.write(token, patch()), epoch), envelope: DocumentEnvelope(settles: leased))
+    let completion = TaskCommand.complete(token, result: 1, writes: patch(), messages: [])
+    apply(.task(completion, epoch), envelope: DocumentEnvelope(verdicts: verdicts))
+    apply(.journal(.tick), by: "operator")
+    apply(.journal(.tick), by: "journal", version: Entry.copyRulesVersion)
+  }
+
   /// The revision of the next entry.
   private var next: Revision { harness.core.revision + 1 }
   private var epoch: Epoch { harness.core.epoch }
