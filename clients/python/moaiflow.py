@@ -1654,9 +1654,53 @@ def _clean_token(token: str | None) -> str | None:
     return token or None
 
 
+# _printable.py: Escapes the characters with which another agent's text could control a terminal or forge a line of a
+# log.
+
+# Control characters, line separators, bidirectional controls, and surrogates, which a stream can write as raw bytes.
+_UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+_SHORT_ESCAPES = {"\n": r"\n", "\r": r"\r", "\t": r"\t"}
+
+
+def _printable(text: str) -> str:
+    """Returns one line, with escapes as in JSON."""
+    return _UNPRINTABLE.sub(lambda match: _SHORT_ESCAPES.get(match[0], f"\\u{ord(match[0]):04x}"), text)
+
+
+def _printable_cause(error: Exception) -> Exception | None:
+    """The error to raise from. A traceback prints a cause unchanged, so one with such characters is left out."""
+    return None if _UNPRINTABLE.search(str(error).replace("\n", "")) else error
+
+
+class _PrintableError(Exception):
+    """An error whose message is safe to print. Its attributes keep the original text."""
+
+    def __str__(self) -> str:
+        return _printable(self._message())
+
+    def _message(self) -> str:
+        return super().__str__()
+
+
+def _escape_record(record: logging.LogRecord) -> bool:
+    """A logger's filter that makes each message and traceback safe to print."""
+    # If the message cannot be formatted, the handler reports that.
+    with contextlib.suppress(Exception):
+        message = record.getMessage()
+        if _UNPRINTABLE.search(message):
+            record.msg, record.args = _printable(message), ()
+    if record.exc_info:
+        lines = logging.Formatter().formatException(record.exc_info).split("\n")
+        if any(map(_UNPRINTABLE.search, lines)):
+            # Some handlers ignore `exc_text` and format the exception again.
+            record.exc_text, record.exc_info = "\n".join(map(_printable, lines)), None
+    return True
+
+
 # _errors.py: The exceptions that the clients raise, and the logger for errors that they handle.
 
 _log = logging.getLogger("moaiflow")
+_log.addFilter(_escape_record)
 
 # The hub's limit for the reason of a task's failure.
 _MAX_REASON_BYTES = 1024
@@ -1666,7 +1710,7 @@ _MAX_RETRY_DELAY_MS = 366 * 86_400_000
 _CONCLUSIVE_STATUSES = (409, 412, 422)
 
 
-class HubError(Exception):
+class HubError(_PrintableError):
     """The hub rejected a request. The attributes come from its problem details (RFC 9457)."""
 
     def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
@@ -1723,7 +1767,7 @@ class SchemaViolation(HubError):
         self.violations: list[Violation] = problem.get("violations", [])
 
 
-class InvalidDocument(ValueError):
+class InvalidDocument(_PrintableError, ValueError):
     """The value of a typed copy, or an edit of it, does not fit the copy's type. The copy keeps working."""
 
     def __init__(self, message: str, key: str, value: JSON) -> None:
@@ -1732,7 +1776,7 @@ class InvalidDocument(ValueError):
         # The copy's value as plain JSON, without the invalid edit.
         self.value = value
 
-    def __str__(self) -> str:
+    def _message(self) -> str:
         return str(self.args[0])
 
 
@@ -1740,14 +1784,14 @@ class TaskExpired(HubError):
     """The task finished, and the hub has since removed it with its result."""
 
 
-class TaskNotCompleted(Exception):
+class TaskNotCompleted(_PrintableError):
     """The task has no result, because it is dead, cancelled or unfinished. `task` has its state and its failures."""
 
     def __init__(self, task: Task) -> None:
         super().__init__(task)
         self.task = task
 
-    def __str__(self) -> str:
+    def _message(self) -> str:
         state = self.task["state"]
         failures = self.task["failures"]
         cause = f" (last failure: {failures[-1]['reason']})" if failures else ""
@@ -1755,7 +1799,7 @@ class TaskNotCompleted(Exception):
         return f"task {self.task['id']} has no result because it is {state}{cause}; {advice}"
 
 
-class EditRejected(Exception):
+class EditRejected(_PrintableError):
     """The hub rejected an edit of a synchronized copy, so the copy no longer shows it."""
 
     def __init__(self, code: str, detail: str, operations: list[Operation]) -> None:
@@ -1773,7 +1817,7 @@ class EditRejected(Exception):
         # Up to 100 later edits that were also rejected since the previous flush.
         self.others: list[EditRejected] = []
 
-    def __str__(self) -> str:
+    def _message(self) -> str:
         return f"{self.code}: {self.detail}" + (f" (and {len(self.others)} more)" if self.others else "")
 
 
@@ -1784,7 +1828,7 @@ class NotTheHub(HubError):
     """
 
 
-class Unreachable(Exception):
+class Unreachable(_PrintableError):
     """The retries ran out. A write may or may not have been applied, and is safe to repeat with the same `id`."""
 
 
@@ -6431,7 +6475,7 @@ class _ModelType:
             message = (
                 f"the value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)}); "
                 "assign a valid one to draft.value in an edit, or correct the key")
-            raise InvalidDocument(message, self._key, stored) from error
+            raise InvalidDocument(message, self._key, stored) from _printable_cause(error)
 
     def refusal(self, error: Exception, stored: JSON) -> InvalidDocument:
         message = (
@@ -6785,7 +6829,7 @@ class _TypedDraft(Draft[_Value]):
             self._type.load(value)
             return value
         except (TypeError, ValueError, RecursionError) as error:
-            raise self._type.refusal(error, self._value) from error
+            raise self._type.refusal(error, self._value) from _printable_cause(error)
 
     def _snapshot(self, instance: object) -> _Part:
         return _Part(instance, self._type.dump(instance, checks_types=self._checks_types))

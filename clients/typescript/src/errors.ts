@@ -1,4 +1,5 @@
 import type {AppliedOperation, DocumentConflict, ErrorCode, Problem, TaskRecord, Violation} from "./generated/responses.js";
+import {printable} from "./printable.js";
 
 // The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts of a write.
 const CONCLUSIVE_STATUSES = [409, 412, 422];
@@ -8,6 +9,11 @@ const inconclusive = new WeakSet<HubError>();
 /** The base class of the client's errors. An aborted call rejects with its signal's `reason` instead. */
 export class MoaiFlowError extends Error {
   override name = "MoaiFlowError";
+
+  /** The message is made safe to print, because it can contain text from other agents. */
+  constructor(message?: string, options?: ErrorOptions) {
+    super(message && printable(message), options);
+  }
 }
 
 /** The hub rejected the request. Check `code`, which is stable, rather than the message. */

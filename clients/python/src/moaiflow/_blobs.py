@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 from moaiflow import HubError
 
 from . import _steps
+from ._printable import _PrintableError
 from ._steps import Steps
 
 if TYPE_CHECKING:
@@ -48,7 +49,7 @@ _CHUNK_PATH = re.compile(
 Write = dict[str, Any]
 
 
-class StorageError(Exception):
+class StorageError(_PrintableError):
     """Data could not be stored or loaded. The message gives the cause."""
 
 

@@ -8,9 +8,11 @@ import traceback
 from typing import Any
 
 from ._models import JSON
+from ._printable import _escape_record, _PrintableError
 from .types import Conflict, Operation, Task, Violation
 
 _log = logging.getLogger("moaiflow")
+_log.addFilter(_escape_record)
 
 # The hub's limit for the reason of a task's failure.
 _MAX_REASON_BYTES = 1024
@@ -20,7 +22,7 @@ _MAX_RETRY_DELAY_MS = 366 * 86_400_000
 _CONCLUSIVE_STATUSES = (409, 412, 422)
 
 
-class HubError(Exception):
+class HubError(_PrintableError):
     """The hub rejected a request. The attributes come from its problem details (RFC 9457)."""
 
     def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
@@ -77,7 +79,7 @@ class SchemaViolation(HubError):
         self.violations: list[Violation] = problem.get("violations", [])
 
 
-class InvalidDocument(ValueError):
+class InvalidDocument(_PrintableError, ValueError):
     """The value of a typed copy, or an edit of it, does not fit the copy's type. The copy keeps working."""
 
     def __init__(self, message: str, key: str, value: JSON) -> None:
@@ -86,7 +88,7 @@ class InvalidDocument(ValueError):
         # The copy's value as plain JSON, without the invalid edit.
         self.value = value
 
-    def __str__(self) -> str:
+    def _message(self) -> str:
         return str(self.args[0])
 
 
@@ -94,14 +96,14 @@ class TaskExpired(HubError):
     """The task finished, and the hub has since removed it with its result."""
 
 
-class TaskNotCompleted(Exception):
+class TaskNotCompleted(_PrintableError):
     """The task has no result, because it is dead, cancelled or unfinished. `task` has its state and its failures."""
 
     def __init__(self, task: Task) -> None:
         super().__init__(task)
         self.task = task
 
-    def __str__(self) -> str:
+    def _message(self) -> str:
         state = self.task["state"]
         failures = self.task["failures"]
         cause = f" (last failure: {failures[-1]['reason']})" if failures else ""
@@ -109,7 +111,7 @@ class TaskNotCompleted(Exception):
         return f"task {self.task['id']} has no result because it is {state}{cause}; {advice}"
 
 
-class EditRejected(Exception):
+class EditRejected(_PrintableError):
     """The hub rejected an edit of a synchronized copy, so the copy no longer shows it."""
 
     def __init__(self, code: str, detail: str, operations: list[Operation]) -> None:
@@ -127,7 +129,7 @@ class EditRejected(Exception):
         # Up to 100 later edits that were also rejected since the previous flush.
         self.others: list[EditRejected] = []
 
-    def __str__(self) -> str:
+    def _message(self) -> str:
         return f"{self.code}: {self.detail}" + (f" (and {len(self.others)} more)" if self.others else "")
 
 
@@ -138,7 +140,7 @@ class NotTheHub(HubError):
     """
 
 
-class Unreachable(Exception):
+class Unreachable(_PrintableError):
     """The retries ran out. A write may or may not have been applied, and is safe to repeat with the same `id`."""
 
 

@@ -14,6 +14,7 @@ from ._model_parts import _Part, _Shape
 from ._model_sources import _bind_stored, _pair_by_traits
 from ._model_types import _ModelType
 from ._models import JSON
+from ._printable import _printable_cause
 
 
 class _TypedDraft(Draft[_Value]):
@@ -73,7 +74,7 @@ class _TypedDraft(Draft[_Value]):
             self._type.load(value)
             return value
         except (TypeError, ValueError, RecursionError) as error:
-            raise self._type.refusal(error, self._value) from error
+            raise self._type.refusal(error, self._value) from _printable_cause(error)
 
     def _snapshot(self, instance: object) -> _Part:
         return _Part(instance, self._type.dump(instance, checks_types=self._checks_types))

@@ -15,6 +15,7 @@ from ._encoding import _encode_json
 from ._errors import InvalidDocument
 from ._models import JSON
 from ._patches import _escape_segment
+from ._printable import _printable_cause
 from ._values import _to_json
 
 _ModelClass = type[Any]
@@ -43,7 +44,7 @@ class _ModelType:
             message = (
                 f"the value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)}); "
                 "assign a valid one to draft.value in an edit, or correct the key")
-            raise InvalidDocument(message, self._key, stored) from error
+            raise InvalidDocument(message, self._key, stored) from _printable_cause(error)
 
     def refusal(self, error: Exception, stored: JSON) -> InvalidDocument:
         message = (

@@ -4,6 +4,7 @@ import {hasCode, HubError, MoaiFlowError, noteLostResponse} from "../errors.js";
 import type {JsonObject} from "../json.js";
 import {checkDuration, HubOptions} from "../options.js";
 import type {HttpResponse} from "../platform/http.js";
+import {printable} from "../printable.js";
 import {Backoff} from "./backoff.js";
 import {defaultEndpoints, Endpoint, parseEndpoints} from "./endpoint.js";
 import {Exchange} from "./exchange.js";
@@ -73,7 +74,8 @@ export class Transport {
     this.patienceMs = checkDuration("patienceMs", options.patienceMs ?? 30_000);
     this.exactFloats = options.exactFloats ?? false;
     this.originals = new Originals(this.exactFloats);
-    this.warn = options.onWarning ?? (message => console.warn(`moaiflow: ${message}`));
+    const warn = options.onWarning ?? (message => console.warn(`moaiflow: ${message}`));
+    this.warn = message => warn(printable(message));
     this.consistency = options.consistency ?? "session";
     if (!["session", "linearizable", "stale"].includes(this.consistency)) {
       throw new TypeError(`consistency must be session, linearizable or stale, not "${this.consistency}"`);

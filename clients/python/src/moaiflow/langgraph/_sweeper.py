@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import logging
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 
-_log = logging.getLogger("moaiflow")
+from .._errors import _log
 
 
 class Sweeper:
