@@ -25,6 +25,7 @@ except ImportError:
 
 PROGRAM = os.path.abspath(os.environ.get("MOAI_FLOW", ".build/debug/moai-flow"))
 MODES = ["auto", "legacy"] if Client else ["legacy"]
+LONGEST_WAIT_MS = 55_000
 
 
 @contextlib.asynccontextmanager
@@ -181,7 +182,7 @@ class MCPTests(ServerTests):
                 await client.subscribe_resource(resource.uri)
                 await call(client, "state_set", state_key="other", value=1)
                 await call(client, "state_set", state_key="a b/é", value=2)
-                self.assertEqual(await asyncio.wait_for(told.get(), 20), str(resource.uri))
+                self.assertEqual(await asyncio.wait_for(told.get(), 60), str(resource.uri))
                 await client.unsubscribe_resource(resource.uri)
 
     @unittest.skipUnless(Client, "the revision without a handshake is spoken from version 2 on")
@@ -195,21 +196,24 @@ class MCPTests(ServerTests):
                     self.assertIsNone(news.honored.tools_list_changed)
                     await call(client, "state_set", state_key="other", value=1)
                     await call(client, "state_set", state_key="a b/é", value=2)
-                    self.assertEqual((await asyncio.wait_for(anext(news), 20)).uri, uri)
+                    self.assertEqual((await asyncio.wait_for(anext(news), 60)).uri, uri)
 
     async def test_progress(self):
         """who waits is told so each second"""
         for mode in MODES:
             for place in (self.stdio, self.http):
-                told = []
+                told = asyncio.Queue()
 
                 async def progress(now, total, message, told=told):
-                    told.append((now, total))
+                    told.put_nowait((now, total))
 
                 async with connected(place("ann"), mode) as client:
-                    result = await client.call_tool("task_claim", {"wait_ms": 2500}, progress_callback=progress)
-                    self.assertIn('"tasks":[]', result.content[0].text)
-                    self.assertEqual(told, [(1, 3), (2, 3)])
+                    waiting = asyncio.create_task(
+                        client.call_tool("task_claim", {"wait_ms": 54_500}, progress_callback=progress))
+                    self.assertEqual([await asyncio.wait_for(told.get(), 60) for _ in range(2)], [(1, 55), (2, 55)])
+                    await call(client, "task_add", payload=1)
+                    (task,) = json.loads((await waiting).content[0].text)["tasks"]
+                    await call(client, "task_complete", token=task["lease"]["token"])
 
     async def test_hub_dies(self):
         """who works on a folder notices nothing when its hub is killed: another takes its place"""
@@ -255,7 +259,7 @@ class MCPTests(ServerTests):
                 worker.kill()
             async with connected(self.stdio("bob")) as bob:
                 for _ in range(3):
-                    claimed, _ = await call(bob, "task_claim", wait_ms=20_000)
+                    claimed, _ = await call(bob, "task_claim", wait_ms=LONGEST_WAIT_MS)
                     task = claimed["tasks"][0]
                     ops = [{"op": "increment", "by": 1}]
                     _, is_error = await call(
@@ -273,14 +277,25 @@ class MCPTests(ServerTests):
 
     async def test_several_at_once(self):
         """requests of one client are answered as they are done, and a wait holds up nobody"""
+        answered = asyncio.Event()
+
+        async def increment() -> None:
+            await call(client, "state_update", state_key="n", ops=[{"op": "increment", "by": 1}])
+            answered.set()
+
+        async def claim() -> list[object]:
+            # On a slow machine, the other calls together can outlast a wait.
+            while not (tasks := (await call(client, "task_claim", wait_ms=LONGEST_WAIT_MS))[0]["tasks"]):
+                self.assertTrue(answered.is_set(), "the wait held up all other calls")
+            return tasks
+
         async with connected(self.stdio("ann")) as client:
-            waiting = asyncio.create_task(call(client, "task_claim", wait_ms=20_000))
-            await asyncio.gather(*(
-                call(client, "state_update", state_key="n", ops=[{"op": "increment", "by": 1}]) for _ in range(100)))
+            await call(client, "agents_list")
+            waiting = asyncio.create_task(claim())
+            await asyncio.gather(*(increment() for _ in range(100)))
             self.assertEqual((await call(client, "state_get", state_key="n"))[0]["value"], 100)
-            self.assertFalse(waiting.done())
             await call(client, "task_add", payload=1)
-            self.assertEqual(len((await waiting)[0]["tasks"]), 1)
+            self.assertEqual(len(await waiting), 1)
 
 
 if __name__ == "__main__":

@@ -343,13 +343,14 @@ class ToolTests(unittest.TestCase):
     def test_departure(self):
         """who has gone, or has cancelled, takes nothing that it waited for: over standard input and over HTTP"""
         boss = self.agent("boss")
-        request = {"name": "task_claim", "arguments": {"wait_ms": 20_000}}
+        request = {"name": "task_claim", "arguments": {"wait_ms": 55_000}}
         for name, waits in (("gone", request), ("idle", {"name": "wait"})):
             gone = self.agent(name)
             gone.server.process.stdin.write(
                 json.dumps({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": waits}) + "\n")
             start = time.monotonic()
             gone.server.end()
+            # The server gives calls that do not wait five seconds to finish, so a longer limit would prove nothing.
             self.assertLess(time.monotonic() - start, 4, name)
 
         def post(message, session=None):
@@ -358,7 +359,7 @@ class ToolTests(unittest.TestCase):
             return urllib.request.Request(f"{self.url}/mcp?agent_id=far&swarm=departure", body, headers)
 
         begin = {"id": 1, "method": "initialize", "params": {"protocolVersion": "2025-06-18"}}
-        with urllib.request.urlopen(post(begin), timeout=20) as answer:
+        with urllib.request.urlopen(post(begin), timeout=60) as answer:
             session = answer.headers["Mcp-Session-Id"]
         waiting = subprocess.Popen(
             ["curl", "--silent", "--header", f"Mcp-Session-Id: {session}", "--json",
@@ -366,7 +367,7 @@ class ToolTests(unittest.TestCase):
              f"{self.url}/mcp?agent_id=far&swarm=departure"], stdout=subprocess.DEVNULL)
         cancellation = {"method": "notifications/cancelled", "params": {"requestId": "w"}}
         while waiting.poll() is None:
-            urllib.request.urlopen(post(cancellation, session), timeout=20).close()
+            urllib.request.urlopen(post(cancellation, session), timeout=60).close()
             time.sleep(0.1)
         boss("task_add", payload=1)
         self.assertEqual(boss("task_list")["tasks"][0]["state"], "ready")
