@@ -7,7 +7,7 @@ const HOSTILE = "é\x1b[31m\x9b\x7f\r\n\u202e\u2066\u200f\u2028👩\u200d💻";
 const ESCAPED = "é\\u001b[31m\\u009b\\u007f\\r\\n\\u202e\\u2066\\u200f\\u2028👩\u200d💻";
 
 test("a warning escapes the text of another agent", async ({alice, bob, warnings}) => {
-  await alice.tasks.add({payload: HOSTILE, maxAttempts: 1});
+  await alice.tasks.add(HOSTILE, {maxAttempts: 1});
   const stop = new AbortController();
   const working = bob.work(job => Promise.reject(new Error(job.payload)), {signal: stop.signal});
   await eventually(() => warnings.length > 0);
