@@ -38,6 +38,7 @@ import datetime
 import email.utils
 import enum
 import functools
+import gc
 import hashlib
 import http.client
 import importlib
@@ -5384,6 +5385,55 @@ class _TaskRetries:
             del self._due_at[oldest]
 
 
+# _frames.py: Reads the stacks of running threads. In CPython 3.11 and 3.12, a read of a frame holds a raw pointer into
+# the other thread's stack. If the read runs a finalizer, that can release the GIL. The other thread then reuses the
+# memory, and the read returns an arbitrary object or crashes. So no read here may run a finalizer.
+
+_READ_VALUES = "__moaiflow_read_values__"
+
+
+def _thread_stacks() -> dict[int, list[FrameType]]:
+    """The frames of each thread, innermost first. Without the GIL, no read is safe, so there are no stacks."""
+    if not getattr(sys, "_is_gil_enabled", lambda: True)():
+        return {}
+    stacks: dict[int, list[FrameType]] = {}
+    (tops,) = _read_atomically(sys._current_frames)
+    for ident, frame in tops.items():
+        stacks[ident] = []
+        while frame is not None:
+            stacks[ident].append(frame)
+            (frame,) = _read_atomically(functools.partial(getattr, frame, "f_back"))
+    return stacks
+
+
+def _local_variable(frame: FrameType, name: str) -> object:
+    """Returns None if the variable has no value."""
+    if sys.version_info[:2] not in ((3, 11), (3, 12)):
+        return frame.f_locals.get(name)
+    copies = map(dict.copy, map(operator.attrgetter("f_locals"), [frame]))
+    snapshot, values = _read_atomically(functools.partial(getattr, frame, "f_locals"), copies.__next__)
+    # The next read replaces the values in the frame's snapshot. A second reference keeps it from finalizing them.
+    values.pop(_READ_VALUES, None)
+    snapshot.setdefault(_READ_VALUES, {}).update({id(value): value for value in values.values()})
+    return values.get(name)
+
+
+def _read_atomically(*reads: Callable[[], Any]) -> list[Any]:
+    """Calls functions that are written in C, without a garbage collection or a thread switch.
+
+    `map` calls them without bytecode in between, so no other thread can run or see that the collector is off.
+    """
+    call = operator.methodcaller("__call__")
+    # A read allocates a frame object or a dict. Since 3.12, an allocation no longer starts a collection.
+    if sys.version_info[:2] != (3, 11) or not gc.isenabled():
+        return list(map(call, reads))
+    try:
+        return list(map(call, (gc.disable, *reads, gc.enable)))[1:-1]
+    except BaseException:
+        gc.enable()
+        raise
+
+
 # _thread_waits.py: Finds out whether another thread is waiting for the current one. A new thread does not inherit
 # context variables, and Python does not record which thread started it. Only the stacks show that one thread cannot
 # continue until another has finished.
@@ -5404,12 +5454,12 @@ _POOL_JOB = ("concurrent.futures.thread", "run")
 
 def _threads_awaiting_current() -> Iterator[int]:
     """Yields the ids of the threads that wait for this thread or its pool job, directly or not, the nearest first."""
-    stacks = {ident: list(_stack(top)) for ident, top in sys._current_frames().items()}
+    stacks = _thread_stacks()
     threads = {thread.ident: thread for thread in threading.enumerate()}
     awaited = {ident: _awaited_objects(stack) for ident, stack in stacks.items()}
     found = [threading.get_ident()]
     for ident in found:
-        jobs = [frame.f_locals.get("self") for frame in stacks[ident] if _function_of(frame) == _POOL_JOB]
+        jobs = [_local_variable(frame, "self") for frame in stacks.get(ident, []) if _function_of(frame) == _POOL_JOB]
         work = [threads.get(ident), *(getattr(job, "future", None) for job in jobs)]
         identities = {id(part) for part in work if part is not None}
         for other, objects in awaited.items():
@@ -5422,17 +5472,11 @@ def _awaited_objects(stack: list[FrameType]) -> list[object]:
     objects: list[object] = []
     for frame in stack:
         if variable := _WAITING_FUNCTIONS.get(_function_of(frame)):
-            value = frame.f_locals.get(variable)
+            value = _local_variable(frame, variable)
             # A pool that shuts down waits for all of its threads.
             value = getattr(value, "_threads", value)
             objects += value if isinstance(value, (list, tuple, set, dict)) else [value]
     return objects
-
-
-def _stack(frame: FrameType | None) -> Iterator[FrameType]:
-    while frame is not None:
-        yield frame
-        frame = frame.f_back
 
 
 def _function_of(frame: FrameType) -> tuple[str, str]:

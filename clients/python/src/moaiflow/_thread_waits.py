@@ -6,10 +6,11 @@ show that one thread cannot continue until another has finished.
 
 from __future__ import annotations
 
-import sys
 import threading
 from collections.abc import Iterator
 from types import FrameType
+
+from ._frames import _local_variable, _thread_stacks
 
 # The functions that wait for threads or futures, by module and name, with the variable that holds them.
 _WAITING_FUNCTIONS = {
@@ -27,12 +28,12 @@ _POOL_JOB = ("concurrent.futures.thread", "run")
 
 def _threads_awaiting_current() -> Iterator[int]:
     """Yields the ids of the threads that wait for this thread or its pool job, directly or not, the nearest first."""
-    stacks = {ident: list(_stack(top)) for ident, top in sys._current_frames().items()}
+    stacks = _thread_stacks()
     threads = {thread.ident: thread for thread in threading.enumerate()}
     awaited = {ident: _awaited_objects(stack) for ident, stack in stacks.items()}
     found = [threading.get_ident()]
     for ident in found:
-        jobs = [frame.f_locals.get("self") for frame in stacks[ident] if _function_of(frame) == _POOL_JOB]
+        jobs = [_local_variable(frame, "self") for frame in stacks.get(ident, []) if _function_of(frame) == _POOL_JOB]
         work = [threads.get(ident), *(getattr(job, "future", None) for job in jobs)]
         identities = {id(part) for part in work if part is not None}
         for other, objects in awaited.items():
@@ -45,17 +46,11 @@ def _awaited_objects(stack: list[FrameType]) -> list[object]:
     objects: list[object] = []
     for frame in stack:
         if variable := _WAITING_FUNCTIONS.get(_function_of(frame)):
-            value = frame.f_locals.get(variable)
+            value = _local_variable(frame, variable)
             # A pool that shuts down waits for all of its threads.
             value = getattr(value, "_threads", value)
             objects += value if isinstance(value, (list, tuple, set, dict)) else [value]
     return objects
-
-
-def _stack(frame: FrameType | None) -> Iterator[FrameType]:
-    while frame is not None:
-        yield frame
-        frame = frame.f_back
 
 
 def _function_of(frame: FrameType) -> tuple[str, str]:
