@@ -1120,7 +1120,7 @@ class Reading:
     strategy: KeyStrategy
     version: int
     revision: int
-    # The swarm's position at the time of the read. Pass it as `base` to a write.
+    # The swarm's position at the time of the read. Pass it as `base` to a plain write, such as `set`.
     cursor: str
     timestamp: str
     agent: str
@@ -1437,7 +1437,7 @@ class Merged:
             body.get("combined", []), body.get("combined_count", 0))
 
 
-# An opaque base, a cursor, a revision, or the result of a read or document write of the key.
+# The result of a read or document write of the key, or its `base` field.
 _Base = str | int | Reading | Merged | KeyOutcome
 
 
@@ -1552,7 +1552,7 @@ def _base_reference(base: _Base | None, key: str) -> str | int | None:
             "pass that reading")
     else:
         raise TypeError(
-            "base must be the result of a read or document write, its base, a cursor or a revision, not "
+            "base must be the result of a read or document write, or its base field, not "
             f"{type(base).__name__}; to send the value that you started from, pass base_value")
     # The hub cannot detect this mistake, because a cursor is valid for every key.
     if owner != key:
@@ -7386,7 +7386,7 @@ class _DocumentWriter:
         """Merges a whole value, at any depth, with what other agents have written since its base.
 
         Args:
-            base: The result of your last read or document write of the key, its `base`, a cursor or a revision. Omit it
+            base: The result of your last read or document write of the key, or the `base` field of that result. Omit it
                 if you have not seen the key.
             base_value: The value that you started from, instead of `base`. It works even if history was trimmed.
             prefer: The side that wins each conflict, "stored" or "written". The result lists what was `dropped`.

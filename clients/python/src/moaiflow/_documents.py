@@ -47,7 +47,7 @@ class Merged:
             body.get("combined", []), body.get("combined_count", 0))
 
 
-# An opaque base, a cursor, a revision, or the result of a read or document write of the key.
+# The result of a read or document write of the key, or its `base` field.
 _Base = str | int | Reading | Merged | KeyOutcome
 
 
@@ -162,7 +162,7 @@ def _base_reference(base: _Base | None, key: str) -> str | int | None:
             "pass that reading")
     else:
         raise TypeError(
-            "base must be the result of a read or document write, its base, a cursor or a revision, not "
+            "base must be the result of a read or document write, or its base field, not "
             f"{type(base).__name__}; to send the value that you started from, pass base_value")
     # The hub cannot detect this mistake, because a cursor is valid for every key.
     if owner != key:

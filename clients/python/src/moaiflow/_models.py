@@ -43,7 +43,7 @@ class Reading:
     strategy: KeyStrategy
     version: int
     revision: int
-    # The swarm's position at the time of the read. Pass it as `base` to a write.
+    # The swarm's position at the time of the read. Pass it as `base` to a plain write, such as `set`.
     cursor: str
     timestamp: str
     agent: str

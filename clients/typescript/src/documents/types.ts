@@ -4,7 +4,7 @@ import type {Fields} from "../route-types.js";
 
 /**
  * The version of a document that a write starts from: your last reading or write result of the key, or its `base`.
- * A cursor or a revision also works. After a write, the base names the value that you sent, not the merged value.
+ * After a write, the base names the value that you sent, not the merged value.
  */
 export type DocumentBase = Reading|DocumentWritten|KeyResult|string|number;
 

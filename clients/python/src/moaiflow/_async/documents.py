@@ -68,7 +68,7 @@ class _AsyncDocumentWriter:
         """Merges a whole value, at any depth, with what other agents have written since its base.
 
         Args:
-            base: The result of your last read or document write of the key, its `base`, a cursor or a revision. Omit it
+            base: The result of your last read or document write of the key, or the `base` field of that result. Omit it
                 if you have not seen the key.
             base_value: The value that you started from, instead of `base`. It works even if history was trimmed.
             prefer: The side that wins each conflict, "stored" or "written". The result lists what was `dropped`.
