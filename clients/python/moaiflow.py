@@ -1707,7 +1707,7 @@ _log.addFilter(_escape_record)
 _MAX_REASON_BYTES = 1024
 # The hub's limit for the delay before a retry.
 _MAX_RETRY_DELAY_MS = 366 * 86_400_000
-# The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts of a write.
+# The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts.
 _CONCLUSIVE_STATUSES = (409, 412, 422)
 
 

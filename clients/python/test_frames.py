@@ -8,7 +8,7 @@ import threading
 import weakref
 
 import pytest
-import use_package  # noqa: F401
+import use_package
 
 # isort: split
 from moaiflow._frames import _local_variable, _thread_stacks

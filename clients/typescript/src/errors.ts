@@ -1,7 +1,7 @@
 import type {AppliedOperation, DocumentConflict, ErrorCode, Problem, TaskRecord, Violation} from "./generated/responses.js";
 import {printable} from "./printable.js";
 
-// The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts of a write.
+// The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts.
 const CONCLUSIVE_STATUSES = [409, 412, 422];
 
 const inconclusive = new WeakSet<HubError>();

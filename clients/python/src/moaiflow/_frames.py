@@ -1,8 +1,8 @@
 """Reads the stacks of running threads.
 
 In CPython 3.11 and 3.12, a read of a frame holds a raw pointer into the other thread's stack. If the read runs a
-finalizer, that can release the GIL. The other thread then reuses the memory, and the read returns an arbitrary object or
-crashes. So no read here may run a finalizer.
+finalizer, that can release the GIL. The other thread then reuses the memory, and the read returns an arbitrary object
+or crashes. So no read here may run a finalizer.
 """
 
 from __future__ import annotations
