@@ -22,6 +22,19 @@ HOLD_ANSWER = """
       return answer;
     };"""
 
+# Loses the response to the next POST, and rejects all later ones with a status and a code.
+REJECT_RETRIES = """
+    const [status, code] = arguments;
+    const real = fetch;
+    window.sentKeys = [];
+    window.fetch = async (path, options) => {
+      if (options.method !== "POST") return real(path, options);
+      const attempt = sentKeys.push(options.headers["Idempotency-Key"]);
+      if (attempt > 1) return new Response(JSON.stringify({code, detail: `attempt ${attempt}`}), {status});
+      await real(path, options);
+      throw new TypeError("the response is lost");
+    };"""
+
 
 class DocumentTestCase(PageTestCase):
     def get(self, path: str) -> Any:
@@ -256,6 +269,20 @@ class EditorTests(DocumentTestCase):
         self.press("Save")
         self.sees("written by kim")
         self.assertEqual([self.swarm.state.value("config"), self.kept()], [{"tries": 2}, []])
+
+    def test_a_save_that_may_have_been_applied_is_not_sent_under_a_new_key(self) -> None:
+        for key, status, code in [("a", 410, "trimmed"), ("b", 400, "future_revision"), ("c", 410, "already_applied")]:
+            self.write("ann", key, {"tries": 1})
+            self.edit(key)
+            self.retype("1", "2")
+            self.browser.execute_script(REJECT_RETRIES, status, code)
+            self.press("Save")
+            self.sees("No response from the hub")
+            for attempt in (2, 3):
+                self.press("Save")
+                self.sees(f"may have been applied, so check the result. The hub responded: attempt {attempt}")
+            keys = self.browser.execute_script("return window.sentKeys")
+            self.assertEqual(keys, keys[:1] * 3)
 
     @pytest.mark.slow
     def test_a_discarded_draft_does_not_leave_its_base_behind(self) -> None:

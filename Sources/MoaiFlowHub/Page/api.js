@@ -13,8 +13,13 @@ export class Problem extends Error {
     this.code = body?.code ?? "";
     /** @type {Json} */
     this.body = body ?? {};
+    /** Whether a write may have been applied despite this error. It must then not be repeated under a new key. */
+    this.mayHaveApplied = this.code === "already_applied";
   }
 }
+
+/** The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts. */
+const conclusiveStatuses = [409, 412, 422];
 
 /** The session cookie is valid only with this header, which other origins cannot send. */
 const headers = {
@@ -45,7 +50,7 @@ function newIdempotencyKey() {
 }
 
 /**
- * The last write, if it got no response. Repeating it reuses its idempotency key, so the hub applies it once.
+ * The last write, if its outcome is unknown. Repeating it reuses its idempotency key, so the hub applies it once.
  * @type {{signature: string, key: string} | null}
  */
 let unanswered = null;
@@ -64,9 +69,10 @@ export async function request(method, path, body) {
   const sent = {...headers};
   const written = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
   const signature = `${method} ${path} ${written}`;
+  const isRetry = unanswered?.signature === signature;
   let write = null;
   if (method !== "GET") {
-    write = unanswered?.signature === signature ? unanswered : {signature, key: newIdempotencyKey()};
+    write = isRetry && unanswered ? unanswered : {signature, key: newIdempotencyKey()};
     unanswered = null;
     sent["Idempotency-Key"] = write.key;
     if (body !== undefined) sent["Content-Type"] = "application/json";
@@ -81,13 +87,15 @@ export async function request(method, path, body) {
   } catch {
     // The hub is unreachable or the response was cut off, so the status stays 0.
   }
-  if (write && (status === 0 || status >= 500)) unanswered = write;
   let json;
   try {
     json = parse(text);
   } catch { json = text; }
-  if (status < 200 || status > 299) throw new Problem(status, json);
-  return json;
+  if (status >= 200 && status <= 299) return json;
+  const problem = new Problem(status, json);
+  if (isRetry && !conclusiveStatuses.includes(status)) problem.mayHaveApplied = true;
+  if (write && (status === 0 || status >= 500 || problem.mayHaveApplied)) unanswered = write;
+  throw problem;
 }
 
 export class Swarm {

@@ -33,15 +33,18 @@ function actionHandler(context, work) {
       if (author) await work(author);
       // A selection would pause live updates and hide the result.
       if (!getSelection()?.isCollapsed) getSelection()?.removeAllRanges();
-    } catch (error) {
-      const isUnanswered = error instanceof Problem && !error.code;
-      showError(
-          "action",
-          isUnanswered ? "No response from the hub. Try again: the action is applied only once." : errorText(error));
-    }
+    } catch (error) { showError("action", explainFailedAction(error)); }
     isRunning = false;
     context.refresh();
   };
+}
+
+/** @param {unknown} error */
+function explainFailedAction(error) {
+  if (!(error instanceof Problem)) return errorText(error);
+  if (!error.code) return "No response from the hub. Try again: the action is applied only once.";
+  if (!error.mayHaveApplied) return errorText(error);
+  return `An earlier attempt may have been applied, so check the result. The hub responded: ${errorText(error)}`;
 }
 
 /**

@@ -69,7 +69,8 @@ class ValueEditor {
     try {
       return await this.context.swarm.post(`${this.path}/merge`, body);
     } catch (error) {
-      if (!(state.base && error instanceof Problem && ["trimmed", "future_revision"].includes(error.code))) throw error;
+      if (!(error instanceof Problem) || error.mayHaveApplied) throw error;
+      if (!state.base || !["trimmed", "future_revision"].includes(error.code)) throw error;
       state.base = "";
       return this.merge(submission, author);
     }
