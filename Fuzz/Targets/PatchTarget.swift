@@ -34,7 +34,9 @@ package enum PatchTarget: FuzzTarget {
         seeds.append(InputParts.part(JSONWriter.bytes(values[0])) + InputParts.part(writer.bytes))
       }
     }
-    let kept = try await SampleSwarm().entries.compactMap { try Entry(decoding: $0.payload).envelope?.refusal?.kept }
+    let kept = try await SampleSwarm().entries.compactMap { stored -> [UInt8]? in
+      if case .conflict(let conflict) = try Entry(decoding: stored.payload).action { conflict.kept } else { nil }
+    }
     return seeds + kept.map { InputParts.part([]) + InputParts.part($0) }
   }
 }

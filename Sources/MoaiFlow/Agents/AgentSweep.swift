@@ -77,6 +77,7 @@ extension SwarmMachine {
     }
     if let last = agentsSweptAt, (0..<SwarmMachine.agentSweepInterval).contains(instant.wall - last) { return }
     agentsSweptAt = instant.wall
-    if !core.agentSweep(at: now).isEmpty { accept(entry(.journal(.tick), version: Entry.copyRulesVersion)) }
+    guard !core.agentSweep(at: now).isEmpty else { return }
+    accept(Entry(author: .journal, id: options.makeCommandID(), requestHash: 0, action: .agentSweep))
   }
 }

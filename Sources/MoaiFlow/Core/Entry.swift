@@ -1,19 +1,18 @@
-public import MoaiCRDT
+import MoaiCRDT
 
-/// One command on its way through the journal: who asks, under which id, for what.
+/// A record of the journal: an action, with its author and its command ID.
 ///
-/// The engine adds the revision and the time of the append. Everything that applying needs is in the entry, so that
-/// every hub and every replay comes to the same result.
+/// The engine adds the revision and the time of the append. The entry holds everything that applying it needs, so every
+/// hub and every replay gets the same result.
 public struct Entry: Sendable, Hashable {
   public let author: AgentID
-  /// The host that acted for the author, where one did.
+  /// The host that acted for the author, if any.
   public let via: AgentID?
   public let id: CommandID
-  /// A hash of the request as it was submitted: the same id with another request is a caller's error.
+  /// A hash of the submitted request. Reusing a command ID for another request is the caller's error.
   public let requestHash: UInt64
-  public let command: Command
-  /// By which of its rules the command applies: each kind counts its own. So an entry does at every replay what it did when it was
-  /// written, whatever came later.
+  package let action: Action
+  /// Selects the rules by which the entry applies, so that later changes to the rules cannot change a replay.
   package private(set) var version: UInt64
   /// The writer's estimate of journal time when it accepted the command. Only hubs that share a journal set it.
   package var sentAt: Int64?
@@ -21,8 +20,9 @@ public struct Entry: Sendable, Hashable {
   /// Why the agent failed, in an entry that declares a failure. Nil in the entries of earlier releases.
   package var failureCause: FailureCause?
 
-  /// Set in an entry that keeps or settles a refused document write, or that is about copies.
-  private var boxedEnvelope: Boxed<DocumentEnvelope>?
+  /// The entry's command. A recorded conflict appears as a write that changes nothing, and a command about copies as a
+  /// tick.
+  public var command: Command { action.releasedCommand }
 
   public init(author: AgentID, via: AgentID? = nil, id: CommandID, requestHash: UInt64, command: Command) {
     self.init(
@@ -32,25 +32,38 @@ public struct Entry: Sendable, Hashable {
   init(
     author: AgentID, via: AgentID? = nil, id: CommandID, requestHash: UInt64, command: Command, version: UInt64
   ) {
+    self.init(
+      author: author, via: via, id: id, requestHash: requestHash,
+      action: Action(command, by: author, version: version), version: version)
+  }
+
+  /// - Parameter version: nil selects the oldest version that can express the action.
+  init(
+    author: AgentID, via: AgentID? = nil, id: CommandID, requestHash: UInt64, action: Action, version: UInt64? = nil
+  ) {
     self.author = author
     self.via = via
     self.id = id
     self.requestHash = requestHash
-    self.command = command
-    self.version = version
+    self.action = action
+    self.version = version ?? action.version
   }
+}
 
+// MARK: - Rules
+
+extension Entry {
   var rules: EntryRules { EntryRules(version: version) }
 
-  /// What it lets go of, beside the history.
+  /// The records that the entry removes, in addition to the history.
   package var release: HorizonRelease {
     command.movesHorizon ? HorizonRelease(rawValue: version) ?? .nothing : .nothing
   }
 
-  /// Whether what an offline replica removes is gone as well where the journal gets it only later (rule §5.6).
+  /// Whether an offline replica's removal also covers writes that reach the journal later (rule §5.6).
   package var removesAhead: Bool { version >= 1 && command.removesAhead }
 
-  /// Whether reservations go on, too, that nobody could renew (rule §9.5).
+  /// Whether a resumption also extends reservations (rule §9.5).
   package var prolongsReservations: Bool { version == 1 && command.resumes }
 
   /// Whether the entry applies the rules for long-lived task lists and short-lived agents (rules §7.8, §9.2, §9.6).
@@ -58,9 +71,6 @@ public struct Entry: Sendable, Hashable {
   /// A claim uses the swarm's aging setting, an edited task keeps its place, a broadcast skips a failed agent whose mailbox
   /// is full, and an ephemeral agent that leaves or fails loses its assigned tasks.
   package var followsSessionRules: Bool { rules.contains(.sessions) }
-
-  /// The first version that release 80292beb reports as written by a newer program. It would report 1 or 2 as damage.
-  package static let sessionRulesVersion: UInt64 = 3
 
   /// Whether the entry applies the corrected rules for oversized values, replies and offline deletions (rules §4.8,
   /// §4.12, §9.6). Earlier entries must replay with the original rules.
@@ -72,9 +82,6 @@ public struct Entry: Sendable, Hashable {
     entry.version = max(version, Entry.sessionRulesVersion)
     return entry
   }
-
-  /// The first version that release cd6175dc reports as written by a newer program. Version 4 marks ``sentAt``.
-  package static let workerRulesVersion: UInt64 = 5
 
   /// Whether the entry applies the rules for workers (rules §9.16, §9.19, §9.20).
   ///
@@ -88,23 +95,15 @@ public struct Entry: Sendable, Hashable {
     return entry
   }
 
-  /// The first version that release 66b4355b reports as written by a newer program.
-  package static let documentRulesVersion: UInt64 = 6
-
-  /// Whether the entry can have patches and an ``envelope`` (rules §4.14, §4.17).
+  /// Whether the entry can have patches and ``WriteTerms`` (rules §4.14, §4.17).
   package var followsDocumentRules: Bool { rules.contains(.documents) }
 
-  package var envelope: DocumentEnvelope? { boxedEnvelope?.value }
-
-  /// The same entry under the rules for documents.
-  func with(_ envelope: DocumentEnvelope) -> Entry {
-    var entry = self
-    entry.version = max(version, envelope.needsCopyRules ? Entry.copyRulesVersion : Entry.documentRulesVersion)
-    entry.boxedEnvelope = envelope == DocumentEnvelope() ? nil : .value(envelope)
-    return entry
+  /// The same entry with another action, under the rules for documents.
+  func planned(as action: Action) -> Entry {
+    Entry(
+      author: author, via: via, id: id, requestHash: requestHash, action: action,
+      version: max(version, action.version, Entry.documentRulesVersion))
   }
-
-  package static let copyRulesVersion: UInt64 = 7
 
   /// Whether the entry can be about copies, and its outcome lists every kind of lost edit (rules §4.18, §5.9).
   package var followsCopyRules: Bool { rules.contains(.copies) }
@@ -119,16 +118,8 @@ public struct Entry: Sendable, Hashable {
     return entry
   }
 
-  /// The first version that release 9dea53e0 reports as written by a newer program. It has the rules of version 7.
-  ///
-  /// Only an entry with a ``CombinedChange``, or with merge rules for texts, has this version.
-  package static let guessesVersion: UInt64 = 8
-
   /// Whether the entry adds tasks and gives them numbers (rule §9.15).
   var numbersTasks: Bool { followsSessionRules && command.addsTasks }
-
-  /// Whether the entry removes what the swarm knows of agents that are long gone (rule §7.8).
-  var sweepsAgents: Bool { followsCopyRules && command == .journal(.tick) && envelope == nil }
 
   /// Whether a hub wrote the entry to retire an agent (rule §7.8).
   package var retiresAgent: Bool {
@@ -136,188 +127,7 @@ public struct Entry: Sendable, Hashable {
   }
 }
 
-extension Entry {
-  /// What an entry has beside its command takes no more bytes than this.
-  static let frameBytes = 336
-  /// The version that marks an entry with ``sentAt``. The time and the entry's own version follow it.
-  private static let stampedVersion: UInt64 = 4
-
-  /// The bytes that the journal keeps (`docs/internals/Encoding.md`, "Entries").
-  public func encoded() -> [UInt8] {
-    var writer = ByteWriter(reservingCapacity: 96)
-    if let sentAt {
-      writer.varint(Entry.stampedVersion)
-      writer.signed(sentAt)
-    }
-    writer.varint(version)
-    writer.string(author.name.string)
-    writer.bool(via != nil)
-    if let via { writer.string(via.name.string) }
-    writer.fixed64(id.high)
-    writer.fixed64(id.low)
-    writer.fixed64(requestHash)
-    command.encode(into: &writer)
-    if let failureCause { writer.byte(failureCause.rawValue) }
-    guard command.canHaveEnvelope else { return writer.bytes }
-    if followsDocumentRules { (envelope ?? DocumentEnvelope()).encode(into: &writer) }
-    if followsCopyRules {
-      writer.maybe(envelope?.copyEdit) { $0.encode(into: &$1) }
-      writer.maybe(copyCommand) { $0.encode(into: &$1) }
-      if let verdicts = envelope?.verdicts, !verdicts.isEmpty { writer.list(verdicts) { $0.encode(into: &$1) } }
-    }
-    return writer.bytes
-  }
-
-  /// Reads what ``encoded()`` wrote; anything else is refused with the field and the byte where it is wrong.
-  public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
-    var reader = ByteReader(bytes)
-    var version = try reader.varint("entry.version")
-    var sentAt: Int64?
-    if version == Entry.stampedVersion {
-      sentAt = try reader.signed("entry.sent_at")
-      version = try reader.varint("entry.version")
-    }
-    guard version <= Entry.guessesVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
-    let author = try reader.agent("entry.author")
-    let via = try reader.bool("entry.via") ? try reader.agent("entry.via") : nil
-    let id = CommandID(high: try reader.fixed64("entry.id"), low: try reader.fixed64("entry.id"))
-    let hash = try reader.fixed64("entry.request_hash")
-    let command = try Command(from: &reader)
-    var failureCause: FailureCause?
-    if case .agent(.fail) = command, version == Entry.sessionRulesVersion, !reader.isAtEnd {
-      failureCause = try FailureCause(from: &reader)
-    }
-    let hasEnvelope = version >= Entry.documentRulesVersion && command.canHaveEnvelope
-    var envelope = hasEnvelope ? try DocumentEnvelope.decode(from: &reader) : nil
-    if hasEnvelope, version >= Entry.copyRulesVersion {
-      envelope?.copyEdit = try reader.maybe("entry.copy", CopyEditStamp.init(from:))
-      envelope?.copyCommand = try reader.maybe("entry.copies", CopyCommand.init(from:))
-      let isTick = command == .journal(.tick)
-      guard (envelope?.copyCommand != nil) == isTick || envelope == DocumentEnvelope() else {
-        throw reader.failure(.malformed("a command about copies must come with a tick"), "entry.copies")
-      }
-      if !reader.isAtEnd {
-        envelope?.verdicts = try reader.list("entry.verdicts", SchemaVerdict.decode)
-        guard envelope?.verdicts.isEmpty == false, command.writesThatMayBeDocuments != nil else {
-          throw reader.failure(
-            .malformed("only an entry that writes can list verdicts, at least one"), "entry.verdicts")
-        }
-      }
-    }
-    try reader.finish("entry")
-    guard command.allows(version) else {
-      throw reader.failure(.notCanonical("such an entry cannot have version \(version)"), "entry.version")
-    }
-    self.init(author: author, via: via, id: id, requestHash: hash, command: command, version: version)
-    self.sentAt = sentAt
-    self.failureCause = failureCause
-    guard let envelope else { return }
-    guard envelope.refusal == nil || writes.allSatisfy({ $0.document?.patch.isEmpty == true }) else {
-      throw reader.failure(.malformed("an entry that records a conflict cannot write"), "documents.refusal")
-    }
-    self = with(envelope)
-  }
-}
-
 extension Command {
-  fileprivate var movesHorizon: Bool { if case .journal(.trim) = self { true } else { false } }
-  fileprivate var resumes: Bool { if case .journal(.resumed) = self { true } else { false } }
-
-  /// Settings end with optional fields, so nothing can follow them.
-  fileprivate var canHaveEnvelope: Bool { if case .settings = self { false } else { true } }
-
-  fileprivate var setsDocumentPolicies: Bool {
-    if case .settings(.replace(let settings)) = self {
-      settings.policies.contains(where: \.describesDocuments)
-    } else {
-      false
-    }
-  }
-
-  fileprivate var needsGuessesVersion: Bool {
-    if case .settings(.replace(let settings)) = self {
-      return settings.policies.contains(where: \.merge.describesTexts)
-    }
-    return writesThatMayBeDocuments?.contains { $0.document?.report.combined.isEmpty == false } == true
-  }
-
-  fileprivate var addsTasks: Bool {
-    switch self {
-    case .task(.create, _), .task(.begin, _), .task(.plan, _): true
-    default: false
-    }
-  }
-
-  fileprivate var hasSessionRules: Bool {
-    switch self {
-    // Release 80292beb does not know these commands. With this version, it reports a newer program instead of damage.
-    case .task(.note, _), .task(.unassign, _), .task(.prune, _), .reservation(.conflict, _),
-      .consensus(.detailedVote, _):
-      true
-    case .consensus(.propose(let specification, _, _), _): specification.hasExtensions
-    case _ where addsTasks: true
-    case .task(.claim, _), .task(.change, _), .agent(.unregister), .agent(.fail): true
-    case .task(.complete(_, _, _, let messages), _), .message(.send(let messages), _):
-      messages.contains { $0.recipient == .everyone }
-    default: false
-    }
-  }
-
-  /// Whether the corrected rules can matter regardless of the swarm's state.
-  fileprivate var needsCorrectedRules: Bool {
-    switch self {
-    case .replica(.delta): true
-    case .task(.complete(_, _, _, let messages), _), .message(.send(let messages), _):
-      messages.contains { $0.replyTo?.replyBy != nil }
-    default: false
-    }
-  }
-
-  fileprivate var needsWorkerRules: Bool {
-    switch self {
-    case .task(.complete, _), .task(.cancel, _): true
-    case .reservation(.reserve(let request), _): !request.scope.isEmpty
-    case .settings(.replace(let settings)): settings.limits.finishedTasks != TaskRetention()
-    default: false
-    }
-  }
-
-  fileprivate var allowsWorkerRules: Bool {
-    switch self {
-    case .task(.claim, _), .task(.prune, _): true
-    default: needsWorkerRules
-    }
-  }
-
-  /// The writes of a command that can have document writes. Nil for any other command.
-  var writesThatMayBeDocuments: [KeyWrite]? {
-    switch self {
-    case .state(.write(let writes)), .task(.complete(_, _, let writes, _), _), .task(.write(_, let writes), _): writes
-    default: nil
-    }
-  }
-
-  fileprivate func allows(_ version: UInt64) -> Bool {
-    if version == Entry.guessesVersion || needsGuessesVersion {
-      return version == Entry.guessesVersion && needsGuessesVersion
-    }
-    if setsDocumentPolicies { return version == Entry.copyRulesVersion }
-    if version == Entry.copyRulesVersion, self == .journal(.tick) { return true }
-    if version >= Entry.documentRulesVersion, writesThatMayBeDocuments != nil { return true }
-    if (writesThatMayBeDocuments ?? delta?.writes ?? []).contains(where: { $0.patchWrite != nil }) { return false }
-    if version >= Entry.documentRulesVersion { return version == Entry.copyRulesVersion && delta != nil }
-    if version == Entry.workerRulesVersion { return allowsWorkerRules }
-    if version == Entry.sessionRulesVersion { return hasSessionRules || needsCorrectedRules || !facet.writes.isEmpty }
-    return version <= (movesHorizon ? HorizonRelease.answers.rawValue : removesAhead || resumes ? 1 : 0)
-  }
-
-  /// The default version: the oldest that can express the command, so that older hubs can read it if possible.
-  fileprivate var version: UInt64 {
-    if needsGuessesVersion { return Entry.guessesVersion }
-    if writesThatMayBeDocuments?.contains(where: { $0.patchWrite != nil }) == true { return Entry.documentRulesVersion }
-    if setsDocumentPolicies { return Entry.copyRulesVersion }
-    if needsWorkerRules { return Entry.workerRulesVersion }
-    if hasSessionRules || needsCorrectedRules { return Entry.sessionRulesVersion }
-    return movesHorizon ? HorizonRelease.deletions.rawValue : 0
-  }
+  var movesHorizon: Bool { if case .journal(.trim) = self { true } else { false } }
+  var resumes: Bool { if case .journal(.resumed) = self { true } else { false } }
 }

@@ -81,7 +81,8 @@ package struct SwarmState: Sendable {
     } else if case .agent(.fail) = entry.command, entry.delay(appendedAt: appendedAt) != nil {
       // The outage that delayed the verdict may also have kept the agent's heartbeats from its writer.
       outcome = Outcome(revision: revision, result: .agent(.unchanged))
-    } else if expired.slots.isEmpty, !entry.followsCopyRules, let write = PlainWrite(entry.command),
+    } else if expired.slots.isEmpty, !entry.followsCopyRules, case .command(let command) = entry.action,
+      let write = PlainWrite(command),
       let result = execute(write, author: author, timestamp: timestamp, changes: &changes)
     {
       remembered.remember(
@@ -92,8 +93,8 @@ package struct SwarmState: Sendable {
       let (result, own) = execute(entry, author: author, timestamp: timestamp, expired: expired.slots, event: &event)
       changes = changes.isEmpty ? own : changes + own
       outcome = Outcome(revision: revision, result: result)
-      if let envelope = entry.envelope { close(envelope, after: result) }
-      if !state.losses.isEmpty { assignLosses(after: entry.envelope?.copyEdit) }
+      if let edit = entry.action.copyEdit { decide(edit, after: result) }
+      if !state.losses.isEmpty { assignLosses(after: entry.action.copyEdit) }
       // A delta that came out of order, and a patch or verdict that was overtaken, are sent again under the same ID.
       if !result.isReplicaRefusal, !result.needsValidation, !(result.isOvertaken && entry.followsDocumentRules) {
         remembered.remember(
@@ -170,71 +171,92 @@ package struct SwarmState: Sendable {
     transaction.touchedBefore = expired
     transaction.followsCorrectedRules = entry.followsCorrectedRules
     transaction.reportsAllLosses = entry.followsCopyRules
-    transaction.isCopyEdit = entry.envelope?.copyEdit != nil
+    transaction.isCopyEdit = entry.action.copyEdit != nil
     defer { buffers = transaction.releaseBuffers() }
     do {
-      if let envelope = entry.envelope { try open(envelope, of: entry, in: &transaction) }
-      switch entry.command {
-      case .state(.write(let writes)):
-        let written = try state.apply(writes, in: &transaction, settings: settings.settings, agents: agents)
-        let changes = state.commit(&transaction, agents: agents)
-        lastTimestamp = timestamp
-        digest(transaction)
-        return (.state(state.outcome(of: writes, applied: written, at: revision, expired: expired)), changes)
-      case .state(.rewind(let rewind)):
-        try state.apply(
-          rewind, in: &transaction, settings: settings.settings, agents: agents, pastEpochs: pastEpochs.rewound)
-        let changes = state.commit(&transaction, agents: agents)
-        lastTimestamp = timestamp
-        digest(transaction)
-        return (.state(state.outcome(of: rewind, at: revision)), changes)
-      case .settings(let command):
-        try settings.apply(command)
-        links = nil
-        scheduleIdleKeys()
-        scheduleReplicas()
-        return (.settings, [])
-      case .replica(let command):
-        let (outcome, changes) = try apply(command, by: entry, author: author, in: &transaction)
-        if !changes.isEmpty { digest(transaction) }
-        return (.replica(outcome), changes)
-      case .agent(let command):
-        return (.agent(try apply(command, by: entry, event: &event)), [])
-      case .task(let command, let epoch):
-        let (result, changes) = try apply(command, of: epoch, by: entry, in: &transaction, expired: expired)
-        if entry.numbersTasks { tasks.numberTasks(addedAt: revision) }
-        if !changes.isEmpty || !command.writes.isEmpty {
-          lastTimestamp = timestamp
-          digest(transaction)
-        }
+      if let edit = entry.action.copyEdit { try admit(edit, of: entry) }
+      if let id = entry.action.settles, conflicts[id] == nil { throw DocumentRefusal.unknownConflict(id) }
+      switch entry.action {
+      case .command(let command):
+        return try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
+      case .write(let command, let terms):
+        transaction.verdicts = terms.verdicts
+        let (result, changes) = try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
+        if let id = terms.settles, !result.isRefusal { conflicts.remove(id) }
         return (result, changes)
-      case .message(let command, let epoch): return (.message(try apply(command, of: epoch, by: entry)), [])
-      case .consensus(let command, let epoch):
-        let (outcome, changes) = try apply(command, of: epoch, by: entry, in: &transaction, expired: expired)
-        if decidedWrites != nil {
-          lastTimestamp = timestamp
-          digest(transaction)
-        }
-        return (.consensus(outcome), changes)
-      case .reservation(let command, let epoch):
-        return (.reservation(try apply(command, of: epoch, by: entry.author)), [])
-      case .question(let command, let epoch):
-        let (outcome, changes) = try apply(command, of: epoch, by: entry.author, in: &transaction, expired: expired)
-        if decidedWrites != nil {
-          lastTimestamp = timestamp
-          digest(transaction)
-        }
-        return (.question(outcome), changes)
-      case .journal(let command):
-        try apply(command)
-        if entry.sweepsAgents { apply(agentSweep(at: time)) }
-        return (.journal, [])
+      case .conflict(let conflict): throw try record(conflict, by: entry.author, in: &transaction)
+      case .copies(let command, _): try apply(command, by: entry.author)
+      case .agentSweep: apply(agentSweep(at: time))
+      case .notificationClaim: break
       }
+      return (.journal, [])
     } catch let refusal as any FacetRefusal {
       rollBack(transaction)
       return (.refused(refusal.refusal), [])
     } catch {
       preconditionFailure("a facet throws nothing but refusals: \(error)")
+    }
+  }
+
+  private mutating func execute(
+    _ command: Command, of entry: Entry, in transaction: inout Transaction, expired: Set<Int>, event: inout AgentEvent?
+  ) throws -> (Outcome.Result, [StateChange]) {
+    let author = transaction.author
+    let timestamp = transaction.timestamp
+    switch command {
+    case .state(.write(let writes)):
+      let written = try state.apply(writes, in: &transaction, settings: settings.settings, agents: agents)
+      let changes = state.commit(&transaction, agents: agents)
+      lastTimestamp = timestamp
+      digest(transaction)
+      return (.state(state.outcome(of: writes, applied: written, at: revision, expired: expired)), changes)
+    case .state(.rewind(let rewind)):
+      try state.apply(
+        rewind, in: &transaction, settings: settings.settings, agents: agents, pastEpochs: pastEpochs.rewound)
+      let changes = state.commit(&transaction, agents: agents)
+      lastTimestamp = timestamp
+      digest(transaction)
+      return (.state(state.outcome(of: rewind, at: revision)), changes)
+    case .settings(let command):
+      try settings.apply(command)
+      links = nil
+      scheduleIdleKeys()
+      scheduleReplicas()
+      return (.settings, [])
+    case .replica(let command):
+      let (outcome, changes) = try apply(command, by: entry, author: author, in: &transaction)
+      if !changes.isEmpty { digest(transaction) }
+      return (.replica(outcome), changes)
+    case .agent(let command):
+      return (.agent(try apply(command, by: entry, event: &event)), [])
+    case .task(let command, let epoch):
+      let (result, changes) = try apply(command, of: epoch, by: entry, in: &transaction, expired: expired)
+      if entry.numbersTasks { tasks.numberTasks(addedAt: revision) }
+      if !changes.isEmpty || !command.writes.isEmpty {
+        lastTimestamp = timestamp
+        digest(transaction)
+      }
+      return (result, changes)
+    case .message(let command, let epoch): return (.message(try apply(command, of: epoch, by: entry)), [])
+    case .consensus(let command, let epoch):
+      let (outcome, changes) = try apply(command, of: epoch, by: entry, in: &transaction, expired: expired)
+      if decidedWrites != nil {
+        lastTimestamp = timestamp
+        digest(transaction)
+      }
+      return (.consensus(outcome), changes)
+    case .reservation(let command, let epoch):
+      return (.reservation(try apply(command, of: epoch, by: entry.author)), [])
+    case .question(let command, let epoch):
+      let (outcome, changes) = try apply(command, of: epoch, by: entry.author, in: &transaction, expired: expired)
+      if decidedWrites != nil {
+        lastTimestamp = timestamp
+        digest(transaction)
+      }
+      return (.question(outcome), changes)
+    case .journal(let command):
+      try apply(command)
+      return (.journal, [])
     }
   }
 
@@ -283,6 +305,10 @@ package struct SwarmState: Sendable {
     changesDigest = 0
     chain = hash.finalize()
   }
+}
+
+extension Outcome.Result {
+  fileprivate var isRefusal: Bool { if case .refused = self { true } else { false } }
 }
 
 // MARK: - Loading

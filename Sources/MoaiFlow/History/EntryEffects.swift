@@ -50,7 +50,10 @@ struct EntryEffects: Sendable {
     default: break
     }
     var patches: [StateKey: PatchWrite] = [:]
-    if entry.followsDocumentRules { for write in entry.writes { patches[write.key] = write.document } }
+    switch entry.action {
+    case .write: for write in entry.writes { patches[write.key] = write.document }
+    case .command, .conflict, .copies, .notificationClaim, .agentSweep: break
+    }
     for change in applied.changes {
       let header = state.state.keys.slot(of: change.key).map { state.state.keys[$0].record.header }
       let isAuthors = change.agent == author

@@ -63,7 +63,13 @@ extension Entry {
     return writes.stateKeys
   }
 
-  var writes: [KeyWrite] { command.facet.writes }
+  var writes: [KeyWrite] {
+    switch action {
+    case .command(let command), .write(let command, _): command.facet.writes
+    case .conflict(let conflict): conflict.checks
+    case .copies, .notificationClaim, .agentSweep: []
+    }
+  }
 }
 
 extension [KeyWrite] {

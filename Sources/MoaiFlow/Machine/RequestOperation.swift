@@ -149,7 +149,11 @@ extension SwarmMachine {
     }
     let entry = Entry(author: request.author, via: request.via, id: id, requestHash: hash, command: command)
       .reportingLosses()
-    if let envelope = request.envelope { return .new(entry.with(envelope.value)) }
+    switch request.stage {
+    case .planned(let terms): return .new(entry.planned(as: Entry.Action(command, terms: terms)))
+    case .conflicted(let conflict): return .new(entry.planned(as: .conflict(conflict)))
+    case .submitted: break
+    }
     if let key = core.settings.settings.firstWithSchema(of: command.keysWithNewValues) {
       return .known(Outcome(revision: 0, result: .refused(.state(.notValidated(key)))))
     }
@@ -219,7 +223,7 @@ extension SwarmMachine {
       return .message(command, epoch)
     case .consensus(let command, let writes): return try plan(command, writes, by: request.author, &past)
     case .write(let writes):
-      guard !writes.isEmpty || request.envelope != nil else { throw .invalid(field: "/writes", "no writes") }
+      guard !writes.isEmpty || request.stage != .submitted else { throw .invalid(field: "/writes", "no writes") }
       return .state(.write(try plan(writes, &past)))
     }
   }

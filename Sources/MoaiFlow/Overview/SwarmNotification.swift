@@ -61,7 +61,7 @@ private struct ClaimNotificationOperation: LocalOperation {
       since: swarm.now - SwarmNotification.maximumAge, including: others)
     guard let candidate else { return .done(nil) }
     return .append(
-      Entry(author: .operator, id: CommandID(hashing: candidate.id), requestHash: nonce, command: .journal(.tick)))
+      Entry(author: .operator, id: CommandID(hashing: candidate.id), requestHash: nonce, action: .notificationClaim))
   }
 }
 

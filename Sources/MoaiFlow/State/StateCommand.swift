@@ -18,38 +18,70 @@ public struct KeyWrite: Sendable, Hashable {
     case delete
   }
 
+  /// The kind of the write. Unlike the released ``Content``, it can gain a case.
+  package enum Change: Sendable, Hashable {
+    case plain(Content)
+    /// A merged document write (rule §4.14).
+    indirect case patch(PatchWrite)
+  }
+
   public let key: StateKey
-  public let content: Content
+  package let change: Change
   /// What the writer had seen (rule §4.3). Nil: `condition`, else everything before this entry.
   public let base: Revision?
   /// Holds when it equals the key's revision when the entry applies; 0: the key is absent (rule §4.5).
   public let condition: Revision?
   public let declaredType: CRDTType?
   public let strategy: KeyStrategy?
-  /// See ``document``.
-  var patchWrite: Boxed<PatchWrite>?
+
+  /// The write's content. A document write appears as an empty list of operations.
+  public var content: Content {
+    switch change {
+    case .plain(let content): content
+    case .patch: .operations([])
+    }
+  }
+
+  /// The patch of a document write.
+  package var document: PatchWrite? { if case .patch(let write) = change { write } else { nil } }
 
   public init(
     key: StateKey, content: Content, base: Revision? = nil, condition: Revision? = nil, declaredType: CRDTType? = nil,
     strategy: KeyStrategy? = nil
   ) {
     self.key = key
-    self.content = content
+    change = .plain(content)
     self.base = base
     self.condition = condition
     self.declaredType = declaredType
     self.strategy = strategy
   }
 
+  /// - Parameter revision: the key's revision when the patch was made, or 0 if the key was absent.
+  init(key: StateKey, _ write: PatchWrite, at revision: Revision) {
+    self.key = key
+    change = .patch(write)
+    base = nil
+    condition = revision
+    declaredType = nil
+    strategy = nil
+  }
+
+  /// The operations of a plain write. A patch gets its operations when it is applied.
   var operations: [StateOperation] {
-    switch content {
-    case .operations(let operations), .value(_, let operations): operations
-    case .delete: []
+    switch change {
+    case .plain(.operations(let operations)), .plain(.value(_, let operations)): operations
+    case .plain(.delete), .patch: []
     }
   }
 
   /// The number of operations that applying it makes.
-  var operationCount: Int { document?.operationCount ?? operations.count }
+  var operationCount: Int {
+    switch change {
+    case .plain: operations.count
+    case .patch(let write): write.operationCount
+    }
+  }
 }
 
 /// How a register or a map field shows concurrent writes.
@@ -103,19 +135,18 @@ extension KeyWrite {
     writer.optionalRevision(condition)
     writer.byte(declaredType?.tag ?? 0)
     writer.byte(strategy?.tag ?? 0)
-    if let document {
-      writer.byte(3)
-      return document.encode(into: &writer)
-    }
-    switch content {
-    case .delete: writer.byte(0)
-    case .operations(let operations):
+    switch change {
+    case .plain(.delete): writer.byte(0)
+    case .plain(.operations(let operations)):
       writer.byte(1)
       writer.operations(operations)
-    case .value(let type, let operations):
+    case .plain(.value(let type, let operations)):
       writer.byte(2)
       writer.byte(type.tag)
       writer.operations(operations)
+    case .patch(let write):
+      writer.byte(3)
+      write.encode(into: &writer)
     }
   }
 

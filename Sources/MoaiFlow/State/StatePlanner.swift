@@ -31,18 +31,18 @@ struct StatePlanner {
   func plan(
     _ write: WriteRequest, field: String, after earlier: EarlierWrites? = nil, past: PastValue? = nil
   ) throws(SwarmError) -> Plan {
-    if let stage = write.documentStage?.value {
-      guard case .planned(let planned) = stage else {
-        throw .invalid(
-          field: field, "a document write cannot wait for a vote or an answer; write it after the decision")
-      }
-      return .ready(planned)
+    let content: WriteRequest.Content
+    switch write.change {
+    case .plain(let plain): content = plain
+    case .planned(let planned): return .ready(planned)
+    case .document:
+      throw .invalid(field: field, "a document write cannot wait for a vote or an answer; write it after the decision")
     }
     let base = try write.base.map { reference throws(SwarmError) in try resolve(reference, field: field) }
     let condition = try write.ifRevision.map { reference throws(SwarmError) in
       try resolveCondition(reference, field: field)
     }
-    switch write.content {
+    switch content {
     case .delete: return .ready(keyWrite(write, .delete, base: base, condition: condition))
     case .operations(let operations):
       guard !operations.isEmpty else { throw .invalid(field: "\(field)/ops", "must have at least one operation") }

@@ -52,16 +52,15 @@ struct StateTable: Sendable {
     let found = keys.slot(of: write.key)
     let live = found.flatMap { keys[$0].record.isDeleted ? nil : $0 }
     var write = write
-    if let condition = write.condition {
-      // A key that this entry has brought into being has no revision yet, whatever its slot had before.
-      let current = live.map { keys[$0].record.header.version == 0 ? 0 : keys[$0].revision } ?? 0
-      guard condition == current else {
-        throw write.document == nil ? .conditionFailed(write.key, current: current) : .changedSincePlanned(write.key)
-      }
-      if let document = write.document {
-        if document.patch.isEmpty { return AppliedWrite(slot: found, overwrote: []) }
-        write = try operations(for: document, of: write.key, live: live, agents: agents)
-      }
+    // A key that this entry has created has no revision yet, even if its slot had one before.
+    let current = live.map { keys[$0].record.header.version == 0 ? 0 : keys[$0].revision } ?? 0
+    switch write.change {
+    case .plain:
+      guard write.condition ?? current == current else { throw .conditionFailed(write.key, current: current) }
+    case .patch(let document):
+      guard write.condition == current else { throw .changedSincePlanned(write.key) }
+      if document.patch.isEmpty { return AppliedWrite(slot: found, overwrote: []) }
+      write = try operations(for: document, of: write.key, live: live, agents: agents)
     }
     let base = write.base ?? write.condition ?? transaction.revision
     guard base <= transaction.revision else { throw .futureBase(write.key, base) }

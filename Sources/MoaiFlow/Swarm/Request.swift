@@ -28,8 +28,16 @@ public struct Request: Sendable, Hashable {
   package var demands: [RevisionPrecondition] = []
   /// True if the body was derived from the current state. A retry is then recognized by its ID and form alone.
   package var isWorkedOut = false
-  /// Set once the request's document writes are planned.
-  var envelope: Boxed<DocumentEnvelope>?
+  var stage = Stage.submitted
+
+  /// How far the swarm has prepared a request with documents, schemas or a copy's edit.
+  enum Stage: Sendable, Hashable {
+    case submitted
+    /// Its document writes are patches now.
+    indirect case planned(WriteTerms)
+    /// Its merge had a conflict, which the entry records instead of the body.
+    indirect case conflicted(RecordedConflict)
+  }
 
   public init(author: AgentID, via: AgentID? = nil, id: CommandID? = nil, form: String? = nil, body: Body) {
     self.author = author
@@ -52,21 +60,42 @@ public struct WriteRequest: Sendable, Hashable {
     case delete
   }
 
+  /// The kind of the write. Unlike the released ``Content``, it can gain a case.
+  package enum Change: Sendable, Hashable {
+    case plain(Content)
+    indirect case document(DocumentWrite)
+    /// A document write that is merged, and ready for the journal.
+    indirect case planned(KeyWrite)
+  }
+
   public let key: StateKey
-  public let content: Content
+  package var change: Change
   public let base: RevisionReference?
   public let ifRevision: RevisionReference?
   public let type: CRDTType?
   public let strategy: KeyStrategy?
-  /// See ``document``.
-  var documentStage: Boxed<DocumentStage>?
+
+  /// The write's content. A document write appears as an empty list of operations. See ``document``.
+  public var content: Content {
+    switch change {
+    case .plain(let content): content
+    case .document, .planned: .operations([])
+    }
+  }
 
   public init(
     _ key: StateKey, _ content: Content, base: RevisionReference? = nil, ifRevision: RevisionReference? = nil,
     type: CRDTType? = nil, strategy: KeyStrategy? = nil
   ) {
+    self.init(key, change: .plain(content), base: base, ifRevision: ifRevision, type: type, strategy: strategy)
+  }
+
+  init(
+    _ key: StateKey, change: Change, base: RevisionReference? = nil, ifRevision: RevisionReference? = nil,
+    type: CRDTType? = nil, strategy: KeyStrategy? = nil
+  ) {
     self.key = key
-    self.content = content
+    self.change = change
     self.base = base
     self.ifRevision = ifRevision
     self.type = type
@@ -127,23 +156,25 @@ extension WriteRequest {
     writer.reference(ifRevision)
     writer.byte(type?.tag ?? 0)
     writer.byte(strategy?.tag ?? 0)
-    if let document {
-      writer.byte(5)
-      return document.fields.json.encode(into: &writer)
-    }
-    switch content {
-    case .operations(let operations):
+    switch change {
+    case .plain(.operations(let operations)):
       writer.byte(1)
       writer.count(operations.count)
       for operation in operations { operation.encode(into: &writer) }
-    case .value(let value, let replacing):
+    case .plain(.value(let value, let replacing)):
       writer.byte(2)
       writer.bool(replacing)
       value.encode(into: &writer)
-    case .share(let share):
+    case .plain(.share(let share)):
       writer.byte(3)
       writer.signed(share)
-    case .delete: writer.byte(4)
+    case .plain(.delete): writer.byte(4)
+    case .document(let write):
+      writer.byte(5)
+      write.fields.json.encode(into: &writer)
+    case .planned(let write):
+      writer.byte(6)
+      write.encode(into: &writer)
     }
   }
 }

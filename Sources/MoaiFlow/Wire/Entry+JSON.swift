@@ -22,13 +22,14 @@ extension Entry {
     fields.add("agent_id", .string(author.name))
     fields.add("via", via.map { .string($0.name) })
     fields.add("command_id", text: id.description)
-    if let copyCommand {
-      fields.add("copies", copyCommand.json)
-    } else {
+    switch action {
+    case .copies(let command, _): fields.add("copies", command.json)
+    // Released programs read these as their released commands.
+    case .command, .write, .conflict, .notificationClaim, .agentSweep:
       fields.add(command.facet.name, command.facet.json)
     }
-    fields.add("copy_id", envelope?.copyEdit.map { StateValue($0.copy.description) })
-    fields.add("settles", envelope?.settles.map { .int($0) })
+    fields.add("copy_id", action.copyEdit.map { StateValue($0.copy.description) })
+    fields.add("settles", action.settles.map { .int($0) })
     fields.add("outcome", outcome.json)
     return fields.json
   }
@@ -37,10 +38,13 @@ extension Entry {
 extension Entry {
   /// The command in a few words. A copy's edit reads like any other write.
   var summary: String {
-    if let copyCommand { return copyCommand.summary }
-    if sweepsAgents { return "forget departed agents" }
-    guard envelope?.copyEdit != nil, let delta = command.delta else { return command.summary }
-    return delta.writes.map(\.summary).joined(separator: "; ")
+    switch action {
+    case .write(.replica(.delta(let delta)), _): delta.writes.map(\.summary).joined(separator: "; ")
+    case .command, .write, .conflict: command.summary
+    case .copies(let command, _): command.summary
+    case .notificationClaim: "claim a notification"
+    case .agentSweep: "forget departed agents"
+    }
   }
 }
 
@@ -139,16 +143,18 @@ extension KeyWrite {
   var json: StateValue {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
-    switch content {
-    case .operations(let operations): fields.add("ops", .array(operations.map(\.json)))
-    case .value(let type, let operations):
+    switch change {
+    case .plain(.operations(let operations)): fields.add("ops", .array(operations.map(\.json)))
+    case .plain(.value(let type, let operations)):
       fields.add("value_of", text: type.rawValue)
       fields.add("ops", .array(operations.map(\.json)))
-    case .delete: fields.add("delete", true)
-    }
-    fields.add("patch", document.map { .array($0.patch.changes.map(DocumentChange.form.json)) })
-    if let combined = document?.report.combined, !combined.isEmpty {
-      fields.add("combined", .array(combined.map(CombinedChange.form.json)))
+    case .plain(.delete): fields.add("delete", true)
+    case .patch(let write):
+      // Released programs expect operations in every write that is not a deletion.
+      fields.add("ops", .array([]))
+      fields.add("patch", .array(write.patch.changes.map(DocumentChange.form.json)))
+      let combined = write.report.combined
+      if !combined.isEmpty { fields.add("combined", .array(combined.map(CombinedChange.form.json))) }
     }
     fields.add("base", base.map { .int($0) })
     fields.add("if_revision", condition.map { .int($0) })

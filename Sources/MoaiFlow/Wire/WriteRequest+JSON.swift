@@ -67,14 +67,15 @@ extension WriteRequest {
   package var json: StateValue {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
-    switch content {
-    case _ where document != nil: fields.add(document?.fields ?? WireFields())
-    case .operations(let operations): fields.add("ops", .array(operations.map(\.json)))
-    case .value(let value, let replacing):
+    switch change {
+    case .document(let write): fields.add(write.fields)
+    case .planned(let write): return write.json
+    case .plain(.operations(let operations)): fields.add("ops", .array(operations.map(\.json)))
+    case .plain(.value(let value, let replacing)):
       fields.add("value", value)
       if replacing { fields.add("replace", true) }
-    case .share(let share): fields.add("share", .int(share))
-    case .delete: fields.add("delete", true)
+    case .plain(.share(let share)): fields.add("share", .int(share))
+    case .plain(.delete): fields.add("delete", true)
     }
     fields.add("base", base?.json)
     fields.add("if_revision", ifRevision?.json)
@@ -143,8 +144,6 @@ extension RewindRequest {
 extension WriteRequest {
   /// The same write under another condition.
   package func with(condition: RevisionReference?) -> WriteRequest {
-    var write = WriteRequest(key, content, base: base, ifRevision: condition, type: type, strategy: strategy)
-    write.documentStage = documentStage
-    return write
+    WriteRequest(key, change: change, base: base, ifRevision: condition, type: type, strategy: strategy)
   }
 }

@@ -26,7 +26,7 @@ struct CoreHarness {
   @discardableResult
   mutating func apply(
     _ command: Command, by agent: String, id: CommandID? = nil, hash: UInt64 = 0, version: UInt64? = nil,
-    cause: FailureCause? = nil, envelope: DocumentEnvelope? = nil
+    cause: FailureCause? = nil, action: Entry.Action? = nil
   ) -> Outcome {
     ids += 1
     let (author, id) = (try! AgentID(author: agent), id ?? CommandID(high: 0, low: ids))
@@ -37,7 +37,7 @@ struct CoreHarness {
         Entry(author: author, id: id, requestHash: hash, command: command)
       }
     entry.failureCause = cause
-    if let envelope { entry = entry.with(envelope) }
+    if let action { entry = entry.planned(as: action) }
     let stored = JournalEntry(revision: core.revision + 1, appendedAt: now, payload: entry.encoded())
     journal.append(stored)
     let applied = try! core.apply(stored)

@@ -113,7 +113,8 @@ import Testing
         author: .operator, id: CommandID(high: 0, low: UInt64(state.revision)), requestHash: 0, command: command)
       if let touchedAt {
         let premise = SchemaVerdict.Premise(key: key, touchedAt: touchedAt, schema: schema)
-        entry = entry.with(DocumentEnvelope(verdicts: [SchemaVerdict(premise: premise, violations: [])]))
+        entry = entry.planned(
+          as: .write(command, WriteTerms(verdicts: [SchemaVerdict(premise: premise, violations: [])])))
       }
       #expect(try Entry(decoding: entry.encoded()) == entry)
       let result = state.apply(entry, revision: state.revision + 1, appendedAt: 0, payloadHash: 0).outcome.result

@@ -95,18 +95,19 @@ struct EventfulSwarm {
     let key = try StateKey("doc")
     let first: StateValue = ["list": [1, 2], "text": "a\nb\n", "deep": ["gone": true]]
     let second: StateValue = ["list": [1, 3, 2], "text": "a\nB\n", "deep": [:]]
-    func write(_ patch: PatchWrite, at revision: Revision, _ envelope: DocumentEnvelope = DocumentEnvelope()) {
-      apply(.state(.write([KeyWrite(key: key, patch, at: revision)])), envelope: envelope)
+    func write(_ patch: PatchWrite, at revision: Revision, _ terms: WriteTerms = WriteTerms()) {
+      apply(.state(.write([KeyWrite(key: key, patch, at: revision)])), terms: terms)
     }
     write(PatchWrite(type: .map, patch: DocumentPatch(from: nil, to: first)), at: 0)
     let conflict = MergeConflict(key: key, path: .root, reason: .changed, base: 1, stored: 2, written: 3, agent: ben)
-    let refusal = DocumentEnvelope(refusal: .init(conflicts: [conflict], count: 1, kept: [1, 2, 3]))
-    for _ in 0..<2 { write(PatchWrite(type: .map, patch: DocumentPatch(from: first, to: first)), at: 1, refusal) }
+    let check = KeyWrite(key: key, PatchWrite(type: .map, patch: .unchanged), at: 1)
+    let refusal = RecordedConflict(checks: [check], conflicts: [conflict], count: 1, kept: [1, 2, 3])
+    for _ in 0..<2 { apply(action: .conflict(refusal)) }
     var merged = PatchWrite(type: .map, patch: DocumentPatch(from: first, to: second))
     let origin = DocumentBase.Token(isSent: false, revision: 1, hash: 7, scope: nil)
     merged.sent = .init(hash: 8, scope: 9, recipe: .init(origin: origin, patch: merged.patch))
     merged.report = DocumentResult(isMerged: true, dropped: [conflict], droppedCount: 1)
-    write(merged, at: 1, DocumentEnvelope(settles: 2))
+    write(merged, at: 1, WriteTerms(settles: 2))
     write(merged, at: 1)
   }
 
@@ -115,11 +116,11 @@ struct EventfulSwarm {
     writesReleasedVersions = false
     let key = try StateKey("map")
     let ids = [ReplicaID(0xC1), ReplicaID(0xC2), ReplicaID(0xC3)]
-    func append(_ command: CopyCommand, _ edit: DocumentEnvelope? = nil) {
-      apply(.journal(.tick), envelope: DocumentEnvelope(copyEdit: edit?.copyEdit, copyCommand: command))
+    func append(_ command: CopyCommand, _ edit: WriteTerms? = nil) {
+      apply(action: .copies(command, edit?.copyEdit))
     }
-    func stamp(_ copy: Int, _ number: UInt64) -> DocumentEnvelope {
-      DocumentEnvelope(copyEdit: CopyEditStamp(copy: ids[copy], number: number, first: number))
+    func stamp(_ copy: Int, _ number: UInt64) -> WriteTerms {
+      WriteTerms(copyEdit: CopyEditStamp(copy: ids[copy], number: number, first: number))
     }
     append(.open(ids.prefix(2).map { CopyOpening(copy: $0, key: key) }, stream: 5, isInProcess: false))
     let cursor = Cursor(epoch: epoch, revision: 1)
@@ -130,12 +131,12 @@ struct EventfulSwarm {
         replica: ids[copy], first: 1, base: cursor, seen: VectorClock(), previousHash: 0,
         timestamp: Timestamp(milliseconds: harness.now),
         writes: [KeyWrite(key: key, content: .operations([.put(field: "f", StateValue(copy))]))])
-      apply(.replica(.delta(delta)), envelope: stamp(copy, 1))
+      apply(.replica(.delta(delta)), terms: stamp(copy, 1))
     }
     let removal = KeyWrite(key: key, content: .operations([.removeField("f")]), base: 1)
     apply(.state(.write([removal])), by: "ben", version: Entry.copyRulesVersion)
     let patch = PatchWrite(type: .map, patch: DocumentPatch(from: ["f": 1], to: ["f": 2]))
-    apply(.state(.write([KeyWrite(key: key, patch, at: 4)])), envelope: stamp(0, 2))
+    apply(.state(.write([KeyWrite(key: key, patch, at: 4)])), terms: stamp(0, 2))
     append(.reject(.copy(.invalidEdit(key, "too deep"))), stamp(0, 3))
     append(.mark(ids, isPresent: false, stream: 5))
     append(.close([ids[1]]))
@@ -156,33 +157,33 @@ struct EventfulSwarm {
     func stamp(_ number: UInt64) -> CopyEditStamp { CopyEditStamp(copy: copy, number: number, first: number) }
     let conflict = MergeConflict(key: key, path: .root, reason: .changed, base: 1, stored: 2, written: 3, agent: ben)
     func refuse(kept: [UInt8]? = [1], settles: Revision? = nil, edit: CopyEditStamp? = nil) -> Revision {
-      let refusal = DocumentEnvelope.Refused(conflicts: [conflict], count: 2, kept: kept)
-      let envelope = DocumentEnvelope(settles: settles, refusal: refusal, copyEdit: edit)
-      return apply(.state(.write(patch(changes: false))), envelope: envelope).revision
+      let refusal = RecordedConflict(
+        checks: patch(changes: false), conflicts: [conflict], count: 2, kept: kept, replaces: settles, copyEdit: edit)
+      return apply(action: .conflict(refusal)).revision
     }
     let verdicts = [SchemaVerdict(premise: .init(key: key, touchedAt: 1, schema: 2), violations: [])]
     let opening = CopyCommand.open([CopyOpening(copy: copy, key: key)], stream: 5, isInProcess: false)
-    apply(.journal(.tick), envelope: DocumentEnvelope(copyCommand: opening))
-    apply(.state(.write(patch())), envelope: DocumentEnvelope(verdicts: verdicts))
-    apply(.state(.write(patch())), envelope: DocumentEnvelope(copyEdit: stamp(1), verdicts: verdicts))
+    apply(action: .copies(opening, nil))
+    apply(.state(.write(patch())), terms: WriteTerms(verdicts: verdicts))
+    apply(.state(.write(patch())), terms: WriteTerms(copyEdit: stamp(1), verdicts: verdicts))
     _ = refuse(kept: nil)
     let replaced = refuse(edit: stamp(2))
     let discarded = refuse(settles: replaced)
-    apply(.state(.write([])), envelope: DocumentEnvelope(settles: discarded))
+    apply(.state(.write([])), terms: WriteTerms(settles: discarded))
     let settled = refuse()
-    apply(.state(.write(patch())), envelope: DocumentEnvelope(settles: settled, verdicts: verdicts))
+    apply(.state(.write(patch())), terms: WriteTerms(settles: settled, verdicts: verdicts))
     let plain = [KeyWrite(key: key, content: .operations([.put(field: "plain", 1)]))]
-    apply(.state(.write(plain)), envelope: DocumentEnvelope())
-    apply(.state(.write(plain)), envelope: DocumentEnvelope(verdicts: verdicts))
+    apply(.state(.write(plain)), terms: WriteTerms())
+    apply(.state(.write(plain)), terms: WriteTerms(verdicts: verdicts))
     let task = TaskID(epoch: epoch, revision: next)
     apply(.task(.create(TaskSpecification(payload: 1)), epoch))
     let token = LeaseToken(task: task, epoch: epoch, revision: next)
     apply(.task(.take(task, leaseMilliseconds: 60_000), epoch))
     apply(.task(.write(token, patch()), epoch))
     let leased = refuse()
-    apply(.task(.write(token, patch()), epoch), envelope: DocumentEnvelope(settles: leased))
+    apply(.task(.write(token, patch()), epoch), terms: WriteTerms(settles: leased))
     let completion = TaskCommand.complete(token, result: 1, writes: patch(), messages: [])
-    apply(.task(completion, epoch), envelope: DocumentEnvelope(verdicts: verdicts))
+    apply(.task(completion, epoch), terms: WriteTerms(verdicts: verdicts))
     apply(.journal(.tick), by: "operator")
     apply(.journal(.tick), by: "journal", version: Entry.copyRulesVersion)
   }
@@ -192,15 +193,19 @@ struct EventfulSwarm {
   private var epoch: Epoch { harness.core.epoch }
 
   @discardableResult
+  private mutating func apply(action: Entry.Action) -> Outcome { apply(action.releasedCommand, action: action) }
+
+  @discardableResult
   private mutating func apply(
     _ command: Command, by agent: String = "ann", after wait: Int64 = 10, version: UInt64? = nil,
-    cause: FailureCause? = nil, envelope: DocumentEnvelope? = nil
+    cause: FailureCause? = nil, terms: WriteTerms? = nil, action: Entry.Action? = nil
   ) -> Outcome {
     harness.now += wait
     let isNew = Entry(author: ann, id: CommandID(high: 0, low: 0), requestHash: 0, command: command).followsSessionRules
     let version = writesReleasedVersions && isNew ? version ?? (command.removesAhead ? 1 : 0) : version
     let outcome = harness.apply(
-      command, by: agent, hash: UInt64(next), version: version, cause: cause, envelope: envelope)
+      command, by: agent, hash: UInt64(next), version: version, cause: cause,
+      action: action ?? terms.map { Entry.Action(command, terms: $0) })
     steps.append(
       Step(
         entry: harness.journal.last!, outcome: outcome, changes: harness.changes.last!, chain: harness.core.chain))

@@ -24,7 +24,7 @@ package struct KeptRequest: Sendable {
           value = written
           document.content = .value(.null)
         }
-        stored.documentStage = .value(.requested(document))
+        stored.change = .document(document)
       }
       stored.json.encode(into: &writer)
       guard write.document != nil else { return }
@@ -65,7 +65,7 @@ extension KeptRequest {
       sight.followsRejected = flags & 4 != 0
       if flags & 8 != 0 { sight.earlierWrite = try reader.patched("kept.earlier", from: sight.value) }
       sights[write.key] = sight
-      write.documentStage = .value(.requested(document))
+      write.change = .document(document)
       return write
     }
     self.sights = sights

@@ -63,7 +63,7 @@ final class DocumentCache: Sendable {
     default: return
     }
     for (write, result) in zip(writes, results) {
-      guard case .planned(let planned)? = write.documentStage?.value else { continue }
+      guard case .planned(let planned) = write.change else { continue }
       note(DocumentLink(planned, by: author, at: outcome.revision), of: write.key)
       guard let sent = plan.sent[write.key] else { continue }
       note(sent, at: Place(key: write.key, revision: outcome.revision, kind: .sent), bytes: sent.encodedSize)

@@ -4,7 +4,7 @@ import MoaiCRDT
 ///
 /// A hub validates before it appends the entry, which carries the verdict. Applying the entry never runs the validator,
 /// so a corrected validator cannot change a replay.
-struct SchemaVerdict: Sendable, Hashable {
+package struct SchemaVerdict: Sendable, Hashable {
   /// What the value was computed from and checked against. The verdict holds only while this is unchanged.
   struct Premise: Sendable, Hashable {
     let key: StateKey

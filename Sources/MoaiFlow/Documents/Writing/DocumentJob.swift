@@ -73,5 +73,5 @@ extension Request {
     }
   }
 
-  var hasDocuments: Bool { immediateWrites.contains { $0.documentStage != nil } }
+  var hasDocuments: Bool { immediateWrites.contains { $0.document != nil } }
 }

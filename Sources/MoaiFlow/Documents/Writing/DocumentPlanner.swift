@@ -14,11 +14,11 @@ struct DocumentPlanner: Sendable {
 
   struct Plan: Sendable {
     let body: Request.Body
-    let envelope: DocumentEnvelope
+    let stage: Request.Stage
     /// The values that the author sent, where they differ from the merged ones.
     var sent: [StateKey: StateValue] = [:]
-    /// Whether a written key has a schema.
-    var needsValidation = false
+    /// Whether a key of the request has a schema.
+    var hasSchema = false
   }
 
   func plan() async throws(SwarmError) -> Plan {
@@ -67,7 +67,7 @@ struct DocumentPlanner: Sendable {
       patch.report.combined = evaluation.combined.prefix(DocumentResult.conflictLimit).map(\.shortened)
       patch.report.combinedCount = evaluation.combined.count
       if patch.sent?.recipe != nil { sent[write.key] = evaluation.sent }
-      writes[index].documentStage = .value(.planned(KeyWrite(key: write.key, patch, at: versions.snapshot.revision)))
+      writes[index].change = .planned(KeyWrite(key: write.key, patch, at: versions.snapshot.revision))
     }
     if conflictCount > 0, !job.choices.isEmpty {
       // The next settlement starts without these choices, so it must see every conflict.
@@ -76,8 +76,8 @@ struct DocumentPlanner: Sendable {
       return try await DocumentPlanner(author: author, job: undecided, versions: versions, fits: fits).plan()
     }
     guard conflictCount == 0 else { return await refusal(conflicts, count: conflictCount, sights) }
-    let envelope = DocumentEnvelope(settles: job.settles, copyEdit: job.copyEdit)
-    return Plan(body: job.body(with: writes), envelope: envelope, sent: sent)
+    let terms = WriteTerms(settles: job.settles, copyEdit: job.copyEdit)
+    return Plan(body: job.body(with: writes), stage: .planned(terms), sent: sent)
   }
 
   private func base(of write: DocumentWrite, _ versions: DocumentVersions, stored: StateValue?) async throws(SwarmError)
@@ -116,19 +116,17 @@ struct DocumentPlanner: Sendable {
     return patch
   }
 
-  /// The entry for a conflict. Its empty patches make it conditional, and subject to the keys' policies.
+  /// The entry for a conflict.
   private func refusal(_ conflicts: [MergeConflict], count: Int, _ sights: [StateKey: DocumentSight]) async -> Plan {
-    let checks = job.writes.compactMap { write -> WriteRequest? in
+    let checks = job.writes.compactMap { write -> KeyWrite? in
       guard let snapshot = versions[write.key]?.snapshot else { return nil }
-      var check = write
-      let patch = PatchWrite(type: snapshot.type ?? .register, patch: .unchanged)
-      check.documentStage = .value(.planned(KeyWrite(key: write.key, patch, at: snapshot.revision)))
-      return check
+      return KeyWrite(
+        key: write.key, PatchWrite(type: snapshot.type ?? .register, patch: .unchanged), at: snapshot.revision)
     }
     let size = versions.values.reduce(0) { $0 + $1.snapshot.size }
-    let refusal = await MergeLane.run(bytes: size) { [job, fits] in
+    var refusal = await MergeLane.run(bytes: size) { [job, fits] in
       let summary = conflicts.prefix(DocumentResult.conflictLimit).map(\.shortened)
-      var refusal = DocumentEnvelope.Refused(conflicts: summary, count: count, kept: nil)
+      var refusal = RecordedConflict(checks: checks, conflicts: summary, count: count, copyEdit: job.copyEdit)
       var room = ConflictTable.recordByteLimit
       let areSmall = conflicts.allSatisfy { conflict in
         room -= [conflict.base, conflict.stored, conflict.written].reduce(0) { $0 + ($1?.encodedSize ?? 0) }
@@ -141,9 +139,7 @@ struct DocumentPlanner: Sendable {
       return refusal
     }
     // A settlement that is refused and not kept must leave the first write in place.
-    return Plan(
-      body: .write(checks),
-      envelope: DocumentEnvelope(
-        settles: refusal.kept == nil ? nil : job.settles, refusal: refusal, copyEdit: job.copyEdit))
+    if refusal.kept != nil { refusal.replaces = job.settles }
+    return Plan(body: .write(checks.map { WriteRequest($0.key, change: .planned($0)) }), stage: .conflicted(refusal))
   }
 }

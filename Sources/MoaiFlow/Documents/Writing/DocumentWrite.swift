@@ -55,18 +55,11 @@ public struct DocumentWrite: Sendable, Hashable {
 extension WriteRequest {
   /// A document write, for a batch, a task's completion or a write under a lease. A key can have only one in a request.
   public init(_ key: StateKey, document: DocumentWrite, ifRevision: RevisionReference? = nil, type: CRDTType? = nil) {
-    self.init(key, .operations([]), ifRevision: ifRevision, type: type)
-    documentStage = .value(.requested(document))
+    self.init(key, change: .document(document), ifRevision: ifRevision, type: type)
   }
 
   /// Set for a document write. ``content`` is then an empty list of operations.
-  public var document: DocumentWrite? { if case .requested(let write)? = documentStage?.value { write } else { nil } }
-
-  enum DocumentStage: Sendable, Hashable {
-    case requested(DocumentWrite)
-    /// Merged, and ready for the journal.
-    case planned(KeyWrite)
-  }
+  public var document: DocumentWrite? { if case .document(let write) = change { write } else { nil } }
 }
 
 // MARK: - JSON

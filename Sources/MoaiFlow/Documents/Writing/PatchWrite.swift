@@ -42,17 +42,6 @@ package struct PatchWrite: Sendable, Hashable {
   var parts: [Part] { type == .map ? patch.fieldNames.map(Part.field) : patch.isEmpty ? [] : [.whole] }
 }
 
-extension KeyWrite {
-  /// - Parameter revision: the key's revision when the patch was made, or 0 if the key was absent.
-  init(key: StateKey, _ write: PatchWrite, at revision: Revision) {
-    self.init(key: key, content: .operations([]), condition: revision)
-    patchWrite = .value(write)
-  }
-
-  /// Set for a document write. ``content`` is then an empty list of operations.
-  package var document: PatchWrite? { patchWrite?.value }
-}
-
 extension StateTable {
   /// Turns a patch into operations on the key's top-level parts, so that readers of changes see an ordinary write.
   ///

@@ -42,11 +42,10 @@ extension Swarm {
       }
       var planned = Request(author: request.author, via: request.via, id: request.id, body: plan.body)
       planned.demands = request.hasDocuments ? [] : request.demands
-      planned.envelope = .value(plan.envelope)
-      if plan.needsValidation {
-        var envelope = plan.envelope
-        envelope.verdicts = try await drive(RehearsalOperation(planned, id: id, hash: hash))?.verdicts() ?? []
-        planned.envelope = .value(envelope)
+      planned.stage = plan.stage
+      if plan.hasSchema, case .planned(var terms) = plan.stage {
+        terms.verdicts = try await drive(RehearsalOperation(planned, id: id, hash: hash))?.verdicts() ?? []
+        planned.stage = .planned(terms)
       }
       let aftermath = try await drive(RequestOperation(planned, id: id, hash: hash, readsBack: readsBack))
       if aftermath.outcome.result.isOvertaken { continue }
@@ -73,7 +72,7 @@ extension Swarm {
       fits: { [options] in options.refusal(ofBytes: $0) == nil })
     do throws(SwarmError) {
       var plan = try await planner.plan()
-      plan.needsValidation = snapshots.hasSchema && plan.envelope.refusal == nil
+      plan.hasSchema = snapshots.hasSchema
       return plan
     } catch {
       throw await machineError(error, of: id, by: request.author)

@@ -63,7 +63,10 @@ struct DocumentLedger {
 
 extension Entry {
   /// Whether the entry patches a document, or keeps or settles a refused write.
-  ///
-  /// The version does not show this, because a plain write with a base also follows the rules for documents.
-  var isAboutDocuments: Bool { envelope != nil || writes.contains { $0.document != nil } }
+  var isAboutDocuments: Bool {
+    switch action {
+    case .write, .conflict: true
+    case .command, .copies, .notificationClaim, .agentSweep: false
+    }
+  }
 }

@@ -86,7 +86,7 @@ struct CopyJudge {
     let outcome = replay.state.apply(
       entry, revision: stored.revision, appendedAt: stored.appendedAt, payloadHash: stored.payload.simulationHash
     ).outcome
-    guard let stamp = entry.envelope?.copyEdit, !outcome.isRepeat, !outcome.result.skipsCopyEdit else { return }
+    guard let stamp = entry.action.copyEdit, !outcome.isRepeat, !outcome.result.skipsCopyEdit else { return }
     let name = "entry \(stored.revision), edit \(stamp.number) of copy \(stamp.copy)"
     if replay.decided[stamp.copy, default: [:]].updateValue(stored.revision, forKey: stamp.number) != nil {
       violation("\(name) was decided before")

@@ -3,17 +3,14 @@ import MoaiFlow
 
 // The model applies a patch by its flat steps, as a client would. `DocumentLedger` checks what the patch says.
 extension PlainModel {
-  /// Decides an entry with patches or an envelope. Returns nil if its command applies as usual.
-  mutating func decideDocuments(_ entry: Entry) -> PlainVerdict? {
-    guard let envelope = entry.envelope else { return nil }
-    if let id = envelope.settles, !keptWrites.contains(id) { return .refused(.document) }
-    guard let refusal = envelope.refusal else { return nil }
-    var writer = Writer(agent: entry.author, timestamp: nextTimestamp)
+  /// Applies an entry that records a conflict.
+  mutating func record(_ conflict: RecordedConflict, by author: AgentID) -> PlainVerdict {
+    var writer = Writer(agent: author, timestamp: nextTimestamp)
     let last = lastTimestamp
     defer { lastTimestamp = last }
-    if case .failure(let reason) = perform(entry.writes, by: &writer, at: nextTimestamp) { return .refused(reason) }
-    if let id = envelope.settles { keptWrites.remove(id) }
-    if refusal.kept != nil { keptWrites.insert(revision) }
+    if case .failure(let reason) = perform(conflict.checks, by: &writer, at: nextTimestamp) { return .refused(reason) }
+    if let id = conflict.replaces { keptWrites.remove(id) }
+    if conflict.kept != nil { keptWrites.insert(revision) }
     return .refused(.document)
   }
 

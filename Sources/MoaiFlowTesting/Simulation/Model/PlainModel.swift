@@ -170,8 +170,7 @@ struct PlainModel {
       return first.hash == entry.requestHash ? .repeated(first.verdict) : .mismatch
     }
     if case .agent(.fail) = entry.command, delay > 1_000 { return .agent(.unchanged) }
-    let verdict = decideDocuments(entry) ?? decide(entry)
-    if verdict.isEffective, let id = entry.envelope?.settles { keptWrites.remove(id) }
+    let verdict = decideAction(of: entry)
     if verdict != .refused(.replica), verdict != .refused(.changedSincePlanned) || !entry.followsDocumentRules {
       remembered[name] = Remembered(
         author: entry.author, time: time, hash: entry.requestHash, verdict: verdict, revision: revision)
@@ -226,6 +225,20 @@ struct PlainModel {
     let written = pastEpochs.first { $0.last >= revision }?.epoch ?? epoch
     guard let base = delta.base, base.epoch == written else { return 0 }
     return base.revision
+  }
+
+  private mutating func decideAction(of entry: Entry) -> PlainVerdict {
+    if let id = entry.action.settles, !keptWrites.contains(id) { return .refused(.document) }
+    switch entry.action {
+    case .command: return decide(entry)
+    case .write(_, let terms):
+      let verdict = decide(entry)
+      if verdict.isEffective, let id = terms.settles { keptWrites.remove(id) }
+      return verdict
+    case .conflict(let conflict): return record(conflict, by: entry.author)
+    // `CopyJudge` checks copies.
+    case .copies, .notificationClaim, .agentSweep: return .settings
+    }
   }
 
   private mutating func decide(_ entry: Entry) -> PlainVerdict {

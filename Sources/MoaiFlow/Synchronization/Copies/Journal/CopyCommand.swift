@@ -1,8 +1,6 @@
 package import MoaiCRDT
 
 /// A command about synchronized copies (rule §5.9). Their accepted edits are ordinary writes, and not such commands.
-///
-/// Released programs can switch over every ``Command``, so this travels in the envelope of a tick.
 package enum CopyCommand: Sendable, Hashable {
   /// Records copies, or moves them to another stream.
   case open([CopyOpening], stream: CopyStreamID, isInProcess: Bool)
@@ -19,11 +17,8 @@ package enum CopyCommand: Sendable, Hashable {
 
 extension Entry {
   init(_ command: CopyCommand, by author: AgentID, via: AgentID? = nil, id: CommandID, edit: CopyEditStamp? = nil) {
-    self = Entry(author: author, via: via, id: id, requestHash: 0, command: .journal(.tick))
-      .with(DocumentEnvelope(copyEdit: edit, copyCommand: command))
+    self.init(author: author, via: via, id: id, requestHash: 0, action: .copies(command, edit))
   }
-
-  var copyCommand: CopyCommand? { envelope?.copyCommand }
 }
 
 /// Identifies one connection of one client.

@@ -136,7 +136,7 @@ struct CopyFeeds: Sendable {
     guard let stream = streamOfCopy[copy], core.copies[copy]?.stream != stream else { return }
     streamOfCopy[copy] = nil
     if let key = streams[stream]?.copies.removeValue(forKey: copy) { unwatch(key, on: stream) { $0 == copy } }
-    if case .close? = entry.copyCommand, entry.author != .journal { return }
+    if case .copies(.close, _) = entry.action, entry.author != .journal { return }
     // The connection is dead, or a delayed request has taken the copy from it. In that case the client reconnects.
     streams[stream]?.mailbox.overflow()
   }
@@ -177,7 +177,7 @@ extension SwarmMachine {
   /// Serves the copies and the full syncs of this process, after an entry was applied.
   mutating func serveCopies(after entry: Entry, _ applied: SwarmState.Applied) {
     if !copyFeeds.isEmpty { copyFeeds.publish(entry, applied, in: core) }
-    guard let command = entry.copyCommand, case .journal = applied.outcome.result else { return }
+    guard case .copies(let command, _) = entry.action, case .journal = applied.outcome.result else { return }
     switch command {
     case .open(let openings, _, _):
       for opening in openings { copyFeeds.attach(opening, snapshot(of: opening.key), in: core) }

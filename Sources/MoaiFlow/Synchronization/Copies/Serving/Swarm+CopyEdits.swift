@@ -77,7 +77,7 @@ private struct CopyEditRun {
       if let problem, deltas.isEmpty { return try await reject(next.number, because: problem) }
       let requests = zip(rest, deltas).map { edit, delta in
         var request = Request(author: record.owner, via: via, body: .replica(.delta(delta)))
-        request.envelope = .value(DocumentEnvelope(copyEdit: stamp(edit.number)))
+        request.stage = .planned(WriteTerms(copyEdit: stamp(edit.number)))
         return request
       }
       for result in await swarm.perform(each: requests) where try result.get().result.copyEditRefusal != nil { return }

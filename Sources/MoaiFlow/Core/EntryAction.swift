@@ -1,0 +1,79 @@
+import MoaiCRDT
+
+extension Entry {
+  /// The kind of an entry, with everything that applying it needs.
+  ///
+  /// Released programs can switch over every ``Command``, so that enum cannot gain a case, and this one can. Switch over
+  /// it without a `default`, so that the compiler finds each place that must handle a new kind.
+  package enum Action: Sendable, Hashable {
+    /// A command that needs nothing else.
+    case command(Command)
+    // The other cases are indirect, so that they do not enlarge every entry.
+    /// A write, a completion or a copy's delta that has patches or terms.
+    indirect case write(Command, WriteTerms)
+    /// Records a merge conflict, and writes nothing (rule §4.17).
+    indirect case conflict(RecordedConflict)
+    /// A command about copies (rule §5.9). Only the rejection of an edit has a stamp.
+    indirect case copies(CopyCommand, CopyEditStamp?)
+    /// Claims a notification by using up its command ID, so that only one process delivers it.
+    case notificationClaim
+    /// Removes the records and names of agents that left long ago (rule §7.8).
+    case agentSweep
+  }
+}
+
+/// The conditions of a write, beyond those of its keys.
+package struct WriteTerms: Sendable, Hashable {
+  /// The kept write that the write settles (rule §4.17). The write is refused if that is no longer kept.
+  package var settles: Revision?
+  /// Set if the write is the edit of a copy (rule §5.9).
+  package var copyEdit: CopyEditStamp?
+  /// For the written keys that have a schema (rule §4.19).
+  package var verdicts: [SchemaVerdict] = []
+}
+
+extension Entry.Action {
+  /// The action for a command with terms. Equal bytes in the journal always give equal actions.
+  init(_ command: Command, terms: WriteTerms) {
+    let hasPatch = command.writesThatMayBeDocuments?.contains { $0.document != nil } ?? false
+    self = hasPatch || terms != WriteTerms() ? .write(command, terms) : .command(command)
+  }
+
+  /// The closest released command. The journal stores it, and ``Entry/command`` shows it.
+  var releasedCommand: Command {
+    switch self {
+    case .command(let command), .write(let command, _): command
+    case .conflict(let conflict): .state(.write(conflict.checks))
+    case .copies, .notificationClaim, .agentSweep: .journal(.tick)
+    }
+  }
+
+  /// The edit of a copy that the entry decides.
+  package var copyEdit: CopyEditStamp? {
+    switch self {
+    case .write(_, let terms): terms.copyEdit
+    case .conflict(let conflict): conflict.copyEdit
+    case .copies(_, let edit): edit
+    case .command, .notificationClaim, .agentSweep: nil
+    }
+  }
+
+  /// The kept write that the entry ends.
+  package var settles: Revision? {
+    switch self {
+    case .write(_, let terms): terms.settles
+    case .conflict(let conflict): conflict.replaces
+    case .command, .copies, .notificationClaim, .agentSweep: nil
+    }
+  }
+}
+
+extension Command {
+  /// The writes of a command that can have document writes. Nil for any other command.
+  var writesThatMayBeDocuments: [KeyWrite]? {
+    switch self {
+    case .state(.write(let writes)), .task(.complete(_, _, let writes, _), _), .task(.write(_, let writes), _): writes
+    default: nil
+    }
+  }
+}
