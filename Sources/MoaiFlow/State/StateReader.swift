@@ -57,7 +57,8 @@ extension StateAccess {
   /// Full sync (rule §5.1): asks every agent with an open session for what it has of the key, merges the answers as
   /// those agents' writes, and tells everybody the result. Returns when the last answer is in.
   ///
-  /// * `quorum`: answers that are needed; nil: more than half of those asked.
+  /// * `quorum`: answers that are needed; nil: more than half of those asked. With nil, a sync that has its quorum
+  ///   does not wait for disconnected copies.
   /// * `id`: matches answers to this sync; the same id twice writes no answer twice.
   /// - Throws: `.quorumNotReached` with the report, or `.cancelled`. If too few agents answered, no answer is
   ///   written. The edits of synchronized copies stay in any case.

@@ -79,6 +79,33 @@ import Testing
     #expect(try await later.value.copies.map(\.id) == [ann.state.id])
   }
 
+  // The clock of these syncs does not advance, so a sync that waited for its timeout would never end.
+  @Test("§5.9 a default sync with a quorum does not wait for a copy that is gone", .timeLimit(.minutes(1)))
+  func goneCopy() async throws {
+    try await ben.disconnect()
+    doc.bench.time.now += Swarm.copyReconnectGrace
+    let sync = begin()
+    for _ in 1...2 { try await ann.confirm() }
+    let report = try await sync.value
+    #expect(report.missing == [ben.agent: .declined("its copy is disconnected")])
+    #expect(report.asked == 2 && report.quorum == 1 && report.responders == [ann.agent])
+  }
+
+  @Test(
+    "§5.9 a default sync waits for a copy that is reconnecting, and `all` for a gone one", arguments: [false, true])
+  func returningCopy(needsAll: Bool) async throws {
+    try ben.edit { $0["n"] = 2 }
+    try await ben.disconnect()
+    if needsAll { doc.bench.time.now += Swarm.copyReconnectGrace }
+    let sync = begin(needsAll: needsAll)
+    try await ann.confirm()
+    try await ben.connect(to: doc.swarm)
+    try await ben.send()
+    for copy in [ben, ann, ben] { try await copy.confirm() }
+    let report = try await sync.value
+    #expect(report.missing.isEmpty && report.result?.value == ["n": 2])
+  }
+
   @Test("§5.9 a copy that has missed a sync by a moment does not expire")
   func slowCopy() async throws {
     let sync = begin(quorum: 2)

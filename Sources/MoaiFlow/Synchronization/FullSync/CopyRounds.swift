@@ -6,6 +6,10 @@ struct CopyRounds: Sendable {
     let request: CommandID
     var waiting: Set<ReplicaID>
     let waiter: Waiter
+    /// The waiting copies that may still confirm, but do not keep the round open.
+    var gone: Set<ReplicaID> = []
+
+    func wakeIfComplete() { if waiting.isSubset(of: gone) { waiter.end(.woken) } }
   }
 
   /// The losses that a key's last sync has reported.
@@ -38,8 +42,17 @@ struct CopyRounds: Sendable {
   mutating func stopWaiting(for copies: [ReplicaID], in request: CommandID? = nil) {
     for index in rounds.indices where request ?? rounds[index].request == rounds[index].request {
       rounds[index].waiting.subtract(copies)
-      if rounds[index].waiting.isEmpty { rounds[index].waiter.end(.woken) }
+      rounds[index].wakeIfComplete()
     }
+  }
+
+  func gone(in request: CommandID) -> Set<ReplicaID> { rounds.first { $0.request == request }?.gone ?? [] }
+
+  /// Sets the copies that do not keep a round open.
+  mutating func setGone(_ copies: [ReplicaID], in request: CommandID) {
+    guard let index = rounds.firstIndex(where: { $0.request == request }) else { return }
+    rounds[index].gone = Set(copies)
+    rounds[index].wakeIfComplete()
   }
 
   mutating func end(_ request: CommandID) { rounds.removeAll { $0.request == request } }
@@ -52,13 +65,16 @@ struct KnownCopy: Sendable {
   let id: ReplicaID
   let agent: AgentID
   /// False if the copy is known to be disconnected or unresponsive.
-  let isPresent: Bool
+  var isPresent: Bool
 }
 
 extension Swarm {
-  /// How long full syncs wait for an absent copy, in milliseconds. Raising it covers longer outages, and slows syncs
-  /// for longer after a client has crashed.
+  /// How long full syncs ask and list an absent copy, in milliseconds. Raising it covers longer outages, and makes a sync
+  /// with `all` fail for longer after a client has crashed.
   package static let copyExpiry: Int64 = 60_000
+  /// How long an absent copy may take to reconnect before it counts as gone, in milliseconds. It covers a client's first
+  /// two attempts. Raising it slows the first default sync after a client has exited.
+  static let copyReconnectGrace: Int64 = 200
   /// A request is repeated, because messages between hubs and confirmations can be lost.
   private static let askingInterval = Duration.milliseconds(250)
 
@@ -81,14 +97,18 @@ extension Swarm {
     }
   }
 
-  /// Asks copies to confirm, and returns those that are still open and have not confirmed by the timeout.
+  /// Asks copies to confirm, and returns those that are still open and have not confirmed when the round ends.
   ///
-  /// - Parameter result: the revision that the copies must have first, or nil in the first round of a sync.
+  /// - Parameters:
+  ///   - result: the revision that the copies must have first, or nil in the first round of a sync.
+  ///   - skipsGone: whether the round ends before the timeout if only gone copies are left.
+  /// - Returns: the copies that have not confirmed, and the skipped ones among them.
   func ask(
-    _ copies: [ReplicaID], of key: StateKey, result: Revision?, timeout: Duration, clock: any Clock<Duration>
-  ) async -> Set<ReplicaID> {
+    _ copies: [ReplicaID], of key: StateKey, result: Revision?, skipsGone: Bool, timeout: Duration,
+    clock: any Clock<Duration>
+  ) async -> (silent: Set<ReplicaID>, skipped: Set<ReplicaID>) {
     // No copy can connect to a process that only reads.
-    guard !copies.isEmpty, !journal.isReadOnly else { return Set(copies) }
+    guard !copies.isEmpty, !journal.isReadOnly else { return (Set(copies), []) }
     let request = options.makeCommandID()
     let waiter = Waiter()
     step { machine in
@@ -100,20 +120,22 @@ extension Swarm {
         let waiting = step { $0.copyRounds.waiting(in: request) ?? [] }
         step { $0.copyFeeds.ask(waiting, for: request) }
         gossip(about: waiting) { .askCopies(request, key, result: result, $0) }
+        if skipsGone { step { $0.skipGoneCopies(in: request) } }
       } while (try? await clock.sleep(for: Swarm.askingInterval)) != nil
     }
     let deadline = Timeout(timeout, clock)
     let ending = await deadline.ending(of: waiter)
     deadline.end()
     asking.cancel()
-    return step { machine in
+    return step { machine -> (silent: Set<ReplicaID>, skipped: Set<ReplicaID>) in
       let silent = machine.copyRounds.waiting(in: request) ?? []
+      let skipped = machine.copyRounds.gone(in: request).intersection(silent)
       machine.copyRounds.end(request)
       if case .timedOut = ending {
         let unmarked = silent.filter { machine.core.copies[$0]?.absentSince == nil }
         machine.write(about: unmarked) { .mark($0, isPresent: false, stream: nil) }
       }
-      return Set(silent)
+      return (Set(silent), skipped)
     }
   }
 
@@ -165,6 +187,21 @@ extension Swarm {
 }
 
 extension SwarmMachine {
+  /// The copies that the journal has marked as absent, and that have had time to reconnect.
+  ///
+  /// A copy whose hub has stopped has no mark, because its client may still run. It gets one when it misses a sync.
+  private func goneCopies(among copies: [ReplicaID]) -> [ReplicaID] {
+    copies.filter { copy in
+      guard let since = core.copies[copy]?.absentSince else { return false }
+      return now - since >= Swarm.copyReconnectGrace
+    }
+  }
+
+  fileprivate mutating func skipGoneCopies(in request: CommandID) {
+    let gone = goneCopies(among: copyRounds.waiting(in: request) ?? [])
+    copyRounds.setGone(gone, in: request)
+  }
+
   /// Returns the revision after which the sync reports losses. A retry of the last sync starts where that one did.
   fileprivate mutating func noteReported(_ key: StateKey, upTo revision: Revision, by sync: CommandID?) -> Revision {
     var last = copyRounds.reported[key] ?? CopyRounds.Reported()

@@ -9,13 +9,21 @@ struct CopySync: Sendable {
   private let key: StateKey
   private let timeout: Duration
   private let clock: any Clock<Duration>
+  private var skipsGone: Bool
   private var copies: [KnownCopy] = []
+  /// The gone copies that a round did not wait for.
+  private var skipped: Set<ReplicaID> = []
   private var problems: [ReplicaID: MissingReason] = [:]
 
-  /// - Parameter swarm: nil if the coordinator belongs to no swarm of this process.
-  init(of key: StateKey, in swarm: Swarm?, timeout: Duration, clock: any Clock<Duration>) async throws(SwarmError) {
+  /// - Parameters:
+  ///   - swarm: nil if the coordinator belongs to no swarm of this process.
+  ///   - skipsGone: whether a round ends once only copies are left that had time to reconnect.
+  init(
+    of key: StateKey, in swarm: Swarm?, skipsGone: Bool, timeout: Duration, clock: any Clock<Duration>
+  ) async throws(SwarmError) {
     self.swarm = swarm
     self.key = key
+    self.skipsGone = skipsGone
     self.timeout = timeout
     self.clock = clock
     copies = try await swarm?.knownCopies(of: key) ?? []
@@ -50,28 +58,43 @@ struct CopySync: Sendable {
     }
   }
 
-  func collectingEdits() async -> CopySync {
-    await asking(result: nil) { copy in
-      .declined(copy.isPresent ? "its copy did not respond before the timeout" : "its copy is disconnected")
-    }
+  func collectingEdits() async -> CopySync { await asking(result: nil, within: timeout) }
+
+  /// Continues the first round for the copies that it skipped. A sync without a quorum needs them after all.
+  func waitingForSkipped(upTo timeout: Duration) async -> CopySync {
+    guard !skipped.isEmpty else { return self }
+    var sync = self
+    sync.skipsGone = false
+    sync.skipped = []
+    for copy in skipped { sync.problems[copy] = nil }
+    return await sync.asking(result: nil, within: timeout, only: skipped)
   }
 
-  func delivering(_ result: Revision) async -> CopySync {
-    await asking(result: result) { _ in .declined("its copy did not confirm the result before the timeout") }
-  }
+  func delivering(_ result: Revision) async -> CopySync { await asking(result: result, within: timeout) }
 
   func losses(upTo result: Revision, for sync: CommandID) async -> [LostEdit] {
     await swarm?.takeLosses(of: key, upTo: result, for: sync) ?? []
   }
 
-  private func asking(result: Revision?, else reason: (KnownCopy) -> MissingReason) async -> CopySync {
+  private func asking(result: Revision?, within timeout: Duration, only: Set<ReplicaID>? = nil) async -> CopySync {
     guard let swarm, !copies.isEmpty else { return self }
-    let asked = copies.map(\.id).filter { problems[$0] == nil }
-    let silent = await swarm.ask(asked, of: key, result: result, timeout: timeout, clock: clock)
+    let asked = copies.map(\.id).filter { problems[$0] == nil && (only?.contains($0) ?? true) }
+    let round = await swarm.ask(asked, of: key, result: result, skipsGone: skipsGone, timeout: timeout, clock: clock)
     var sync = self
+    sync.skipped = round.skipped
     // A copy that has closed meanwhile has sent its edits, and needs no result.
     sync.copies = await swarm.openCopies(among: copies)
-    for copy in sync.copies where silent.contains(copy.id) { sync.problems[copy.id] = reason(copy) }
+    for (index, copy) in sync.copies.enumerated() where round.silent.contains(copy.id) {
+      let isSkipped = round.skipped.contains(copy.id)
+      if isSkipped { sync.copies[index].isPresent = false }
+      if isSkipped || (result == nil && !copy.isPresent) {
+        sync.problems[copy.id] = .declined("its copy is disconnected")
+      } else if result == nil {
+        sync.problems[copy.id] = .declined("its copy did not respond before the timeout")
+      } else {
+        sync.problems[copy.id] = .declined("its copy did not confirm the result before the timeout")
+      }
+    }
     return sync
   }
 }

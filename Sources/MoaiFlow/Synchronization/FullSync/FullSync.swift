@@ -26,14 +26,20 @@ struct FullSync: Sendable {
   func run(_ key: StateKey, timeout: Duration, quorum: Int?) async throws(SwarmError) -> SyncReport {
     if let quorum, quorum < 0 { throw .invalid(field: "/quorum", "must be 0 or more, not \(quorum)") }
     let request = SyncRequest(id: id, key: key, timeout: timeout)
-    let copies = try await CopySync(of: key, in: here?.swarm, timeout: timeout, clock: clock)
+    // A sync with `all` always has a quorum of its own. Released Swift clients send nothing else to tell it apart.
+    let copies = try await CopySync(of: key, in: here?.swarm, skipsGone: quorum == nil, timeout: timeout, clock: clock)
     let outcome = SyncOutcome()
     var roll = SyncRoll(copies: copies, quorum: quorum)
     var result: Result<Merged, SwarmError> = .failure(.closed)
+    var gathered = GatheredAnswers(answers: [], missing: [:])
     var duration = await measure {
       async let collected = copies.collectingEdits()
-      let gathered = await gather(request, besides: copies, outcome)
+      gathered = await gather(request, besides: copies, outcome)
       roll.take(gathered, await collected)
+    }
+    let timeLeft = timeout - duration
+    duration += await measure {
+      if !roll.hasQuorum, timeLeft > .zero { roll.copies = await roll.copies.waitingForSkipped(upTo: timeLeft) }
       // Once the merge has begun, it finishes even if the caller is cancelled.
       result = Task.isCancelled ? .failure(.cancelled) : await merge(gathered, key: key, roll)
     }
