@@ -40,6 +40,9 @@ import Testing
       let patch = DocumentPatch(from: values[0], to: values[1])
       #expect(try patch.applied(to: values[0]) == values[1], "seed \(seed)")
       #expect(try patch.reversed.applied(to: values[1]) == values[0], "seed \(seed)")
+      #expect(try patch.changes.applied(to: values[0]) == values[1], "seed \(seed)")
+      let thereAndBack = patch.changes + patch.reversed.changes
+      #expect(try thereAndBack.applied(to: values[0]) == values[0], "seed \(seed)")
       var writer = ByteWriter()
       patch.encode(into: &writer)
       var reader = ByteReader(writer.bytes)

@@ -87,17 +87,26 @@ private struct CopyEditRun {
   }
 
   /// Merges patches, one after the other.
+  ///
+  /// They share one work budget. If it runs out, the receipt makes the client send the remaining edits again. An edit
+  /// that needs more than the whole budget is rejected once it leads a request, so that the client makes progress.
   func merge(_ request: CopyEdits) async throws(SwarmError) {
     guard request.edits.last?.number ?? 0 > record.decided else { return }
     var value: StateValue?
     if let base = request.base { value = try await swarm.value(of: record.key, at: base, for: copy) }
+    var applier = StepApplier()
     for edit in request.edits {
       guard case .patch(let patch) = edit.content else { return }
       let seen: StateValue?
       do {
-        seen = try patch.from.applied(to: value)
-        value = try patch.steps.applied(to: seen)
+        seen = try applier.apply(patch.from, to: value)
+        value = try applier.apply(patch.steps, to: seen)
       } catch {
+        if applier.isExhausted {
+          guard edit.number == first, edit.number > record.decided else { return }
+          let problem = "the edit's steps take too much work; send them in ascending order, or split the edit"
+          return try await reject(edit.number, because: .invalid(field: "", problem))
+        }
         if request.base != nil { throw .refused(.copy(.staleBase(copy))) }
         throw .invalid(field: "/edits/\(edit.number - first)", "has a step that does not fit the value")
       }
