@@ -106,6 +106,25 @@ import Testing
     try moai("tasks", "add", "x", "--deadline", "1d").expectSuccess()
   }
 
+  @Test("keys and paths are escaped in results, notes and errors", arguments: ["\u{202E}", "\u{2066}", "\u{E0041}"])
+  func harmlessKeysAndPaths(text: String) throws {
+    let key = "doc" + text
+    func merge(_ number: Int, _ options: [String]) -> [String] {
+      ["state", "merge", key, "{\"f\(text)\": \"v\(number)\"}", "--agent", "agent\(number)"] + options
+    }
+    let created = try moai.run(merge(1, []))
+    let base = try #require(created.lines.first)
+    let commands: [[String]] = [
+      merge(2, ["--base", base]), merge(3, ["--base", base, "--prefer", "written"]), ["state", "sync", key],
+      ["state", "get", key, "--path", "/absent" + text],
+    ]
+    let hidden = try #require(text.unicodeScalars.first)
+    for answer in try [created] + commands.map({ try moai.run($0) }) {
+      let printed = answer.output + answer.errors
+      #expect(printed.contains("doc\\u") && !printed.unicodeScalars.contains(hidden), "\(answer)")
+    }
+  }
+
   @Test(
     "what others wrote only lies there to be read, whoever prints it",
     arguments: ["\u{9B}2J", "\u{2028}", "\u{202E}", "\u{E0041}"])

@@ -8,12 +8,12 @@ extension StateValue {
 extension String {
   /// The text with what would steer a terminal, turn the text's direction, end a line for some reader, or be seen by a model alone
   /// as escapes of JSON: in JSON it reads back as the same value. Line feeds stay.
-  package var harmless: String {
+  package var harmless: String { replacingHidden(isForModels: false) { $0.jsonEscape } }
+
+  /// Like ``harmless``, for output that is already laid out. It keeps tabs, carriage returns and escape sequences.
+  package var harmlessKeepingLayout: String {
     replacingHidden(isForModels: false) { scalar in
-      String(scalar).utf16.reduce(into: "") { text, unit in
-        let digits = String(unit, radix: 16)
-        text += "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
-      }
+      scalar == "\t" || scalar == "\r" || scalar == "\u{1B}" ? String(scalar) : scalar.jsonEscape
     }
   }
 }
@@ -121,6 +121,14 @@ extension Unicode.Scalar {
     case amongHieroglyphs
     /// A sign of a font of its own, as prompts and menus have them. Several in a row are a text that nobody sees.
     case inRow
+  }
+
+  /// The scalar as escapes of JSON.
+  fileprivate var jsonEscape: String {
+    String(self).utf16.reduce(into: "") { text, unit in
+      let digits = String(unit, radix: 16)
+      text += "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
+    }
   }
 
   fileprivate var writtenOut: String {

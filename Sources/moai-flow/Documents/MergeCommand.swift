@@ -67,7 +67,13 @@ struct MergeCommand: AsyncParsableCommand {
     guard !output.json else { return }
     for line in outcome.combined.flatMap(DiffText.lines) { Terminal.writeError(line) }
     let bytes = byteOrderMark + (format == .json ? layingOut(merged, like: texts) : merged).utf8
-    try Terminal.write(bytes)
+    if Terminal.isInteractive {
+      for line in DiffText.lines(of: String(decoding: bytes.dropFirst(byteOrderMark.count), as: UTF8.self)) {
+        try Terminal.write(line)
+      }
+    } else {
+      try Terminal.write(bytes)
+    }
     // Git ignores a driver's output, and would commit only our side of a merge that succeeded.
     if MergeDriver.isTemporaryFileOfGit(ours) { try MergeDriver.write(bytes, to: ours) }
   }

@@ -75,7 +75,10 @@ struct AskCommand: SwarmCommand {
           ? "question \(made.id) is not answered yet" : "question \(made.id) has no answer: it expired or was withdrawn"
       )
     }
-    if !output.json { try Terminal.write(Terminal.isInteractive ? answer.harmless : answer) }
+    guard !output.json else { return }
+    // A program gets the exact answer.
+    guard Terminal.isInteractive else { return try Terminal.write(Array((answer + "\n").utf8)) }
+    try Terminal.write(answer.harmless)
   }
 }
 

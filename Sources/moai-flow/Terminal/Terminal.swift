@@ -1,4 +1,5 @@
 import Foundation
+import MoaiFlow
 import Synchronization
 
 /// Standard output and standard error as commands use them.
@@ -29,10 +30,13 @@ enum Terminal {
     return Int(size.ws_row)
   }
 
-  /// Writes a line to standard output at once.
+  /// Writes a line to standard output at once. Characters that hide or reorder text are escaped.
+  ///
+  /// Tabs and escape sequences pass, so make users' text `harmless` before you lay it out. To print data unchanged,
+  /// write its bytes.
   ///
   /// - Throws: ``Failure`` if it cannot be written (the disk that it goes to is full), or nobody reads it any more.
-  static func write(_ line: String) throws(Failure) { try write(Array((line + "\n").utf8)) }
+  static func write(_ line: String) throws(Failure) { try write(Array((line.harmlessKeepingLayout + "\n").utf8)) }
 
   static func write(_ bytes: [UInt8]) throws(Failure) {
     var rest = bytes[...]
@@ -90,7 +94,7 @@ enum Terminal {
     hasColour ? "\u{1B}[1m\(text)\u{1B}[0m" : text
   }
 
-  /// Line feeds as spaces, other control characters as `\u{…}`.
+  /// Line feeds as spaces, other control characters as `\u{…}`, and the rest made harmless.
   private static func oneLine(_ text: String) -> String {
     var line = ""
     for scalar in text.unicodeScalars {
@@ -101,6 +105,6 @@ enum Terminal {
       default: line.unicodeScalars.append(scalar)
       }
     }
-    return line
+    return line.harmless
   }
 }
