@@ -3,6 +3,9 @@ import MoaiCRDT
 /// Reverts recorded writes, or reports what that would do (rules §6.2, §6.3).
 ///
 /// It plans from the journal's history, and plans again if another write changes one of the keys in the meantime.
+///
+/// A retry may run beside the first call, also at another hub. The journal therefore decides every attempt, even one
+/// whose plan is already stale. All calls then go through the same attempts, and end with the same outcome.
 struct RewindOperation: LocalOperation {
   /// The maximum number of plans for one rewind.
   static let attempts = 5
@@ -15,9 +18,9 @@ struct RewindOperation: LocalOperation {
   private let isDry: Bool
   /// A conflicting attempt is recorded as an outcome, so each attempt needs its own command ID.
   private var attempt = 0
-  private var overtaken: StateRefusal?
+  private var overtaken: Refusal?
   private var planner: RewindPlanner?
-  private var plan: RewindPlanner.Plan?
+  private var plan: Result<RewindPlanner.Plan, SwarmError>?
 
   var isQuestion: Bool { isDry }
 
@@ -35,53 +38,73 @@ struct RewindOperation: LocalOperation {
   > {
     switch event {
     case .failed(let error): throw error
-    case .read: if let entry = try entry(in: swarm) { return entry }
+    case .read:
+      // Another call may have decided this attempt meanwhile. Its outcome counts, even if this plan has failed.
+      guard let last = lastRecorded(in: swarm), last.attempt >= attempt else { return try entry(in: swarm) }
     case .applied(let aftermath):
-      switch aftermath.outcome.result {
-      case .refused(.state(.changedSincePlanned(let key))): overtake(.changedSincePlanned(key))
-      case .refused(let refusal): throw .refused(refusal)
-      default: return .done(plan?.report(at: aftermath.outcome.revision) ?? .forgotten(aftermath.outcome.revision))
+      let outcome = aftermath.outcome
+      if case .state = outcome.result, !outcome.isRepeat, case .success(let planned)? = plan {
+        return .done(planned.report(at: outcome.revision))
       }
+      if let response = try take(outcome, of: attempt, in: swarm) { return response }
     case .begun, .woken, .timedOut, .abandoned: break
     }
     if let stopped = swarm.stopped { throw stopped }
-    while attempt < RewindOperation.attempts {
-      guard !isDry, let first = swarm.core.outcome(of: id.attempt(attempt), by: author, requestHash: hash) else {
-        planner = RewindPlanner(
-          request: request, target: try swarm.target(of: request), head: swarm.core.revision, horizon: swarm.horizon,
-          fits: { [options = swarm.options] in options.refusal(ofBytes: $0) == nil })
-        return .read
-      }
-      if case .refused(.state(.changedSincePlanned)) = first.result {
-        attempt += 1
-        continue
-      }
-      if case .refused(let refusal) = first.result { throw .refused(refusal) }
-      let (request, horizon) = (request, swarm.horizon)
-      return .find { journal async throws(SwarmError) in
-        try await request.report(ofRepeat: first.revision, in: journal, horizon: horizon)
-      }
+    if let last = lastRecorded(in: swarm), let response = try take(last.outcome, of: last.attempt, in: swarm) {
+      return response
     }
-    throw overtaken.map { .refused(.state($0)) } ?? .busy
+    guard attempt < RewindOperation.attempts else { throw overtaken.map { SwarmError.refused($0) } ?? .busy }
+    planner = RewindPlanner(
+      request: request, target: try swarm.target(of: request), head: swarm.core.revision, horizon: swarm.horizon,
+      fits: { [options = swarm.options] in options.refusal(ofBytes: $0) == nil })
+    return .read
   }
 
-  mutating func read(_ journal: ReplayableJournal) async throws(SwarmError) { plan = try await planner?.plan(journal) }
+  mutating func read(_ journal: ReplayableJournal) async throws(SwarmError) {
+    guard let planner else { return }
+    do throws(SwarmError) { plan = .success(try await planner.plan(journal)) } catch { plan = .failure(error) }
+  }
 
-  /// Returns nil if the plan is stale.
-  private mutating func entry(in swarm: SwarmMachine) throws(SwarmError) -> OperationStep<RewindReport>? {
-    guard let plan else { throw .busy }
-    guard !isDry, let command = plan.command else { return .done(plan.report) }
-    if let refusal = swarm.core.state.permanentRefusal(of: command) {
-      overtake(refusal)
+  /// Another hub may have applied the rewind just before its history was trimmed.
+  func mayBeCausedByLag(at error: SwarmError) -> Bool {
+    if case .trimmed = error { !isDry } else { error.mayBeCausedByLag }
+  }
+
+  /// The latest attempt that has an outcome. Earlier releases did not record every attempt before it.
+  private func lastRecorded(in swarm: SwarmMachine) -> (attempt: Int, outcome: Outcome)? {
+    guard !isDry else { return nil }
+    for number in (0..<RewindOperation.attempts).reversed() {
+      if let outcome = swarm.core.outcome(of: id.attempt(number), by: author, requestHash: hash) {
+        return (number, outcome)
+      }
+    }
+    return nil
+  }
+
+  /// Returns the response for an attempt's outcome, or nil if the attempt was overtaken.
+  private mutating func take(
+    _ outcome: Outcome, of number: Int, in swarm: SwarmMachine
+  ) throws(SwarmError) -> OperationStep<RewindReport>? {
+    if case .refused(let refusal) = outcome.result {
+      guard case .state(.changedSincePlanned) = refusal else { throw .refused(refusal) }
+      overtaken = refusal
+      attempt = max(attempt, number + 1)
       return nil
     }
-    return .append(
-      Entry(author: author, via: via, id: id.attempt(attempt), requestHash: hash, command: .state(.rewind(command))))
+    let (request, horizon, revision) = (request, swarm.horizon, outcome.revision)
+    return OperationStep<RewindReport>.find { journal async throws(SwarmError) in
+      try await request.report(ofRepeat: revision, in: journal, horizon: horizon)
+    }
   }
 
-  private mutating func overtake(_ refusal: StateRefusal) {
-    overtaken = refusal
-    attempt += 1
+  private func entry(in swarm: SwarmMachine) throws(SwarmError) -> OperationStep<RewindReport> {
+    guard let planned = try plan?.get() else { throw .busy }
+    guard !isDry, let command = planned.command else { return .done(planned.report) }
+    // If the history was trimmed meanwhile, a retry may already have failed for that reason.
+    _ = try swarm.target(of: request)
+    let rewind = swarm.core.state.stalePart(of: command) ?? command
+    return .append(
+      Entry(author: author, via: via, id: id.attempt(attempt), requestHash: hash, command: .state(.rewind(rewind))))
   }
 }
 
@@ -112,12 +135,16 @@ extension SwarmMachine {
 }
 
 extension StateTable {
-  /// The refusal that the rewind would get because one of its keys has already changed.
-  fileprivate func permanentRefusal(of rewind: RewindCommand) -> StateRefusal? {
+  /// If one of the rewind's keys has already changed, a small command that the journal refuses for the same reason.
+  fileprivate func stalePart(of rewind: RewindCommand) -> RewindCommand? {
     for effect in rewind.effects {
       let slot = keys.slot(of: effect.key)
       let touchedAt = slot.map { keys[$0].record.touchedAt }
-      if touchedAt != effect.expected { return .changedSincePlanned(effect.key) }
+      guard touchedAt != effect.expected else { continue }
+      let stale = KeyRewind(key: effect.key, expected: effect.expected, reach: effect.reach, effect: .none)
+      return RewindCommand(
+        target: rewind.target, keys: rewind.keys, isPartial: rewind.isPartial, plannedAt: rewind.plannedAt,
+        effects: [stale])
     }
     return nil
   }
@@ -138,7 +165,10 @@ extension RewindRequest {
         return .forgotten(revision)
       }
       let planner = RewindPlanner(request: self, target: command.target, head: command.plannedAt, horizon: horizon)
-      return try await planner.plan(journal).report(at: revision)
+      let plan = try await planner.plan(journal)
+      // A later horizon can block keys that the rewind did change.
+      guard plan.command?.effects.map(\.key) == command.effects.map(\.key) else { return .forgotten(revision) }
+      return plan.report(at: revision)
     } catch .trimmed {
       return .forgotten(revision)
     }

@@ -380,6 +380,27 @@ import Testing
     #expect(error == .refused(.idempotencyMismatch))
   }
 
+  @Test("§6.3 a retry gets the first response, also if the first plan was stale", arguments: [false, true])
+  func retryAfterAStalePlan(isConcurrent: Bool) async throws {
+    try await alice.state.increment("c", by: 10)
+    let id = CommandID(high: 7, low: 7)
+    let request = try request("alice")
+    func rewind() -> Task<RewindReport, any Error> {
+      Task { [state = carol.state] in try await state.rewind(request, id: id) }
+    }
+    bench.journal.readGate.close()
+    let first = rewind()
+    await bench.journal.readGate.untilHeld()
+    try await bob.state.increment("c")
+    let early = isConcurrent ? rewind() : nil
+    bench.journal.readGate.open()
+    let report = try await first.value
+    let repeated = try await (early ?? rewind()).value
+    #expect(report.revision != nil && report.changes.count == 1)
+    #expect(repeated == report)
+    #expect(try await swarm.value("c") == 1)
+  }
+
   @Test("§6.2 what cannot be asked is refused with its field")
   func invalidRequests() async throws {
     try await alice.state.increment("c")
