@@ -125,7 +125,7 @@ extension Merger {
       let names = item.map { $0?.name }
       let isRenamed = names.stored != names.base || names.written != names.base
       if names.base == nil || names.diverge {
-        guard isInsideFile else { return nil }
+        guard isInsideFile, !treatsFilesAsValues else { return nil }
         guesses[identity] = .bothChanged
       } else if isRenamed {
         guesses[identity] = .parentChanged
