@@ -2,7 +2,9 @@ import MoaiCRDT
 
 // The life cycle of an entry: it is queued, appended in a batch, and applied in journal order.
 extension SwarmMachine {
-  /// Queues a command, or fails it at once if it is too large, the queue is full or the state is stale.
+  /// Queues a command, or fails it at once if it is too large or unreadable, the queue is full or the state is stale.
+  ///
+  /// Every request reaches the journal through this function.
   ///
   /// - Parameters:
   ///   - readsBack: whether the reply includes the state that the entry produced.
@@ -19,6 +21,10 @@ extension SwarmMachine {
     if let error = options.refusal(ofBytes: bytes) { return reply(.failure(error)) }
     guard queue.pending.count < options.pendingEntries, queue.bytes + bytes <= options.pendingBytes else {
       return reply(.failure(.busy))
+    }
+    // One entry that cannot be decoded would make the journal and its backups unreadable (rule §10.4).
+    do { _ = try Entry(decoding: item.payload) } catch {
+      return reply(.failure(.invalid(field: "", "the request exceeds a limit of the journal: \(error)")))
     }
     queue.append(item)
   }

@@ -34,7 +34,7 @@ extension ByteReader {
     try bool(field) ? try decode(&self) : nil
   }
 
-  package mutating func optionalValue(_ field: String, depth: Int = ValueLimits.default.depth) throws(DecodingFailure)
+  package mutating func optionalValue(_ field: String, depth: Int = ValueLimits.stored.depth) throws(DecodingFailure)
     -> StateValue?
   {
     try bool(field) ? .some(try StateValue(from: &self, limits: ValueLimits(depth: depth))) : .none

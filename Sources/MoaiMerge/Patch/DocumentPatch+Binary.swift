@@ -40,13 +40,13 @@ extension DocumentPatch {
 
   /// Rejects changes that are out of order, and a patch whose result would be deeper than a value may be.
   package init(from reader: inout ByteReader) throws(DecodingFailure) {
-    try self.init(from: &reader, depth: ValueLimits.default.depth)
+    try self.init(from: &reader, depth: ValueLimits.stored.depth)
   }
 
   private init(from reader: inout ByteReader, depth: Int) throws(DecodingFailure) {
     let tag = try reader.byte("patch")
     guard depth > 0 || tag != 2 && tag != 3 else {
-      throw reader.failure(.overLimit("deeper than \(ValueLimits.default.depth) levels"), "patch")
+      throw reader.failure(.overLimit("deeper than \(ValueLimits.stored.depth) levels"), "patch")
     }
     let isAscending: Bool
     switch tag {

@@ -40,7 +40,7 @@ package struct StepApplier {
   /// The paths of the steps before `end` share their first `depth` segments, which lead to `part`.
   private mutating func apply(from next: inout Int, to end: Int, depth: Int, _ part: inout StateValue?) throws(Mismatch)
   {
-    guard depth <= ValueLimits.default.depth else { throw Mismatch() }
+    guard depth <= ValueLimits.stored.depth else { throw Mismatch() }
     let step = steps[next]
     let isBelow = step.path.segments.count > depth
     if isBelow, let object = part?.objectValue {

@@ -43,7 +43,7 @@ extension StateValue {
 
   /// Refuses what the encoder never writes and what is deeper than `limits.depth`. The size is the caller's to bound:
   /// memory stays proportional to the bytes read.
-  package init(from reader: inout ByteReader, limits: ValueLimits = .default) throws(DecodingFailure) {
+  package init(from reader: inout ByteReader, limits: ValueLimits = .stored) throws(DecodingFailure) {
     try self.init(from: &reader, room: limits.depth, limits: limits)
   }
 
@@ -89,7 +89,7 @@ extension StateObject {
     encodeFields(into: &writer)
   }
 
-  package init(from reader: inout ByteReader, limits: ValueLimits = .default) throws(DecodingFailure) {
+  package init(from reader: inout ByteReader, limits: ValueLimits = .stored) throws(DecodingFailure) {
     guard limits.depth > 0 else { throw reader.failure(.overLimit("deeper than 0 levels"), "object") }
     try self.init(from: &reader, room: limits.depth - 1, limits: limits)
   }

@@ -15,6 +15,9 @@ public struct ValueLimits: Hashable, Sendable {
 
   public static let `default` = ValueLimits()
 
+  /// The limits for reading stored bytes. Release 9dea53e0 stored values that were one level too deep.
+  package static let stored = ValueLimits(depth: 72)
+
   /// Refuses a value over a limit, and a double that is not finite. O(size); the depth is checked first, so a value of
   /// any depth is safe to pass.
   public func check(_ value: StateValue) throws(ValueError) {

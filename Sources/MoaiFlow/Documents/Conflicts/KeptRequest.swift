@@ -10,7 +10,7 @@ package struct KeptRequest: Sendable {
   let conflicts: [MergeConflict]
 
   /// The levels of a write's JSON around the values in it.
-  private static let depth = ValueLimits.default.depth + 4
+  private static let depth = ValueLimits.stored.depth + 4
 
   /// A write is stored in its JSON form, which is stable. Its whole value is stored as a patch from the base.
   func encoded() -> [UInt8] {

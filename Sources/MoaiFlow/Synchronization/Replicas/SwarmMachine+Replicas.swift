@@ -16,8 +16,11 @@ extension SwarmMachine {
       throw .futureRevision(base.revision, head: core.revision)
     }
     // The settings of the swarm may be stricter; what they refuse is kept, so that the deltas behind it go on.
-    let limits = ValueLimits(encodedBytes: SwarmLimits.maximumValueBytes)
-    for value in delta.writes.flatMap(\.operations).compactMap(\.value) {
+    for operation in delta.writes.flatMap(\.operations) {
+      guard let value = operation.value else { continue }
+      var limits = ValueLimits(encodedBytes: SwarmLimits.maximumValueBytes)
+      // A field or an element is one level inside the key's value.
+      if operation.type != .register { limits.depth -= 1 }
       do { try limits.check(value) } catch { throw .invalid(field: "/deltas/ops", "\(error)") }
     }
     if let refusal = core.replicas.fullness(for: delta) { throw .refused(.replica(refusal)) }
