@@ -28,7 +28,7 @@ extension StateValue {
   /// Whether some version of `init`, with any options and on any machine, could have written this in place of `current`.
   func isCopy(of current: StateValue) -> Bool {
     if let text = stringValue {
-      let texts = [AgentInstructions.text, AgentInstructions.textWithPointer, AgentInstructions.releasedText]
+      let texts = AgentInstructions.knownTexts
       return self == current || texts.contains(text) && texts.contains(current.stringValue ?? "")
     }
     return portableArguments == current.portableArguments && hasSettings(of: current)

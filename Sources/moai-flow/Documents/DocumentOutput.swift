@@ -3,7 +3,7 @@ import MoaiFlow
 
 /// The options of a command that writes a document.
 struct DocumentOptions: ParsableArguments {
-  @Option(help: "The base that 'state get --json' or your last write printed, or the revision that you read.")
+  @Option(help: "The base that 'state get --json' or your last write printed.")
   var base: DocumentBase?
 
   @Option(help: "The side that wins each conflict. Without it, a conflict refuses the write.")
