@@ -71,7 +71,9 @@ extension HubSwarm: SwarmConnection {
       let body: StateValue = [
         "agent_id": .string(request.author.name), "writes": .array(writes.map(\.json)),
       ]
-      return try await outcome(of: call(.post, "batch", body: body), id) { try Outcome(batch: $0) }
+      var batch = call(.post, "batch", body: body)
+      batch.writesDocument = writes.contains { $0.document != nil }
+      return try await outcome(of: batch, id) { try Outcome(batch: $0) }
     case .settings(let settings):
       let agent = request.author == .operator ? nil : request.author.description
       return try await outcome(of: call(.put, query: [("agent_id", agent)], body: settings.json), id) {

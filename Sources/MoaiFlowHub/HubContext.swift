@@ -30,7 +30,6 @@ final class HubContext: Sendable {
   let fastPathWorkers = FastPathWorkers()
   let mcpSessions: MCPSessions
   let catchUpHandles = CatchUpHandles()
-  let ambiguousBases = AmbiguousBases()
   let logger: Logger
   private let ready = Atomic(false)
   private let readyAt = Mutex(ContinuousClock.now)

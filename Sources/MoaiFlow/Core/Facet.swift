@@ -1,8 +1,8 @@
 import MoaiCRDT
 
-// A facet is all that agents can do with one kind of thing: tasks, messages, votes. It has a folder of its own, and three
-// types that stand in the journal: a command, what came of it, and why it was refused. Each is one case of `Command`,
-// `Outcome.Result` or `Refusal`. Code that shows, stores or sends them uses these protocols, and so need not know the case.
+// A facet is a subsystem for one kind of thing, such as tasks, messages or votes. It has its own folder, and three types
+// for the journal: a command, an outcome and a refusal. Code that shows, stores or sends them uses these protocols, and so
+// need not know the facet.
 
 /// What may be asked of a facet.
 protocol FacetCommand: Sendable, Hashable {

@@ -7,15 +7,15 @@ public enum JournalRefusal: Error, Sendable, Hashable {
   case notThere(Revision, head: Revision)
   /// Another entry is between.
   case notFirst(after: Revision)
-  /// The command was answered before, and the answer was let go of with all history before `horizon` (rule §4.11). It is
-  /// not done again.
+  /// The command was applied or refused before, and is not run again. Its response was trimmed with the history before
+  /// `horizon` (rule §4.11).
   case answerTrimmed(horizon: Revision)
 }
 
 extension JournalRefusal: FacetRefusal, CustomStringConvertible {
   static let tag: UInt8 = 7
   static let codes: [String: RefusalStatus] = [
-    "future_revision": .malformed, "not_first": .malformed, "trimmed": .gone,
+    "future_revision": .malformed, "not_first": .malformed, "already_applied": .gone,
   ]
 
   var refusal: Refusal { .journal(self) }
@@ -27,7 +27,7 @@ extension JournalRefusal: FacetRefusal, CustomStringConvertible {
     case .notFirst(let revision): "this is not the first entry after revision \(revision)"
     case .answerTrimmed(let horizon):
       """
-      this command was already applied and was not repeated, but its response was trimmed with the history before \
+      this command was already applied or refused, and was not repeated, but its response was trimmed with the history before \
       revision \(horizon); read the keys that the command wrote to see the result
       """
     }
@@ -37,7 +37,7 @@ extension JournalRefusal: FacetRefusal, CustomStringConvertible {
     switch self {
     case .notThere: "future_revision"
     case .notFirst: "not_first"
-    case .answerTrimmed: "trimmed"
+    case .answerTrimmed: "already_applied"
     }
   }
 }
@@ -81,7 +81,8 @@ extension JournalRefusal {
     switch code {
     case "future_revision": self = .notThere(try fields.integer("revision"), head: try fields.integer("head"))
     case "not_first": self = .notFirst(after: try fields.integer("after"))
-    case "trimmed": self = .answerTrimmed(horizon: try fields.integer("horizon"))
+    // Releases up to 9dea53e0 report it as `trimmed`.
+    case "already_applied", "trimmed": self = .answerTrimmed(horizon: try fields.integer("horizon"))
     default: return nil
     }
   }

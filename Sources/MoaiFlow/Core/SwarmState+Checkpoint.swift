@@ -35,11 +35,13 @@ enum CheckpointTable {
   static let conflicts: UInt8 = 18
   /// Open synchronized copies, by ID.
   static let copies: UInt8 = 19
+  /// Writes that changed nothing, by key.
+  static let unchangedWrites: UInt8 = 20
 }
 
 extension CheckpointRecord.Position {
   /// Whether the id is the name of a key. Of one that is removed nothing may be left (rule §4.11).
-  package var namesKey: Bool { table == CheckpointTable.keys }
+  package var namesKey: Bool { table == CheckpointTable.keys || table == CheckpointTable.unchangedWrites }
 
   package var isOfCopy: Bool { table == CheckpointTable.copies }
 }
@@ -54,6 +56,7 @@ extension SwarmState {
     SavedTable(\.remembered.spent, isCountedIfEmpty: false), SavedTable(\.reservations, isCountedIfEmpty: false),
     SavedTable(\.questions, isCountedIfEmpty: false), SavedTable(\.tasks.counter, isCountedIfEmpty: false),
     SavedTable(\.conflicts, isCountedIfEmpty: false), SavedTable(\.copies, isCountedIfEmpty: false),
+    SavedTable(\.unchangedWrites, isCountedIfEmpty: false),
   ]
 }
 

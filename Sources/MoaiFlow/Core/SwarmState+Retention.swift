@@ -75,6 +75,7 @@ extension SwarmState {
     for key in forgotten { deadlines.set(.deleteIdleKey(key.slot), at: nil) }
     replicas.forgetRights(on: Set(forgotten.lazy.filter { $0.type == .counter }.map(\.key)))
     conflicts.forget(Set(forgotten.lazy.map(\.key)), upTo: horizon)
+    unchangedWrites.forget(forgotten.lazy.map(\.key))
     if state.closeGaps() { scheduleIdleKeys() }
   }
 }

@@ -32,6 +32,7 @@ package struct SwarmState: Sendable {
   var questions = QuestionTable()
   var conflicts = ConflictTable()
   var copies = CopyTable()
+  var unchangedWrites = UnchangedWrites()
   /// How the agents are linked; nil: nobody has asked since that may have changed.
   var links: Topology?
   /// What the entry did to proposals, and what a decision of it wrote.
@@ -89,11 +90,13 @@ package struct SwarmState: Sendable {
         .init(requestHash: entry.requestHash, result: result, revision: revision, time: time), as: key,
         deadlines: &deadlines)
       outcome = Outcome(revision: revision, result: .state(StateOutcome(result)))
+      if !result.changed, write.type == .map { noteUnchangedWrites(of: entry, after: outcome.result) }
     } else {
       let (result, own) = execute(entry, author: author, timestamp: timestamp, expired: expired.slots, event: &event)
       changes = changes.isEmpty ? own : changes + own
       outcome = Outcome(revision: revision, result: result)
       if let edit = entry.action.copyEdit { decide(edit, after: result) }
+      noteUnchangedWrites(of: entry, after: result)
       if !state.losses.isEmpty { assignLosses(after: entry.action.copyEdit) }
       // A delta that came out of order, and a patch or verdict that was overtaken, are sent again under the same ID.
       if !result.isReplicaRefusal, !result.needsValidation, !(result.isOvertaken && entry.followsDocumentRules) {

@@ -143,7 +143,7 @@ extension KeyWrite {
 }
 
 extension StateOperation {
-  fileprivate var approximateSize: Int {
+  var approximateSize: Int {
     switch self {
     case .increment, .share: 40
     case .add(let value), .remove(let value), .assign(let value): 30 + value.encodedSize

@@ -118,7 +118,9 @@ package struct JournalAudit: Sendable {
   ) async {
     let whole = replayed.wholeCheckpoint()
     var expected: [CheckpointRecord.Position: [UInt8]] = [:]
-    for record in whole.upserted { expected[record.position] = record.bytes }
+    // Release 9dea53e0 did not keep this table, so its contents depend on when the swarm was upgraded.
+    func isCompared(_ record: CheckpointRecord) -> Bool { record.position.table != CheckpointTable.unchangedWrites }
+    for record in whole.upserted where isCompared(record) { expected[record.position] = record.bytes }
     if checkpoint.header != whole.header {
       problems.append(
         "the chain hash of the checkpoint at revision \(checkpoint.revision) does not match the journal entries")
@@ -129,7 +131,9 @@ package struct JournalAudit: Sendable {
       while true {
         let page = try await journal.checkpointRecords(of: checkpoint.revision, after: position, limit: 10_000)
         guard let last = page.last else { break }
-        for record in page where expected.removeValue(forKey: record.position) != record.bytes { differing += 1 }
+        for record in page where isCompared(record) && expected.removeValue(forKey: record.position) != record.bytes {
+          differing += 1
+        }
         position = last.position
       }
       if differing + expected.count > 0 {

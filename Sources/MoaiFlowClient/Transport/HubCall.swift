@@ -16,6 +16,8 @@ struct HubCall: Sendable {
   let isCancellable: Bool
   /// Fields that the hub's response always has. A response that lacks one came from another server.
   let marks: [String]
+  /// Whether the request merges a document.
+  var writesDocument = false
 
   init(
     _ method: HubMethod, _ path: [String], query: [(String, String?)] = [], body: StateValue? = nil,

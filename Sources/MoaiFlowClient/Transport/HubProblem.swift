@@ -62,7 +62,9 @@ struct HubProblem: Error, Sendable {
     case "quorum_not_reached":
       guard let report = try? SyncReport(answer: fields.object("report")) else { break }
       return .quorumNotReached(report)
-    case "trimmed" where fields.optional("state_key") == nil: return .trimmed(detail)
+    // A hub of release 9dea53e0 adds a key to a stale plain write, and only a horizon to a write that it already applied.
+    case "trimmed" where fields.optional("state_key") == nil && fields.optional("horizon") == nil:
+      return .trimmed(detail)
     default: break
     }
     if let refusal = try? Refusal(answer: fields) { return .refused(refusal) }

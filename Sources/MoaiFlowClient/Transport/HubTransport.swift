@@ -110,7 +110,7 @@ final class HubTransport: Sendable {
   /// Sends a write with `id` as its idempotency key, so that retries apply it only once.
   @inline(never)  // Keeps the caller's async frame small.
   func write(_ call: HubCall, id: CommandID) async throws(SwarmError) -> HubSuccess {
-    try await perform(call, headers: [("Idempotency-Key", id.description)]).get()
+    try await perform(call, headers: [("Idempotency-Key", id.description)]).get(for: call)
   }
 
   /// Sends a request that is unsafe to retry. If the response is lost, the caller must check whether it took effect. It
@@ -459,6 +459,18 @@ extension SwarmError {
   fileprivate func after(_ doubt: String?) -> SwarmError {
     guard let doubt, self.doubt == nil else { return self }
     return .outcomeUnknown("\(doubt); after that: \(self)")
+  }
+}
+
+extension Result<HubSuccess, HubProblem> {
+  /// Callers write a document again if its base is stale. That is unsafe if an earlier attempt may have been applied,
+  /// and the hub has forgotten it.
+  fileprivate func get(for call: HubCall) throws(SwarmError) -> HubSuccess {
+    guard case .failure(let problem) = self, problem.isOfRepetition, call.writesDocument else { return try get() }
+    switch problem.error {
+    case .trimmed, .futureRevision: throw problem.error.after("the response to the write was lost")
+    default: throw problem.error
+    }
   }
 }
 

@@ -23,11 +23,13 @@ final class HubRequest: Sendable {
   let tooLong: MCPMessage?
   /// Set if an MCP tool derived the body from the current state: a hash of the tool's own arguments.
   let derivedFrom: UInt64?
+  /// Whether an MCP tool made the request.
+  let isToolCall: Bool
 
   init(
     method: HTTPRequest.Method, path: String, segments: PathParameters, query: QueryItems, headers: HTTPFields,
     caller: Caller, body: ByteBuffer, fields: Set<UTF8String>, channel: any Channel, tooLong: MCPMessage? = nil,
-    derivedFrom: UInt64? = nil
+    derivedFrom: UInt64? = nil, isToolCall: Bool = false
   ) {
     self.method = method
     self.path = path
@@ -40,6 +42,7 @@ final class HubRequest: Sendable {
     self.channel = channel
     self.tooLong = tooLong
     self.derivedFrom = derivedFrom
+    self.isToolCall = isToolCall
   }
 
   /// Deeper than any valid value, so that the swarm's own limit produces the error.

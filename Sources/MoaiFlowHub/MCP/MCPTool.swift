@@ -73,6 +73,8 @@ package struct MCPTool: Sendable {
   /// Whether every agent needs the tool. Claude Code loads these at once, and their responses do not echo their
   /// arguments.
   var isCore = false
+  /// The fields that every result has, if some results lack fields that the route's responses have.
+  var alwaysReturned: Set<UTF8String>?
   /// Whether responses count the agent's unread messages and open votes.
   var reportsUnread = true
   /// The argument that says how long the call waits.
@@ -146,7 +148,7 @@ package struct MCPTool: Sendable {
 extension MCPTool {
   /// The route's response schema. Nested objects list only their required names, to keep the tool list small.
   private var outputSchema: StateValue {
-    let schema = MCPTool.requiringNames(in: route?.answers.schema ?? [:])
+    let schema = MCPTool.requiringNames(in: route?.answers.schema ?? [:]) { alwaysReturned?.contains($0) ?? true }
     guard case .object(let properties)? = schema["properties"] else { return .object(schema) }
     let outlines = properties.fields.reduce(properties) { $0.setting($1.name, to: outline(of: $1.value)) }
     return .object(schema.setting("properties", to: .object(outlines)))

@@ -8,7 +8,7 @@ extension MCPToolCall {
   func documentWrite(_ write: StateObject) async -> StateObject? {
     guard let key = write["state_key"]?.stringValue.flatMap({ try? StateKey($0) }) else { return nil }
     let base = write["base"].map { MCPTool.integer($0).map(StateValue.int) ?? $0 }
-    var document = base.map { write.setting("base", to: rereadBase(for: $0, of: key)) } ?? write
+    var document = base.map { write.setting("base", to: $0) } ?? write
     let operations = write["ops"]?.arrayValue ?? []
     guard write["value"] != nil || write["ops"]?.arrayValue != nil else { return nil }
     if !MCPToolCall.isBase(base), !operations.contains(where: MCPToolCall.isEdit) {
@@ -23,8 +23,11 @@ extension MCPToolCall {
       guard base != nil, !isPlain, isMergeable, await backend.swarm.canMerge(key) else { return nil }
     }
     if let value = write["value"] {
-      // `state_set` was released as accepting an equal number from both sides.
-      document = document.removing("value").setting("merge", to: value).setting("same_change", to: "accept")
+      // `state_set` was released as accepting equal changes. With a revision as the base of a register it refused
+      // them, and programs rely on that to take a job or to count.
+      let isRegister = await backend.swarm.isRegister(key)
+      let sameChange: StateValue = isRegister && !MCPToolCall.isBase(base) ? "refuse" : "accept"
+      document = document.removing("value").setting("merge", to: value).setting("same_change", to: sameChange)
     } else {
       document = document.removing("ops").setting("edits", to: .array(operations.map(MCPToolCall.edit)))
     }
@@ -66,6 +69,7 @@ extension MCPToolCall {
       throw failure
     }
     guard includesValue else { return describing(response.removing("repeated")) }
+    noteShown(response, on: .write)
     return describing(response.setting("overwrote", to: []).removing("value_base"))
   }
 
@@ -127,8 +131,7 @@ extension MCPToolCall {
     }
     let key = conflicts.first?["state_key"] ?? .null
     var advice = "Nothing was written. Correct the operation, and send it again"
-    if conflicts.contains(where: { $0["reason"] == "ambiguous_base" }), let name = try? StateKey(key.queryText) {
-      backend.ambiguousBases.noteRefusal(of: name, to: agent, in: backend.swarm.epoch)
+    if conflicts.contains(where: { $0["reason"] == "ambiguous_base" }) {
       advice = "Nothing was written. Call state_get, make your change to that value, and pass its base"
     } else if let id = failure.notes["conflict_id"] {
       advice = """
@@ -161,9 +164,5 @@ extension MCPToolCall {
       whole.contains(StateValue($0["field"]?.stringValue.map { JSONPointer($0).text } ?? ""))
     }
     return change.setting("delta", to: ["ops": .array(collided)])
-  }
-
-  private func rereadBase(for base: StateValue, of key: StateKey) -> StateValue {
-    backend.ambiguousBases.base(for: base, of: key, by: agent, in: backend.swarm.epoch) ?? base
   }
 }

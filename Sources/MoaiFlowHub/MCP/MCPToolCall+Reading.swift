@@ -20,15 +20,14 @@ extension MCPToolCall {
     let room = budget.bytes - MCPToolCall.frameBytes
     let fits = value.visible.encodedSize <= room
     if start == nil, fits {
-      if reading["path"] ?? "" == "", let key = try? StateKey(try fields.text("state_key").string) {
-        let isTrimmed = await backend.swarm.horizon >= reading["revision"]?.intValue ?? .max
-        backend.ambiguousBases.noteRead(reading, of: key, by: agent, in: backend.swarm.epoch, isTrimmed: isTrimmed)
-      }
+      if reading["path"] ?? "" == "", arguments["at"] == nil { noteShown(reading, on: .read) }
       if value.stringValue?.utf8.contains(UInt8(ascii: "\n")) == true {
         plainText = isPart ? .only("value") : 2 * value.encodedSize <= room ? .also("value") : nil
       }
       return reading
     }
+    // The model does not see the whole value, so it gets no base for it.
+    reading = reading.removing("base")
     if let object = value.objectValue {
       guard start == nil else { throw WireError(argument: "start", "applies to a text or a list; give its path") }
       reading = reading.setting("outline", to: MCPToolCall.outline(of: object))
@@ -85,7 +84,7 @@ extension MCPToolCall {
       end += 1
     }
     let shown = elements[first..<end]
-    var page = reading.removing("value").removing("base").setting("start", to: StateValue(first + offset))
+    var page = reading.removing("value").setting("start", to: StateValue(first + offset))
     page = page.setting(lines == nil ? "item_count" : "line_count", to: StateValue(elements.count))
     if end < elements.count { page = page.setting("next_start", to: StateValue(end + offset)) }
     if lines == nil { return page.setting("part", to: .array(Array(shown))) }

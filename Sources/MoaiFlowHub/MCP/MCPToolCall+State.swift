@@ -11,16 +11,28 @@ extension MCPToolCall {
       return try await merge(document, includesValue: !MCPToolCall.isBase(arguments["base"]))
     }
     let overwrites = await overwrites(by: [.assign(try fields.required("value"))])
+    try await refuseUnseenLosses(of: arguments)
     derive(await protecting(arguments))
-    return reporting(overwrites, in: try await send())
+    let response = try await send()
+    noteShown(response, on: .write)
+    return reporting(overwrites, in: response)
   }
 
   mutating func updateState() async throws -> StateObject {
     if arguments["conflict_id"] != nil || arguments["settle"] != nil { return try await settle() }
     let operations = try fields.required("ops")
     if let document = await documentWrite(arguments) { return try await merge(document, includesValue: false) }
-    let overwrites = await overwrites(by: (try? StateOperation.list(json: operations)) ?? [])
-    return reporting(overwrites, in: try await send())
+    let parsed = (try? StateOperation.list(json: operations)) ?? []
+    let overwrites = await overwrites(by: parsed)
+    await warnOfUnseenLosses { StateValue.applying(parsed, to: $0) ?? $0 }
+    let response = try await send()
+    noteShown(response, on: .write)
+    return reporting(overwrites, in: response)
+  }
+
+  mutating func deleteState() async throws -> StateObject {
+    await warnOfUnseenLosses { _ in .none }
+    return try await send()
   }
 
   /// Nil if the write has a base or a condition, and so replaces only what its author has seen.

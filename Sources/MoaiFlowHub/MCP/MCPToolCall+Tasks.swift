@@ -58,6 +58,7 @@ extension MCPToolCall {
     }
     let keys = (arguments["writes"]?.arrayValue ?? []).map { $0["state_key"] }
     let isRepeating = Set(keys).count < keys.count
+    for case .object(let write) in arguments["writes"]?.arrayValue ?? [] { try await refuseUnseenLosses(of: write) }
     try await deriveWrites("writes") { call, write in
       // A request can write a key more than once only with plain writes.
       if !isRepeating || write["value"] == nil, let document = await call.documentWrite(write) { return document }

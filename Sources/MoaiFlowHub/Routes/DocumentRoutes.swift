@@ -55,15 +55,17 @@ extension Route {
     let includesValue = try request.includesValue()
     let body = try request.object()
     let writes = [try WriteRequest(document: body, of: try request.stateKey())]
+    let author = try request.author(in: body)
     let command = try request.command(
       try body.optionalLease("lease").map { .task(.write($0, []), writes: writes) } ?? .write(writes),
-      by: try request.author(in: body))
+      by: author)
     let swarm = try await hub.swarm(of: request)
     let aftermath =
       includesValue
       ? try await swarm.performAndLook(command) : Aftermath(outcome: try await swarm.perform(command), answers: nil)
     let outcome = aftermath.outcome
     var response = try outcome.keyResults()[0].json.objectValue?.removing("overwrote") ?? .empty
+    request.noteShown(aftermath, to: author, in: swarm)
     for field in aftermath.reading?.json.objectValue?.fields ?? [] {
       response = response.setting(field.name, to: field.value)
     }

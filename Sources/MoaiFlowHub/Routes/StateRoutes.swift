@@ -116,6 +116,8 @@ struct StateWrite {
     let asked = try read(parse)
     let swarm = try await hub.swarm(of: request)
     let aftermath = try await performOne(asked.write, of: asked.author, in: swarm, under: asked.lease)
+    // The author of a register's value knows it anyway.
+    if aftermath.reading?.type == .map { request.noteShown(aftermath, to: asked.author, in: swarm) }
     return try answer(aftermath, in: swarm.epoch)
   }
 
@@ -263,6 +265,14 @@ extension RevisionReference {
 }
 
 extension HubRequest {
+  /// Notes that the response to a write shows the key's value. A tool does that itself, because it may truncate the value.
+  @inline(never)  // Keeps the caller's async frame small.
+  func noteShown(_ aftermath: Aftermath, to author: Author, in swarm: Swarm) {
+    guard !isToolCall, let reading = aftermath.reading else { return }
+    let revisions = reading.revision...max(reading.revision, aftermath.outcome.revision)
+    swarm.shownValues.note(reading.key, at: revisions, to: author.agent, on: .write)
+  }
+
   /// Whether the query has `include=value`.
   func includesValue() throws(Problem) -> Bool {
     guard query["include"] ?? "value" == "value" else { throw .invalid("/include", "must be 'value'") }

@@ -91,6 +91,23 @@ import Testing
     #expect(try await doc.value?["busy"] == 0)
   }
 
+  @Test("§4.17 settling an edit that followed a rejected one gives up only the parts in conflict")
+  func followerKeepsItsOtherChanges() async throws {
+    try ann.edit { $0["busy"] = 1 }
+    try await ann.flush()
+    try ben.edit { $0["busy"] = 1 }
+    try ben.edit { value in
+      value["busy"] = 0
+      value["config"]?["own"] = true
+    }
+    try await ben.flush()
+    guard case .document(.conflict(let merge))? = ben.rejection else { throw SwarmError.closed }
+    #expect(merge.conflicts.map(\.reason) == [.followsRejected])
+    try await doc.ben.settle(try #require(merge.id), .prefer(.stored))
+    let value = try await doc.value
+    #expect(value?["busy"] == 1 && value?["config"] == ["own": true])
+  }
+
   @Test("§5.9 an edit that follows a rejected one can win without it")
   func followerWins() async throws {
     try ann.edit { $0["busy"] = 2 }

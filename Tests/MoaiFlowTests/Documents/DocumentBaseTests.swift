@@ -37,16 +37,19 @@ import Testing
     #expect(try await doc.value == ["y", "x", "a", "c"])
   }
 
-  @Test("§4.15 a removal that the base revision already has does not undo a later write", arguments: [false, true])
-  func repeatedRemoval(usesToken: Bool) async throws {
+  @Test("§4.15 a removal that the base revision already has is not ignored if the part has come back since")
+  func repeatedRemoval() async throws {
     let doc = try await DocumentBench(["x", "y"])
     try await doc.ben.merge("doc", ["x"], base: doc.first)
     let own = try await doc.ann.merge("doc", ["x", "y", "a"], base: doc.first)
     try await doc.cid.merge("doc", ["x", "y", "a"], base: .revision(own.revision))
     // Only the token shows that Ann still had "y", so only the token makes this write a removal.
-    let base = usesToken ? try #require(own.document?.base) : .revision(own.revision)
-    try await doc.ann.merge("doc", ["x", "a", "c"], base: base)
-    #expect(try await doc.value == (usesToken ? ["x", "a", "c"] : ["x", "y", "a", "c"]))
+    let refused = try await refusedMerge {
+      try await doc.ann.merge("doc", ["x", "a", "c"], base: .revision(own.revision))
+    }
+    #expect(refused.conflicts.map(\.reason) == [.ambiguousBase])
+    try await doc.ann.merge("doc", ["x", "a", "c"], base: own.document?.base)
+    #expect(try await doc.value == ["x", "a", "c"])
   }
 
   @Test("§4.15 neither can the revision of one's own append, or of a write that changed nothing")

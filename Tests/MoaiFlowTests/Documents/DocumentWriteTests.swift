@@ -44,6 +44,18 @@ import Testing
     #expect(refused.conflicts.map { $0.agent?.description } == ["ben", "cid", "ben"])
   }
 
+  @Test("§4.16 a number below an absent part names a field, except where the edit needs a list")
+  func numbersAsFields() async throws {
+    let doc = try await DocumentBench(["a": 1])
+    try await doc.ann.edit(
+      "doc", [.increment("/status/404"), .append("x", to: "/years/2026"), .set("/ids/7/n", to: 1)])
+    #expect(try await doc.value == ["a": 1, "status": ["404": 1], "years": ["2026": ["x"]], "ids": ["7": ["n": 1]]])
+    for edit in [DocumentEdit.insert(1, at: "/list/0"), .move(from: "/a", to: "/list/0"), .increment("/list/id=1/n")] {
+      let refused = try await refusedMerge { try await doc.ann.edit("doc", [edit]) }
+      #expect(refused.conflicts.map(\.reason) == [.notFound])
+    }
+  }
+
   @Test("§4.14 a retry counts once, also if the write changed nothing or was refused", arguments: [false, true])
   func retries(restarts: Bool) async throws {
     var doc = try await DocumentBench(["log": [], "a": 1])

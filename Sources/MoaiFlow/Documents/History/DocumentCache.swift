@@ -11,8 +11,6 @@ final class DocumentCache: Sendable {
       case stored
       /// The value that the write at the revision sent.
       case sent
-      /// The value that an agent sent in a write that changed nothing, and whose result named the revision.
-      case unchanged(AgentID)
     }
 
     let key: StateKey
@@ -30,6 +28,7 @@ final class DocumentCache: Sendable {
   private static let generationBytes = 8 << 20
   private static let overhead = 256
 
+  let shownValues = ShownValues()
   private let generations = Mutex((newer: Generation(), older: Generation()))
 
   func value(at place: Place) -> StateValue? {
@@ -44,8 +43,7 @@ final class DocumentCache: Sendable {
   func note(_ value: StateValue, at place: Place, bytes: Int) { add(bytes: bytes) { $0.values[place] = value } }
 
   func note(_ link: DocumentLink, of key: StateKey) {
-    let patches = [link.write?.patch, link.write?.sent?.recipe?.patch]
-    add(bytes: patches.reduce(0) { $0 + ($1?.approximateSize ?? 0) }) {
+    add(bytes: link.approximateSize) {
       $0.links[Place(key: key, revision: link.revision, kind: .stored)] = link
     }
   }
@@ -53,22 +51,17 @@ final class DocumentCache: Sendable {
   /// Notes what an entry of this process wrote.
   func note(_ plan: DocumentPlanner.Plan, by author: AgentID, _ outcome: Outcome) {
     let writes: [WriteRequest]
-    let results: [KeyResult]
     switch (plan.body, outcome.result) {
     case _ where outcome.isRepeat: return
-    case (.write(let planned), .state(let state)), (.task(_, let planned), .state(let state)):
-      writes = planned
-      results = state.keys
+    case (.write(let planned), .state), (.task(_, let planned), .state): writes = planned
     // A completion's result can be that of an earlier entry.
     default: return
     }
-    for (write, result) in zip(writes, results) {
+    for write in writes {
       guard case .planned(let planned) = write.change else { continue }
-      note(DocumentLink(planned, by: author, at: outcome.revision), of: write.key)
+      note(DocumentLink([planned], by: author, at: outcome.revision), of: write.key)
       guard let sent = plan.sent[write.key] else { continue }
       note(sent, at: Place(key: write.key, revision: outcome.revision, kind: .sent), bytes: sent.encodedSize)
-      guard !result.changed else { continue }
-      note(sent, at: Place(key: write.key, revision: result.revision, kind: .unchanged(author)), bytes: 0)
     }
   }
 

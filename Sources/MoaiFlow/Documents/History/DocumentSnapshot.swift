@@ -15,6 +15,7 @@ struct DocumentSnapshot: Sendable {
   let rules: MergeRules
   let agents: Agents
   let horizon: Revision
+  let unchangedWrites: UnchangedWrites.Record
 
   var size: Int { record?.viewSize ?? 0 }
 }
@@ -28,6 +29,6 @@ extension SwarmMachine {
       key: key, record: record, revision: record == nil ? 0 : row?.revision ?? 0,
       unchangedSince: row?.revision ?? horizon,
       type: record?.header.type ?? policy?.type, rules: policy?.merge ?? MergeRules(), agents: core.agents,
-      horizon: horizon)
+      horizon: horizon, unchangedWrites: core.unchangedWrites[key])
   }
 }

@@ -5,6 +5,7 @@ struct ResolvedBase: Sendable {
   var sight = DocumentSight()
   /// Names the same value for a later rebuild. Nil if the value did not come from the swarm.
   var token: DocumentBase.Token?
+  var ambiguity: AmbiguousBase?
 }
 
 extension DocumentVersions {
@@ -24,14 +25,20 @@ extension DocumentVersions {
       guard let value, DocumentBase.Token.hash(of: value, in: snapshot.key) == token.hash else {
         throw DocumentVersions.staleBase("it is mistyped, or is from another key or from before a restore")
       }
-      resolved.sight = DocumentSight(value: value, scope: token.scope)
+      resolved.sight = DocumentSight(value: value, scope: token.isAmbiguous ? nil : token.scope)
       resolved.token = token
+      if token.isAmbiguous { resolved.ambiguity = try await ambiguity(of: value, at: token.revision, for: author) }
     case .reference(let reference):
       let revision = reference.number
       guard let value = try await value(at: revision) else { return resolved }
-      resolved.sight = DocumentSight(value: value, certain: try await certainValue(at: revision, of: author))
+      resolved.sight = DocumentSight(value: value)
+      resolved.ambiguity = try await ambiguity(of: value, at: revision, for: author)
       let hash = DocumentBase.Token.hash(of: value, in: snapshot.key)
       resolved.token = .init(isSent: false, revision: revision, hash: hash, scope: nil)
+    }
+    if let ambiguity = resolved.ambiguity {
+      resolved.sight.certain = ambiguity.certain
+      resolved.sight.scope = DocumentBase.Token.ambiguousScope
     }
     if let token = resolved.token, let record = snapshot.record {
       resolved.sight.isRecreated = record.header.createdAt > token.revision
@@ -58,7 +65,7 @@ extension DocumentVersions {
   }
 
   /// The value that the write at a revision sent. Nil if that write left no way to rebuild it.
-  private func sentValue(at revision: Revision) async throws(SwarmError) -> StateValue? {
+  func sentValue(at revision: Revision) async throws(SwarmError) -> StateValue? {
     var patches: [DocumentPatch] = []
     var position = revision
     var value = cache.value(at: place(position, .sent))
@@ -82,27 +89,10 @@ extension DocumentVersions {
     if let value, !patches.isEmpty { cache.note(value, at: place(revision, .sent), bytes: value.encodedSize) }
     return value
   }
-
-  /// If a plain revision may be that of the author's own merged write, returns the value that the author had for
-  /// certain. That is null if the author may have seen nothing.
-  private func certainValue(at revision: Revision, of author: AgentID) async throws(SwarmError) -> StateValue? {
-    if let sent = cache.value(at: place(revision, .unchanged(author))) { return sent }
-    guard let link = try await link(at: revision) else {
-      let writer = snapshot.record.map { snapshot.agents[$0.header.agent] }
-      return revision < snapshot.revision || revision == snapshot.revision && writer == author ? .null : nil
-    }
-    // An entry with a patch after the key's revision was overtaken, and had no effect.
-    guard link.author == author, let write = link.write, write.patch.isEmpty || revision <= snapshot.revision else {
-      return nil
-    }
-    // Edits without a base show their author nothing.
-    guard let sent = write.sent else { return write.patch.isEmpty ? nil : .null }
-    return sent.recipe == nil ? nil : try await sentValue(at: revision)
-  }
 }
 
 extension RevisionReference {
-  fileprivate var number: Revision {
+  var number: Revision {
     switch self {
     case .revision(let revision): revision
     case .cursor(let cursor): cursor.revision

@@ -4,16 +4,55 @@ import MoaiCRDT
 struct DocumentLink: Sendable {
   let revision: Revision
   let author: AgentID
-  /// Nil if the entry did not write the key as a document.
-  let write: PatchWrite?
+  let change: Change
   /// The key's revision before the entry. It is 0 if the key was absent, or if there is no patch.
   let previous: Revision
 
-  init(_ write: KeyWrite?, by author: AgentID, at revision: Revision) {
-    self.revision = revision
-    self.author = author
-    self.write = write?.document
-    previous = write?.document == nil ? 0 : write?.condition ?? 0
+  enum Change: Sendable {
+    /// The entry did not write the key.
+    case none
+    case patch(PatchWrite)
+    /// The operations on the key if it is a map, and the revision that their author claimed to have seen.
+    case plain([StateOperation], base: Revision?, isConditional: Bool)
+    case rewind
+  }
+
+  /// Nil if the entry did not write the key as a document.
+  var write: PatchWrite? { if case .patch(let write) = change { write } else { nil } }
+}
+
+extension DocumentLink {
+  /// - Parameter writes: the entry's writes of the key.
+  init(_ writes: [KeyWrite], by author: AgentID, at revision: Revision) {
+    switch writes.first?.change {
+    case nil: self.init(revision: revision, author: author, change: .none, previous: 0)
+    case .patch(let write)?:
+      self.init(revision: revision, author: author, change: .patch(write), previous: writes[0].condition ?? 0)
+    case .plain?:
+      let operations = writes.flatMap(\.operations).filter { $0.type == .map }
+      let change = Change.plain(
+        operations, base: writes[0].base ?? writes[0].condition,
+        isConditional: writes[0].base == nil && writes[0].condition != nil)
+      self.init(revision: revision, author: author, change: change, previous: 0)
+    }
+  }
+
+  init(_ entry: Entry, of key: StateKey, at revision: Revision) {
+    switch entry.action {
+    case .command(.state(.rewind)) where entry.stateKeys.contains(key):
+      self.init(revision: revision, author: entry.author, change: .rewind, previous: 0)
+    case .command, .write: self.init(entry.writes.filter { $0.key == key }, by: entry.author, at: revision)
+    case .conflict, .copies, .notificationClaim, .agentSweep: self.init([], by: entry.author, at: revision)
+    }
+  }
+
+  /// An estimate of the memory that it retains.
+  var approximateSize: Int {
+    switch change {
+    case .patch(let write): write.patch.approximateSize + (write.sent?.recipe?.patch.approximateSize ?? 0)
+    case .plain(let operations, _, _): operations.reduce(0) { $0 + $1.approximateSize }
+    case .none, .rewind: 0
+    }
   }
 }
 
@@ -101,7 +140,7 @@ struct DocumentVersions: Sendable {
       throw SwarmError(error)
     }
     guard let entry = try stored?.entry(after: revision - 1) else { return nil }
-    let link = DocumentLink(entry.writes.first { $0.key == snapshot.key }, by: entry.author, at: revision)
+    let link = DocumentLink(entry, of: snapshot.key, at: revision)
     cache.note(link, of: snapshot.key)
     return link
   }

@@ -50,6 +50,11 @@ extension DocumentBase {
     /// Set if only the part at one path was read: the hash of that path.
     let scope: UInt64?
 
+    /// The scope of a token that edits made from an ambiguous base. It covers all paths, and is as ambiguous as that base.
+    static let ambiguousScope: UInt64 = 1
+
+    var isAmbiguous: Bool { isSent && scope == Token.ambiguousScope }
+
     /// Models must type a token, so its hashes are short.
     private static let hashDigits = 12
     private static let scopeDigits = 8
@@ -64,7 +69,7 @@ extension DocumentBase {
     static func scope(of path: DocumentPath) -> UInt64 {
       var writer = ByteWriter()
       writer.path(path)
-      return writer.bytes.stableHash >> (64 - 4 * scopeDigits)
+      return max(writer.bytes.stableHash >> (64 - 4 * scopeDigits), ambiguousScope + 1)
     }
 
     /// Such as `r12-3fa9c2d1e0b4`.

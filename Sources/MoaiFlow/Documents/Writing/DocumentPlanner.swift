@@ -40,6 +40,15 @@ struct DocumentPlanner: Sendable {
         }
       }
       var sight = base.sight
+      if let ambiguity = base.ambiguity {
+        let isSafe = try await MergeLane.run(bytes: bytes) { () throws(SwarmError) in
+          guard document.dependsOnBase else { return true }
+          let written = try document.applied(to: ambiguity.value, field: field)
+          return ambiguity.restoringUnseenParts(in: written) == written
+            && ambiguity.doubtfulChanges(in: written, on: stored).isEmpty
+        }
+        if isSafe { sight.certain = nil }
+      }
       var evaluation = try await evaluate(seeing: sight)
       if evaluation.needsEarlierWrite, job.sights[write.key] == nil {
         sight.earlierWrite = try await versions.lastValue(sentBy: author, since: base.token?.revision)
@@ -96,6 +105,10 @@ struct DocumentPlanner: Sendable {
     guard type != .map || isObject || evaluation.value == nil else {
       throw .invalid(field: "\(field)/merge", "the key holds a map, so the value must be an object")
     }
+    let depth = evaluation.value?.depth ?? 0
+    guard depth <= ValueLimits.default.depth || depth <= stored?.depth ?? 0 else {
+      throw .invalid(field: field, "\(ValueError.depth(limit: ValueLimits.default.depth))")
+    }
     var patch = PatchWrite(type: type, patch: DocumentPatch(from: stored, to: evaluation.value))
     guard patch.operationCount <= StatePlanner.operationLimit else {
       throw .invalid(
@@ -103,12 +116,15 @@ struct DocumentPlanner: Sendable {
     }
     // A copy needs no base for its next edit.
     guard job.copyEdit == nil, let sent = evaluation.sent, let value = evaluation.value else { return patch }
+    patch.report.isMerged = sent != value
+    // The next base stays ambiguous, which the swarm can tell only through the origin of a recipe.
+    let isAmbiguous = evaluation.scope == DocumentBase.Token.ambiguousScope
+    guard !isAmbiguous || base.token != nil else { return patch }
     var recipe: PatchWrite.Recipe?
-    if sent != value {
+    if sent != value || isAmbiguous {
       // A patch from the base is as small as the author's own edit. One from the result grows with the others' edits.
       recipe = .init(
         origin: base.token, patch: DocumentPatch(from: base.token == nil ? value : base.sight.value, to: sent))
-      patch.report.isMerged = true
     }
     guard fits(Entry.frameBytes + patch.patch.approximateSize + (recipe?.patch.approximateSize ?? 0)) || recipe == nil
     else { return patch }
@@ -135,7 +151,9 @@ struct DocumentPlanner: Sendable {
       guard areSmall, job.isWorthKeeping(after: conflicts) else { return refusal }
       let kept = KeptRequest(writes: job.writes, sights: sights, lease: job.lease, conflicts: conflicts).encoded()
       let bytes = Entry.frameBytes + kept.count + summary.reduce(0) { $0 + $1.json.encodedSize } + 600 * checks.count
-      if kept.count <= ConflictTable.recordByteLimit, fits(bytes) { refusal.kept = kept }
+      if kept.count <= ConflictTable.recordByteLimit, fits(bytes), (try? KeptRequest(decoding: kept)) != nil {
+        refusal.kept = kept
+      }
       return refusal
     }
     // A settlement that is refused and not kept must leave the first write in place.

@@ -6,7 +6,7 @@ struct DocumentSight: Sendable, Hashable {
   var value: StateValue?
   /// Set if the author read only one path. See ``DocumentBase/Token/scope``.
   var scope: UInt64?
-  /// Set if the base is the revision of the author's own merged write: the value without what that merge brought in.
+  /// Set if the write may lose a part of an ambiguous base. See ``AmbiguousBase/certain``.
   var certain: StateValue?
   /// Whether the key has been deleted and created again since the author saw it.
   var isRecreated = false
@@ -60,7 +60,7 @@ extension DocumentWrite {
     var content = content
     if let certain = sight.certain {
       let written = try applied(to: sight.value, field: field)
-      if let kept = merger.keeping(sight.value, beyond: certain, in: written, stored: stored) {
+      if let base = sight.value, let kept = merger.keeping(base, beyond: certain, in: written, stored: stored) {
         if case .value = content { content = .value(kept) } else { sight.value = certain }
       }
     }
@@ -70,8 +70,12 @@ extension DocumentWrite {
     } else {
       switch content {
       case .value(let written):
+        var second = merger
         value = merger.merge(sight.value, stored, written)
-        if sight.followsRejected, !merger.acceptsFollower(from: sight.value, to: written) { value = stored }
+        let lost = sight.followsRejected ? merger.lostChangesOfFollower(from: sight.value, to: written) : []
+        if !lost.isEmpty, merger.conflictCount == 0 {
+          value = second.merge(sight.value, stored, try written.undoing(lost, field: field))
+        }
         sent = if case .value(let original) = self.content { original } else { written }
       case .edits(let edits):
         var runner = EditRunner(stored: stored, seen: sight.value, scope: sight.scope, merger: merger)
@@ -82,6 +86,8 @@ extension DocumentWrite {
         sight.scope = runner.scope
       }
     }
+    // The author of a whole value knows what it sent.
+    if case .value = content { sight.scope = nil }
     return DocumentEvaluation(
       value: value, sent: sent, scope: sight.scope, conflicts: merger.conflicts, conflictCount: merger.conflictCount,
       dropped: merger.dropped, duplicates: merger.duplicates, combined: merger.combined,
@@ -110,34 +116,37 @@ extension DocumentWrite {
 }
 
 extension Merger {
-  /// Reports what an edit replaces or removes in a value with a rejected edit. Returns whether the edit may stay.
+  /// Reports what an edit replaces or removes in a value with a rejected edit.
   ///
   /// The merge cannot see this conflict: taking back a rejected `+1` looks like taking back another agent's. Parts
   /// for which the merge has already found a conflict are skipped.
-  fileprivate mutating func acceptsFollower(from seen: StateValue?, to written: StateValue) -> Bool {
-    var isAccepted = true
+  ///
+  /// - Returns: the changes for which the stored side wins.
+  fileprivate mutating func lostChangesOfFollower(from seen: StateValue?, to written: StateValue) -> [DocumentChange] {
     let found = (conflicts + dropped).prefix(DocumentResult.conflictLimit).map(\.item.path.segments)
     let changes = DocumentPatch.steps(from: seen, to: written).filter { change in
       !change.onlyInserts && !found.contains { zip($0, change.path.segments).allSatisfy(==) }
     }
-    for change in changes.prefix(DocumentResult.conflictLimit) {
-      let side = within(change.path, []) { $0.conflict(.followsRejected, change.old, change.old, change.new) }
-      if side == .stored { isAccepted = false }
+    return changes.filter { change in
+      within(change.path, []) { $0.conflict(.followsRejected, change.old, change.old, change.new) } == .stored
     }
-    return isAccepted
   }
 
   /// Reports each part of an ambiguous base that the write removes or reverts, and that its author may not have seen.
   ///
   /// - Returns: the written value with those parts kept, or nil if there are none.
   fileprivate mutating func keeping(
-    _ base: StateValue?, beyond certain: StateValue, in written: StateValue?, stored: StateValue?
+    _ base: StateValue, beyond certain: StateValue, in written: StateValue?, stored: StateValue?
   ) -> StateValue? {
-    var careful = Merger(sameChange: .accept) { _ in .stored }
-    careful.format = format
-    let kept = careful.merge(certain, base, written)
-    guard kept != written else { return nil }
-    for change in DocumentPatch(from: written, to: kept).changes.prefix(DocumentResult.conflictLimit) {
+    let ambiguity = AmbiguousBase(value: base, certain: certain, format: format)
+    let kept = ambiguity.restoringUnseenParts(in: written)
+    guard kept != written else {
+      for change in ambiguity.doubtfulChanges(in: written, on: stored) {
+        within(change.path, []) { _ = $0.conflict(.ambiguousBase, change.old, change.old, change.new) }
+      }
+      return nil
+    }
+    for change in DocumentPatch(from: written, to: kept).changes {
       var span = StoredPosition.Span.whole
       if let index = change.index { span = .items(index..<index + (change.new?.arrayValue?.count ?? 0)) }
       if let line = change.line { span = .lines(line - 1..<line - 1 + (change.new?.text?.lineCount ?? 0)) }
@@ -145,6 +154,19 @@ extension Merger {
       within(change.path, steps) { _ = $0.conflict(.ambiguousBase, change.new, change.new, change.old, at: span) }
     }
     return kept
+  }
+}
+
+extension StateValue {
+  /// The value without some of the steps that led to it.
+  fileprivate func undoing(_ steps: [DocumentChange], field: String) throws(SwarmError) -> StateValue? {
+    // A step moves only the items and lines after it, so the last step is undone first.
+    let inverses = steps.reversed().map {
+      DocumentChange(path: $0.path, index: $0.index, line: $0.line, old: $0.new, new: $0.old)
+    }
+    do { return try inverses.applied(to: self) } catch {
+      throw .invalid(field: field, "the edit has too many conflicts to settle one by one; discard it, and edit again")
+    }
   }
 }
 

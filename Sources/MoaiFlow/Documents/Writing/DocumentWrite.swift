@@ -39,7 +39,7 @@ public struct DocumentWrite: Sendable, Hashable {
     switch content {
     case .value(let value):
       try value.checkAsDocument(field: "\(field)/merge")
-      if case .token(let token)? = base?.kind, token.scope != nil {
+      if case .token(let token)? = base?.kind, token.scope != nil, !token.isAmbiguous {
         throw .invalid(
           field: "\(field)/base", "is from a read of one path; read the whole value, or write only at that path")
       }

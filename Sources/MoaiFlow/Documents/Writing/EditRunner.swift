@@ -8,7 +8,7 @@ struct EditRunner {
   /// The elements that one write may copy or compare, which takes about half a second.
   private static let workLimit = 4_000_000
 
-  /// A scope that covers no path, apart from a hash collision.
+  /// A scope that covers no path.
   private static let emptyScope: UInt64 = 0
 
   private(set) var merger: Merger
@@ -76,7 +76,7 @@ struct EditRunner {
   }
 
   private func isInScope(_ path: DocumentPath) -> Bool {
-    guard let scope else { return true }
+    guard let scope, scope != DocumentBase.Token.ambiguousScope else { return true }
     return (0...path.segments.count).contains { DocumentBase.Token.scope(of: path.prefix($0)) == scope }
   }
 
@@ -135,6 +135,7 @@ struct EditRunner {
     }
     let target = try target(edit.paths[edit.paths.count - 1], in: root)
     let isItem = target.parent?.arrayValue != nil
+    if edit.needsList, let failure = target.absentList { throw failure }
     switch edit {
     case .set(_, let value, let old):
       if isItem, target.value == nil { return try insert(value, at: target, in: root) }
@@ -259,6 +260,19 @@ extension DocumentEdit {
   fileprivate var shiftsItems: Bool {
     switch self {
     case .remove, .insert, .move: true
+    default: false
+    }
+  }
+
+  /// Whether its meaning depends on the value that its author had seen.
+  var dependsOnBase: Bool {
+    needsBase || paths.contains { $0.segments.contains { if case .index? = ListSelector($0) { true } else { false } } }
+  }
+
+  /// Whether a number in its path must be the index of an item, even where the path leads through an absent part.
+  fileprivate var needsList: Bool {
+    switch self {
+    case .insert, .move: true
     default: false
     }
   }

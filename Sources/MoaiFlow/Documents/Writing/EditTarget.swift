@@ -18,6 +18,8 @@ struct EditTarget {
   let parent: StateValue?
   /// An estimate of the work to replace the part: the elements that are copied.
   let cost: Int
+  /// Set if the path has a number below an absent part. It then names a field, although it could mean an item.
+  private(set) var absentList: EditFailure?
 
   /// Objects on the way may be absent. Lists and their items must exist.
   init(_ path: DocumentPath, in root: StateValue?) throws(EditFailure) {
@@ -26,7 +28,14 @@ struct EditTarget {
     var parent: StateValue?
     var cost = 1
     for (depth, segment) in path.segments.enumerated() {
-      let isCreatable = value == nil && ListSelector(segment) == nil && parent?.arrayValue == nil
+      var isCreatable = value == nil && parent?.arrayValue == nil
+      switch ListSelector(segment) {
+      case nil: break
+      case .index?:
+        guard isCreatable, absentList == nil else { break }
+        absentList = EditFailure(reason: .notFound, path: path.prefix(depth + 1), steps: steps)
+      default: isCreatable = false
+      }
       guard let step = isCreatable ? .field(segment) : value?.step(to: segment) else {
         let isContainer = value == nil || value?.arrayValue != nil
         throw EditFailure(

@@ -35,6 +35,9 @@ package struct PatchWrite: Sendable, Hashable {
     return result
   }
 
+  /// Whether the author knows the whole value that the write left.
+  var sentStoredValue: Bool { sent.map { $0.recipe == nil && $0.scope == nil } ?? false }
+
   /// The number of operations that it turns into.
   var operationCount: Int { type == .map ? patch.fieldNames.count : 1 }
 

@@ -15,7 +15,7 @@ extension MCPTool {
         stateKey, text("path"), number("start", about: "The first line or list item, to read a long one in parts."),
         text("field"), revision("at", about: "Read the value as it was at this revision."),
         flag("schema", about: "Read the key's JSON Schema instead."),
-      ], isCore: true,
+      ], isCore: true, alwaysReturned: ["state_key"],
       handler: { try await $0.getState() }),
     MCPTool(
       name: "state_list",
@@ -64,7 +64,8 @@ extension MCPTool {
       name: "state_delete",
       description: "Delete a shared value. The call fails if the value has changed since you read it.",
       method: .delete, path: "state/{state_key}", effect: .destroys,
-      arguments: [stateKey, revision("if_revision", about: "The revision from state_get.").required]),
+      arguments: [stateKey, revision("if_revision", about: "The revision from state_get.").required],
+      handler: { try await $0.deleteState() }),
     MCPTool(
       name: "state_changes",
       description: """
