@@ -67,12 +67,10 @@ extension SwarmState {
 
 extension SwarmMachine {
   private static let agentSweepInterval: Int64 = 3_600_000
-  /// So few names are not worth a look at every key.
-  private static let fewAgents = 64
 
   /// Writes an entry if there are agents to forget. Looks at most once an hour.
   mutating func sweepAgents() {
-    guard core.horizon.revision > 0, core.agents.numbers.count + core.roster.rows.count > SwarmMachine.fewAgents else {
+    guard core.horizon.revision > 0, core.agents.numbers.count + core.roster.rows.count > options.fewAgents else {
       return
     }
     if let last = agentsSweptAt, (0..<SwarmMachine.agentSweepInterval).contains(instant.wall - last) { return }

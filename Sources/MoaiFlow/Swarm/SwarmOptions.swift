@@ -61,6 +61,8 @@ public struct SwarmOptions: Sendable {
   package var writersPatience = Duration.zero
   /// What all who apply this swarm's entries must agree on.
   package var tableLimits = TableLimits()
+  /// With at most so many names, the swarm forgets no agents, because that needs a look at every key.
+  package var fewAgents = 64
   /// Why the journal will never take an entry of so many bytes.
   package var entryRefusal: @Sendable (Int) -> JournalError? = { _ in nil }
   /// Told after each append whether the journal took it, nil or why not, and how many bytes that were.

@@ -26,7 +26,7 @@ struct DocumentLedger {
         if let problem { broken.append(("§6.6", "the rewind of \(agent) in \(key) \(problem)")) }
       } else if var intent = seen.documentIntents[entry.id] {
         if isAgain { intent.isWhole = false }
-        if let problem = intent.violation(from: old, to: new, mayStay: restored(since: intent.ambiguousBase)) {
+        if let problem = intent.violation(from: old, to: new) {
           broken.append(("§4.13", "\(key): the write \(problem)"))
         }
       }
@@ -34,13 +34,6 @@ struct DocumentLedger {
     }
     if case .state(.rewind) = entry.command { lastRewind = cursor.revision }
     return broken
-  }
-
-  /// The markers that a rewind brought back after an ambiguous base. That base may lack them, and a write that lacks
-  /// them too then removes nothing (rule §4.15).
-  private func restored(since base: Revision?) -> Set<String> {
-    guard let base, base < lastRewind else { return [] }
-    return Set(additions.filter { $0.value.contains { $0.isRewind && $0.revision > base } }.keys)
   }
 
   private func violation(

@@ -9,7 +9,9 @@ extension RunJudge {
     let effects = chronicle.effects
     // A patch that was overtaken has no effect, and its ID stays free for the next attempt.
     let decided = chronicle.entries.indices.filter { index in
-      !(chronicle.entries[index].entry.followsDocumentRules && chronicle.entries[index].outcome.result.isOvertaken)
+      let step = chronicle.entries[index]
+      return step.verdict != .refused(.notValidated)
+        && !(step.entry.followsDocumentRules && step.outcome.result.isOvertaken)
     }
     let stored = Dictionary(grouping: decided, by: { chronicle.entries[$0].entry.id })
     for id in seen.commandOrder {

@@ -275,9 +275,11 @@ extension RunJudge {
     }
   }
 
-  /// Gives the model what it cannot work out: the result of a rewind, and whether a kept write went with its key.
+  /// Gives the model what it cannot work out: the result of a rewind, whether a kept write went with its key, and
+  /// whether a verdict was out of date.
   private static func inform(_ model: inout PlainModel, of entry: Entry, _ outcome: Outcome, in replay: SwarmState) {
     model.rewound = nil
+    model.lacksVerdict = if case .refused(.state(.notValidated)) = outcome.result { !outcome.isRepeat } else { false }
     switch (entry.command, outcome.result) {
     case (.state(.rewind), .state):
       model.rewound = Dictionary(uniqueKeysWithValues: entry.keys.compactMap(replay.reading).map { ($0.key, $0) })

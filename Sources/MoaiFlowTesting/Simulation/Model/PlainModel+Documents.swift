@@ -14,6 +14,14 @@ extension PlainModel {
     return .refused(.document)
   }
 
+  /// §4.19, for the two keywords that `SimulatedEditor` uses.
+  func checkSchema(of key: StateKey) throws(PlainVerdict.Reason) {
+    guard let limits = policy(of: key)?.schema?.json["properties"], let value = value(of: key) else { return }
+    let isLogShort = Int64(value["log"]?.arrayValue?.count ?? 0) <= limits["log"]?["maxItems"]?.intValue ?? .max
+    let isNumberSmall = value["plain"]?.intValue ?? 0 <= limits["plain"]?["maximum"]?.intValue ?? .max
+    guard isLogShort, isNumberSmall else { throw .schemaViolation }
+  }
+
   /// The plain write that has the same effect as a patch, or nil if the patch changes nothing.
   func plainWrite(for patch: PatchWrite, of write: KeyWrite) throws(PlainVerdict.Reason) -> KeyWrite? {
     guard write.condition == keys[write.key]?.revision ?? 0 else { throw .changedSincePlanned }

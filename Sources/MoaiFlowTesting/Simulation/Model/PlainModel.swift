@@ -103,6 +103,8 @@ struct PlainModel {
   var keptWrites: Set<Revision> = []
   /// If the next entry is a rewind that the swarm accepted, the keys that it left.
   var rewound: [StateKey: StateReading]?
+  /// Whether the next entry has no current verdict for a key with a schema.
+  var lacksVerdict = false
   /// The milliseconds by which the last entry extended leases.
   private(set) var outage: Int64?
   private(set) var followsCorrectedRules = false
@@ -170,6 +172,7 @@ struct PlainModel {
       return first.hash == entry.requestHash ? .repeated(first.verdict) : .mismatch
     }
     if case .agent(.fail) = entry.command, delay > 1_000 { return .agent(.unchanged) }
+    if lacksVerdict { return .refused(.notValidated) }
     let verdict = decideAction(of: entry)
     if verdict != .refused(.replica), verdict != .refused(.changedSincePlanned) || !entry.followsDocumentRules {
       remembered[name] = Remembered(
@@ -326,6 +329,7 @@ struct PlainModel {
     let before = keys
     do throws(PlainVerdict.Reason) {
       for write in writes { try apply(write, by: &writer) }
+      for write in writes where write.document?.patch.isEmpty != true { try checkSchema(of: write.key) }
     } catch {
       keys = before
       return .failure(error)

@@ -32,7 +32,7 @@ indirect enum PlainVerdict: Equatable {
     case conditionFailed, typeMismatch, strategyMismatch, counterOverflow, valueTooLarge, tooManySiblings, notAllowed
     case boundExceeded, clockAhead, replica, agent, task, message, consensus, reservation, question, futureBase,
       baseTrimmed,
-      changedSincePlanned, document,
+      changedSincePlanned, document, schemaViolation, notValidated,
       notThere, limit,
       other
   }
@@ -118,7 +118,8 @@ extension PlainVerdict.Reason {
     case .baseTrimmed: self = .baseTrimmed
     case .changedSincePlanned: self = .changedSincePlanned
     case .boundExceeded: self = .boundExceeded
-    case .schemaViolation, .notValidated: self = .other
+    case .schemaViolation: self = .schemaViolation
+    case .notValidated: self = .notValidated
     @unknown default: self = .other
     }
   }

@@ -75,8 +75,6 @@ package struct DocumentIntent: Sendable {
   package var removed: Set<String>
   /// False if a settlement has dropped some of the write's changes.
   package var isWhole = true
-  /// Set if the base is the revision of the author's own write, which may have merged changes that the author lacks.
-  package var ambiguousBase: Revision?
 
   package init(from seen: StateValue?, to written: StateValue?) {
     let before = Set(DocumentWorkload.markers(in: seen))
@@ -86,16 +84,14 @@ package struct DocumentIntent: Sendable {
   }
 
   /// What is wrong if the accepted write turned one stored value into another (rule §4.13). Nil if nothing is.
-  ///
-  /// - Parameter mayStay: markers whose removal the write need not repeat.
-  package func violation(from old: StateValue?, to new: StateValue?, mayStay: Set<String> = []) -> String? {
+  package func violation(from old: StateValue?, to new: StateValue?) -> String? {
     let change = DocumentIntent(from: old, to: new)
     let present = DocumentWorkload.markers(in: new)
     let problems: [(String, Set<String>)] = [
       ("removed what its author had not seen or had kept", change.removed.subtracting(removed)),
       ("brought back what its author had not added", change.added.subtracting(added)),
       ("lost what its author added", isWhole ? added.subtracting(present) : []),
-      ("kept what its author removed", isWhole ? removed.subtracting(mayStay).intersection(present) : []),
+      ("kept what its author removed", isWhole ? removed.intersection(present) : []),
     ]
     if let (problem, markers) = problems.first(where: { !$0.1.isEmpty }) { return "\(problem): \(markers.sorted())" }
     let repeats = [old, new].map { DocumentWorkload.markers(in: $0) }.map { $0.count - Set($0).count }

@@ -113,6 +113,10 @@ package enum StepKind: Sendable, Hashable, CaseIterable {
   /// An agent writes a document and settles its conflicts, or takes back another agent's edits.
   case editDocument
   case rewindDocuments
+  /// The settings get a schema for a document.
+  case setSchema
+  /// Short-lived agents write and leave, and the swarm forgets them as weeks pass.
+  case forgetAgents
   /// A client edits a synchronized copy, or closes it and opens another.
   case editCopy
   case reopenCopy
@@ -164,6 +168,7 @@ struct RunCharacter {
       let others = weights.reduce(0) { $0 + $1.weight }
       weights += [
         (.editDocument, others), (.rewindDocuments, others / 12), (.crash, others / 20), (.restart, others / 30),
+        (.setSchema, aside.below(2) * others / 15), (.forgetAgents, aside.below(2) * others / 30),
       ]
     }
     sum = weights.reduce(0) { $0 + $1.weight }

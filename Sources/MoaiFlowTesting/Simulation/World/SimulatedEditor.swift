@@ -7,19 +7,23 @@ final class SimulatedEditor: Sendable {
   /// The value that the agent has of a key, and the bases that it may send for it.
   private struct Copy {
     let value: StateValue
-    let base: DocumentBase
-    /// The cursor of its last write, which is ambiguous if that write was merged.
-    var cursor: Cursor?
+    /// Nil after a write without a base.
+    let base: DocumentBase?
+    /// The revision and the cursor of its last write, which are ambiguous if that write was merged.
+    var references: [DocumentBase] = []
   }
 
   private let agent: SimulatedAgent
   private let log: RunLog
+  /// False in a run with a restore, after which a bare revision has another meaning (rule §4.15).
+  private let passesRevisions: Bool
   private let clock = SimulatedClock()
   private let copies = Mutex<[String: Copy]>([:])
 
-  init(_ agent: SimulatedAgent, log: RunLog) {
+  init(_ agent: SimulatedAgent, log: RunLog, passesRevisions: Bool) {
     self.agent = agent
     self.log = log
+    self.passesRevisions = passesRevisions
   }
 
   private var state: StateSynchronizer {
@@ -41,16 +45,14 @@ final class SimulatedEditor: Sendable {
       return
     }
     await clock.pass(workload.below(150))
-    if workload.chance(20) { return await writeWithoutBase(key, &documents, &workload) }
-    let edits = documents.edits(of: copy.value)
-    let value = DocumentWorkload.applying(edits, to: copy.value)
-    var write = DocumentWrite(workload.chance(50) ? .value(value) : .edits(edits), base: copy.base)
+    if workload.chance(20) { return await writeWithoutBase(key, to: copy, &documents, &workload) }
+    // Some writes change nothing.
+    let edits = workload.chance(10) ? [] : documents.edits(of: copy.value)
+    let value = edits.isEmpty ? copy.value : DocumentWorkload.applying(edits, to: copy.value)
+    var write = DocumentWrite(edits.isEmpty || workload.chance(50) ? .value(value) : .edits(edits), base: copy.base)
     if workload.chance(10) { write.base = .value(copy.value) }
+    if !copy.references.isEmpty, copy.base == nil || workload.chance(40) { write.base = workload.pick(copy.references) }
     var intent = DocumentIntent(from: copy.value, to: value)
-    if let cursor = copy.cursor, workload.chance(20) {
-      write = DocumentWrite(.value(value), base: .cursor(cursor))
-      intent.ambiguousBase = cursor.revision
-    }
     if value == copy.value, case .edits = write.content {
       // An insertion into a list that the agent's value lacks still applies if the stored value has that list.
       intent.added = Set(DocumentWorkload.markers(in: .array(edits.map(\.json))))
@@ -58,27 +60,37 @@ final class SimulatedEditor: Sendable {
       intent.isWhole = false
     }
     guard let (outcome, epoch) = await send(WriteRequest(key, document: write), intent, &workload) else { return }
-    if case .state(let state) = outcome.result, let result = state.keys.first, let base = result.document?.base {
-      let cursor = result.changed ? Cursor(epoch: epoch, revision: outcome.revision) : nil
-      copies.withLock { $0[name] = Copy(value: value, base: base, cursor: cursor) }
-    }
+    keep(value, of: key, after: outcome, in: epoch)
     if case .refused(.document(.conflict(let refused))) = outcome.result, let id = refused.id {
       await settle(id, intent, &workload)
     }
   }
 
+  /// Continues from the value that an accepted write sent, without reading the key.
+  private func keep(_ value: StateValue, of key: StateKey, after outcome: Outcome, in epoch: Epoch) {
+    guard case .state(let state) = outcome.result, let result = state.keys.first else { return }
+    var copy = Copy(value: value, base: result.document?.base)
+    copy.references = [result.revision, outcome.revision].map { .cursor(Cursor(epoch: epoch, revision: $0)) }
+    if passesRevisions { copy.references.append(.revision(result.revision)) }
+    copies.withLock { $0[key.description] = copy }
+  }
+
   /// Appends, or now and then changes a field with a plain write, which has no patch.
-  private func writeWithoutBase(_ key: StateKey, _ documents: inout DocumentWorkload, _ workload: inout Workload) async
-  {
-    guard key.description == "doc/text" || workload.chance(75) else {
-      let put = WriteRequest(key, .operations([.put(field: "plain", .int(Int64(workload.below(1_000))))]))
-      _ = await send(put, DocumentIntent(from: nil, to: nil), &workload)
-      return
+  private func writeWithoutBase(
+    _ key: StateKey, to copy: Copy, _ documents: inout DocumentWorkload, _ workload: inout Workload
+  ) async {
+    guard key.description == "doc/text" || workload.chance(60) else {
+      let operations = [StateOperation.put(field: "plain", .int(Int64(workload.below(4))))]
+      let put = WriteRequest(key, .operations(operations))
+      guard let (outcome, epoch) = await send(put, DocumentIntent(from: nil, to: nil), &workload) else { return }
+      return keep(StateValue.applying(operations, to: copy.value) ?? copy.value, of: key, after: outcome, in: epoch)
     }
     let edit = documents.append(to: key.description)
     let intent = DocumentIntent(from: nil, to: edit.json)
-    let outcome = await send(WriteRequest(key, document: DocumentWrite(.edits([edit]))), intent, &workload)?.outcome
-    if case .refused(.document(.conflict(let refused)))? = outcome?.result {
+    let write = WriteRequest(key, document: DocumentWrite(.edits([edit])))
+    guard let (outcome, epoch) = await send(write, intent, &workload) else { return }
+    keep(DocumentWorkload.applying([edit], to: copy.value), of: key, after: outcome, in: epoch)
+    if case .refused(.document(.conflict(let refused))) = outcome.result {
       log.violation("§4.16", "an append was refused: \(refused.conflicts)")
     }
   }
@@ -110,6 +122,16 @@ final class SimulatedEditor: Sendable {
       log.note(intent, of: id)
       _ = try? await state.settle(conflict, settlement, id: id)
     }
+  }
+
+  /// Limits the length of the map's log and its plain field, so that some writes of each kind are refused.
+  func setSchema(_ dice: SplitMix64) async {
+    var workload = Workload(random: dice)
+    var settings = workload.settings()
+    let limits: StateValue = ["log": ["maxItems": StateValue(1 + workload.below(6))], "plain": ["maximum": 2]]
+    guard let schema = try? KeySchema(["properties": limits]) else { return log.violation("§4.19", "no schema") }
+    settings.policies.append(KeyPolicy(pattern: GlobPattern("doc/map"), merge: MergeRules(), schema: schema))
+    await agent.submit(Request(author: .operator, id: workload.commandID(), body: .settings(settings)), &workload)
   }
 
   func rewind(_ target: AgentID, _ dice: SplitMix64) async {

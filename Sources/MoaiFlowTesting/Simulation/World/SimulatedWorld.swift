@@ -37,6 +37,7 @@ final class SimulatedWorld: Sendable {
     options.resumesLeases = random.below(2) == 0
     options.signatureVerifier = SimulatedSignatures()
     options.clock = SimulatedClock()
+    options.fewAgents = 0
     options.stalenessLimit = .milliseconds(SimulatedWorld.stalenessLimit)
     // The dice for that are thrown aside, so that the others stay the runs that they were.
     var aside = random
@@ -50,7 +51,8 @@ final class SimulatedWorld: Sendable {
     let courier = courier
     func link() -> SimulatedLink { SimulatedLink(hosts: hosts, courier: courier, seed: random.next()) }
     agents = Workload.agents.map { SimulatedAgent(name: $0, link: link(), log: log) }
-    editors = agents.map { SimulatedEditor($0, log: log) }
+    let mayRestore = SimulationPlan(seed: seed, hubs: hubs).steps.contains { $0.kind == .restoreBackup }
+    editors = agents.map { SimulatedEditor($0, log: log, passesRevisions: !mayRestore) }
     workers = Workload.workers.map {
       SimulatedWorker(SimulatedAgent(name: $0, link: link(), log: log), wall: { wall.now })
     }
@@ -190,6 +192,8 @@ final class SimulatedWorld: Sendable {
       await voters[dice.below(voters.count)].vote(dice)
     case .editDocument: await editors[dice.below(editors.count)].edit(dice)
     case .rewindDocuments: await editors[dice.below(editors.count)].rewind(agent.name, dice)
+    case .setSchema: await editors[dice.below(editors.count)].setSchema(dice)
+    case .forgetAgents: await forgetAgents(&dice)
     case .editCopy, .reopenCopy: preconditionFailure("only a CopyWorld has copies")
     case .partition: await partition(&dice)
     case .backUp: await attempt { try await self.disk.backUp() }
@@ -210,6 +214,25 @@ final class SimulatedWorld: Sendable {
       if let steady { courier.send { _ = try? await steady.link.heartbeat(Heartbeat(), of: steady.name) } }
       for host in hosts { await host.running?.swarm.superviseAgents(now: disk.time.now) }
       await clock.pass(400)
+    }
+  }
+
+  /// A name goes after two sweeps with a trim between them. A later visitor can then get its number.
+  private func forgetAgents(_ dice: inout SplitMix64) async {
+    for _ in 0..<3 {
+      var workload = Workload(random: SplitMix64(seed: dice.next()))
+      let visitor = SimulatedAgent(name: "visitor-\(workload.below(1_000))", link: agents[0].link, log: log)
+      let commands: [AgentCommand] = [.register(visitor.name, AgentProfile.Change()), .unregister(visitor.name)]
+      for command in commands {
+        await visitor.submit(Request(author: visitor.name, id: workload.commandID(), body: .agent(command)), &workload)
+        if workload.chance(30) { await visitor.write(SplitMix64(seed: dice.next())) }
+      }
+      disk.time.jump(by: 8 * 24 * 3_600_000)
+      await agents[0].write(SplitMix64(seed: dice.next()))
+      guard let swarm = host(&dice).running?.swarm else { continue }
+      _ = try? await swarm.trimHistory()
+      await swarm.superviseAgents(now: disk.time.now)
+      await clock.pass(50)
     }
   }
 
