@@ -45,8 +45,17 @@ struct AmbiguousBase: Sendable {
       return !(conflict.index != nil && written == [] || conflict.line != nil && written == "")
     }
     return DocumentPatch.steps(from: conflict.stored, to: written).allSatisfy { step in
-      let replacesOneValue = step.index == nil && step.line == nil && step.new != nil
+      let replacesOneValue =
+        step.index == nil && step.line == nil && step.new != nil && !namesItemByPosition(step.path, in: conflict.stored)
       return (step.onlyInserts || replacesOneValue) && !isRevert(step, below: conflict.path)
+    }
+  }
+
+  /// A change of such an item may be the author's own new item, in the place of one that it has not seen.
+  private func namesItemByPosition(_ path: DocumentPath, in part: StateValue?) -> Bool {
+    path.segments.indices.contains { level in
+      Int(path.segments[level].string) != nil
+        && part?[path: DocumentPath(segments: Array(path.segments[..<level]))]?.arrayValue != nil
     }
   }
 
