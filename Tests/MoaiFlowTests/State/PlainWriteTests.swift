@@ -77,7 +77,9 @@ import Testing
       if PlainWrite(command) != nil { plainChanges += found.changes.count }
       guard revision % 7 == 0 else { continue }
       let (saved, wanted) = (short.prepareCheckpoint().update, long.prepareCheckpoint().update)
-      try #require(saved.upserted == wanted.upserted && saved.header == wanted.header, "\(revision)")
+      // A base proves that the author saw the value, so only the write without a base is noted as unchanged.
+      let records = [saved, wanted].map { $0.upserted.filter { $0.position.table != CheckpointTable.unchangedWrites } }
+      try #require(records[0] == records[1] && saved.header == wanted.header, "\(revision)")
     }
     #expect(short.fingerprint == long.fingerprint)
     #expect(plainChanges > 200)
