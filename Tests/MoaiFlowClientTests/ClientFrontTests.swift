@@ -13,7 +13,8 @@ struct ClientFrontTests {
   private static let hello = #"{"status": "ok", "id": "1"}"#
   private static let swarms = #"{"next": null, "swarms": [{"swarm": "default"}]}"#
 
-  private func client(_ url: String, patience: Duration = .seconds(20), token: String? = nil) throws -> HubClient {
+  /// The default patience is long, because other tests can keep all threads busy for a minute.
+  private func client(_ url: String, patience: Duration = .seconds(300), token: String? = nil) throws -> HubClient {
     var options = HubClientOptions()
     options.patience = patience
     options.longestPause = .milliseconds(100)
@@ -194,7 +195,7 @@ struct ClientFrontTests {
     let problem = #"{"code": "engine_failed", "status": 503, "title": "", "detail": "the disk is full"}"#
     return try PlayedServer { _, _ in
       PlayedServer.answer(
-        "503 Service Unavailable", ["Retry-After": "60"], type: "application/problem+json", body: problem)
+        "503 Service Unavailable", ["Retry-After": "3600"], type: "application/problem+json", body: problem)
     }
   }
 

@@ -5,7 +5,7 @@ import Testing
 @testable import MoaiFlow
 
 /// A full sync lists a copy as agreeing only after that copy has confirmed the result (rule §5.9).
-@Suite struct CopySyncTests {
+@Suite(.patience) struct CopySyncTests {
   private var doc: DocumentBench
   private let clock = ManualClock()
   private let ann: ScriptedCopy
@@ -80,7 +80,7 @@ import Testing
   }
 
   // The clock of these syncs does not advance, so a sync that waited for its timeout would never end.
-  @Test("§5.9 a default sync with a quorum does not wait for a copy that is gone", .timeLimit(.minutes(1)))
+  @Test("§5.9 a default sync with a quorum does not wait for a copy that is gone")
   func goneCopy() async throws {
     try await ben.disconnect()
     doc.bench.time.now += Swarm.copyReconnectGrace

@@ -92,7 +92,11 @@ final class ScriptedCopy {
   /// Waits for the next request of a sync, and confirms it.
   func confirm() async throws {
     try await receive()
-    while confirmable.isEmpty { try await receive(waits: true) }
+    while confirmable.isEmpty {
+      // A cancelled wait returns at once, so a test would spin after its time limit.
+      try Task.checkCancellation()
+      try await receive(waits: true)
+    }
     let request = confirmable[0]
     confirmable.removeAll { $0 == request }
     confirmed.insert(request)
