@@ -20,6 +20,8 @@ from suite_results import LOG, STATUS
 
 # Seconds that an interrupted suite gets to stop its servers.
 GRACE = 10
+# The lines shown from the end of a log as soon as its suite fails.
+EARLY_LINES = 30
 
 
 def stop(process: subprocess.Popen[bytes]) -> None:
@@ -51,6 +53,9 @@ def record(folder: Path, minutes: float, command: list[str]) -> int:
     seconds = time.monotonic() - start
     (folder / STATUS).write_text(json.dumps({"status": status, "seconds": seconds}))
     print(f"{seconds:5.0f} s  {folder.name}" + (f" FAILED, see {folder / LOG}" if status else ""))
+    if status:
+        # The table has more of the log, but CI may stop the run before the table is printed.
+        print(*(folder / LOG).read_text(errors="replace").splitlines()[-EARLY_LINES:], sep="\n")
     return status
 
 
