@@ -886,6 +886,7 @@ export interface Problem {
 }
 
 export type ErrorCode =
+  | "already_applied"
   | "bound_exceeded"
   | "busy"
   | "changed_since_planned"
