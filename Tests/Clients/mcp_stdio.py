@@ -6,6 +6,9 @@ import json
 import os
 import signal
 import subprocess
+from typing import ClassVar
+
+from mcp_results import OutputSchemas
 
 
 class Died(Exception):
@@ -25,7 +28,12 @@ def kill_hub(data):
 
 class Server:
     """One agent's server. Given `dies_at`, a tool and a number, it is killed at its so-manieth call of that tool:
-    "before" the request is sent, when it has been "sent", or when it is "done" but nobody has read the answer."""
+    "before" the request is sent, when it has been "sent", or when it is "done" but nobody has read the answer.
+
+    Each successful tool call is checked against the tool's `outputSchema`."""
+
+    # Shared, so that only a program's first server gets an additional request.
+    schemas: ClassVar = collections.defaultdict(OutputSchemas)
 
     def __init__(self, command, dies_at=None, moment="before"):
         self.process = subprocess.Popen(
@@ -49,6 +57,8 @@ class Server:
         if moment == "done":
             self.kill()
         assert answer["id"] == self.requests, answer
+        if method == "tools/call":
+            self.schemas[self.process.args[0]].check(params, answer["result"], lambda: self.ask("tools/list"))
         return answer["result"]
 
     def answer(self):

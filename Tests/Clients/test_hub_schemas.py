@@ -6,6 +6,7 @@ import threading
 import urllib.request
 
 import pytest
+from mcp_results import OutputSchemas
 from real_hub import RealHub
 from test_hub_documents import Caller, error, ok
 
@@ -74,8 +75,13 @@ def test_a_full_sync_reports_an_invalid_response(ann):
 
 
 def call_tool(ann, name, **arguments):
-    body = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": name, "arguments": arguments}}
-    result = ok(ann.send("POST", "/mcp?agent_id=ann", body, Accept="application/json, text/event-stream"))["result"]
+    def request(method, params):
+        body = {"jsonrpc": "2.0", "id": 1, "method": method, "params": params}
+        return ok(ann.send("POST", "/mcp?agent_id=ann", body, Accept="application/json, text/event-stream"))["result"]
+
+    params = {"name": name, "arguments": arguments}
+    result = request("tools/call", params)
+    OutputSchemas().check(params, result, lambda: request("tools/list", {}))
     return result.get("isError", False), result["content"][0]["text"]
 
 

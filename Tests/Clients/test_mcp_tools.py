@@ -16,29 +16,6 @@ from scratch_folder import ScratchFolder
 from wrong_clock import set_wrong
 
 PROGRAM = os.path.abspath(os.environ.get("MOAI_FLOW", ".build/debug/moai-flow"))
-#: Of the types that schemas of answers name.
-TYPES = {"object": dict, "array": list, "string": str, "integer": int, "boolean": bool, "null": type(None)}
-
-
-def fault(value, schema, place=""):
-    """Why a value is not as its schema says; None: it is. Clients that look throw such an answer away."""
-    if "anyOf" in schema:
-        faults = [fault(value, one, place) for one in schema["anyOf"]]
-        return None if None in faults else faults[0]
-    kind = TYPES.get(schema.get("type"), object)
-    if not isinstance(value, kind) or (kind is int and isinstance(value, bool)):
-        return f"{place} is {value!r}, no {schema['type']}"
-    if value not in schema.get("enum", [value]):
-        return f"{place} is {value!r}"
-    inner = []
-    if isinstance(value, dict):
-        missing = [name for name in schema.get("required", []) if name not in value]
-        if missing:
-            return f"{place} lacks {missing}"
-        inner = [(value[name], one, name) for name, one in schema.get("properties", {}).items() if name in value]
-    elif isinstance(value, list):
-        inner = [(element, schema.get("items", {}), str(number)) for number, element in enumerate(value)]
-    return next(filter(None, (fault(one, its, f"{place}/{name}") for one, its, name in inner)), None)
 
 
 class ToolTests(unittest.TestCase):
@@ -54,7 +31,7 @@ class ToolTests(unittest.TestCase):
         cls.url = hub.stdout.readline().split()[-1]
         server = Server([PROGRAM, "mcp", "--data", cls.data, "--agent", "ann"])
         tools = server.ask("tools/list")["tools"]
-        cls.schemas = {tool["name"]: tool["outputSchema"] for tool in tools}
+        cls.names = {tool["name"] for tool in tools}
         cls.readers = {tool["name"] for tool in tools if tool["annotations"].get("readOnlyHint")}
         server.end()
 
@@ -71,12 +48,11 @@ class ToolTests(unittest.TestCase):
             answer, is_error = server.call(tool, **arguments)
             self.assertFalse(is_error, (tool, answer))
             call.left.discard(tool)
-            self.assertIsNone(fault(answer, self.schemas[tool]), (tool, arguments))
             if tool not in self.readers and "show" not in arguments:
                 self.assertNotIn("same call", answer.get("shortened", ""), f"{tool} would do it again")
             return answer
 
-        call.left = set(self.schemas)
+        call.left = set(self.names)
         call.server = server
         call.refused = lambda tool, **arguments: self.refused(server, tool, arguments)
         return call

@@ -121,7 +121,10 @@ class Stored(unittest.TestCase):
 class Offered(unittest.TestCase):
     def test_no_command_route_field_or_tool_is_gone(self) -> None:
         released = pathlib.Path(__file__).with_name("interface.txt").read_text().splitlines()
-        self.assertEqual(sorted(set(released) - set(interface(PROGRAM))), [])
+        # A read of a key's schema never had these fields. test_mcp_results.py checks that a read of a value has them.
+        fields = ("agent_id", "crdt_type", "cursor", "revision", "strategy", "timestamp", "version")
+        untrue = {f"tool state_get answer.{name} is always there" for name in fields}
+        self.assertEqual(sorted(set(released) - untrue - set(interface(PROGRAM))), [])
 
 
 if __name__ == "__main__":
