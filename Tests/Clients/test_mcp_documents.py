@@ -209,6 +209,122 @@ def test_after_a_trim_a_revision_works_at_once_if_the_agent_has_read_again():
             assert (read.value, unread.value) == (["a"], ["x", "b", "a"])
 
 
+PLAN = {"log": ["start"], "status": "open", "docs": "open"}
+BOBS_PLAN = PLAN | {"log": ["start", "from bob"], "docs": "written"}
+# Each of Ann's writes returns a revision whose value has Bob's changes.
+OWN_WRITES = {
+    "merged": lambda ann, base: ann.set(PLAN | {"status": "busy"}, base=base),
+    "unchanged": lambda ann, base: ann.set(PLAN, base=base),
+    "edit": lambda ann, _: ann.update({"op": "set", "path": "/status", "old": "open", "value": "busy"}),
+    "plain": lambda ann, _: ann.update({"op": "put", "field": "status", "value": "busy"}),
+}
+
+
+def write_after_bob(ann, bob, write="merged", base="base"):
+    """Returns the response to Ann's write."""
+    ann.set(PLAN)
+    reading = ann.get()
+    bob.set(BOBS_PLAN, base=bob.get()["base"])
+    return OWN_WRITES[write](ann, reading[base])
+
+
+@pytest.mark.parametrize("field", ["revision", "cursor"])
+@pytest.mark.parametrize("write", OWN_WRITES)
+def test_a_revision_of_an_own_write_removes_an_item_only_after_a_read(ann, bob, write, field):
+    base = write_after_bob(ann, bob, write)[field]
+    assert ("/log", "ambiguous_base") in reasons(ann.set(PLAN | {"status": "done"}, base=base, fails=True))
+    assert bob.value["log"] == BOBS_PLAN["log"]
+    ann.set(PLAN, base=ann.get()[field])
+    assert bob.value == PLAN
+
+
+def test_a_read_needs_no_earlier_refusal_but_must_show_the_whole_value(ann, bob):
+    revision = write_after_bob(ann, bob)["revision"]
+    ann.get(path="/status")
+    ann.set(PLAN, base=revision, fails=True)
+    other = Agent(ann.server, f"{ann.key}-other")
+    write_after_bob(other, Agent(bob.server, other.key))
+    other.set(PLAN, base=other.get()["revision"])
+    assert other.value == PLAN
+
+
+def test_a_part_that_a_response_showed_may_get_a_third_value(ann, bob):
+    merged = write_after_bob(ann, bob, base="revision")
+    ann.set(merged["value"] | {"docs": "reviewed"}, base=merged["revision"])
+    assert bob.value == BOBS_PLAN | {"status": "busy", "docs": "reviewed"}
+
+
+def test_a_part_that_no_response_showed_may_not_get_a_third_value(ann, bob):
+    merged = write_after_bob(ann, bob)
+    assert "value" not in merged
+    problem = ann.set(BOBS_PLAN | {"docs": "reviewed"}, base=merged["revision"], fails=True)
+    assert reasons(problem) == [("/docs", "ambiguous_base")]
+
+
+@pytest.mark.parametrize("docs", [{}, {"docs": "open"}], ids=["removed", "reverted"])
+def test_a_part_that_a_response_showed_is_not_removed_or_reverted(ann, bob, docs):
+    merged = write_after_bob(ann, bob, base="revision")
+    value = {"log": BOBS_PLAN["log"], "status": "busy"} | docs
+    assert reasons(ann.set(value, base=merged["revision"], fails=True)) == [("/docs", "ambiguous_base")]
+    ann.set(value, base=ann.get()["revision"])
+    assert bob.value == value
+
+
+@pytest.mark.parametrize("write", OWN_WRITES)
+def test_if_revision_from_an_own_write_does_not_overwrite_unseen_changes(ann, bob, write):
+    revision = write_after_bob(ann, bob, write)["revision"]
+    assert ann.set(PLAN | {"status": "done"}, if_revision=revision, fails=True)["code"] == "condition_failed"
+    assert bob.value["log"] == BOBS_PLAN["log"]
+    ann.set(PLAN, if_revision=ann.get()["revision"])
+    assert bob.value == PLAN
+
+
+def test_if_revision_from_an_own_write_is_accepted_if_nothing_is_lost(ann, bob):
+    revision = write_after_bob(ann, bob)["revision"]
+    assert "warning" not in ann.set(BOBS_PLAN | {"status": "done"}, if_revision=revision)
+
+
+def test_a_completion_with_such_an_if_revision_is_refused_and_keeps_its_task(ann, bob):
+    write = {"state_key": ann.key, "value": PLAN, "if_revision": write_after_bob(ann, bob)["revision"]}
+    token = ann.call("task_add", payload=1, lease_ms=600_000)["lease"]["token"]
+    assert ann.call("task_complete", token=token, writes=[write], fails=True)["code"] == "condition_failed"
+    assert ann.value["log"] == BOBS_PLAN["log"]
+    assert ann.call("task_complete", token=token, writes=[write])["state"] == "completed"
+
+
+@pytest.mark.parametrize("has_read", [False, True])
+@pytest.mark.parametrize(("tool", "arguments"), [
+    ("state_update", {"ops": [{"op": "put", "field": "log", "value": []}]}), ("state_delete", {})])
+def test_an_update_or_deletion_with_such_an_if_revision_warns(ann, bob, tool, arguments, has_read):
+    revision = write_after_bob(ann, bob)["revision"]
+    if has_read:
+        ann.get()
+    response = ann.call(tool, if_revision=revision, **arguments)
+    assert ("had not seen" in response.get("warning", "")) != has_read
+
+
+@pytest.mark.parametrize("value", [FILLER * 2, list(range(1_200)), {"text": FILLER * 2}], ids=["text", "list", "map"])
+def test_a_truncated_read_has_no_base(ann, value):
+    ann.set(value)
+    assert "base" not in ann.get(max_bytes=4096)
+    assert "base" in ann.get(max_bytes=200_000)
+
+
+@pytest.mark.parametrize(("first", "changed"), [(["one", "two"], ["two"]), (5, 6)], ids=["job", "count"])
+def test_a_register_refuses_the_second_of_two_equal_changes_from_a_revision(ann, bob, first, changed):
+    ann.set(first)
+    revisions = [agent.get()["revision"] for agent in (ann, bob)]
+    ann.set(changed, base=revisions[0])
+    assert bob.set(changed, base=revisions[1], fails=True)["code"] == "condition_failed"
+
+
+def test_a_register_merges_independent_changes_from_a_revision(ann, bob):
+    ann.set(["one", "two", "three"])
+    revisions = [agent.get()["revision"] for agent in (ann, bob)]
+    ann.set(["two", "three"], base=revisions[0])
+    assert bob.set(["one", "two", "three", "four"], base=revisions[1])["value"] == ["two", "three", "four"]
+
+
 def test_an_equal_number_from_both_sides_is_accepted_with_a_warning(ann, bob):
     ann.set({"usage": {"calls": 1}})
     base = ann.get()["base"]
