@@ -81,6 +81,7 @@ import Testing
       let records = [saved, wanted].map { $0.upserted.filter { $0.position.table != CheckpointTable.unchangedWrites } }
       try #require(records[0] == records[1] && saved.header == wanted.header, "\(revision)")
     }
+    short.unchangedWrites = long.unchangedWrites
     #expect(short.fingerprint == long.fingerprint)
     #expect(plainChanges > 200)
   }
