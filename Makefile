@@ -109,6 +109,8 @@ lint: lint-swift lint-python lint-other ## check the formatting and types of Swi
 .PHONY: lint-swift
 lint-swift:
 	swift format lint --strict --parallel --recursive $(FORMATTED)
+	@! grep -rnE '\bPipe\(\)|\b(process|shell)\.run\(\)' --include='*.swift' --exclude=LaunchLock.swift \
+	  Tests/*Tests Tests/ProcessTestSupport || { echo 'error: use Pipe.forChild() and Process.start()'; exit 1; }
 
 .PHONY: lint-other
 lint-other: test-tools

@@ -167,13 +167,15 @@ let package = Package(
     .testTarget(
       name: "MoaiFlowSQLiteTests",
       dependencies: [
-        "MoaiFlow", "MoaiFlowSQLite", "MoaiFlowTesting", .product(name: "GRDB", package: "GRDB.swift"),
+        "MoaiFlow", "MoaiFlowSQLite", "MoaiFlowTesting", "ProcessTestSupport",
+        .product(name: "GRDB", package: "GRDB.swift"),
       ],
       swiftSettings: features),
     .testTarget(
       name: "MoaiFlowClusterTests",
       dependencies: [
         "FuzzTargets", "MoaiCRDT", "MoaiFlow", "MoaiFlowCluster", "MoaiFlowNATS", "MoaiFlowTesting",
+        "ProcessTestSupport",
       ],
       swiftSettings: features),
     .testTarget(
@@ -215,7 +217,7 @@ let package = Package(
       swiftSettings: features),
     .testTarget(
       name: "SimulationTests",
-      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting", "simulate"],
+      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting", "ProcessTestSupport", "simulate"],
       exclude: ["PlantedBugs"],
       swiftSettings: features),
     .testTarget(

@@ -50,10 +50,11 @@ import Testing
       "PATH": try MoaiFlowProcess.program().deletingLastPathComponent().path + ":/usr/bin:/bin",
       "CLAUDE_PROJECT_DIR": project ?? folder, "HOME": (project ?? folder) + "/home",
     ]
-    let (standardInput, output) = (Pipe(), Pipe())
+    let standardInput = Pipe.forChild()
+    let output = Pipe.forChild()
     process.standardInput = standardInput
     process.standardOutput = output
-    try process.run()
+    try process.start()
     try standardInput.fileHandleForWriting.write(contentsOf: Data(input.utf8))
     try standardInput.fileHandleForWriting.close()
     let printed = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import ProcessTestSupport
+
 /// The sources that these tests belong to.
 enum Checkout {
   /// What a command prints that runs in the root folder; it must succeed.
@@ -11,9 +13,9 @@ enum Checkout {
     process.currentDirectoryURL = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
       .deletingLastPathComponent()
     process.standardInput = FileHandle.nullDevice
-    let output = Pipe()
+    let output = Pipe.forChild()
     process.standardOutput = output
-    try process.run()
+    try process.start()
     let written = try output.fileHandleForReading.readToEnd() ?? Data()
     process.waitUntilExit()
     try #require(process.terminationStatus == 0, "\(command)")

@@ -158,9 +158,9 @@ struct FaultTests {
         "-c", #""$0" state set "$(printf 'a\377')" 1 --data "$1" --agent a 2>&1"#, try MoaiFlowProcess.program().path,
         moai.folder,
       ]
-      let output = Pipe()
+      let output = Pipe.forChild()
       shell.standardOutput = output
-      try shell.run()
+      try shell.start()
       let text = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
       shell.waitUntilExit()
       #expect(shell.terminationStatus == 2)

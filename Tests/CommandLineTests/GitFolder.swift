@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import ProcessTestSupport
+
 /// A folder in which git runs as nobody has configured it.
 struct GitFolder {
   let path: String
@@ -13,10 +15,10 @@ struct GitFolder {
       + arguments
     process.environment = ProcessInfo.processInfo.environment.filter { !$0.key.hasPrefix("GIT_") }
       .merging(["GIT_CONFIG_GLOBAL": "/dev/null", "GIT_CONFIG_NOSYSTEM": "1", "LC_ALL": "C"]) { $1 }
-    let errors = Pipe()
+    let errors = Pipe.forChild()
     process.standardOutput = FileHandle.nullDevice
     process.standardError = errors
-    try process.run()
+    try process.start()
     let said = String(decoding: try errors.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
     process.waitUntilExit()
     try #require(process.terminationStatus == 0, "git \(arguments): \(said)")

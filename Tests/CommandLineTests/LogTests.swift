@@ -91,7 +91,7 @@ struct LogTests {
       try following.output.close()
       #expect(following.waitForEnd() == 141)
       if hub == nil { continue }
-      let pipe = Pipe()
+      let pipe = Pipe.forChild()
       try pipe.fileHandleForReading.close()
       let answer = try moai.run(["log"], output: pipe.fileHandleForWriting)
       #expect(answer.status == 141 && answer.errors.isEmpty, "\(answer)")

@@ -20,7 +20,8 @@ struct PathTests {
     try FileManager.default.createDirectory(atPath: here, withIntermediateDirectories: true)
     func run(_ arguments: String...) throws -> String {
       let process = Process()
-      let (output, errors) = (Pipe(), Pipe())
+      let output = Pipe.forChild()
+      let errors = Pipe.forChild()
       process.executableURL = try MoaiFlowProcess.program()
       process.currentDirectoryURL = URL(filePath: here)
       process.arguments = arguments
@@ -28,7 +29,7 @@ struct PathTests {
       process.standardOutput = output
       process.standardError = errors
       process.standardInput = FileHandle.nullDevice
-      try process.run()
+      try process.start()
       let text = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
       let problem = String(decoding: try errors.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
       process.waitUntilExit()
@@ -62,7 +63,7 @@ struct PathTests {
     process.currentDirectoryURL = URL(filePath: here)
     process.arguments = ["state", "incr", "n", "--agent", "ann", "--data", name]
     process.standardOutput = FileHandle.nullDevice
-    try process.run()
+    try process.start()
     process.waitUntilExit()
     #expect(process.terminationReason == .exit && process.terminationStatus == 0)
     #expect(FileManager.default.fileExists(atPath: "\(here)/\(name)/swarms.sqlite"))

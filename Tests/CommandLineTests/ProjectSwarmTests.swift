@@ -228,10 +228,11 @@ import Testing
     process.arguments = Self.asNobody + [try MoaiFlowProcess.program().path, "where", "--json", "--project", project]
     process.currentDirectoryURL = URL(fileURLWithPath: "/")
     process.environment = ["HOME": root + "/home", "PATH": "/usr/bin:/bin"]
-    let (output, errors) = (Pipe(), Pipe())
+    let output = Pipe.forChild()
+    let errors = Pipe.forChild()
     process.standardOutput = output
     process.standardError = errors
-    try process.run()
+    try process.start()
     let found = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
     let said = String(decoding: try errors.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
     process.waitUntilExit()
@@ -249,7 +250,7 @@ import Testing
     process.arguments = asNobody + [program, "--help"]
     process.standardOutput = FileHandle.nullDevice
     process.standardError = FileHandle.nullDevice
-    guard (try? process.run()) != nil else { return false }
+    guard (try? process.start()) != nil else { return false }
     process.waitUntilExit()
     return process.terminationStatus == 0
   }

@@ -77,7 +77,7 @@ import Testing
     try moai("answer", answered.question, "yes", "--agent", "kim").expectSuccess()
     #expect(try answered.asking.nextLine() == "yes")
     #expect(answered.asking.waitForEnd() == 0)
-    let errors = Pipe()
+    let errors = Pipe.forChild()
     let lost = try await ask(errors: errors.fileHandleForWriting)
     hub.stopAtOnce()
     #expect(lost.asking.waitForEnd() == 3)

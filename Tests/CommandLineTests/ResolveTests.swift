@@ -22,13 +22,13 @@ struct ResolveTests {
   @Test("with --lines each line is answered before the next one is sent")
   func linesAreAnsweredOneByOne() throws {
     let process = Process()
-    let input = Pipe()
-    let output = Pipe()
+    let input = Pipe.forChild()
+    let output = Pipe.forChild()
     process.executableURL = try MoaiFlowProcess.program()
     process.arguments = ["resolve", "--strategy", "lww", "--lines"]
     process.standardInput = input
     process.standardOutput = output
-    try process.run()
+    try process.start()
     for number in 1...3 {
       input.fileHandleForWriting.write(Data((ResolveTests.document(number, by: "a") + "\n").utf8))
       let answer = try JSONParser().parse([UInt8](output.fileHandleForReading.availableData))

@@ -57,9 +57,9 @@ struct ExampleTests {
     process.environment = ProcessInfo.processInfo.environment.merging(
       ["PYTHONPATH": root.appendingPathComponent("clients/python").path]
     ) { $1 }
-    let output = Pipe()
+    let output = Pipe.forChild()
     process.standardOutput = output
-    try process.run()
+    try process.start()
     DispatchQueue.global().asyncAfter(deadline: .now() + 60) { if process.isRunning { process.terminate() } }
     return (process, output)
   }

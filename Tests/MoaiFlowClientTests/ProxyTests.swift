@@ -137,7 +137,7 @@ private final class Proxy {
     }
     process.standardOutput = FileHandle.nullDevice
     process.standardError = FileHandle.nullDevice
-    try process.run()
+    try process.start()
     let (started, listeningPort) = (process, port)
     try await eventually("\(kind) listens") {
       let isRunning = started.isRunning

@@ -96,7 +96,7 @@ struct WorkRaceTests {
     process.arguments = arguments
     process.environment = ProcessInfo.processInfo.environment.merging(environment) { $1 }
     process.standardOutput = FileHandle.nullDevice
-    try process.run()
+    try process.start()
     return process
   }
 

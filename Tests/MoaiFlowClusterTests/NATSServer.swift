@@ -3,6 +3,8 @@ import MoaiFlow
 import MoaiFlowNATS
 import MoaiFlowTesting
 
+@testable import ProcessTestSupport
+
 /// A server of NATS with JetStream on a free port of this machine, which keeps its data in a folder of its own.
 final class NATSServer: Sendable {
   /// Where `make test` puts it first, because hubs do not start on the older ones of some systems.
@@ -39,7 +41,7 @@ final class NATSServer: Sendable {
     process.arguments = ["-c", settings.path, "--ports_file_dir", folder.path]
     (process.standardInput, process.standardOutput) = (FileHandle.nullDevice, FileHandle.nullDevice)
     process.standardError = FileHandle.nullDevice
-    try process.run()
+    try process.start()
     let ports = folder.appendingPathComponent("nats-server_\(process.processIdentifier).ports")
     var address: String?
     let started = process

@@ -46,7 +46,7 @@ struct FaultyDisk {
     let process = Process()
     process.executableURL = URL(filePath: try #require(FaultyDisk.compiler))
     process.arguments = ["-shared", "-fPIC", "-O1", "-o", library, source, "-ldl"]
-    try process.run()
+    try process.start()
     process.waitUntilExit()
     try #require(process.terminationStatus == 0, "the library does not compile")
   }

@@ -11,8 +11,8 @@ import Testing
   /// A server that goes on for as long as its input is open.
   private final class Server {
     let process = Process()
-    private let input = Pipe()
-    private let output = Pipe()
+    private let input = Pipe.forChild()
+    private let output = Pipe.forChild()
 
     /// - Parameter agent: nil: it gets a name of its own when its client first speaks.
     init(_ moai: MoaiFlowProcess, as agent: String?) throws {
@@ -23,7 +23,7 @@ import Testing
       process.standardInput = input
       process.standardOutput = output
       process.standardError = FileHandle.nullDevice
-      try process.run()
+      try process.start()
     }
 
     deinit {

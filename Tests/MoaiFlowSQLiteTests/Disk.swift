@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import ProcessTestSupport
+
 /// A disk of 8 MiB in memory, which root may mount where that is allowed; elsewhere these tests are skipped.
 struct Disk {
   let folder: String
@@ -59,7 +61,7 @@ struct Disk {
     process.arguments = command
     process.standardError = FileHandle.nullDevice
     process.standardOutput = FileHandle.nullDevice
-    try process.run()
+    try process.start()
     process.waitUntilExit()
     guard process.terminationStatus == 0 else { throw CocoaError(.executableLoad) }
   }

@@ -3,6 +3,8 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
+@testable import ProcessTestSupport
+
 /// One process opens a data folder.
 @Suite("SQLite store: the folder's lock")
 struct FolderLockTests {
@@ -91,10 +93,10 @@ private struct LockHolder {
   struct Refused: Error {}
 
   let process = Process()
-  private let input = Pipe()
+  private let input = Pipe.forChild()
 
   init(path: String) throws {
-    let output = Pipe()
+    let output = Pipe.forChild()
     process.executableURL = URL(filePath: "/usr/bin/perl")
     process.arguments = [
       "-e",
@@ -105,7 +107,7 @@ private struct LockHolder {
     ]
     process.standardInput = input
     process.standardOutput = output
-    try process.run()
+    try process.start()
     let answer = output.fileHandleForReading.availableData
     guard answer == Data("held".utf8) else {
       process.waitUntilExit()

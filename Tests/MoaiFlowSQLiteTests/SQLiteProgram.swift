@@ -1,5 +1,7 @@
 import Foundation
 
+@testable import ProcessTestSupport
+
 /// Another program that opens a database: `sqlite3`, from the search path or the repository's own tools.
 enum SQLiteProgram {
   struct Failure: Error, CustomStringConvertible {
@@ -19,13 +21,14 @@ enum SQLiteProgram {
   static func run(_ sql: String, on database: String) throws -> String {
     guard let path else { throw Failure(description: "there is no sqlite3 program") }
     let process = Process()
-    let (output, errors) = (Pipe(), Pipe())
+    let output = Pipe.forChild()
+    let errors = Pipe.forChild()
     process.executableURL = URL(filePath: path)
     process.arguments = ["-batch", "-bail", database, sql]
     process.standardOutput = output
     process.standardError = errors
     process.standardInput = FileHandle.nullDevice
-    try process.run()
+    try process.start()
     let text = String(decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
     let problem = String(decoding: errors.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
     process.waitUntilExit()

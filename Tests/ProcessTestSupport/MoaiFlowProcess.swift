@@ -20,10 +20,6 @@ struct MoaiFlowProcess {
     }
   }
 
-  /// On Linux, a child of `Process.run()` can inherit descriptors that another thread opens during the call. A hub that
-  /// inherits a command's pipe keeps it open, and the test then waits for that command until the hub exits.
-  private static let launchLock = NSLock()
-
   let folder: String
   /// Holds `folder`, and is gone only after whoever runs programs in it.
   private let place: TemporaryFolder
@@ -47,12 +43,12 @@ struct MoaiFlowProcess {
   }
 
   func run(_ arguments: [String], input: [UInt8] = [], output: FileHandle? = nil) throws -> Answer {
-    let stdout = MoaiFlowProcess.launchLock.withLock { Pipe() }
-    let stderr = MoaiFlowProcess.launchLock.withLock { Pipe() }
+    let stdout = Pipe.forChild()
+    let stderr = Pipe.forChild()
     let process = try prepare(arguments, input: input)
     process.standardOutput = output ?? stdout
     process.standardError = stderr
-    try MoaiFlowProcess.launchLock.withLock { try process.run() }
+    try process.start()
     let written = output == nil ? try stdout.fileHandleForReading.readToEnd() : nil
     let errors = try stderr.fileHandleForReading.readToEnd()
     process.waitUntilExit()
@@ -69,10 +65,10 @@ struct MoaiFlowProcess {
 
   func start(_ arguments: [String], errors: FileHandle = .nullDevice) throws -> Running {
     let process = try prepare(arguments, input: [])
-    let stdout = MoaiFlowProcess.launchLock.withLock { Pipe() }
+    let stdout = Pipe.forChild()
     process.standardOutput = stdout
     process.standardError = errors
-    try MoaiFlowProcess.launchLock.withLock { try process.run() }
+    try process.start()
     // Whoever waits for a line that never comes is let go, and fails. All suites at once on two cores take minutes.
     DispatchQueue.global().asyncAfter(deadline: .now() + 600) { if process.isRunning { process.terminate() } }
     return Running(process: process, output: stdout.fileHandleForReading)

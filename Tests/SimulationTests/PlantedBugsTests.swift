@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import ProcessTestSupport
+
 /// The bugs that the simulator is known to find (docs/internals/Simulation.md). Planting them takes an hour and is for `make bugs`;
 /// that they can still be planted is checked here.
 @Suite struct PlantedBugsTests {
@@ -28,10 +30,10 @@ import Testing
     let process = Process()
     process.executableURL = root.appending(path: "Tools/plant-bugs")
     process.arguments = [argument]
-    let output = Pipe()
+    let output = Pipe.forChild()
     process.standardOutput = output
     process.standardError = output
-    try process.run()
+    try process.start()
     let written = try output.fileHandleForReading.readToEnd() ?? Data()
     process.waitUntilExit()
     return String(decoding: written, as: UTF8.self)

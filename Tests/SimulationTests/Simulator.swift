@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import ProcessTestSupport
+
 /// The `simulate` program beside these tests. Runs take a process over, so they have processes of their own.
 struct Simulator {
   struct Answer {
@@ -15,10 +17,10 @@ struct Simulator {
     process.executableURL = try Simulator.program()
     process.arguments = arguments
     process.environment = ProcessInfo.processInfo.environment.merging(environment) { $1 }
-    let output = Pipe()
+    let output = Pipe.forChild()
     process.standardOutput = output
     process.standardError = FileHandle.nullDevice
-    try process.run()
+    try process.start()
     DispatchQueue.global().asyncAfter(deadline: .now() + 120) { if process.isRunning { process.terminate() } }
     let written = try output.fileHandleForReading.readToEnd() ?? Data()
     process.waitUntilExit()

@@ -341,7 +341,7 @@ import Testing
       process.arguments = ["git", "-c", "user.name=a", "-c", "user.email=a@b", "-C", folder.path] + arguments
       process.standardOutput = FileHandle.nullDevice
       process.standardError = FileHandle.nullDevice
-      try process.run()
+      try process.start()
       process.waitUntilExit()
       #expect(process.terminationStatus == 0)
     }
@@ -430,9 +430,9 @@ import Testing
     ]
     shell.environment = folder.moai.environment
     shell.currentDirectoryURL = URL(fileURLWithPath: folder.path)
-    let output = Pipe()
+    let output = Pipe.forChild()
     (shell.standardOutput, shell.standardError) = (output, FileHandle.nullDevice)
-    try shell.run()
+    try shell.start()
     let printed = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
     shell.waitUntilExit()
     #expect(printed.contains(folder.path + "/.moai-flow"), "\(printed)")

@@ -18,8 +18,8 @@ import Testing
   /// A client that has started the server of the project.
   private final class Client {
     private let process: Process
-    private let input = Pipe()
-    private let output = Pipe()
+    private let input = Pipe.forChild()
+    private let output = Pipe.forChild()
     private let thread: String?
     private(set) var agent = ""
 
@@ -42,7 +42,7 @@ import Testing
       process.standardInput = input
       process.standardOutput = output
       process.standardError = FileHandle.nullDevice
-      try process.run()
+      try process.start()
       let greeting = try ask(
         "initialize",
         #"{"protocolVersion": "2025-11-25", "capabilities": {}, "clientInfo": {"name": "\#(name)", "version": "1"}}"#)
@@ -90,9 +90,11 @@ import Testing
       $0.isEmpty ? $1 : $0
     }
     shell.currentDirectoryURL = URL(fileURLWithPath: "/")
-    let (input, output, errors) = (Pipe(), Pipe(), Pipe())
+    let input = Pipe.forChild()
+    let output = Pipe.forChild()
+    let errors = Pipe.forChild()
     (shell.standardInput, shell.standardOutput, shell.standardError) = (input, output, errors)
-    try shell.run()
+    try shell.start()
     try input.fileHandleForWriting.write(contentsOf: Data(payload.utf8))
     try input.fileHandleForWriting.close()
     let printed = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
