@@ -13,7 +13,7 @@ struct ClientFrontTests {
   private static let hello = #"{"status": "ok", "id": "1"}"#
   private static let swarms = #"{"next": null, "swarms": [{"swarm": "default"}]}"#
 
-  /// The default patience is long, because other tests can keep all threads busy for a minute.
+  /// The default retry timeout is long, because other tests can keep all threads busy for a minute.
   private func client(_ url: String, patience: Duration = .seconds(300), token: String? = nil) throws -> HubClient {
     var options = HubClientOptions()
     options.patience = patience

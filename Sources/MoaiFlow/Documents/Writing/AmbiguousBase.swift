@@ -51,7 +51,7 @@ struct AmbiguousBase: Sendable {
     }
   }
 
-  /// A change of such an item may be the author's own new item, in the place of one that it has not seen.
+  /// A change at a list position may be the author's own new item, which would replace an unseen item.
   private func namesItemByPosition(_ path: DocumentPath, in part: StateValue?) -> Bool {
     path.segments.indices.contains { level in
       Int(path.segments[level].string) != nil
