@@ -1815,11 +1815,12 @@ class EditRejected(_PrintableError):
         self.conflicts: list[Conflict] = []
         # The parts of the merged value that would have broken the key's schema.
         self.violations: list[Violation] = []
-        # Up to 100 later edits that were also rejected since the previous flush.
+        # The number of later edits that were also rejected since the previous flush, and the first 100 of them.
+        self.other_count: int = 0
         self.others: list[EditRejected] = []
 
     def _message(self) -> str:
-        return f"{self.code}: {self.detail}" + (f" (and {len(self.others)} more)" if self.others else "")
+        return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
 
 
 class NotTheHub(HubError):
@@ -4004,13 +4005,18 @@ class _LiveCopy:
         for watcher in list(self.watchers):
             watcher()
 
+    def _keep_rejection(self, rejection: EditRejected) -> None:
+        if self._rejection is None:
+            self._rejection = rejection
+            return
+        self._rejection.other_count += 1
+        if len(self._rejection.others) < _MAX_OTHER_REJECTIONS:
+            self._rejection.others.append(rejection)
+
     def _report(self, effects: _Effects, before: JSON, agent: str | None) -> None:
         for rejection in effects.rejections.values():
             _log.warning("the hub rejected an edit of %s: %s", self.key, rejection)
-            if self._rejection is None:
-                self._rejection = rejection
-            elif len(self._rejection.others) < _MAX_OTHER_REJECTIONS:
-                self._rejection.others.append(rejection)
+            self._keep_rejection(rejection)
         for loss in effects.lost:
             _log.warning("an edit of %s was lost: %s", self.key, loss["detail"])
             self.lost.append(loss)

@@ -74,6 +74,18 @@ class DocumentCopyTests(SharedHubTests):
         self.assertRaisesRegex(EditRejected, "1 more", copy.flush)
         self.assertEqual(copy.value, {"busy": 1})
 
+    def test_flush_counts_every_rejection_and_lists_the_first_ones(self) -> None:
+        self.swarm.set_policy({"pattern": "log", "schema": {"additionalProperties": False}})
+        self.alice.state.merge("log", {}, base=0)
+        copy = self.alice.state.copy("log")
+        for count in (103, 2):
+            for number in range(count):
+                update(copy, **{f"line {number}": number})
+            with self.assertRaisesRegex(EditRejected, f"and {count - 1} more") as raised:
+                copy.flush()
+            error = raised.exception
+            self.assertEqual((error.other_count, len(error.others)), (count - 1, min(count - 1, 100)))
+
     def test_a_part_of_a_finished_draft_is_read_only_unless_it_was_removed(self) -> None:
         self.alice.state.merge("k", {"jobs": [{"id": 1}, {"id": 2}]}, base=0)
         with self.alice.state.copy("k").edit() as draft:

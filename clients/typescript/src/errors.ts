@@ -77,6 +77,10 @@ function whyNoResult({state, failures}: TaskRecord): string {
 /** The hub rejected an edit of a synchronized copy. The copy has undone that edit, and keeps working. */
 export class EditRejectedError extends MoaiFlowError {
   override name = "EditRejectedError";
+  /** The number of later edits that were also rejected since the previous `flush`. */
+  otherCount = 0;
+  /** The first 100 of those rejections. */
+  others: readonly EditRejectedError[] = [];
 
   /**
    * @param operations The edit of a counter, set, map or register. It is empty for a document.
@@ -130,8 +134,13 @@ export function hasCode(error: unknown, ...codes: ErrorCode[]): boolean {
 export function noteLostResponse(error: HubError): void {
   if (CONCLUSIVE_STATUSES.includes(error.status) || mayHaveApplied(error)) return;
   inconclusive.add(error);
+  extendMessage(error, "; an earlier attempt may have been applied, so check before you repeat it");
+}
+
+/** @internal */
+export function extendMessage(error: Error, suffix: string): void {
   const {message} = error;
-  error.message += "; an earlier attempt may have been applied, so check before you repeat it";
+  error.message += suffix;
   error.stack = error.stack?.replace(message, () => error.message);
 }
 

@@ -138,6 +138,19 @@ test("an edit that builds on a rejected edit is rejected too, even if the reques
   assert.deepEqual([copy.value.meta.owner, (await context.alice.state.get("plan")).meta.owner], ["alice", "alice"]);
 });
 
+test("flush counts every rejection, and lists the first ones", async ({swarm, alice}) => {
+  await swarm.setPolicy({pattern: "log", schema: {additionalProperties: false}});
+  await alice.state.merge("log", {});
+  const copy = await alice.state.copy("log");
+  for (const count of [103, 2]) {
+    for (const n of range(count)) copy.edit(draft => draft.value[`line ${n}`] = n);
+    const {message, otherCount, others} = await copy.flush().catch(error => error);
+    assert.deepEqual([otherCount, others?.length], [count - 1, Math.min(count - 1, 100)]);
+    assert.match(others[0].detail, /line 1/);
+    assert(message.endsWith(`(and ${count - 1} more)`), message);
+  }
+});
+
 test("an edit keeps other numbers exact, and __proto__ stays a field", async ({alice, connect}) => {
   const exact = connect(realHub.url, {exactFloats: true}).bob;
   const numbers = [new Float(2), 2, 2n ** 60n + 1n, 1e20];

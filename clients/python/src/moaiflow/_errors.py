@@ -126,11 +126,12 @@ class EditRejected(_PrintableError):
         self.conflicts: list[Conflict] = []
         # The parts of the merged value that would have broken the key's schema.
         self.violations: list[Violation] = []
-        # Up to 100 later edits that were also rejected since the previous flush.
+        # The number of later edits that were also rejected since the previous flush, and the first 100 of them.
+        self.other_count: int = 0
         self.others: list[EditRejected] = []
 
     def _message(self) -> str:
-        return f"{self.code}: {self.detail}" + (f" (and {len(self.others)} more)" if self.others else "")
+        return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
 
 
 class NotTheHub(HubError):

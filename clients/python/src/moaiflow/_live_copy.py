@@ -72,13 +72,18 @@ class _LiveCopy:
         for watcher in list(self.watchers):
             watcher()
 
+    def _keep_rejection(self, rejection: EditRejected) -> None:
+        if self._rejection is None:
+            self._rejection = rejection
+            return
+        self._rejection.other_count += 1
+        if len(self._rejection.others) < _MAX_OTHER_REJECTIONS:
+            self._rejection.others.append(rejection)
+
     def _report(self, effects: _Effects, before: JSON, agent: str | None) -> None:
         for rejection in effects.rejections.values():
             _log.warning("the hub rejected an edit of %s: %s", self.key, rejection)
-            if self._rejection is None:
-                self._rejection = rejection
-            elif len(self._rejection.others) < _MAX_OTHER_REJECTIONS:
-                self._rejection.others.append(rejection)
+            self._keep_rejection(rejection)
         for loss in effects.lost:
             _log.warning("an edit of %s was lost: %s", self.key, loss["detail"])
             self.lost.append(loss)

@@ -8,6 +8,7 @@ import {atExit} from "../platform/at-exit.js";
 import {randomId} from "../platform/random.js";
 import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
 import {CopyLink} from "./link/link.js";
+import {UnreportedRejections} from "./rejections.js";
 import type {CopyState, Outcome} from "./state/copy-state.js";
 import {Flushes} from "./state/flushes.js";
 import type {LostEdit, Rejection, Update} from "./state/messages.js";
@@ -27,9 +28,8 @@ export class CopySession {
   private readonly running = new AbortController();
   private readonly closed: MoaiFlowError;
   private readonly cleanups: Array<() => void> = [];
+  private readonly rejections = new UnreportedRejections();
   private onOpened: (() => void)|undefined;
-  /** The first rejection that no call has thrown yet. */
-  private rejection: EditRejectedError|undefined;
   private closing: Promise<void>|undefined;
   private leaving: Promise<void>|undefined;
 
@@ -84,7 +84,7 @@ export class CopySession {
 
   async flush(signal: AbortSignal|undefined): Promise<void> {
     await this.catchUp(signal);
-    this.throwRejection();
+    this.rejections.report();
   }
 
   /** Only the first call reports an error. */
@@ -156,7 +156,7 @@ export class CopySession {
       await this.leaving;
       for (const cleanup of this.cleanups) cleanup();
     }
-    this.throwRejection();
+    this.rejections.report();
   }
 
   private async catchUp(signal: AbortSignal|undefined): Promise<void> {
@@ -194,27 +194,25 @@ export class CopySession {
     }
   }
 
-  private noteRejection({rejection, operations}: NonNullable<Outcome["rejected"]>): EditRejectedError {
+  /** Returns the error of the first rejected edit. */
+  private noteRejection({rejection, edits}: NonNullable<Outcome["rejected"]>): EditRejectedError {
     const {transport} = this.api;
     const {code, detail, conflictId, conflicts: exact = [], violations} = rejection;
     const plain = () => withPlainNumbers(exact as unknown as Json) as unknown as DocumentConflict[];
     const conflicts = transport.exactFloats ? exact : plain();
-    const error = new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations);
-    this.rejection ??= error;
-    transport.warn(error.message);
-    return error;
+    const errors = edits.map(
+        operations =>
+            new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations));
+    for (const error of errors) this.rejections.add(error);
+    const first = errors[0] as EditRejectedError;
+    transport.warn(first.message);
+    return first;
   }
 
   private noteLosses(lost: readonly LostEdit[]): void {
     if (lost.length === 0) return;
     this.lostEdits = Object.freeze([...this.lostEdits, ...lost].slice(-MAX_LOST_EDITS));
     for (const {detail} of lost) this.api.transport.warn(`an edit of "${this.state.key}" was lost: ${detail}`);
-  }
-
-  private throwRejection(): void {
-    const {rejection} = this;
-    this.rejection = undefined;
-    if (rejection) throw rejection;
   }
 
   private warnAboutPending(cause: string): void {

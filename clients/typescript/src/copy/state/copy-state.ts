@@ -26,8 +26,8 @@ export interface OpenDraft {
 /** What an update did to the copy's own edits. */
 export interface Outcome {
   decidedCount: number;
-  /** Present if a pending edit was rejected. The operations are those of the first such edit. */
-  rejected?: {rejection: Rejection, operations: AppliedOperation[]};
+  /** Present if pending edits were rejected. `edits` has the operations of each. */
+  rejected?: {rejection: Rejection, edits: AppliedOperation[][]};
 }
 
 /** What a copy knows: the hub's value at a cursor, and the edits that this value lacks. It has no I/O and no clock. */
@@ -135,7 +135,8 @@ export class CopyState {
     for (let taken; (taken = this.edits.takeUpTo(last));) {
       outcome.decidedCount++;
       if (!rejection || taken.edit.n < rejection.first || taken.edit.n > rejection.n) continue;
-      outcome.rejected ??= {rejection, operations: this.operationsOf(taken)};
+      outcome.rejected ??= {rejection, edits: []};
+      outcome.rejected.edits.push(this.operationsOf(taken));
       // The edits that built on a marked edit were marked with it.
       if (!taken.edit.followsRejected) rejectedPaths.push(taken.edit.paths);
     }
