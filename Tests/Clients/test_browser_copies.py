@@ -1,30 +1,14 @@
 """Runs the TypeScript client and Examples/Browser in Chromium, from another origin than the hub's."""
 
-import functools
-import http.server
 import os
-import shutil
 import subprocess
 import sys
-import threading
-import unittest
 import urllib.parse
-from pathlib import Path
 from typing import Any
 
-from page_browser import HOSTILE_LINE, Keys, PageTestCase
-from real_hub import RealHub, eventually
-
-ROOT = Path(__file__).resolve().parents[2]
-
-# Delays the page's edits until the test calls `release()`.
-HOLD_EDITS = """
-    const real = fetch;
-    const released = new Promise(resolve => window.release = resolve);
-    window.fetch = async (url, options) => {
-      if (url.endsWith("/edits")) await released;
-      return real(url, options);
-    };"""
+from browser_client import HOLD_EDITS, ROOT, BrowserClientTestCase
+from page_browser import HOSTILE_LINE, Keys
+from real_hub import eventually
 
 # Calls the body of an async function with `hub` and `me`, on a page without crypto.randomUUID, as over plain HTTP.
 WITH_CLIENT = """
@@ -37,40 +21,7 @@ WITH_CLIENT = """
     }).then(done, error => done(String(error)));"""
 
 
-class QuietFiles(http.server.SimpleHTTPRequestHandler):
-    def log_message(self, *_: object) -> None:
-        pass
-
-
-class BrowserCopyTests(PageTestCase):
-    @classmethod
-    def setUpClass(cls) -> None:
-        node = subprocess.run([ROOT / "Tools/node.sh"], capture_output=True, check=False)
-        if node.returncode or not shutil.which("tsc"):
-            raise unittest.SkipTest("there is no Node 20 or no tsc")
-        subprocess.run([ROOT / "Tools/typescript", "build"], check=True)
-        super().setUpClass()
-        files = http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(QuietFiles, directory=str(ROOT)))
-        threading.Thread(target=files.serve_forever, daemon=True).start()
-        cls.addClassCleanup(files.server_close)
-        cls.addClassCleanup(files.shutdown)
-        cls.origin = f"http://127.0.0.1:{files.server_port}"
-
-    def setUp(self) -> None:
-        self.browser.get("about:blank")
-        self.browser.get_log("browser")
-
-    def start_hub(self, *options: str) -> None:
-        self.hub = RealHub(*options)
-        self.addCleanup(self.hub.close)
-        self.url = f"http://127.0.0.1:{self.hub.port}"
-        self.swarm = self.hub.admin().swarm()
-        self.addCleanup(self.swarm.hub.close)
-
-    def token(self, agent: str) -> str:
-        command = [os.environ["MOAI_FLOW"], "token", "create", "--role", "agent", "--as", agent]
-        return subprocess.check_output([*command, "--data", f"{self.hub.folder.name}/data"], text=True).strip()
-
+class BrowserCopyTests(BrowserClientTestCase):
     def load_example(self, token: str) -> None:
         settings = urllib.parse.urlencode({"hub": self.url, "token": token, "name": "kim"})
         self.browser.get(f"{self.origin}/Examples/Browser/#{settings}")

@@ -46,7 +46,7 @@ class Impostor:
                 has_end = b"Content-Length" in head or b"chunked" in head
                 self.close_connection = not has_end or b"close" in head
 
-            do_GET = do_POST = do_PUT = do_DELETE = respond
+            do_GET = do_POST = do_PUT = do_DELETE = do_OPTIONS = respond
 
             def log_message(self, *_: object) -> None:
                 pass

@@ -48,7 +48,9 @@ export class BrowserHttpClient implements HttpClient {
 
   private async fetch(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     const {method, path, headers, body, outlivesPage: keepalive} = request;
-    const options = {method, headers, body, signal, keepalive, cache: "no-store", redirect: "manual"} as const;
+    // With "no-store", Chromium also bypasses its cache of preflights. Only the response to a GET could be stored.
+    const cache = method === "GET" ? "no-store" : "default";
+    const options = {method, headers, body, signal, keepalive, cache, redirect: "manual"} as const;
     const response = await fetch(this.url + path, options);
     this.hasResponded = true;
     return responseOf(response);
