@@ -1,8 +1,8 @@
-import {abortable} from "../../abort.js";
+import {onAbort} from "../../abort.js";
 import type {Api} from "../../api.js";
 import {errorFor, hasCode, HubError, MoaiFlowError} from "../../errors.js";
-import {randomId} from "../../platform/random.js";
 import type {Endpoint} from "../../transport/endpoint.js";
+import type {ServerEvent} from "../../transport/events.js";
 import {Fault} from "../../transport/fault.js";
 import {decodeEvent, readEvents} from "../../transport/stream.js";
 import {describe, Request} from "../../transport/transport.js";
@@ -11,6 +11,7 @@ import type {Update} from "../state/messages.js";
 import {PatchMismatch} from "../state/patch.js";
 import {RequestLoop} from "./request-loop.js";
 import {Reconnect} from "./reconnect.js";
+import {SharedStream, StreamReader} from "./shared-stream.js";
 
 // The range of the hub's `heartbeat_ms`.
 const MIN_HEARTBEAT_MS = 100;
@@ -32,24 +33,33 @@ interface EventData extends Update {
 export class Connection {
   readonly requests: RequestLoop;
   hasOpenedCopies = false;
-  private readonly request: Request;
   private readonly running = new AbortController();
+  private readonly timeoutMs: number;
 
   constructor(
       private readonly api: Api, private readonly endpoint: Endpoint,
       private readonly sessions: ReadonlyMap<string, CopySession>) {
-    const stream = randomId();
-    const timeoutMs = Math.max(api.transport.timeoutMs, 3 * MIN_HEARTBEAT_MS);
-    const query = {stream, heartbeatMs: Math.min(Math.floor(timeoutMs / 3), MAX_HEARTBEAT_MS)};
-    this.request = api.untypedRequest("GET ~/copies/events", {query}, {timeoutMs, isBackground: true});
-    this.requests = new RequestLoop(api, endpoint, stream, sessions, this.running);
+    this.timeoutMs = Math.max(api.transport.timeoutMs, 3 * MIN_HEARTBEAT_MS);
+    this.requests = new RequestLoop(api, endpoint, sessions, this.running);
     for (const session of sessions.values()) this.requests.open(session);
   }
 
   /** Runs until the connection ends, and rejects with the reason. */
   async run(): Promise<void> {
+    const {transport, swarm} = this.api;
+    const reader: StreamReader = {
+      connect: (stream, signal) => readEvents(transport, this.endpoint, this.requestFor(stream), signal),
+      onReady: stream => this.requests.start(stream),
+      onEvent: event => this.receive(event),
+      hasCopies: () => this.sessions.size > 0,
+    };
     try {
-      await abortable(this.read(), this.running.signal);
+      new SharedStream([this.endpoint.url, swarm, transport.token, this.timeoutMs], reader, this.running).start();
+      await new Promise((_, reject) => onAbort(this.running.signal, () => reject(this.running.signal.reason)));
+    } catch (error) {
+      if (this.requests.hasStarted || !hasCode(error, "not_found")) throw error;
+      const message = `the hub at ${this.endpoint.url} is too old for this client's copies; upgrade the hub`;
+      throw new MoaiFlowError(message, {cause: error});
     } finally {
       this.running.abort();
       for (const session of this.sessions.values()) session.outbox.isOpen = false;
@@ -60,22 +70,17 @@ export class Connection {
     this.running.abort(reason);
   }
 
-  private async read(): Promise<void> {
-    const {signal} = this.running;
-    try {
-      for await (const {name, data} of readEvents(this.api.transport, this.endpoint, this.request, signal)) {
-        signal.throwIfAborted();
-        const event = decodeEvent<EventData>(data, true);
-        if (name === "ready") this.requests.start();
-        if (name === "update") this.update(event);
-        if (name === "sync") this.requests.confirm(event.requestId, event.copies);
-        if (name === "end") throw this.errorAtEnd(event.reason);
-      }
-    } catch (error) {
-      if (!hasCode(error, "not_found")) throw error;
-      const message = `the hub at ${this.endpoint.url} is too old for this client's copies; upgrade the hub`;
-      throw new MoaiFlowError(message, {cause: error});
-    }
+  private requestFor(stream: string): Request {
+    const {timeoutMs} = this;
+    const query = {stream, heartbeatMs: Math.min(Math.floor(timeoutMs / 3), MAX_HEARTBEAT_MS)};
+    return this.api.untypedRequest("GET ~/copies/events", {query}, {timeoutMs, isBackground: true});
+  }
+
+  private receive({name, data}: ServerEvent): void {
+    const event = decodeEvent<EventData>(data, true);
+    if (name === "update") this.update(event);
+    if (name === "sync") this.requests.confirm(event.requestId, event.copies);
+    if (name === "end") throw this.errorAtEnd(event.reason);
   }
 
   private update(update: EventData): void {
@@ -104,6 +109,7 @@ export class Connection {
   private errorAtEnd(reason: string): HubError|Fault {
     if (reason !== "deleted" && reason !== "revoked")
       return new Fault(new Error(`the hub ended the stream: ${reason}`));
-    return errorFor({type: "about:blank", ...FINAL_ENDS[reason]}, describe(this.endpoint, this.request));
+    const request = describe(this.endpoint, this.requestFor(this.requests.stream));
+    return errorFor({type: "about:blank", ...FINAL_ENDS[reason]}, request);
   }
 }

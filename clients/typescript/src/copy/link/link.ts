@@ -7,7 +7,7 @@ import type {Transport} from "../../transport/transport.js";
 import type {CopySession} from "../session.js";
 import {Connection} from "./connection.js";
 import {Departures} from "./departures.js";
-import {Reconnect} from "./reconnect.js";
+import {Handover, Reconnect} from "./reconnect.js";
 
 const links = new WeakMap<Transport, Map<string|undefined, CopyLink>>();
 
@@ -88,7 +88,9 @@ export class CopyLink {
           this.pause = new AbortController();
           backoff = new Backoff(Infinity, this.pause.signal, {isBackground: true});
         }
-        await transport.failOver(endpoint, fault, backoff).catch(() => {});
+        // After a handover, the tabs meet again at the same hub.
+        const pause = error instanceof Handover ? backoff.pause() : transport.failOver(endpoint, fault, backoff);
+        await pause.catch(() => {});
       }
     }
     this.outage = undefined;
@@ -99,7 +101,7 @@ export class CopyLink {
   private diagnose(error: unknown, endpoint: Endpoint): Fault|undefined {
     const {transport} = this.api;
     const sessions = [...this.sessions.values()];
-    if (error instanceof Reconnect) return new Fault(error);
+    if (error instanceof Reconnect || error instanceof Handover) return new Fault(error);
     const fault = error instanceof HubError && mayRecover(error) ? new Fault(error) : error;
     if (!(fault instanceof Fault)) {
       for (const session of sessions) session.stop(error);

@@ -24,6 +24,8 @@ const DELIVERY = {
 export class RequestLoop {
   /** Why the latest request failed, if it did. */
   lastError: Error|undefined;
+  /** The stream's ID, which is empty until the stream is ready. */
+  stream = "";
   private readonly unopened = new Set<CopySession>();
   /** The copies of a refused opening. They open one at a time, so that only the faulty ones fail. */
   private readonly suspects = new WeakSet<CopySession>();
@@ -36,14 +38,19 @@ export class RequestLoop {
 
   /** @param running Aborted when the stream ends. The loop aborts it to end the stream. */
   constructor(
-      private readonly api: Api, private readonly endpoint: Endpoint, private readonly stream: string,
+      private readonly api: Api, private readonly endpoint: Endpoint,
       private readonly sessions: ReadonlyMap<string, CopySession>, private readonly running: AbortController) {
     this.syncs = new SyncRequests(id => sessions.get(id)?.outbox.isOpen ? sessions.get(id)?.state : undefined);
     onAbort(running.signal, () => this.endIdling?.());
   }
 
+  get hasStarted(): boolean {
+    return this.stream !== "";
+  }
+
   /** Call it once the stream is ready. */
-  start(): void {
+  start(stream: string): void {
+    this.stream = stream;
     this.run().catch((error: unknown) => this.running.abort(error));
   }
 

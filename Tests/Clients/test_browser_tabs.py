@@ -1,0 +1,91 @@
+"""Tests copies in several tabs, and in pages that the browser suspends."""
+
+import pytest
+from browser_client import HOLD_EDITS, BrowserClientTestCase
+from real_hub import eventually
+
+OPEN = "window.copy = await me.state.copy('board');"
+APPEND = "copy.edit(draft => draft.value.log.push(values[0]));"
+FLUSH = "await copy.flush(); return [...copy.value.log];"
+
+
+class TabTests(BrowserClientTestCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_hub("--allow-origin", self.origin)
+        self.swarm.join("ann").state.merge("board", {"log": []})
+        self.secret = self.token("kim")
+        self.addCleanup(self.close_tabs, self.browser.current_window_handle)
+
+    def close_tabs(self, kept: str) -> None:
+        for tab in set(self.browser.window_handles) - {kept}:
+            self.browser.switch_to.window(tab)
+            self.browser.close()
+        self.browser.switch_to.window(kept)
+
+    def open_tab(self, **options: object) -> str:
+        self.browser.switch_to.new_window("tab")
+        self.load_client(self.url, token=self.secret, **options)
+        self.evaluate(OPEN)
+        return self.browser.current_window_handle
+
+    def evaluate_in(self, tab: str, body: str, *values: object) -> object:
+        self.browser.switch_to.window(tab)
+        return self.evaluate(body, *values)
+
+    def edit_in_tabs(self, count: int) -> None:
+        tabs = [self.open_tab() for _ in range(count)]
+        for number, tab in enumerate(tabs):
+            self.assertEqual(self.evaluate_in(tab, APPEND + FLUSH, number), list(range(number + 1)))
+        report = self.swarm.state.sync("board", all=True, timeout_ms=60_000)
+        self.assertEqual(len(report["copies"]), count)
+
+    def test_six_tabs_leave_a_connection_for_their_edits(self) -> None:
+        self.edit_in_tabs(6)
+
+    @pytest.mark.slow
+    def test_ten_tabs_edit_one_document(self) -> None:
+        self.edit_in_tabs(10)
+
+    @pytest.mark.slow
+    def test_edits_count_once_when_the_tab_with_the_stream_closes(self) -> None:
+        first, *others = [self.open_tab() for _ in range(3)]
+        for number, tab in enumerate(others):
+            self.evaluate_in(tab, HOLD_EDITS + APPEND, number)
+        self.browser.switch_to.window(first)
+        self.browser.close()
+        for number, tab in enumerate(others):
+            self.assertEqual(self.evaluate_in(tab, "release();" + FLUSH), list(range(number + 1)))
+        self.assertEqual(self.swarm.state.value("board"), {"log": [0, 1]})
+
+    def test_a_tab_takes_over_if_the_tab_with_the_stream_stops_responding(self) -> None:
+        # The hub's own silence would take ten minutes to notice.
+        first, second = [self.open_tab(timeoutMs=600_000, patienceMs=100_000) for _ in range(2)]
+        self.evaluate_in(first, "BroadcastChannel.prototype.postMessage = () => {};")
+        self.assertEqual(self.evaluate_in(second, APPEND + FLUSH, "second"), ["second"])
+        self.assertEqual(self.evaluate_in(first, APPEND + FLUSH, "first"), ["second", "first"])
+
+    @pytest.mark.slow
+    def test_a_frozen_tab_hands_over_the_stream_and_catches_up_later(self) -> None:
+        first, second = [self.open_tab() for _ in range(2)]
+        self.browser.switch_to.window(first)
+        self.browser.execute_cdp_cmd("Page.setWebLifecycleState", {"state": "frozen"})
+        self.assertEqual(self.evaluate_in(second, APPEND + FLUSH, "second"), ["second"])
+        self.browser.switch_to.window(first)
+        self.browser.execute_cdp_cmd("Page.setWebLifecycleState", {"state": "active"})
+        eventually(lambda: self.evaluate("return [...copy.value.log];") == ["second"], 90)
+
+    def test_pages_in_the_back_forward_cache_hold_no_stream_and_resume(self) -> None:
+        follow = """
+            window.feed = me.state.follow({since: (await me.state.set("page", values[0])).revision - 1});
+            await feed.next();"""
+        self.browser.switch_to.new_window("tab")
+        for number in range(7):
+            self.load_client(self.url, page=f"{self.origin}/Examples/?{number}", token=self.secret)
+            self.assertEqual(self.evaluate(OPEN + follow + APPEND + FLUSH, number), list(range(number + 1)))
+        self.browser.back()
+        # Only a cached page still has its globals.
+        self.assertEqual(self.evaluate(APPEND + FLUSH, "back"), [*range(7), "back"])
+        self.evaluate("while ((await feed.next()).value.changes.every(change => change.stateKey !== 'page'));")
+        self.browser.forward()
+        self.assertEqual(self.evaluate(APPEND + FLUSH, "forward"), [*range(7), "back", "forward"])
