@@ -52,6 +52,17 @@ export class SynchronizedCopy<Value = Json> {
     rejectMutation();
   }
 
+  /** Returns `value`, which stays the same object until `subscribe` reports a change. You can pass it unbound. */
+  readonly getSnapshot = (): Frozen<Value> => this.value;
+
+  /**
+   * Calls `listener` synchronously whenever `value` is replaced or begins to throw, including before `edit` returns. An
+   * error in the listener becomes a warning. Returns a function that unsubscribes.
+   *
+   * You can pass it unbound, as in React's `useSyncExternalStore(copy.subscribe, copy.getSnapshot)`.
+   */
+  readonly subscribe = (listener: () => unknown): (() => void) => this.session.snapshots.subscribe(listener);
+
   /** The newest 100 edits of this copy that the hub had accepted, but that its value does not show. Oldest first. */
   get lostEdits(): readonly LostEdit[] {
     return this.session.lostEdits;

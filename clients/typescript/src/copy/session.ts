@@ -9,6 +9,7 @@ import {randomId} from "../platform/random.js";
 import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
 import {CopyLink} from "./link/link.js";
 import {UnreportedRejections} from "./rejections.js";
+import {SnapshotListeners} from "./snapshots.js";
 import type {CopyState, Outcome} from "./state/copy-state.js";
 import {Flushes} from "./state/flushes.js";
 import type {LostEdit, Rejection, Update} from "./state/messages.js";
@@ -22,6 +23,7 @@ export class CopySession {
   readonly outbox: Outbox;
   readonly flushes: Flushes;
   readonly changes: ChangeDelivery;
+  readonly snapshots: SnapshotListeners;
   /** Newest last. */
   lostEdits: readonly LostEdit[] = [];
   private readonly link: CopyLink;
@@ -41,6 +43,7 @@ export class CopySession {
     const report = (error: unknown) =>
         api.transport.warn(`a change callback of ${this.label} failed: ${String(error)}`);
     this.changes = new ChangeDelivery(api.transport.exactFloats, report);
+    this.snapshots = new SnapshotListeners(() => state.shown, report);
   }
 
   /** Whether the program has never seen the copy. Its `open` call then reports errors as any other call would. */
@@ -77,9 +80,10 @@ export class CopySession {
     if (this.closing) throw this.closed;
   }
 
-  /** Sends the pending edits soon. */
+  /** Call it after an edit. It sends the pending edits soon. */
   submit(): void {
     this.link.wake(this);
+    this.snapshots.notifyIfChanged();
   }
 
   async flush(signal: AbortSignal|undefined): Promise<void> {
@@ -101,6 +105,8 @@ export class CopySession {
     this.leaving = this.api.transport.track(this.link.remove(this));
     this.changes.end(reason === this.closed ? undefined : reason);
     this.warnAboutPending(String(reason));
+    // The value now throws.
+    if (reason !== this.closed) this.snapshots.notify();
   }
 
   /** Throws like `CopyState.receive`. */
@@ -111,12 +117,14 @@ export class CopySession {
       if (update.opened || update.reset) this.flushes.askAgain();
       return outcome;
     });
+    this.snapshots.notifyIfChanged();
     if (update.opened) this.onOpened?.();
   }
 
   /** Rejects the oldest pending edit, which the hub cannot even read. */
   reject(rejection: Rejection): void {
     this.advance({patch: []}, () => this.state.decide(rejection.n, rejection));
+    this.snapshots.notifyIfChanged();
   }
 
   private get label(): string {

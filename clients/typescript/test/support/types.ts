@@ -6,6 +6,8 @@ interface Page {
   url: string;
 }
 
+declare function useSyncExternalStore<T>(subscribe: (onChange: () => void) => () => void, getSnapshot: () => T): T;
+
 export async function use(member: Member, page: Page, error: HubError): Promise<unknown[]> {
   const state: TaskState = (await member.tasks.add(page, {priority: "high", deadline: new Date()})).state;
   const urls: string[] = (await member.tasks.claim<Page>()).map(task => task.payload.url);
@@ -46,6 +48,7 @@ export async function useCore(hub: Hub, member: Member, version: StateVersion<Pa
   page.onChange(({agentId, patch, rejection}) => [agentId?.length, patch[0]?.path, rejection?.conflicts[0]?.reason])();
   for await (const {lost} of page.changes()) lost.concat(page.lostEdits).map(edit => edit.detail);
   (await member.state.copy("plan", "document")).edit(draft => draft.value.title = "Launch");
+  useSyncExternalStore(page.subscribe, page.getSnapshot).url.trim();
   // @ts-expect-error: a page has no such field
   page.edit(draft => draft.value.missing = 1);
   // @ts-expect-error: not a strategy
