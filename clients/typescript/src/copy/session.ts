@@ -6,6 +6,7 @@ import type {DocumentConflict} from "../generated/responses.js";
 import type {Json} from "../json.js";
 import {atExit} from "../platform/at-exit.js";
 import {randomId} from "../platform/random.js";
+import {UnloadWarning} from "../platform/unload-warning.js";
 import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
 import {CopyLink} from "./link/link.js";
 import {UnreportedRejections} from "./rejections.js";
@@ -31,6 +32,7 @@ export class CopySession {
   private readonly closed: MoaiFlowError;
   private readonly cleanups: Array<() => void> = [];
   private readonly rejections = new UnreportedRejections();
+  private readonly unloadWarning = new UnloadWarning();
   private onOpened: (() => void)|undefined;
   private closing: Promise<void>|undefined;
   private leaving: Promise<void>|undefined;
@@ -83,6 +85,7 @@ export class CopySession {
   /** Call it after an edit. It sends the pending edits soon. */
   submit(): void {
     this.link.wake(this);
+    this.updateUnloadWarning();
     this.snapshots.notifyIfChanged();
   }
 
@@ -102,6 +105,7 @@ export class CopySession {
   stop(reason: unknown): void {
     if (this.running.signal.aborted) return;
     this.running.abort(reason);
+    this.updateUnloadWarning();
     this.leaving = this.api.transport.track(this.link.remove(this));
     this.changes.end(reason === this.closed ? undefined : reason);
     this.warnAboutPending(String(reason));
@@ -139,6 +143,7 @@ export class CopySession {
     const mayBeSilent = changes.hasListeners && (patch.length === 0 || reset);
     const shown = mayBeSilent ? state.shown : undefined;
     const {decidedCount, rejected} = change();
+    this.updateUnloadWarning();
     const rejection = rejected && this.noteRejection(rejected);
     this.noteLosses(lost);
     this.flushes.settle();
@@ -221,6 +226,12 @@ export class CopySession {
     if (lost.length === 0) return;
     this.lostEdits = Object.freeze([...this.lostEdits, ...lost].slice(-MAX_LOST_EDITS));
     for (const {detail} of lost) this.api.transport.warn(`an edit of "${this.state.key}" was lost: ${detail}`);
+  }
+
+  /** A stopped copy cannot deliver its edits, however long the page stays open. */
+  private updateUnloadWarning(): void {
+    const isDelivering = this.state.pending.length > 0 && !this.running.signal.aborted;
+    this.unloadWarning.set(isDelivering && this.api.transport.warnBeforeUnload);
   }
 
   private warnAboutPending(cause: string): void {
