@@ -26,7 +26,8 @@ HOLD_EDITS = """
 
 RUN = """
     const done = arguments[arguments.length - 1];
-    (async (...values) => { BODY })(...arguments).then(value => done({value}), error => done({error: String(error)}));"""
+    (async (...values) => { BODY })(...arguments)
+      .then(value => done({value}), error => done({error: String(error)}));"""
 
 CONNECT = """
     const {Hub} = await import("/clients/typescript/dist/index.js");
@@ -41,6 +42,9 @@ class QuietFiles(http.server.SimpleHTTPRequestHandler):
 
 
 class BrowserClientTestCase(PageTestCase):
+    # The port of the server for the repository's files. With 0, the system picks one.
+    port = 0
+
     @classmethod
     def setUpClass(cls) -> None:
         node = subprocess.run([ROOT / "Tools/node.sh"], capture_output=True, check=False)
@@ -48,7 +52,8 @@ class BrowserClientTestCase(PageTestCase):
             raise unittest.SkipTest("there is no Node 20 or no tsc")
         subprocess.run([ROOT / "Tools/typescript", "build"], check=True)
         super().setUpClass()
-        files = http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(QuietFiles, directory=str(ROOT)))
+        handler = functools.partial(QuietFiles, directory=str(ROOT))
+        files = http.server.ThreadingHTTPServer(("127.0.0.1", cls.port), handler)
         threading.Thread(target=files.serve_forever, daemon=True).start()
         cls.addClassCleanup(files.server_close)
         cls.addClassCleanup(files.shutdown)

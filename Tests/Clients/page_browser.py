@@ -37,11 +37,15 @@ LOSE_ANSWER = """
 
 @unittest.skipUnless(webdriver and BROWSER and DRIVER, "SKIPPED: there is no chromium with its chromedriver")
 class PageTestCase(unittest.TestCase):
+    browser_arguments: tuple[str, ...] = ()
+
     @classmethod
     def setUpClass(cls) -> None:
         options = webdriver.ChromeOptions()
         options.binary_location = BROWSER
         for argument in ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"]:
+            options.add_argument(argument)
+        for argument in cls.browser_arguments:
             options.add_argument(argument)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         cls.browser = webdriver.Chrome(options=options, service=webdriver.ChromeService(DRIVER))

@@ -4754,6 +4754,9 @@ def _finish_backup(file: IO[bytes]) -> int:
 
 _MIN_HEARTBEAT_MS = 100
 _MAX_HEARTBEAT_MS = 60_000
+_BUFFERED = (
+    "the hub responds to other requests, but its event stream does not arrive; turn off response buffering in the "
+    "proxy in front of it")
 
 
 class _CopyLink:
@@ -4775,6 +4778,8 @@ class _CopyLink:
         self._stream_backoff = _Backoff(0)
         # The number of failed attempts since a stream was last ready.
         self._failures = 0
+        # Whether the latest stream has had its `ready` event.
+        self._was_ready = False
         self._inbox = _Inbox()
         self._is_idle = False
         self._request_backoff = _Backoff(0)
@@ -4833,12 +4838,17 @@ class _CopyLink:
         """Reads one stream until it ends, and then waits for the time of the next attempt."""
         client = self._client
         endpoint = client._endpoint
+        self._was_ready = False
         try:
             self._read_stream(endpoint)
         except _AttemptFailed as failure:
             self._waits.check()
             if not self._stream_waits.is_ended:
-                error = client._final_error("GET", endpoint, f"{self._path}/events", failure)
+                if self._is_buffered(endpoint, failure):
+                    failure = _AttemptFailed(http.client.HTTPException(_BUFFERED))
+                    error: Exception = Unreachable(f"GET {endpoint.url}{self._path}/events: {_BUFFERED}")
+                else:
+                    error = client._final_error("GET", endpoint, f"{self._path}/events", failure)
                 self._report_failure(error, f"{endpoint.url}: {failure}", is_permanent=client._is_permanent(failure))
                 client._fail_over(endpoint, failure, self._stream_backoff, self._waits, is_endless=True)
                 return
@@ -4849,6 +4859,18 @@ class _CopyLink:
         except _MustReconnect as reason:
             _log.warning("%s; reconnecting", reason)
         client._back_off(self._stream_backoff, self._waits, is_endless=True)
+
+    def _is_buffered(self, endpoint: _Endpoint, failure: _AttemptFailed) -> bool:
+        """Returns whether the stream timed out before its first event, although a plain request gets a response."""
+        if self._was_ready or failure.had_no_effect or not isinstance(failure.error, TimeoutError):
+            return False
+        try:
+            response = self._client._exchange(
+                "GET", "/readyz", None, {}, endpoint, _PROBE_TIMEOUT, self._waits, reuse=False)
+        except (_AttemptFailed, *_TRANSPORT_ERRORS):
+            return False
+        # A proxy that does not forward /readyz still responds.
+        return response.head.status < 500
 
     def _read_stream(self, endpoint: _Endpoint) -> None:
         timeout = self._client.timeout
@@ -4884,6 +4906,7 @@ class _CopyLink:
 
     def _receive_event(self, stream: str, name: str, event: dict[str, JSON]) -> None:
         if name == "ready":
+            self._was_ready = True
             self._failures = 0
             self._request_waits = _Waits(self._waits)
             self._roster.connect(stream)
@@ -7237,9 +7260,11 @@ class SynchronizedCopy(Generic[_Value]):
 
         try:
             self._wait_until(has_outcome, self._client.patience)
-            self._wait_until(lambda: has_outcome() or live.connection_error is not None, self._client.timeout)
+            # An attempt that times out is followed by a probe, which finds the cause.
+            attempt = self._client.timeout + 2 * _PROBE_TIMEOUT
+            self._wait_until(lambda: has_outcome() or live.connection_error is not None, attempt)
             if not has_outcome():
-                raise live.connection_error or self._unreachable(self._client.patience + self._client.timeout)
+                raise live.connection_error or self._unreachable(self._client.patience + attempt)
             self._check_open()
         except BaseException as error:
             self._stop()

@@ -189,6 +189,16 @@ class NetworkTests(SharedHubTests):
         with contextlib.closing(Hub(hub.url, patience=600)) as client:
             self.assertRaisesRegex(HubError, "upgrade the hub", client.swarm().join("ann").state.copy, "k")
 
+    def test_the_error_names_a_proxy_that_buffers_the_stream(self) -> None:
+        # The response never ends, and the proxy has passed on only its head.
+        head = b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n"
+        for status, advice in ((200, "turn off response buffering"), (502, "pass timeout=")):
+            readiness = answer(status, {})
+            proxy = Impostor(lambda _method, path, readiness=readiness: readiness if path == "/readyz" else head)
+            self.addCleanup(proxy.close)
+            with contextlib.closing(Hub(proxy.url, patience=0, timeout=0.5)) as client:
+                self.assertRaisesRegex(Unreachable, advice, client.swarm().join("ann").state.copy, "k")
+
     def test_a_copy_is_not_opened_without_a_hub(self) -> None:
         with contextlib.closing(Hub(f"http://127.0.0.1:{free_ports(1)[0]}", patience=0.1, timeout=600)) as client:
             self.assertRaisesRegex(Unreachable, "refused|failed", client.swarm().join("ann").state.copy, "k")

@@ -157,6 +157,22 @@ test("opening a copy reports an old hub, a wrong server and an unknown swarm at 
   await assert.rejects(hub.swarm("missing").join("bob").state.copy("key"), {code: "unknown_swarm"});
 });
 
+test("opening a copy names a proxy that buffers the stream, but not a silent server", async ({proxy, connect}) => {
+  const holdingAll = await proxy(isStream);
+  const holdingBody = await proxy((request, response) => {
+    if (isStream(request)) response.writeHead(200, {"content-type": "text/event-stream"}).flushHeaders();
+    return isStream(request);
+  });
+  const silent = await proxy(() => true);
+  const open = ({url}, options) => connect(url, options).bob.state.copy("key");
+  const buffering = {name: "UnreachableError", message: /turn off response buffering in the proxy/};
+  await Promise.all([
+    assert.rejects(open(holdingAll, {patienceMs: 5000}), buffering),
+    assert.rejects(open(holdingBody, {patienceMs: 0, timeoutMs: 5000}), buffering),
+    assert.rejects(open(silent, {patienceMs: 5000}), {message: /check that the hub is running$/}),
+  ]);
+});
+
 test("a copy moves to another hub if its own refuses writes", async ({proxy, connect}) => {
   const degraded = await proxy((request, response) => request.url.endsWith("/edits") && response.writeHead(503).end());
   const copy = await connect([degraded.url, realHub.url]).bob.state.copy("key");

@@ -195,7 +195,7 @@ export class CopySession {
         cancel = after(limitMs, giveUp);
         return;
       }
-      const message = `${this.label} was not synchronized within ${limitMs} ms; check that the hub is running`;
+      const message = `${this.label} was not synchronized within ${limitMs} ms; ${this.link.advice}`;
       scope.abort(new UnreachableError(message, pending.length > 0, this.link.lastError));
     };
     let cancel = after(limitMs, giveUp);

@@ -1,12 +1,17 @@
 // HTTP through fetch. The browser pools the connections, and hides why a request has failed.
 
+import {BrowserBlocking} from "./browser-blocking.js";
 import type {HttpCall, HttpClient, HttpRequest, HttpResponse, OnHttpError} from "./http.js";
 
 const DOT_SEGMENT = /^[^?]*\/\.\.?(\/|\?|$)/;
+const CONNECTION_LIMIT_ADVICE = "check that the hub is running, and that this site's tabs do not hold all six " +
+    "connections that a browser allows without HTTP/2";
 
 export class BrowserHttpClient implements HttpClient {
   /** Once the hub has responded, it is known to allow the page's origin. */
   private hasResponded = false;
+  /** Exists from the first request until the first response. */
+  private blocking: BrowserBlocking|undefined;
   private readonly calls = new Set<AbortController>();
 
   /** @param url The address without a trailing slash. */
@@ -15,6 +20,7 @@ export class BrowserHttpClient implements HttpClient {
   start(request: HttpRequest, onError: OnHttpError): HttpCall {
     // The browser would resolve the segment, and so address another route.
     if (DOT_SEGMENT.test(request.path)) throw new TypeError(`a browser cannot send the name "." or ".."; rename it`);
+    if (!this.hasResponded) this.blocking ??= new BrowserBlocking(this.url);
     const controller = new AbortController();
     this.calls.add(controller);
     const destroy = () => {
@@ -29,8 +35,18 @@ export class BrowserHttpClient implements HttpClient {
     return {response, mayHaveArrived: true, finishEarly, destroy};
   }
 
+  adviceFor(symptom: "failure"|"silence"): string|undefined {
+    return this.blocking?.advice ?? (symptom === "silence" ? CONNECTION_LIMIT_ADVICE : undefined);
+  }
+
   close(): void {
+    this.stopWatching();
     for (const call of this.calls) call.abort();
+  }
+
+  private stopWatching(): void {
+    this.blocking?.dispose();
+    this.blocking = undefined;
   }
 
   private async send(request: HttpRequest, signal: AbortSignal, onError: OnHttpError): Promise<HttpResponse|void> {
@@ -53,6 +69,7 @@ export class BrowserHttpClient implements HttpClient {
     const options = {method, headers, body, signal, keepalive, cache, redirect: "manual"} as const;
     const response = await fetch(this.url + path, options);
     this.hasResponded = true;
+    this.stopWatching();
     return responseOf(response);
   }
 

@@ -40,5 +40,7 @@ export type OnHttpError = (error: Error, advice?: string) => void;
 /** The connections to one hub. */
 export interface HttpClient {
   start(request: HttpRequest, onError: OnHttpError): HttpCall;
+  /** What the user should check if requests fail or get no response. It is undefined if nothing special is known. */
+  adviceFor?(symptom: "failure"|"silence"): string|undefined;
   close(): void;
 }

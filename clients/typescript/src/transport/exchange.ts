@@ -67,8 +67,10 @@ export class Exchange {
     this.cleanups.push(after(DRAIN_MS, giveUp));
   }
 
-  private fail(error: Error, advice?: string): void {
-    const isPermanent = advice !== undefined;
+  /** @param remedy Given if a retry will not help. */
+  private fail(error: Error, remedy?: string, symptom: "failure"|"silence" = "failure"): void {
+    const isPermanent = remedy !== undefined;
+    const advice = remedy ?? this.endpoint.http.adviceFor?.(symptom);
     this.fault ??= new Fault(error, {hadNoEffect: isPermanent || !this.call.mayHaveArrived, isPermanent, advice});
     this.interrupt?.(this.fault);
     this.call.destroy();
@@ -76,7 +78,7 @@ export class Exchange {
 
   /** Waits for one step of the exchange, unless the exchange fails or the hub stays silent. */
   private async watch<T>(step: Promise<T>, limitMs: number): Promise<T> {
-    const timeOut = () => this.fail(new Error(`no response within ${Math.round(limitMs)} ms`));
+    const timeOut = () => this.fail(new Error(`no response within ${Math.round(limitMs)} ms`), undefined, "silence");
     const cancelTimeout = after(limitMs, timeOut, this.attempt);
     let isWaiting = true;
     const probe = async () => {

@@ -6,7 +6,7 @@ interface Circumstances {
   /** A retry will not help, because the address or the server is wrong. */
   isPermanent?: boolean;
   retryAfterMs?: number;
-  /** What the user can do about a permanent fault. */
+  /** What the user can do about the fault, if more is known than that the hub did not respond. */
   advice?: string;
 }
 
@@ -16,16 +16,14 @@ export class Fault {
   readonly retryAfterMs: number;
   /** Whether the attempt may have taken effect. */
   readonly isUncertain: boolean;
-  private readonly advice: string;
+  readonly advice: string|undefined;
 
   constructor(readonly error: Error, circumstances: Circumstances = {}) {
     const isRejection = error instanceof HubError && error.code !== "outcome_unknown";
     this.isUncertain = !circumstances.hadNoEffect && !isRejection;
     this.isPermanent = circumstances.isPermanent ?? false;
     this.retryAfterMs = circumstances.retryAfterMs ?? 0;
-    this.advice = circumstances.advice ??
-        (this.isPermanent ? "check the address and its TLS certificate" :
-                            "check that 'moai-flow serve' runs at this address");
+    this.advice = circumstances.advice;
   }
 
   get summary(): string {
@@ -39,7 +37,9 @@ export class Fault {
     if (error instanceof NotTheHubError && this.isPermanent) return error;
     // The hub's rejection of one attempt says nothing about an earlier attempt whose response was lost.
     if (error instanceof HubError && !mayHaveApplied) return error;
-    const advice = mayHaveApplied ? "the write may have been applied" : this.advice;
+    const usualAdvice = this.isPermanent ? "check the address and its TLS certificate" :
+                                           "check that 'moai-flow serve' runs at this address";
+    const advice = mayHaveApplied ? "the write may have been applied" : this.advice ?? usualAdvice;
     return new UnreachableError(`${request}: ${this.summary}; ${advice}`, mayHaveApplied, error);
   }
 }

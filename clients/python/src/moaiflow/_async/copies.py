@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Generic, cast, get_args
 from .._copy_changes import CopyChange, _ChangeQueue
 from .._drafts import Draft, _Sealer, _Value
 from .._encoding import _encode_json
+from .._endpoint import _PROBE_TIMEOUT
 from .._errors import EditRejected, Unreachable, _log
 from .._frozen import _READ_ONLY
 from .._live_copy import _LiveCopy
@@ -212,9 +213,11 @@ class AsyncSynchronizedCopy(Generic[_Value]):
 
         try:
             await self._wait_until(has_outcome, self._client.patience)
-            await self._wait_until(lambda: has_outcome() or live.connection_error is not None, self._client.timeout)
+            # An attempt that times out is followed by a probe, which finds the cause.
+            attempt = self._client.timeout + 2 * _PROBE_TIMEOUT
+            await self._wait_until(lambda: has_outcome() or live.connection_error is not None, attempt)
             if not has_outcome():
-                raise live.connection_error or self._unreachable(self._client.patience + self._client.timeout)
+                raise live.connection_error or self._unreachable(self._client.patience + attempt)
             self._check_open()
         except BaseException as error:
             self._stop()

@@ -17,19 +17,22 @@ from collections.abc import Callable
 from .._copy_roster import _CopyRequest, _CopyRoster
 from .._copy_state import _MustReconnect
 from .._encoding import _query_string, _quote
-from .._endpoint import _Endpoint
+from .._endpoint import _PROBE_TIMEOUT, _Endpoint
 from .._errors import HubError, Unreachable, WaitEnded, _is_transient, _log
 from .._live_copy import _LiveCopy
 from .._models import JSON
 from .._older_hubs import _needing_copies
 from .._responses import _EventParser
-from .._retry import _AttemptFailed, _Backoff
+from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
 from .._waits import _Waits
 from .concurrency import _Inbox
 from .streams import _BodyReader, _StreamingClient
 
 _MIN_HEARTBEAT_MS = 100
 _MAX_HEARTBEAT_MS = 60_000
+_BUFFERED = (
+    "the hub responds to other requests, but its event stream does not arrive; turn off response buffering in the "
+    "proxy in front of it")
 
 
 class _CopyLink:
@@ -51,6 +54,8 @@ class _CopyLink:
         self._stream_backoff = _Backoff(0)
         # The number of failed attempts since a stream was last ready.
         self._failures = 0
+        # Whether the latest stream has had its `ready` event.
+        self._was_ready = False
         self._inbox = _Inbox()
         self._is_idle = False
         self._request_backoff = _Backoff(0)
@@ -109,12 +114,17 @@ class _CopyLink:
         """Reads one stream until it ends, and then waits for the time of the next attempt."""
         client = self._client
         endpoint = client._endpoint
+        self._was_ready = False
         try:
             self._read_stream(endpoint)
         except _AttemptFailed as failure:
             self._waits.check()
             if not self._stream_waits.is_ended:
-                error = client._final_error("GET", endpoint, f"{self._path}/events", failure)
+                if self._is_buffered(endpoint, failure):
+                    failure = _AttemptFailed(http.client.HTTPException(_BUFFERED))
+                    error: Exception = Unreachable(f"GET {endpoint.url}{self._path}/events: {_BUFFERED}")
+                else:
+                    error = client._final_error("GET", endpoint, f"{self._path}/events", failure)
                 self._report_failure(error, f"{endpoint.url}: {failure}", is_permanent=client._is_permanent(failure))
                 client._fail_over(endpoint, failure, self._stream_backoff, self._waits, is_endless=True)
                 return
@@ -125,6 +135,18 @@ class _CopyLink:
         except _MustReconnect as reason:
             _log.warning("%s; reconnecting", reason)
         client._back_off(self._stream_backoff, self._waits, is_endless=True)
+
+    def _is_buffered(self, endpoint: _Endpoint, failure: _AttemptFailed) -> bool:
+        """Returns whether the stream timed out before its first event, although a plain request gets a response."""
+        if self._was_ready or failure.had_no_effect or not isinstance(failure.error, TimeoutError):
+            return False
+        try:
+            response = self._client._exchange(
+                "GET", "/readyz", None, {}, endpoint, _PROBE_TIMEOUT, self._waits, reuse=False)
+        except (_AttemptFailed, *_TRANSPORT_ERRORS):
+            return False
+        # A proxy that does not forward /readyz still responds.
+        return response.head.status < 500
 
     def _read_stream(self, endpoint: _Endpoint) -> None:
         timeout = self._client.timeout
@@ -160,6 +182,7 @@ class _CopyLink:
 
     def _receive_event(self, stream: str, name: str, event: dict[str, JSON]) -> None:
         if name == "ready":
+            self._was_ready = True
             self._failures = 0
             self._request_waits = _Waits(self._waits)
             self._roster.connect(stream)

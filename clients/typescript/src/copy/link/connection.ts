@@ -9,6 +9,7 @@ import {describe, Request} from "../../transport/transport.js";
 import type {CopySession} from "../session.js";
 import type {Update} from "../state/messages.js";
 import {PatchMismatch} from "../state/patch.js";
+import {BufferingProbe} from "./buffering-probe.js";
 import {RequestLoop} from "./request-loop.js";
 import {Reconnect} from "./reconnect.js";
 import {SharedStream, StreamReader} from "./shared-stream.js";
@@ -35,13 +36,22 @@ export class Connection {
   hasOpenedCopies = false;
   private readonly running = new AbortController();
   private readonly timeoutMs: number;
+  private readonly probe: BufferingProbe;
 
   constructor(
       private readonly api: Api, private readonly endpoint: Endpoint,
       private readonly sessions: ReadonlyMap<string, CopySession>) {
     this.timeoutMs = Math.max(api.transport.timeoutMs, 3 * MIN_HEARTBEAT_MS);
+    // The probe's result must be there before a call runs out of patience.
+    this.probe = new BufferingProbe(endpoint, Math.min(this.timeoutMs, api.transport.patienceMs || Infinity) / 3);
     this.requests = new RequestLoop(api, endpoint, sessions, this.running);
     for (const session of sessions.values()) this.requests.open(session);
+  }
+
+  /** What the user should check if the copies make no progress. `previous` is the advice for the last connection. */
+  advise(previous: string|undefined): string|undefined {
+    const aboutStream = this.requests.hasStarted ? undefined : this.probe.advice ?? previous;
+    return aboutStream ?? this.endpoint.http.adviceFor?.("silence");
   }
 
   /** Runs until the connection ends, and rejects with the reason. */
@@ -49,7 +59,10 @@ export class Connection {
     const {transport, swarm} = this.api;
     const reader: StreamReader = {
       connect: (stream, signal) => readEvents(transport, this.endpoint, this.requestFor(stream), signal),
-      onReady: stream => this.requests.start(stream),
+      onReady: stream => {
+        this.probe.cancel();
+        this.requests.start(stream);
+      },
       onEvent: event => this.receive(event),
       hasCopies: () => this.sessions.size > 0,
     };
@@ -57,10 +70,9 @@ export class Connection {
       new SharedStream([this.endpoint.url, swarm, transport.token, this.timeoutMs], reader, this.running).start();
       await new Promise((_, reject) => onAbort(this.running.signal, () => reject(this.running.signal.reason)));
     } catch (error) {
-      if (this.requests.hasStarted || !hasCode(error, "not_found")) throw error;
-      const message = `the hub at ${this.endpoint.url} is too old for this client's copies; upgrade the hub`;
-      throw new MoaiFlowError(message, {cause: error});
+      throw this.requests.hasStarted ? error : this.explainFailedStart(error);
     } finally {
+      this.probe.cancel();
       this.running.abort();
       for (const session of this.sessions.values()) session.outbox.isOpen = false;
     }
@@ -68,6 +80,16 @@ export class Connection {
 
   end(reason: unknown): void {
     this.running.abort(reason);
+  }
+
+  private explainFailedStart(error: unknown): unknown {
+    if (hasCode(error, "not_found")) {
+      const message = `the hub at ${this.endpoint.url} is too old for this client's copies; upgrade the hub`;
+      return new MoaiFlowError(message, {cause: error});
+    }
+    const {advice} = this.probe;
+    const hadNoResponse = error instanceof Fault && !error.isPermanent && !(error.error instanceof HubError);
+    return advice && hadNoResponse ? new Fault(error.error, {advice}) : error;
   }
 
   private requestFor(stream: string): Request {

@@ -17,7 +17,7 @@ export class CopyLink {
   private readonly departures: Departures;
   private connection: Connection|undefined;
   /** Why the latest connection failed, until the next one works. */
-  private outage: Error|undefined;
+  private outage: Fault|undefined;
   private pause: AbortController|undefined;
   private isRunning = false;
 
@@ -33,7 +33,13 @@ export class CopyLink {
   }
 
   get lastError(): unknown {
-    return this.connection?.requests.lastError ?? this.outage;
+    return this.connection?.requests.lastError ?? this.outage?.error;
+  }
+
+  /** What the user should check if the copies make no progress. */
+  get advice(): string {
+    const previous = this.outage?.advice;
+    return (this.connection ? this.connection.advise(previous) : previous) ?? "check that the hub is running";
   }
 
   add(session: CopySession): void {
@@ -112,9 +118,10 @@ export class CopyLink {
       for (const session of sessions.filter(each => each.isNew)) session.stop(failure);
     }
     if (!this.outage && sessions.some(session => !session.isNew)) {
-      transport.warn(`reconnecting the stream from ${endpoint.url}: ${fault.summary}`);
+      const advice = fault.advice ? `; ${fault.advice}` : "";
+      transport.warn(`reconnecting the stream from ${endpoint.url}: ${fault.summary}${advice}`);
     }
-    this.outage = fault.error;
+    this.outage = fault;
     return fault;
   }
 }
