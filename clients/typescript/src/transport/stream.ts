@@ -11,8 +11,8 @@ import type {Request, Transport} from "./transport.js";
 const MAX_SILENCE_MS = 45_000;
 
 /**
- * The events of one connection. Throws a {@link Fault} when it ends, or is silent for the request's timeout. A suspended
- * page closes the connection at once, and throws when it resumes.
+ * The events of one connection. Throws a {@link Fault} when it ends, or is silent for the request's timeout. A
+ * suspended page closes the connection at once, and throws when it resumes.
  */
 export async function*
     readEvents(transport: Transport, endpoint: Endpoint, plain: Request, signal: AbortSignal, onOpen?: () => void):

@@ -42,7 +42,7 @@ export class Connection {
       private readonly api: Api, private readonly endpoint: Endpoint,
       private readonly sessions: ReadonlyMap<string, CopySession>) {
     this.timeoutMs = Math.max(api.transport.timeoutMs, 3 * MIN_HEARTBEAT_MS);
-    // The probe's result must be there before a call runs out of patience.
+    // The probe's result must arrive before a waiting call gives up.
     this.probe = new BufferingProbe(endpoint, Math.min(this.timeoutMs, api.transport.patienceMs || Infinity) / 3);
     this.requests = new RequestLoop(api, endpoint, sessions, this.running);
     for (const session of sessions.values()) this.requests.open(session);
