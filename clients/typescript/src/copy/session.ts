@@ -6,8 +6,11 @@ import type {DocumentConflict} from "../generated/responses.js";
 import type {Json} from "../json.js";
 import {atExit} from "../platform/at-exit.js";
 import {randomId} from "../platform/random.js";
+import {UnloadWarning} from "../platform/unload-warning.js";
 import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
 import {CopyLink} from "./link/link.js";
+import {UnreportedRejections} from "./rejections.js";
+import {SnapshotListeners} from "./snapshots.js";
 import type {CopyState, Outcome} from "./state/copy-state.js";
 import {Flushes} from "./state/flushes.js";
 import type {LostEdit, Rejection, Update} from "./state/messages.js";
@@ -21,15 +24,16 @@ export class CopySession {
   readonly outbox: Outbox;
   readonly flushes: Flushes;
   readonly changes: ChangeDelivery;
+  readonly snapshots: SnapshotListeners;
   /** Newest last. */
   lostEdits: readonly LostEdit[] = [];
   private readonly link: CopyLink;
   private readonly running = new AbortController();
   private readonly closed: MoaiFlowError;
   private readonly cleanups: Array<() => void> = [];
+  private readonly rejections = new UnreportedRejections();
+  private readonly unloadWarning = new UnloadWarning();
   private onOpened: (() => void)|undefined;
-  /** The first rejection that no call has thrown yet. */
-  private rejection: EditRejectedError|undefined;
   private closing: Promise<void>|undefined;
   private leaving: Promise<void>|undefined;
 
@@ -41,6 +45,7 @@ export class CopySession {
     const report = (error: unknown) =>
         api.transport.warn(`a change callback of ${this.label} failed: ${String(error)}`);
     this.changes = new ChangeDelivery(api.transport.exactFloats, report);
+    this.snapshots = new SnapshotListeners(() => state.shown, report);
   }
 
   /** Whether the program has never seen the copy. Its `open` call then reports errors as any other call would. */
@@ -77,14 +82,16 @@ export class CopySession {
     if (this.closing) throw this.closed;
   }
 
-  /** Sends the pending edits soon. */
+  /** Call it after an edit. It sends the pending edits soon. */
   submit(): void {
     this.link.wake(this);
+    this.updateUnloadWarning();
+    this.snapshots.notifyIfChanged();
   }
 
   async flush(signal: AbortSignal|undefined): Promise<void> {
     await this.catchUp(signal);
-    this.throwRejection();
+    this.rejections.report();
   }
 
   /** Only the first call reports an error. */
@@ -98,9 +105,12 @@ export class CopySession {
   stop(reason: unknown): void {
     if (this.running.signal.aborted) return;
     this.running.abort(reason);
+    this.updateUnloadWarning();
     this.leaving = this.api.transport.track(this.link.remove(this));
     this.changes.end(reason === this.closed ? undefined : reason);
     this.warnAboutPending(String(reason));
+    // The value now throws.
+    if (reason !== this.closed) this.snapshots.notify();
   }
 
   /** Throws like `CopyState.receive`. */
@@ -111,12 +121,14 @@ export class CopySession {
       if (update.opened || update.reset) this.flushes.askAgain();
       return outcome;
     });
+    this.snapshots.notifyIfChanged();
     if (update.opened) this.onOpened?.();
   }
 
   /** Rejects the oldest pending edit, which the hub cannot even read. */
   reject(rejection: Rejection): void {
     this.advance({patch: []}, () => this.state.decide(rejection.n, rejection));
+    this.snapshots.notifyIfChanged();
   }
 
   private get label(): string {
@@ -131,6 +143,7 @@ export class CopySession {
     const mayBeSilent = changes.hasListeners && (patch.length === 0 || reset);
     const shown = mayBeSilent ? state.shown : undefined;
     const {decidedCount, rejected} = change();
+    this.updateUnloadWarning();
     const rejection = rejected && this.noteRejection(rejected);
     this.noteLosses(lost);
     this.flushes.settle();
@@ -156,7 +169,7 @@ export class CopySession {
       await this.leaving;
       for (const cleanup of this.cleanups) cleanup();
     }
-    this.throwRejection();
+    this.rejections.report();
   }
 
   private async catchUp(signal: AbortSignal|undefined): Promise<void> {
@@ -182,7 +195,7 @@ export class CopySession {
         cancel = after(limitMs, giveUp);
         return;
       }
-      const message = `${this.label} was not synchronized within ${limitMs} ms; check that the hub is running`;
+      const message = `${this.label} was not synchronized within ${limitMs} ms; ${this.link.advice}`;
       scope.abort(new UnreachableError(message, pending.length > 0, this.link.lastError));
     };
     let cancel = after(limitMs, giveUp);
@@ -194,15 +207,19 @@ export class CopySession {
     }
   }
 
-  private noteRejection({rejection, operations}: NonNullable<Outcome["rejected"]>): EditRejectedError {
+  /** Returns the error of the first rejected edit. */
+  private noteRejection({rejection, edits}: NonNullable<Outcome["rejected"]>): EditRejectedError {
     const {transport} = this.api;
     const {code, detail, conflictId, conflicts: exact = [], violations} = rejection;
     const plain = () => withPlainNumbers(exact as unknown as Json) as unknown as DocumentConflict[];
     const conflicts = transport.exactFloats ? exact : plain();
-    const error = new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations);
-    this.rejection ??= error;
-    transport.warn(error.message);
-    return error;
+    const errors = edits.map(
+        operations =>
+            new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations));
+    for (const error of errors) this.rejections.add(error);
+    const first = errors[0] as EditRejectedError;
+    transport.warn(first.message);
+    return first;
   }
 
   private noteLosses(lost: readonly LostEdit[]): void {
@@ -211,10 +228,10 @@ export class CopySession {
     for (const {detail} of lost) this.api.transport.warn(`an edit of "${this.state.key}" was lost: ${detail}`);
   }
 
-  private throwRejection(): void {
-    const {rejection} = this;
-    this.rejection = undefined;
-    if (rejection) throw rejection;
+  /** A stopped copy cannot deliver its edits, however long the page stays open. */
+  private updateUnloadWarning(): void {
+    const isDelivering = this.state.pending.length > 0 && !this.running.signal.aborted;
+    this.unloadWarning.set(isDelivering && this.api.transport.warnBeforeUnload);
   }
 
   private warnAboutPending(cause: string): void {

@@ -7,7 +7,7 @@ import type {Transport} from "../../transport/transport.js";
 import type {CopySession} from "../session.js";
 import {Connection} from "./connection.js";
 import {Departures} from "./departures.js";
-import {Reconnect} from "./reconnect.js";
+import {Handover, Reconnect} from "./reconnect.js";
 
 const links = new WeakMap<Transport, Map<string|undefined, CopyLink>>();
 
@@ -17,7 +17,7 @@ export class CopyLink {
   private readonly departures: Departures;
   private connection: Connection|undefined;
   /** Why the latest connection failed, until the next one works. */
-  private outage: Error|undefined;
+  private outage: Fault|undefined;
   private pause: AbortController|undefined;
   private isRunning = false;
 
@@ -33,7 +33,13 @@ export class CopyLink {
   }
 
   get lastError(): unknown {
-    return this.connection?.requests.lastError ?? this.outage;
+    return this.connection?.requests.lastError ?? this.outage?.error;
+  }
+
+  /** What the user should check if the copies make no progress. */
+  get advice(): string {
+    const previous = this.outage?.advice;
+    return (this.connection ? this.connection.advise(previous) : previous) ?? "check that the hub is running";
   }
 
   add(session: CopySession): void {
@@ -88,7 +94,9 @@ export class CopyLink {
           this.pause = new AbortController();
           backoff = new Backoff(Infinity, this.pause.signal, {isBackground: true});
         }
-        await transport.failOver(endpoint, fault, backoff).catch(() => {});
+        // After a handover, the tabs meet again at the same hub.
+        const pause = error instanceof Handover ? backoff.pause() : transport.failOver(endpoint, fault, backoff);
+        await pause.catch(() => {});
       }
     }
     this.outage = undefined;
@@ -99,7 +107,7 @@ export class CopyLink {
   private diagnose(error: unknown, endpoint: Endpoint): Fault|undefined {
     const {transport} = this.api;
     const sessions = [...this.sessions.values()];
-    if (error instanceof Reconnect) return new Fault(error);
+    if (error instanceof Reconnect || error instanceof Handover) return new Fault(error);
     const fault = error instanceof HubError && mayRecover(error) ? new Fault(error) : error;
     if (!(fault instanceof Fault)) {
       for (const session of sessions) session.stop(error);
@@ -110,9 +118,10 @@ export class CopyLink {
       for (const session of sessions.filter(each => each.isNew)) session.stop(failure);
     }
     if (!this.outage && sessions.some(session => !session.isNew)) {
-      transport.warn(`reconnecting the stream from ${endpoint.url}: ${fault.summary}`);
+      const advice = fault.advice ? `; ${fault.advice}` : "";
+      transport.warn(`reconnecting the stream from ${endpoint.url}: ${fault.summary}${advice}`);
     }
-    this.outage = fault.error;
+    this.outage = fault;
     return fault;
   }
 }
