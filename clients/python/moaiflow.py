@@ -58,6 +58,7 @@ import select
 import shutil
 import signal
 import socket
+import string
 import subprocess
 import sys
 import threading
@@ -71,17 +72,18 @@ import weakref
 import zlib
 from collections.abc import Callable, Container, Generator, Hashable, Iterable, Iterator, Mapping, Sequence
 from copy import deepcopy
-from dataclasses import KW_ONLY, dataclass, field
+from dataclasses import KW_ONLY, dataclass, field, replace
+from json.encoder import encode_basestring
 from types import FrameType, UnionType
 from typing import (
     Any, Generic, IO, Literal, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
 
 __all__ = [
-    "Answer", "Batch", "Change", "CopyChange", "Discarded", "DocumentWrite", "Draft", "Edit", "EditRejected", "Hub",
-    "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict",
-    "MergeRule", "Merged", "NotTheHub", "Reading", "Resolution", "SchemaViolation", "State", "StateReader",
-    "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Unreachable",
-    "WaitEnded", "Work", "Written", "ballot", "policy_for",
+    "Answer", "Batch", "Change", "CopyChange", "Discarded", "DocumentWrite", "Draft", "Edit", "EditOutcome",
+    "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader",
+    "MergeConflict", "MergeRule", "Merged", "NotTheHub", "Reading", "Resolution", "SchemaViolation", "State",
+    "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
+    "Unreachable", "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
 
 
@@ -1809,7 +1811,7 @@ class EditRejected(_PrintableError):
         self.detail = detail
         # The edit of a counter, set, map or register has operations, and that of a document has a patch.
         self.operations = operations
-        self.patch: list[dict[str, JSON]] = []
+        self._patch: list[dict[str, JSON]] | Callable[[], list[dict[str, JSON]]] = []
         # The id under which the hub keeps a conflicting edit for `State.settle`, and its first 20 conflicts.
         self.conflict_id: int | None = None
         self.conflicts: list[Conflict] = []
@@ -1818,6 +1820,16 @@ class EditRejected(_PrintableError):
         # The number of later edits that were also rejected since the previous flush, and the first 100 of them.
         self.other_count: int = 0
         self.others: list[EditRejected] = []
+
+    @property
+    def patch(self) -> list[dict[str, JSON]]:
+        if callable(patch := self._patch):
+            self._patch = patch = patch()
+        return patch
+
+    @patch.setter
+    def patch(self, patch: list[dict[str, JSON]]) -> None:
+        self._patch = patch
 
     def _message(self) -> str:
         return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
@@ -2003,11 +2015,11 @@ def _needing_documents(writes: Iterable[JSON] | None = None) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _needing_copies() -> Iterator[None]:
-    """Says what to do if the hub does not know the routes of synchronized copies, or the field `all` of a sync."""
+    """Says what to do if the hub does not know the routes of synchronized copies, or one of their newer fields."""
     try:
         yield
     except HubError as error:
-        if not (_is_unknown_route(error) or (error.field == "/all" and "no such " in error.detail)):
+        if not (_is_unknown_route(error) or (error.field in ("/all", "/version") and "no such " in error.detail)):
             raise
         detail = "the hub is too old for this client's synchronized copies; upgrade the hub"
         raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
@@ -3104,6 +3116,92 @@ def _sort_fields(fields: dict[str, JSON]) -> None:
     dict.update(fields, items)
 
 
+# _text_steps.py: Finds and applies text steps, whose offsets count bytes of UTF-8 (docs/internals/CopyProtocol.md,
+# "Patches").
+
+# The shortest string without a line break that gets text steps.
+_MIN_TEXT_BYTES = 64
+_WORD_CHARACTERS = string.ascii_letters + string.digits
+
+
+def _utf8_length(text: str) -> int:
+    return len(text) if text.isascii() else len(text.encode())
+
+
+def _is_long_or_multiline(text: str) -> bool:
+    return len(text) >= _MIN_TEXT_BYTES or "\n" in text or _utf8_length(text) >= _MIN_TEXT_BYTES
+
+
+def _text_step(path: str, text: str, start: int, end: int, new: str) -> dict[str, JSON]:
+    """The step that replaces `text[start:end]`."""
+    return {"path": path, "at": start if text.isascii() else len(text[:start].encode()), "old": text[start:end],
+            "new": new}
+
+
+def _text_difference(path: str, old: str, new: str, *, is_typed: bool) -> dict[str, JSON]:
+    if new.startswith(old):
+        return _text_step(path, old, len(old), len(old), new[len(old):])
+    start = _equal_start(old, new)
+    end = _equal_end(old, new, min(len(old), len(new)) - start)
+    if is_typed and start + end < min(len(old), len(new)):
+        # A replacement takes whole words, so that the changes of 30 to 60 and to 35 collide.
+        start = len(old[:start].rstrip(_WORD_CHARACTERS))
+        end = len(old[len(old) - end:].lstrip(_WORD_CHARACTERS))
+    return _text_step(path, old, start, len(old) - end, new[start:len(new) - end])
+
+
+def _equal_start(first: str, second: str) -> int:
+    """It bisects, because comparing slices is much faster than a loop over characters."""
+    equal, most = 0, min(len(first), len(second))
+    while equal < most:
+        middle = (equal + most + 1) // 2
+        if first.startswith(second[equal:middle], equal):
+            equal = middle
+        else:
+            most = middle - 1
+    return equal
+
+
+def _equal_end(first: str, second: str, most: int) -> int:
+    equal = 0
+    while equal < most:
+        middle = (equal + most + 1) // 2
+        if first.startswith(second[len(second) - middle:len(second) - equal], len(first) - middle):
+            equal = middle
+        else:
+            most = middle - 1
+    return equal
+
+
+def _splice_text(text: bytearray, step: dict[str, JSON]) -> bool:
+    """Applies the step in place, and returns whether it fits."""
+    start = step["at"]
+    old = step["old"].encode()
+    if not 0 <= start <= len(text) or not text.startswith(old, start):
+        return False
+    # Only the later bytes of a code point start with the bits 10.
+    if start < len(text) and text[start] & 0xC0 == 0x80:
+        return False
+    text[start:start + len(old)] = step["new"].encode()
+    return True
+
+
+def _line_step(text: bytearray, step: dict[str, JSON]) -> dict[str, JSON]:
+    """The form in which programs see a step that fits `text`: it replaces whole lines, or the whole text."""
+    start = step["at"]
+    end = start + _utf8_length(step["old"])
+    line_start = text.rfind(b"\n", 0, start) + 1
+    head = text[line_start:start].decode()
+    old, new = head + step["old"], head + step["new"]
+    is_one_line = b"\n" not in text and "\n" not in step["new"]
+    if is_one_line or any(lines and not lines.endswith("\n") for lines in (old, new)):
+        tail = text[end:text.find(b"\n", end) + 1 or len(text)].decode()
+        old, new = old + tail, new + tail
+    if is_one_line:
+        return {"path": step["path"], "old": old, "new": new}
+    return {"path": step["path"], "line": text.count(b"\n", 0, line_start) + 1, "old": old, "new": new}
+
+
 # _patches.py: Finds and applies exact patches between frozen values (docs/internals/CopyProtocol.md, "Patches").
 
 _Step = dict[str, JSON]
@@ -3149,27 +3247,34 @@ def _changed_names(old: dict[str, JSON], new: dict[str, JSON]) -> list[str]:
     return [*changed, *(old.keys() - new.keys())]
 
 
-def _diff(old: JSON, new: JSON, path: str = "") -> list[_Step]:
-    """Its cost depends on the containers that are not shared, and not on the size of the values."""
+def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, path: str = "") -> list[_Step]:
+    """Its cost depends on the containers that are not shared, and not on the size of the values.
+
+    `is_typed` tells whether the string at a path is a typed text.
+    """
     if old is new:
         return []
-    if isinstance(old, dict) and isinstance(new, dict):
+    if isinstance(old, str) and isinstance(new, str):
+        if old == new:
+            return []
+        is_typed_text = is_typed is not None and is_typed(path)
+        if is_typed_text or _is_long_or_multiline(old):
+            return [_text_difference(path, old, new, is_typed=is_typed_text)]
+    elif isinstance(old, dict) and isinstance(new, dict):
+        steps = []
         # The order of code points is that of UTF-8 bytes.
-        return [
-            step for name in sorted(_changed_names(old, new))
-            for step in _diff(old.get(name, _ABSENT), new.get(name, _ABSENT), f"{path}/{_escape_segment(name)}")]
-    if isinstance(old, list) and isinstance(new, list):
+        for name in sorted(_changed_names(old, new)):
+            steps += _diff(old.get(name, _ABSENT), new.get(name, _ABSENT), is_typed, f"{path}/{_escape_segment(name)}")
+        return steps
+    elif isinstance(old, list) and isinstance(new, list):
         if len(old) == len(new):
             return [
                 step for index in _distinct_indexes(old, new)
-                for step in _diff(old[index], new[index], f"{path}/{index}")]
+                for step in _diff(old[index], new[index], is_typed, f"{path}/{index}")]
         start, old_rest, new_rest = _without_equal_ends(old, new)
         return [{"path": path, "index": start, "old": old_rest, "new": new_rest}]
-    if _is_same(old, new):
+    elif _is_same(old, new):
         return []
-    if isinstance(old, str) and isinstance(new, str) and "\n" in old:
-        start, old_rest, new_rest = _without_equal_ends(_split_lines(old), _split_lines(new))
-        return [{"path": path, "line": start + 1, "old": "".join(old_rest), "new": "".join(new_rest)}]
     return [{"path": path} | {name: side for name, side in (("old", old), ("new", new)) if side is not _ABSENT}]
 
 
@@ -3185,12 +3290,6 @@ def _equal_length(first: list[JSON], second: list[JSON]) -> int:
     return next(different, min(len(first), len(second)))
 
 
-def _split_lines(text: str) -> list[str]:
-    """Unlike `splitlines`, it ends a line only after a line feed."""
-    *lines, last = text.split("\n")
-    return [line + "\n" for line in lines] + ([last] if last else [])
-
-
 def _escape_segment(name: str) -> str:
     return name.replace("~", "~0").replace("/", "~1")
 
@@ -3198,6 +3297,18 @@ def _escape_segment(name: str) -> str:
 def _path_segments(path: str) -> list[str]:
     segments = path.split("/")[1:]
     return [segment.replace("~1", "/").replace("~0", "~") for segment in segments] if "~" in path else segments
+
+
+def _value_at(value: JSON, path: str) -> JSON:
+    """Returns _ABSENT if the path leads nowhere."""
+    for segment in _path_segments(path):
+        if isinstance(value, dict):
+            value = value.get(segment, _ABSENT)
+        elif isinstance(value, list) and re.fullmatch("0|[1-9][0-9]*", segment):
+            value = _child(value, int(segment))
+        else:
+            return _ABSENT
+    return value
 
 
 def _patched(value: JSON, patch: Sequence[_Step]) -> JSON:
@@ -3214,6 +3325,36 @@ def _patched(value: JSON, patch: Sequence[_Step]) -> JSON:
     return patcher.finish()
 
 
+def _released_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
+    """Returns a patch that fits `value` in the form that programs see, which has no text steps."""
+    if not any("at" in step for step in patch):
+        return patch
+    patcher = _Patcher(value)
+    released = []
+    for step in patch:
+        released.append(_line_step(patcher.text_at(step["path"]), step) if "at" in step else step)
+        patcher.apply(step)
+    frozen: list[_Step] = _freeze(released)
+    return frozen
+
+
+@dataclass(eq=False)
+class _ReleasedPatch:
+    """Converts a patch on demand, because each key of a rejected run would otherwise hold its line twice."""
+
+    value: JSON
+    # The first `count` of these steps lead from `value` to the value that `patch` fits.
+    steps: list[_Step]
+    count: int
+    patch: list[_Step]
+
+    def __call__(self) -> list[_Step]:
+        return _released_patch(_patched(self.value, self.steps[:self.count]), self.patch)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return list, (self(),)
+
+
 class _Patcher:
     """Copies each container once, and then changes the copy in place, which no other code can see yet."""
 
@@ -3222,26 +3363,51 @@ class _Patcher:
         # By their ids, which stay unique because the containers are kept here.
         self._copies: dict[int, JSON] = {}
         self._unsorted: dict[int, dict[str, JSON]] = {}
+        # The text that the latest steps have changed, which is not stored yet: its path, parent, key and bytes.
+        self._text: tuple[str, JSON, Any, bytearray] | None = None
 
     def apply(self, step: _Step) -> None:
-        parent: JSON = self._root
-        key: Any = ""
-        for segment in _path_segments(step["path"]):
-            parent = self._writable(parent, key)
-            key = segment if isinstance(parent, dict) else _list_index(segment, len(parent))
+        if "at" in step:
+            if not _splice_text(self.text_at(step["path"]), step):
+                raise _PatchMisfit
+            return
+        parent, key = self._locate(step["path"])
         if "index" in step:
             _replace_items(self._writable(parent, key), step)
-        elif "line" in step:
-            self._store(parent, key, _replace_lines(_child(parent, key), step))
         elif _is_same(_child(parent, key), step.get("old", _ABSENT)):
             self._store(parent, key, step.get("new", _ABSENT))
         else:
             raise _PatchMisfit
 
+    def text_at(self, path: str) -> bytearray:
+        if self._text is None or self._text[0] != path:
+            parent, key = self._locate(path)
+            if not isinstance(text := _child(parent, key), str):
+                raise _PatchMisfit
+            self._text = (path, parent, key, bytearray(text, "utf-8"))
+        return self._text[3]
+
     def finish(self) -> JSON:
+        self._store_text()
         for fields in self._unsorted.values():
             _sort_fields(fields)
         return self._root.get("", _ABSENT)
+
+    def _store_text(self) -> None:
+        if self._text is not None:
+            _, parent, key, text = self._text
+            self._store(parent, key, text.decode())
+            self._text = None
+
+    def _locate(self, path: str) -> tuple[JSON, Any]:
+        """Returns the writable parent of a path, and the path's name or index in it."""
+        self._store_text()
+        parent: JSON = self._root
+        key: Any = ""
+        for segment in _path_segments(path):
+            parent = self._writable(parent, key)
+            key = segment if isinstance(parent, dict) else _list_index(segment, len(parent))
+        return parent, key
 
     def _writable(self, parent: JSON, key: Any) -> JSON:
         container = _child(parent, key)
@@ -3284,18 +3450,6 @@ def _replace_items(items: JSON, step: _Step) -> None:
     list.__setitem__(items, slice(start, end), step["new"])
 
 
-def _replace_lines(text: JSON, step: _Step) -> str:
-    if not isinstance(text, str):
-        raise _PatchMisfit
-    lines = _split_lines(text)
-    old = _split_lines(step["old"])
-    start = step["line"] - 1
-    end = start + len(old)
-    if not 0 <= start <= len(lines) or lines[start:end] != old:
-        raise _PatchMisfit
-    return "".join([*lines[:start], step["new"], *lines[end:]])
-
-
 # _copy_changes.py: The changes that a synchronized copy reports, and the bounded queue in which they wait for a reader.
 
 _MAX_QUEUED_CHANGES = 1000
@@ -3322,29 +3476,39 @@ class CopyChange:
 
 
 class _ChangeQueue:
-    """The changes that one reader has yet to get. The caller locks."""
+    """The changes that one reader has yet to get. The caller locks.
+
+    They wait with their text steps, which are much smaller than the lines that the reader gets.
+    """
 
     def __init__(self) -> None:
         self._changes: collections.deque[CopyChange] = collections.deque()
+        # The confirmed value before the oldest change.
+        self._value = _ABSENT
 
     def __len__(self) -> int:
         return len(self._changes)
 
     def take(self) -> CopyChange | None:
-        return self._changes.popleft() if self._changes else None
+        if not self._changes:
+            return None
+        change = self._changes.popleft()
+        patch = _released_patch(self._value, change.patch)
+        self._value = _patched(self._value, change.patch) if self._changes else _ABSENT
+        return change if patch is change.patch else replace(change, patch=patch)
 
-    def put(self, change: CopyChange, confirmed: JSON) -> None:
-        """`confirmed` is the value that the change leads to."""
+    def put(self, change: CopyChange, before: JSON, after: JSON) -> None:
+        """`before` and `after` are the confirmed values around the change."""
+        if not self._changes:
+            self._value = before
         self._changes.append(change)
         if len(self._changes) >= _MAX_QUEUED_CHANGES:
-            self._changes = collections.deque([_combine_changes(list(self._changes), confirmed)])
+            self._changes = collections.deque([_combine_changes(list(self._changes), self._value, after)])
 
 
-def _combine_changes(changes: list[CopyChange], confirmed: JSON) -> CopyChange:
+def _combine_changes(changes: list[CopyChange], before: JSON, after: JSON) -> CopyChange:
     """Returns one change that replaces the whole value, with the newest losses and guesses and the first rejection."""
-    undo = [_reverse_step(step) for change in reversed(changes) for step in reversed(change.patch)]
-    sides = {"old": _patched(confirmed, undo), "new": confirmed}
-    step = {"path": ""} | {name: value for name, value in sides.items() if value is not _ABSENT}
+    step = {"path": ""} | {name: value for name, value in (("old", before), ("new", after)) if value is not _ABSENT}
     return CopyChange(
         agent=None, is_own=any(change.is_own for change in changes), patch=_freeze([step]), cursor=changes[-1].cursor,
         lost=[loss for change in changes for loss in change.lost][-_MAX_LOST_EDITS:],
@@ -3352,8 +3516,34 @@ def _combine_changes(changes: list[CopyChange], confirmed: JSON) -> CopyChange:
         combined=[part for change in changes for part in change.combined][-_MAX_COMBINED_PARTS:])
 
 
-def _reverse_step(step: _Step) -> _Step:
-    return {{"old": "new", "new": "old"}.get(name, name): value for name, value in step.items()}
+# _copy_policy.py: The settings of a swarm that a copy must know: the size limit, and which strings are typed texts.
+
+# The limit of a swarm whose hub has not stated one.
+_DEFAULT_VALUE_BYTES = 512 << 10
+
+
+class _CopyPolicy:
+    def __init__(self, value_bytes: int = _DEFAULT_VALUE_BYTES, texts: Sequence[dict[str, JSON]] = ()) -> None:
+        self.value_bytes = value_bytes
+        self._texts = [(_path_segments(text["path"]), bool(text["typed"])) for text in texts]
+        # A run asks about one path many times.
+        self._last_answer: tuple[str | None, bool] = (None, False)
+
+    def is_typed(self, path: str) -> bool:
+        if path != self._last_answer[0]:
+            segments = _path_segments(path)
+            answers = (is_typed for pattern, is_typed in self._texts if _matches_pattern(segments, pattern))
+            self._last_answer = (path, next(answers, False))
+        return self._last_answer[1]
+
+    def is_typing(self, patch: Sequence[_Step] | None) -> bool:
+        """Returns whether the patch is one text step in a typed text."""
+        return patch is not None and len(patch) == 1 and "at" in patch[0] and self.is_typed(patch[0]["path"])
+
+
+def _matches_pattern(segments: list[str], pattern: list[str]) -> bool:
+    return len(segments) == len(pattern) and all(
+        wanted in ("*", segment) for segment, wanted in zip(segments, pattern, strict=True))
 
 
 # _held_paths.py: The paths at which a copy shows its own pending edits instead of the confirmed value.
@@ -3399,21 +3589,103 @@ def _overlay(value: JSON, source: JSON, paths: Iterable[_HeldPath]) -> JSON:
 
 
 class _PathSet:
-    """Tells whether a path is at, above or below one of its own."""
+    """Tells whether a path is at, above or below one of its own. It has a path until each addition is removed."""
 
-    def __init__(self) -> None:
-        self._paths: set[_HeldPath] = set()
-        self._parents: set[_HeldPath] = set()
+    def __init__(self, paths: Iterable[_HeldPath] = ()) -> None:
+        self._paths: dict[_HeldPath, int] = {}
+        self._parents: dict[_HeldPath, int] = {}
+        self.add(paths)
+
+    def __bool__(self) -> bool:
+        return bool(self._paths)
+
+    def __iter__(self) -> Iterator[_HeldPath]:
+        return iter(self._paths)
 
     def add(self, paths: Iterable[_HeldPath]) -> None:
-        for path in paths:
-            self._paths.add(path)
-            self._parents.update(path[:length] for length in range(len(path)))
+        self._count(paths, 1)
+
+    def remove(self, paths: Iterable[_HeldPath]) -> None:
+        self._count(paths, -1)
 
     def overlaps(self, paths: Iterable[_HeldPath]) -> bool:
         return bool(self._paths) and any(
             path in self._parents or any(path[:length] in self._paths for length in range(len(path) + 1))
             for path in paths)
+
+    def _count(self, paths: Iterable[_HeldPath], change: int) -> None:
+        for path in paths:
+            for length in range(len(path) + 1):
+                counts = self._paths if length == len(path) else self._parents
+                if count := counts.pop(path[:length], 0) + change:
+                    counts[path[:length]] = count
+
+
+# _moves.py: Moves a copy's steps and foreign steps past each other (docs/internals/CopyProtocol.md, "Moving a step").
+
+class _Collision(Exception):
+    """Two steps change the same part, so only the hub can merge them."""
+
+    def __init__(self, contested_text: str | None = None) -> None:
+        super().__init__()
+        # The path of the text, if both steps remove a part of it.
+        self.contested_text = contested_text
+
+
+def _move_past(local: Sequence[_Step], foreign: _Step) -> tuple[list[_Step], _Step]:
+    """Both apply to one value. Returns `local` as it applies after `foreign`, and the reverse. Raises _Collision."""
+    moved = []
+    for step in local:
+        moved_step, foreign = _move_steps(step, foreign)
+        moved.append(moved_step)
+    return moved, foreign
+
+
+def _moved_patch(local: list[_Step], foreign: Sequence[_Step]) -> list[_Step] | None:
+    """Returns `local` as it applies after `foreign`, or None if steps collide."""
+    try:
+        for step in foreign:
+            local, _ = _move_past(local, step)
+    except _Collision:
+        return None
+    return local
+
+
+def _move_steps(local: _Step, foreign: _Step) -> tuple[_Step, _Step]:
+    if local["path"] == foreign["path"]:
+        return _move_ranges(local, foreign)
+    if local["path"].startswith(foreign["path"] + "/"):
+        return _move_below(local, foreign), foreign
+    if foreign["path"].startswith(local["path"] + "/"):
+        return local, _move_below(foreign, local)
+    return local, foreign
+
+
+def _move_ranges(local: _Step, foreign: _Step) -> tuple[_Step, _Step]:
+    position = "at" if "at" in local else "index"
+    if position not in local or position not in foreign:
+        raise _Collision
+    length = _utf8_length if position == "at" else len
+    local_length, foreign_length = length(local["old"]), length(foreign["old"])
+    is_local_first = local[position] + local_length <= foreign[position]
+    is_foreign_first = foreign[position] + foreign_length <= local[position]
+    if is_local_first and (not is_foreign_first or local.get("continues")):
+        return local, foreign | {position: foreign[position] + length(local["new"]) - local_length}
+    if is_foreign_first:
+        return local | {position: local[position] + length(foreign["new"]) - foreign_length}, foreign
+    raise _Collision(local["path"] if position == "at" and local_length and foreign_length else None)
+
+
+def _move_below(step: _Step, above: _Step) -> _Step:
+    segment, slash, rest = step["path"][len(above["path"]) + 1:].partition("/")
+    if "index" not in above or not segment.isdecimal():
+        raise _Collision
+    index = int(segment)
+    if index < above["index"]:
+        return step
+    if index < above["index"] + len(above["old"]):
+        raise _Collision
+    return step | {"path": f"{above['path']}/{index + len(above['new']) - len(above['old'])}{slash}{rest}"}
 
 
 # _operations.py: Turns an edited counter, set, map or register into operations, and applies operations to a frozen
@@ -3497,23 +3769,37 @@ def _element_identity(element: JSON) -> object:
     return element if type(element) in _PLAIN_ELEMENTS else _canonical_json(element)
 
 
-# _edits.py: The values of a synchronized copy: the confirmed value, the pending edits, and the value that the copy
-# shows.
+# _pending_edits.py: The records that a synchronized copy keeps of its open drafts and its pending edits.
 
-_MAX_PENDING_EDITS = 10_000
-_MAX_VALUE_BYTES = 512 << 10
+@dataclass(slots=True)
+class _RunEnd:
+    """The place in the shown value at which the copy's last edit ended, if that edit was one text step."""
+
+    path: str
+    offset: int
+    held: frozenset[_HeldPath]
+
+    def is_continued_by(self, patch: list[_Step]) -> bool:
+        step = patch[0]
+        return len(patch) == 1 and "at" in step and step["path"] == self.path and (
+            step["at"] == self.offset or step["at"] + _utf8_length(step["old"]) == self.offset)
+
+    def moved(self, patch: list[_Step]) -> _RunEnd | None:
+        moved = _moved_patch([{"path": self.path, "at": self.offset, "old": "", "new": "", "continues": True}], patch)
+        return None if moved is None else _RunEnd(moved[0]["path"], moved[0]["at"], self.held)
 
 
-@dataclass(eq=False)
+@dataclass(eq=False, slots=True)
 class _OpenDraft:
-    """The value and cursor that a draft began with, and what has happened since then."""
+    """The state that a draft began with, and what has happened since then."""
 
     before: JSON
     base: str | None
+    run_end: _RunEnd | None
     # The fields of a map, or the whole of a register, that other edits of the copy have changed.
-    changed: _PathSet = field(default_factory=_PathSet)
+    changed: set[_HeldPath] = field(default_factory=set)
     # The paths of the edits that were rejected or marked.
-    undone: _PathSet = field(default_factory=_PathSet)
+    undone: set[_HeldPath] = field(default_factory=set)
 
 
 @dataclass(eq=False, slots=True)
@@ -3525,26 +3811,183 @@ class _PendingEdit:
     base: str | None
     made_at: float
     operations: list[Operation]
-    patch: list[_Step] = field(default_factory=list)
+    patch: list[_Step]
     # Leads from the value that the previous patch edit left to the value that this draft began with.
-    lead: list[_Step] = field(default_factory=list)
+    lead: list[_Step]
     paths: frozenset[_HeldPath] = frozenset()
+    # The patch as it applies after the confirmed value and the earlier previews.
+    preview: list[_Step] | None = None
+    continues_run: bool = False
+    is_contested: bool = False
     follows_rejected: bool = False
+    is_decided: bool = False
+    rejection: EditRejected | None = None
+
+
+# _previews.py: The value that a map, register or document shows (docs/internals/CopyProtocol.md, "The value that a copy
+# shows").
+
+# One update moves at most this many pairs of steps, which takes about a second. Then the previews are dropped.
+_MAX_MOVES = 500_000
+
+
+@dataclass
+class _Previews:
+    """The confirmed value with the previews of the pending edits, and the paths that the other edits hold."""
+
+    value: JSON = _ABSENT
+    held: _PathSet = field(default_factory=_PathSet)
+
+    def shown(self, previous: JSON) -> JSON:
+        return _overlay(self.value, previous, self.held)
+
+    def add(self, edit: _PendingEdit, preview: list[_Step] | None, shown: JSON) -> None:
+        """`preview` leads to `shown` from the value that was shown before."""
+        if preview is not None and not self.held:
+            edit.preview = preview
+            self.value = shown
+            return
+        if preview is not None and not self.held.overlaps(edit.paths):
+            with contextlib.suppress(_PatchMisfit):
+                self.value = _patched(self.value, preview)
+                edit.preview = preview
+                return
+        self.held.add(edit.paths)
+
+    def release(self, edit: _PendingEdit) -> None:
+        """Lets go of the paths of an edit that is decided or about to be marked."""
+        if edit.preview is None and not edit.follows_rejected:
+            self.held.remove(edit.paths)
+
+    def move(self, pending: Sequence[_PendingEdit], foreign: list[_Step], policy: _CopyPolicy) -> list[_Step] | None:
+        """Moves the previews. Returns the foreign steps as they apply after them, or None if a preview was lost."""
+        edits = [edit for edit in pending if edit.preview is not None]
+        paths = _PathSet()
+        paths.add({path for edit in edits for path in edit.paths})
+        step_count = sum(len(edit.preview or ()) for edit in edits)
+        moves = 0
+        moved = []
+        for step in foreign:
+            if paths.overlaps([tuple(_path_segments(step["path"]))]):
+                moves += step_count
+                if moves > _MAX_MOVES:
+                    self.drop(edits)
+                    return None
+                moved.append(self._move_step(edits, step, policy))
+            else:
+                moved.append(step)
+        return moved if all(edit.preview is not None for edit in edits) else None
+
+    def _move_step(self, edits: list[_PendingEdit], foreign: _Step, policy: _CopyPolicy) -> _Step:
+        lost = _PathSet()
+        for edit in edits:
+            if edit.preview is None:
+                continue
+            if not lost.overlaps(edit.paths):
+                try:
+                    edit.preview, foreign = _move_past(edit.preview, foreign)
+                    continue
+                except _Collision as collision:
+                    text = collision.contested_text
+                    edit.is_contested = text is not None and policy.is_typed(text)
+            lost.add(edit.paths)
+            self.drop([edit])
+        return foreign
+
+    def drop(self, edits: Sequence[_PendingEdit]) -> None:
+        for edit in edits:
+            if edit.preview is not None:
+                edit.preview = None
+                self.held.add(edit.paths)
+
+    def rebuild(self, confirmed: JSON, pending: Sequence[_PendingEdit]) -> None:
+        try:
+            self.value = _with_previews(confirmed, pending)
+        except _PatchMisfit:
+            self.drop(pending)
+            self.value = confirmed
+
+
+def _with_previews(value: JSON, edits: Sequence[_PendingEdit]) -> JSON:
+    return _patched(value, [step for edit in edits for step in edit.preview or ()])
+
+
+# _value_sizes.py: Keeps the size of a copy's value in bytes of canonical JSON, without encoding the whole value for
+# each edit.
+
+class _SizeMeter:
+    """It measures only when asked, so a copy that makes no edits pays nothing."""
+
+    def __init__(self) -> None:
+        self._value = _ABSENT
+        self._size = 0
+
+    def size_of(self, value: JSON) -> int:
+        """Its cost depends on the difference from the previous value."""
+        if value is not self._value:
+            self.note(value, self._size + _growth(self._value, value, _diff(self._value, value)))
+        return self._size
+
+    def note(self, value: JSON, size: int) -> None:
+        self._value = value
+        self._size = size
+
+
+def _json_size(value: JSON) -> int:
+    """Raises ValueError if a string is not valid Unicode."""
+    if type(value) is str and value.isascii():
+        return len(encode_basestring(value))
+    return 0 if value is _ABSENT else len(_encode_json(value))
+
+
+def _growth(before: JSON, after: JSON, patch: Sequence[_Step]) -> int:
+    """The paths of `patch` must lead to the same places in both values, as those of a diff do."""
+    growth = 0
+    resized = set()
+    for step in patch:
+        if "at" in step:
+            growth += _json_size(step["new"]) - _json_size(step["old"])
+        elif "index" in step:
+            growth += _items_size(step["new"]) - _items_size(step["old"])
+            resized.add(step["path"])
+        else:
+            growth += _json_size(step.get("new", _ABSENT)) - _json_size(step.get("old", _ABSENT))
+            if step["path"] and (added := ("new" in step) - ("old" in step)):
+                # A field also has a name, a colon and a comma.
+                growth += added * (_json_size(_path_segments(step["path"])[-1]) + 2)
+                resized.add(step["path"].rpartition("/")[0])
+    # The last item or field has no comma.
+    for path in resized:
+        growth += bool(_value_at(before, path)) - bool(_value_at(after, path))
+    return growth
+
+
+def _items_size(items: list[JSON]) -> int:
+    """With a comma after each item."""
+    return _json_size(items) - 1 if items else 0
+
+
+# _edits.py: The values of a synchronized copy: the confirmed value, the pending edits, and the value that the copy
+# shows.
+
+_MAX_PENDING_EDITS = 10_000
 
 
 class _EditLog:
-    """Keeps only two whole values for its pending edits, however many there are. The caller locks."""
+    """Keeps only a few whole values for its pending edits, however many there are. The caller locks."""
 
     def __init__(self, key: str, kind: _CopyKind) -> None:
         self._key = key
         self._kind: _CopyKind = kind
         self._drafts: set[_OpenDraft] = set()
-        # The number of pending edits that hold each path.
-        self._held: collections.Counter[_HeldPath] = collections.Counter()
+        self._previews = _Previews()
         self._shown = _ABSENT
+        self._meter = _SizeMeter()
+        self._run_end: _RunEnd | None = None
         # The value that the oldest pending patch edit began with, and the value that the newest one left.
         self._first_before = _ABSENT
         self._last_after = _ABSENT
+        self.policy = _CopyPolicy()
         self.pending: collections.deque[_PendingEdit] = collections.deque()
         self.newest = 0
         self.confirmed = _ABSENT
@@ -3562,56 +4005,70 @@ class _EditLog:
     def or_empty(self, value: JSON) -> JSON:
         return _EMPTY_VALUES[self._kind] if value is _ABSENT else value
 
+    def diff(self, old: JSON, new: JSON) -> list[_Step]:
+        return _diff(old, new, self.policy.is_typed)
+
     def first_lead(self, *, has_base: bool) -> list[_Step]:
         """Leads to the value that the oldest patch edit began with, from the confirmed value or an absent value."""
-        return _diff(self.confirmed if has_base else _ABSENT, self._first_before)
+        return self.diff(self.confirmed if has_base else _ABSENT, self._first_before)
 
     # Drafts
 
     def begin_draft(self) -> _OpenDraft:
-        draft = _OpenDraft(self._shown, self.cursor)
+        draft = _OpenDraft(self._shown, self.cursor, self._run_end)
         self._drafts.add(draft)
         return draft
 
     def end_draft(self, draft: _OpenDraft) -> None:
         self._drafts.discard(draft)
 
-    def add(self, edit: _PendingEdit, draft: _OpenDraft, after: JSON) -> None:
-        """Takes the result and the arguments of `make_edit`."""
-        if len(self.pending) >= _MAX_PENDING_EDITS:
-            raise RuntimeError(f"the copy of {self._key} has {_MAX_PENDING_EDITS} unsent edits; call flush() first")
-        if edit.patch:
-            self._chain(edit, draft.before, after)
-        if not edit.follows_rejected:
-            self._held.update(edit.paths)
-            self._shown = self._shown_with(edit, draft.before, after)
-        if fields := self._changed_fields(edit.operations):
-            for other in self._drafts:
-                other.changed.add(fields)
-        self.pending.append(edit)
-        self.newest = edit.number
+    def make_edit(self, draft: _OpenDraft, after: JSON, now: float, step: _Step | None = None) -> _PendingEdit | None:
+        """Returns None if the frozen value is unchanged. Raises TypeError or ValueError if the hub cannot accept it.
 
-    def make_edit(self, draft: _OpenDraft, after: JSON, now: float) -> _PendingEdit | None:
-        """Returns None if the frozen value is unchanged. Raises TypeError or ValueError if the hub cannot accept it."""
-        before = self.or_empty(draft.before)
-        edit = _PendingEdit(self.newest + 1, draft.base, now, [])
+        `step` is the exact text step that leads to `after`, if the caller knows it.
+        """
+        edit = _PendingEdit(self.newest + 1, draft.base, now, [], [], [])
         if self._kind != "document":
-            edit.operations = _difference(self._kind, before, after)
+            edit.operations = _difference(self._kind, self.or_empty(draft.before), after)
             edit.paths = self._changed_fields(edit.operations)
             if not edit.operations:
                 return None
-            _check_size([part for operation in edit.operations for name, part in operation.items() if name != "op"])
-            if not (self._has_patch_edit or draft.changed.overlaps(edit.paths)):
+            if not (self._has_patch_edit or draft.changed & edit.paths):
                 return edit
-        elif draft.before is _ABSENT and _is_same(before, after):
+        elif draft.before is _ABSENT and _is_same(self.or_empty(draft.before), after):
             return None
-        edit.patch = _diff(draft.before, after)
-        _check_size([step.get("new") for step in edit.patch])
-        # A name that is not valid Unicode must raise here, and not when the edit is sent.
-        _encode_json([step["path"] for step in edit.patch])
-        edit.paths = _held_paths(draft.before, edit.patch)
-        edit.follows_rejected = draft.undone.overlaps(edit.paths)
-        return edit if edit.patch else None
+        edit.patch = self.diff(draft.before, after) if step is None else [step]
+        if not edit.patch:
+            return None
+        if draft.run_end is not None and draft.run_end.is_continued_by(edit.patch):
+            edit.continues_run = True
+            edit.paths = draft.run_end.held
+            if self.policy.is_typed(draft.run_end.path):
+                edit.patch[0]["continues"] = True
+        else:
+            edit.paths = _held_paths(draft.before, edit.patch)
+        edit.follows_rejected = bool(draft.undone) and _PathSet(draft.undone).overlaps(edit.paths)
+        return edit
+
+    def add(self, edit: _PendingEdit, draft: _OpenDraft, after: JSON) -> None:
+        """Takes the result and the arguments of `make_edit`. Raises ValueError if the value would be too large."""
+        if len(self.pending) >= _MAX_PENDING_EDITS:
+            raise RuntimeError(f"the copy of {self._key} has {_MAX_PENDING_EDITS} unsent edits; call flush() first")
+        if self._shown is not draft.before and edit.patch:
+            # Content that is not valid Unicode must raise here, also if the copy will not show it.
+            _growth(draft.before, after, edit.patch)
+        shown, steps = self._shown_with(edit, draft.before, after)
+        self._check_size(shown, steps if self._shown is draft.before else None)
+        if edit.patch:
+            self._chain(edit, draft.before, after)
+        self._run_end = None
+        if not edit.follows_rejected:
+            self._show(edit, shown, steps if self._kind == "document" else None)
+        if edit.operations:
+            for other in self._drafts:
+                other.changed |= self._changed_fields(edit.operations)
+        self.pending.append(edit)
+        self.newest = edit.number
 
     @property
     def _has_patch_edit(self) -> bool:
@@ -3623,82 +4080,137 @@ class _EditLog:
             return frozenset((operation["field"],) for operation in operations)
         return frozenset([()] if self._kind == "register" else [])
 
+    def _shown_with(self, edit: _PendingEdit, before: JSON, after: JSON) -> tuple[JSON, list[_Step] | None]:
+        """Returns the shown value with the edit, and the edit's steps as they apply to the shown value, if they do."""
+        if not edit.patch:
+            return _apply(self._kind, self.value, edit.operations), None
+        if self._shown is before:
+            return after, edit.patch
+        if (steps := _moved_patch(edit.patch, self.diff(before, self._shown))) is not None:
+            return _patched(self._shown, steps), steps
+        return _overlay(self._shown, after, edit.paths), None
+
+    def _check_size(self, shown: JSON, steps: list[_Step] | None) -> None:
+        if self._kind == "counter":
+            return
+        before = self._meter.size_of(self._shown)
+        size = self._meter.size_of(shown) if steps is None else before + _growth(self._shown, shown, steps)
+        if size > self.policy.value_bytes and size > before:
+            raise ValueError(
+                f"with this edit, {self._key} would have {size} bytes, but the limit is {self.policy.value_bytes}; "
+                "use several keys, or raise the swarm's limits.value_bytes")
+        self._meter.note(shown, size)
+
     def _chain(self, edit: _PendingEdit, before: JSON, after: JSON) -> None:
-        if self._has_patch_edit:
-            edit.lead = _diff(self._last_after, before)
-        else:
+        if not self._has_patch_edit:
             self._first_before = before
+        elif before is not self._last_after:
+            edit.lead = self.diff(self._last_after, before)
         self._last_after = after
 
-    def _shown_with(self, edit: _PendingEdit, before: JSON, after: JSON) -> JSON:
-        if not edit.patch:
-            return _apply(self._kind, self.value, edit.operations)
-        if self._shown is before:
-            return after
-        with contextlib.suppress(_PatchMisfit):
-            return _patched(self._shown, edit.patch)
-        return _overlay(self._shown, after, edit.paths)
+    def _show(self, edit: _PendingEdit, shown: JSON, preview: list[_Step] | None) -> None:
+        self._shown = shown
+        self._previews.add(edit, preview, shown)
+        if preview is not None and len(preview) == 1 and "at" in (step := preview[0]):
+            self._run_end = _RunEnd(step["path"], step["at"] + _utf8_length(step["new"]), edit.paths)
 
     # Outcomes
 
-    def advance(self, confirmed: JSON, decided: int, rejection: dict[str, JSON] | None) -> dict[int, EditRejected]:
-        """Takes a new confirmed value and the outcomes up to `decided`. Returns the rejections by their numbers."""
-        rejected: list[_PendingEdit] = []
-        while self.pending and self.pending[0].number <= decided:
-            edit = self._take_oldest()
-            if rejection is not None and rejection["first"] <= edit.number <= rejection["n"]:
-                rejected.append(edit)
-        if rejected:
-            self._mark_followers(rejected)
-        self.confirmed = confirmed
-        if self.pending and self._kind in ("counter", "set"):
+    def advance(
+        self, confirmed: JSON, decided: int, rejection: dict[str, JSON] | None, patch: list[_Step] | None = None
+    ) -> dict[int, EditRejected]:
+        """Takes a new confirmed value and the outcomes up to `decided`. Returns the rejections by their numbers.
+
+        `patch` leads to the new value from the previous one, if the caller has it.
+        """
+        was_run_held = self._is_run_held
+        edits = self._take_decided(decided, rejection)
+        rejections = {edit.number: edit.rejection for edit in edits if edit.rejection is not None}
+        has_marked = self._mark_followers([edit for edit in edits if edit.rejection is not None or edit.is_contested])
+        shown = self._shown
+        if self._kind in ("counter", "set"):
             operations = [operation for edit in self.pending for operation in edit.operations]
-            self._shown = _apply(self._kind, self.or_empty(confirmed), operations)
+            self._shown = _apply(self._kind, self.or_empty(confirmed), operations) if operations else confirmed
+        elif self._kind == "document" and (self.pending or self._run_end is not None):
+            foreign = patch if patch is not None and not edits else self._foreign_steps(edits, confirmed)
+            moved = self._move_previews(confirmed, foreign, has_undone=has_marked)
+            self._shown = self._previews.shown(shown)
+            if self._run_end is not None:
+                is_exact = moved is not None and not (was_run_held or self._is_run_held)
+                self._run_end = self._run_end.moved(moved or [] if is_exact else self.diff(shown, self._shown))
         else:
-            self._shown = _overlay(confirmed, self._shown, self._held)
-        return {edit.number: _rejection_of(edit, rejection or {}) for edit in rejected}
+            self._previews.value = confirmed
+            self._shown = self._previews.shown(shown)
+        self.confirmed = confirmed
+        return rejections
 
-    def _take_oldest(self) -> _PendingEdit:
-        edit = self.pending.popleft()
-        self._release_paths(edit)
-        if not self.pending:
-            self._first_before = _ABSENT
-            self._last_after = _ABSENT
-        elif edit.patch:
-            self._first_before = _patched(self._first_before, [*edit.patch, *self.pending[0].lead])
-        return edit
+    @property
+    def _is_run_held(self) -> bool:
+        return self._run_end is not None and self._previews.held.overlaps(self._run_end.held)
 
-    def _release_paths(self, edit: _PendingEdit) -> None:
-        for path in () if edit.follows_rejected else edit.paths:
-            self._held[path] -= 1
-            if not self._held[path]:
-                del self._held[path]
+    def _take_decided(self, decided: int, rejection: dict[str, JSON] | None) -> list[_PendingEdit]:
+        edits: list[_PendingEdit] = []
+        # They lead from the value that the first of the edits began with to the value that the next one began with.
+        steps: list[_Step] = []
+        while self.pending and self.pending[0].number <= decided:
+            edit = self.pending.popleft()
+            edits.append(edit)
+            self._previews.release(edit)
+            if rejection is not None and rejection["first"] <= edit.number <= rejection["n"]:
+                edit.rejection = _rejection_of(edit, rejection)
+                edit.rejection._patch = _ReleasedPatch(self._first_before, steps, len(steps), edit.patch)
+            edit.is_decided = True
+            if edit.patch and self.pending:
+                steps += edit.patch
+                steps += self.pending[0].lead
+        if self.pending:
+            self._first_before = _patched(self._first_before, steps)
+        else:
+            self._first_before = self._last_after = _ABSENT
+        return edits
 
-    def _mark_followers(self, rejected: list[_PendingEdit]) -> None:
+    def _mark_followers(self, undone_edits: list[_PendingEdit]) -> bool:
+        """Returns whether any of the edits was shown."""
         # The edits that build on a marked edit were marked with it. Later edits never saw it.
-        paths = {path for edit in rejected if not edit.follows_rejected for path in edit.paths}
-        if not paths:
-            return
-        undone = _PathSet()
-        undone.add(paths)
+        undone = _PathSet({path for edit in undone_edits if not edit.follows_rejected for path in edit.paths})
+        if not undone:
+            return False
         for edit in self.pending:
             if edit.patch and not edit.follows_rejected and undone.overlaps(edit.paths):
-                self._release_paths(edit)
+                self._previews.release(edit)
                 edit.follows_rejected = True
+                edit.preview = None
                 undone.add(edit.paths)
-                paths |= edit.paths
         for draft in self._drafts:
-            draft.undone.add(paths)
+            draft.undone.update(undone)
+        return True
 
+    def _foreign_steps(self, decided: list[_PendingEdit], confirmed: JSON) -> list[_Step] | None:
+        """The part of an update that the accepted edits' previews do not explain, or None if they do not fit."""
+        accepted = [edit for edit in decided if edit.rejection is None]
+        if not self.pending and len(accepted) == len(decided):
+            return self.diff(self._previews.value, confirmed)
+        try:
+            return self.diff(_with_previews(self.confirmed, accepted), confirmed)
+        except _PatchMisfit:
+            return None
 
-def _check_size(values: list[JSON]) -> None:
-    if (size := len(_encode_json(values)) - 2) > _MAX_VALUE_BYTES:
-        raise ValueError(f"the edit has {size} bytes, but the limit is {_MAX_VALUE_BYTES}; use several keys")
+    def _move_previews(self, confirmed: JSON, foreign: list[_Step] | None, *, has_undone: bool) -> list[_Step] | None:
+        """Returns the steps by which the previewed value has changed, or None if it had to be rebuilt."""
+        previews = self._previews
+        if foreign is None:
+            previews.drop(self.pending)
+        moved = foreign and previews.move(self.pending, foreign, self.policy)
+        if moved is not None and not has_undone:
+            with contextlib.suppress(_PatchMisfit):
+                previews.value = _patched(previews.value, moved) if self.pending else confirmed
+                return moved
+        previews.rebuild(confirmed, self.pending)
+        return None
 
 
 def _rejection_of(edit: _PendingEdit, rejection: dict[str, JSON]) -> EditRejected:
     error = EditRejected(rejection["code"], rejection["detail"], edit.operations)
-    error.patch = edit.patch
     error.conflict_id = rejection.get("conflict_id")
     error.conflicts = rejection.get("conflicts", [])
     error.violations = rejection.get("violations", [])
@@ -3708,9 +4220,13 @@ def _rejection_of(edit: _PendingEdit, rejection: dict[str, JSON]) -> EditRejecte
 # _copy_state.py: One copy's side of the protocol (docs/internals/CopyProtocol.md). It has no I/O and no clock. The
 # caller locks.
 
-_MAX_REQUEST_EDITS = 100
+_MAX_REQUEST_EDITS = 1000
 _MAX_REQUEST_BYTES = 1 << 20
 _MAX_SYNC_REQUESTS = 1000
+# The seconds between the requests of a run, in which its edits gather.
+_RUN_PAUSE = 0.015
+# The bytes of an edit with one text step, without its strings.
+_TEXT_EDIT_BYTES = 100
 # The statuses for a body that the hub does not read, for example because a value is nested too deeply.
 _UNREADABLE = (400, 413, 422)
 
@@ -3763,6 +4279,9 @@ class _CopyState:
         self._sent = 0
         self._accepted = 0
         self._alone_until = 0
+        # The time of the latest request, and the number of the last edit that a caller or a full sync has waited for.
+        self._sent_at = -math.inf
+        self._awaited = 0
         self._flushes: list[_Flush] = []
         # The newest edit at the time of each sync request, and the requests that await a confirmation.
         self._sync_edits: dict[str, int] = {}
@@ -3796,12 +4315,14 @@ class _CopyState:
             self._needs_whole = True
             self.is_open = False
             raise _MustReconnect(f"a change of {self._key} does not fit its copy") from None
+        if policy := update.get("policy"):
+            self.edits.policy = _CopyPolicy(policy["value_bytes"], policy["texts"])
         if update.get("reset"):
-            patch = _freeze(_diff(self.edits.confirmed, confirmed))
+            patch = _freeze(self.edits.diff(self.edits.confirmed, confirmed))
         if update.get("opened"):
             self._open()
         decided = self.edits.decided
-        rejections = self.edits.advance(confirmed, update.get("decided", 0), update.get("rejection"))
+        rejections = self.edits.advance(confirmed, update.get("decided", 0), update.get("rejection"), patch)
         self.edits.cursor = update["cursor"]
         self._complete_flushes()
         return _Effects(
@@ -3830,10 +4351,23 @@ class _CopyState:
     def _can_send_edits(self) -> bool:
         return bool(self.edits.pending) and self.edits.decided >= self._accepted
 
+    @property
+    def pause_end(self) -> float:
+        """The time before which the next request must not be sent."""
+        oldest = self.edits.pending[0] if self.edits.pending else None
+        if oldest is None or not oldest.continues_run or oldest.number <= self._awaited or self._flushes:
+            return -math.inf
+        return self._sent_at + _RUN_PAUSE
+
+    def hurry(self, number: int) -> None:
+        """Lets the edits up to this number go without a pause."""
+        self._awaited = max(self._awaited, number)
+
     def next_request(self, now: float) -> _EditRequest | None:
         """The caller reports the outcome of each request before it asks for the next."""
-        if not self.has_request:
+        if not self.has_request or now < self.pause_end:
             return None
+        self._sent_at = now
         # A flush goes first, so that it also ends while other threads keep editing.
         if flushes := self._unasked_flushes():
             return _EditRequest({"edits": []}, self._openings, flushes)
@@ -3844,27 +4378,42 @@ class _CopyState:
         return _EditRequest(body, self._openings)
 
     def _next_edits(self, now: float) -> list[dict[str, JSON]]:
-        first = self.edits.pending[0]
-        count = 1 if first.number <= self._alone_until else _MAX_REQUEST_EDITS
-        lead = self.edits.first_lead(has_base=not self._has_stale_base) if first.patch else []
-        edits = [self._edit_fields(first, lead, now)]
-        if count == 1 or len(self.edits.pending) == 1:
-            return edits
-        size = len(_encode_json(edits[0]))
-        for edit in itertools.islice(self.edits.pending, 1, count):
-            fields = self._edit_fields(edit, edit.lead, now)
-            size += len(_encode_json(fields))
-            if size > _MAX_REQUEST_BYTES or bool(edit.patch) != bool(first.patch):
+        count = 1 if self.edits.pending[0].number <= self._alone_until else _MAX_REQUEST_EDITS
+        candidates = itertools.islice(self._edits_of_one_form(now), count)
+        edits = [next(candidates)]
+        size = 0
+        for fields in candidates:
+            size = (size or _request_size(edits[0])) + _request_size(fields)
+            if size > _MAX_REQUEST_BYTES:
                 break
             edits.append(fields)
         return edits
+
+    def _edits_of_one_form(self, now: float) -> Iterator[dict[str, JSON]]:
+        """Yields the oldest pending edits that can share a request."""
+        pending = self.edits.pending
+        first = pending[0]
+        is_typing = self.edits.policy.is_typing
+        if is_typing(first.preview) and not self._has_stale_base:
+            for edit in itertools.takewhile(lambda edit: is_typing(edit.preview), pending):
+                yield {"n": edit.number, "patch": edit.preview}
+            return
+        lead = self.edits.first_lead(has_base=not self._has_stale_base) if first.patch else []
+        for edit in itertools.takewhile(lambda edit: bool(edit.patch) == bool(first.patch), pending):
+            yield self._edit_fields(edit, lead if edit is first else edit.lead, now)
 
     def _edit_fields(self, edit: _PendingEdit, lead: list[_Step], now: float) -> dict[str, JSON]:
         if not edit.patch:
             age_ms = max(0, int((now - edit.made_at) * 1000))
             return {"n": edit.number, "ops": edit.operations, "base": edit.base, "age_ms": age_ms}
-        optional = {"from": lead, "follows_rejected": edit.follows_rejected, "overwrites": self._kind != "document"}
-        return {"n": edit.number, "patch": edit.patch} | {name: value for name, value in optional.items() if value}
+        fields: dict[str, JSON] = {"n": edit.number, "patch": edit.patch}
+        if lead:
+            fields["from"] = lead
+        if edit.follows_rejected:
+            fields["follows_rejected"] = True
+        if self._kind != "document":
+            fields["overwrites"] = True
+        return fields
 
     def receive_response(self, request: _EditRequest, response: dict[str, JSON]) -> None:
         if request.opening != self._openings:
@@ -3899,7 +4448,7 @@ class _CopyState:
             return _Effects()
         number = edits[0]["n"]
         rejection = {"first": number, "n": number, "code": error.code, "detail": error.detail}
-        rejections = self.edits.advance(self.edits.confirmed, number, rejection)
+        rejections = self.edits.advance(self.edits.confirmed, number, rejection, [])
         return _Effects(has_decided=bool(rejections), rejections=rejections)
 
     # Flushes
@@ -3926,6 +4475,7 @@ class _CopyState:
 
     def receive_sync(self, request_id: str) -> None:
         self._unconfirmed[request_id] = self._sync_edits.setdefault(request_id, self.edits.newest)
+        self.hurry(self._unconfirmed[request_id])
         if len(self._sync_edits) > _MAX_SYNC_REQUESTS:
             oldest = next(iter(self._sync_edits))
             del self._sync_edits[oldest]
@@ -3941,6 +4491,15 @@ class _CopyState:
         return due
 
 
+def _request_size(edit: dict[str, JSON]) -> int:
+    """The approximate bytes that an edit takes in a request. It does not encode the many edits of a run."""
+    patch = edit.get("patch", ())
+    if len(patch) == 1 and "at" in patch[0] and "from" not in edit:
+        step = patch[0]
+        return _TEXT_EDIT_BYTES + _json_size(step["path"] + step["old"] + step["new"])
+    return _json_size(edit)
+
+
 def _cursor_revision(cursor: str) -> int:
     return int(cursor.rpartition("-")[2])
 
@@ -3953,10 +4512,11 @@ _MAX_OTHER_REJECTIONS = 100
 class _LiveCopy:
     """The part of a copy that the program's calls and the background loops share. The caller locks."""
 
-    def __init__(self, agent: str, key: str, kind: _CopyKind) -> None:
+    def __init__(self, agent: str, key: str, kind: _CopyKind, *, is_read_only: bool = False) -> None:
         self.id = secrets.token_hex(8)
         self.agent = agent
         self.key = key
+        self.is_read_only = is_read_only
         self.state = _CopyState(key, kind)
         # The permanent error that has stopped the copy.
         self.error: Exception | None = None
@@ -3977,15 +4537,15 @@ class _LiveCopy:
         return self.state.edits.cursor is None
 
     def receive_update(self, update: dict[str, JSON]) -> None:
-        before = self.state.edits.value
-        self._report(self.state.receive_update(update), before, update.get("agent_id"))
+        shown, confirmed = self.state.edits.value, self.state.edits.confirmed
+        self._report(self.state.receive_update(update), shown, confirmed, update.get("agent_id"))
 
     def receive_error(self, request: _EditRequest, error: HubError | Unreachable) -> bool:
         """Returns whether the copy can continue without a backoff."""
-        before = self.state.edits.value
+        shown = self.state.edits.value
         effects = self.state.receive_error(request, error)
         if effects is not None:
-            self._report(effects, before, self.agent)
+            self._report(effects, shown, self.state.edits.confirmed, self.agent)
         return effects is not None
 
     def end(self, error: Exception | None) -> None:
@@ -4013,21 +4573,26 @@ class _LiveCopy:
         if len(self._rejection.others) < _MAX_OTHER_REJECTIONS:
             self._rejection.others.append(rejection)
 
-    def _report(self, effects: _Effects, before: JSON, agent: str | None) -> None:
+    def _report(self, effects: _Effects, shown: JSON, confirmed: JSON, agent: str | None) -> None:
+        """`shown` and `confirmed` are the values before the effects."""
+        first_rejection = next(iter(effects.rejections.values()), None)
+        if first_rejection is not None:
+            count = len(effects.rejections)
+            edits_name = "an edit" if count == 1 else f"{count} edits"
+            _log.warning("the hub rejected %s of %s: %s", edits_name, self.key, first_rejection)
         for rejection in effects.rejections.values():
-            _log.warning("the hub rejected an edit of %s: %s", self.key, rejection)
             self._keep_rejection(rejection)
         for loss in effects.lost:
             _log.warning("an edit of %s was lost: %s", self.key, loss["detail"])
             self.lost.append(loss)
         edits = self.state.edits
         has_news = effects.patch or effects.lost or effects.rejections or effects.combined
-        if self.queues and (has_news or not _is_same(before, edits.value)):
+        if self.queues and (has_news or not _is_same(shown, edits.value)):
             change = CopyChange(
-                agent, effects.has_decided, effects.patch, edits.cursor or "", effects.lost,
-                next(iter(effects.rejections.values()), None), effects.combined)
+                agent, effects.has_decided, effects.patch, edits.cursor or "", effects.lost, first_rejection,
+                effects.combined)
             for changes in self.queues:
-                changes.put(change, edits.confirmed)
+                changes.put(change, confirmed, edits.confirmed)
         self.notify()
 
 
@@ -4136,6 +4701,14 @@ class _CopyRequest:
     copies: list[_LiveCopy] = field(default_factory=list)
     edits: _EditRequest | None = None
 
+    @property
+    def opens(self) -> bool:
+        return self.path in ("/open", "/watch")
+
+    @property
+    def closes(self) -> bool:
+        return self.path in ("/close", "/unwatch")
+
 
 class _CopyRoster:
     """Its requests are sent one at a time, so an opening cannot overtake the copy's closing. The caller locks."""
@@ -4148,6 +4721,8 @@ class _CopyRoster:
         self._to_open: dict[_LiveCopy, None] = {}
         self._to_close: dict[_LiveCopy, None] = {}
         self._turns: dict[_LiveCopy, None] = {}
+        # The time at which each copy that pauses within a run gets its turn.
+        self._paused: dict[_LiveCopy, float] = {}
         # The IDs of the copies that confirm each sync request.
         self._to_confirm: dict[str, dict[str, None]] = {}
         # The copies of a rejected open request. Opening each alone shows which of them is at fault.
@@ -4164,6 +4739,10 @@ class _CopyRoster:
         return bool(self._turns or self._to_confirm or self._to_open or self._to_close)
 
     @property
+    def next_turn_at(self) -> float:
+        return min(self._paused.values(), default=math.inf)
+
+    @property
     def is_all_open(self) -> bool:
         return all(copy.state.is_open for copy in reversed(self.copies.values()))
 
@@ -4177,10 +4756,13 @@ class _CopyRoster:
             return
         self._to_open.pop(copy, None)
         self._turns.pop(copy, None)
+        self._paused.pop(copy, None)
         self._deadlines.pop(copy, None)
         self._suspects.discard(copy)
         self._to_close[copy] = None
         copy.end(error)
+        if copy.is_read_only and self.stream is None:
+            self.release([copy])
 
     def release(self, copies: Iterable[_LiveCopy] | None = None) -> None:
         """Stops telling the hub that these copies, or all removed copies, have closed."""
@@ -4191,7 +4773,8 @@ class _CopyRoster:
 
     def schedule(self, copy: _LiveCopy) -> None:
         """Queues the requests that a change of the copy has made due."""
-        if copy.state.has_request:
+        is_pausing = copy in self._paused and self._paused[copy] == copy.state.pause_end
+        if not is_pausing and copy.state.has_request:
             self._turns[copy] = None
         for request_id in copy.state.take_confirmations():
             self._to_confirm.setdefault(request_id, {})[copy.id] = None
@@ -4204,8 +4787,10 @@ class _CopyRoster:
 
     def disconnect(self) -> None:
         self.stream = None
-        for due in (self._to_open, self._turns, self._to_confirm, self._deadlines):
+        for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines):
             due.clear()
+        # A read-only copy ends with its stream.
+        self.release([copy for copy in self._to_close if copy.is_read_only])
         for copy in self.copies.values():
             copy.state.disconnect()
 
@@ -4238,13 +4823,17 @@ class _CopyRoster:
         if self._to_confirm:
             return self._confirm_request()
         if self._to_close:
-            copies = _of_first_agent(self._to_close)
-            body: dict[str, JSON] = {"agent_id": copies[0].agent, "copies": [copy.id for copy in copies]}
-            return _CopyRequest("/close", body, "closed", copies)
+            return self._close_request()
+        for copy in [copy for copy, end in self._paused.items() if end <= now]:
+            del self._paused[copy]
+            self._turns[copy] = None
         while self._turns:
             copy = next(iter(self._turns))
             del self._turns[copy]
-            if edits := copy.state.next_request(now):
+            self._paused.pop(copy, None)
+            if now < copy.state.pause_end:
+                self._paused[copy] = copy.state.pause_end
+            elif edits := copy.state.next_request(now):
                 body = {"agent_id": copy.agent} | edits.body
                 return _CopyRequest(f"/{copy.id}/edits", body, "accepted", [copy], edits)
         return None
@@ -4253,8 +4842,17 @@ class _CopyRoster:
         first = next(iter(self._to_open))
         copies = [first] if first in self._suspects else _of_first_agent(self._to_open)
         entries = [{"copy_id": copy.id, "state_key": copy.key} | copy.state.open_entry() for copy in copies]
+        if first.is_read_only:
+            return _CopyRequest("/watch", {"stream": self.stream, "copies": entries}, "watching", copies)
         body = {"agent_id": first.agent, "stream": self.stream, "copies": entries}
         return _CopyRequest("/open", body, "opened", copies)
+
+    def _close_request(self) -> _CopyRequest:
+        copies = _of_first_agent(self._to_close)
+        ids = [copy.id for copy in copies]
+        if copies[0].is_read_only:
+            return _CopyRequest("/unwatch", {"stream": self.stream, "copies": ids}, "watching", copies)
+        return _CopyRequest("/close", {"agent_id": copies[0].agent, "copies": ids}, "closed", copies)
 
     def _confirm_request(self) -> _CopyRequest:
         request_id, due = next(iter(self._to_confirm.items()))
@@ -4274,9 +4872,9 @@ class _CopyRoster:
             self.schedule(copy)
             edits = request.body["edits"]
             return not edits or bool(response["accepted"] >= edits[0]["n"])
-        if request.path == "/close":
+        if request.closes:
             self.release(request.copies)
-        elif request.path == "/open" and request.body["stream"] == self.stream:
+        elif request.opens and request.body["stream"] == self.stream:
             for copy in request.copies:
                 self._to_open.pop(copy, None)
                 self._suspects.discard(copy)
@@ -4289,13 +4887,13 @@ class _CopyRoster:
         if request.edits is not None:
             return self._receive_edits_error(request.copies[0], request.edits, error)
         is_transient = _is_transient(error)
-        if request.path == "/close" and not (is_transient and self.copies):
+        if request.closes and not (is_transient and self.copies):
             self.release(request.copies)
-        elif request.path == "/open" and is_transient:
+        elif request.opens and is_transient:
             self.report_outage(error)
-        elif request.path == "/open" and len(request.copies) > 1:
+        elif request.opens and len(request.copies) > 1:
             self._suspects.update(copy for copy in request.copies if not copy.has_ended)
-        elif request.path == "/open":
+        elif request.opens:
             self.remove(request.copies[0], error)
         return not is_transient
 
@@ -4319,8 +4917,10 @@ class _CopyRoster:
 
 
 def _of_first_agent(copies: dict[_LiveCopy, None]) -> list[_LiveCopy]:
-    agent = next(iter(copies)).agent
-    return list(itertools.islice((copy for copy in copies if copy.agent == agent), _MAX_COPIES_PER_REQUEST))
+    """The copies that can share a request with the first one."""
+    first = next(iter(copies))
+    alike = (copy for copy in copies if (copy.agent, copy.is_read_only) == (first.agent, first.is_read_only))
+    return list(itertools.islice(alike, _MAX_COPIES_PER_REQUEST))
 
 
 # _consistency.py: Session consistency: in a cluster, a client reads its own writes on whichever hub it reaches.
@@ -4876,7 +5476,7 @@ class _CopyLink:
         timeout = self._client.timeout
         stream = secrets.token_hex(8)
         heartbeat_ms = int(max(_MIN_HEARTBEAT_MS, min(timeout * 1000 / 3, _MAX_HEARTBEAT_MS)))
-        path = f"{self._path}/events" + _query_string({"stream": stream, "heartbeat_ms": heartbeat_ms})
+        path = f"{self._path}/events" + _query_string({"version": 2, "stream": stream, "heartbeat_ms": heartbeat_ms})
         self._stream_waits = _Waits(self._waits)
         with _needing_copies():
             download = self._client._download(
@@ -4958,10 +5558,12 @@ class _CopyLink:
             request = None if delay > 0 else self._roster.next_request(now)
             waits = self._request_waits or self._waits
             self._is_idle = request is None
+            if request is None and delay <= 0:
+                delay = min(self._roster.next_turn_at - now, 60.0)
             if self._roster.is_empty:
                 self.stop_if_unused()
         if request is None:
-            self._inbox.wait(delay if delay > 0 else 60.0)
+            self._inbox.wait(delay)
         elif self._send(request, waits):
             self._request_backoff = _Backoff(0)
         else:
@@ -5088,7 +5690,7 @@ def _close_copies(copies: Sequence[SynchronizedCopy[Any]]) -> None:
 # _policies.py: Turns a model and the merge rules in its annotations into a key policy, and adds a policy to a swarm's
 # list.
 
-_RuleName = Literal["last", "sum", "set", "whole", "lines"]
+_RuleName = Literal["last", "sum", "set", "whole", "lines", "text"]
 # Carries a rule through pydantic's schema generation, which resolves aliases, generics and nested types.
 _RULE_KEYWORD = "x-moaiflow-merge"
 _NAMED_SCHEMAS = ("$defs", "properties", "patternProperties")
@@ -5106,6 +5708,7 @@ class MergeRule:
 
     With "last", the later write wins. With "sum", the changes of a number add up. With "set", a list is unordered and
     unique. With "whole", the parts of a value do not merge. `MergeRule(key="name")` matches a list's items by a field.
+    With "text", a string merges by characters when copies edit it, so that several authors can type into it.
 
     With "lines", a merge that would have to guess is a conflict, in this field and in all its parts.
     `MergeRule(format="yaml")` names the format of a text, and `MergeRule("lines", format="yaml")` does both.
@@ -5128,7 +5731,8 @@ class MergeRule:
             is_valid = self.name in get_args(_RuleName)
         if not is_valid:
             raise ValueError(
-                f'a merge rule is "last", "sum", "set", "whole", "lines", key="FIELD" or format="NAME", not {self!r}')
+                'a merge rule is "last", "sum", "set", "whole", "lines", "text", key="FIELD" or format="NAME", '
+                f"not {self!r}")
 
     def _to_json(self) -> JSON:
         if self.format is None:
@@ -5292,6 +5896,8 @@ class _RuleFinder:
             raise self._error(path, "each agent's first edit would add the default again", "make the default 0")
         if isinstance(rule, dict) and "format" in rule and kinds != {"string"}:
             raise self._error(path, "only texts have a format", "make it a str, or remove the rule")
+        if rule == "text" and kinds != {"string"}:
+            raise self._error(path, "only strings merge by characters", "make it a str, or remove the rule")
         if (rule == "set" or _is_key_rule(rule)) and kinds != {"array"}:
             raise self._error(path, "its rule is for lists", "make it a list, or remove the rule")
         if _is_key_rule(rule):
@@ -6119,6 +6725,47 @@ def _answer_fields(answer: Answer) -> dict[str, JSON]:
     return fields
 
 
+# _edit_outcomes.py: The handle with which a program follows one edit of a synchronized copy.
+
+class _EditOwner(Protocol):
+    def _wait_for_edit(self, edit: _PendingEdit | None, timeout: float | None) -> Any: ...
+
+
+class EditOutcome:
+    """Tells whether the hub has accepted one edit. Get it from `Draft.outcome`."""
+
+    __slots__ = ("_copy", "_edit")
+
+    def __init__(self, copy: _EditOwner, edit: _PendingEdit | None) -> None:
+        self._copy = copy
+        # None if the draft changed nothing.
+        self._edit = edit
+
+    def __repr__(self) -> str:
+        return f"<EditOutcome {self.status}>"
+
+    @property
+    def status(self) -> Literal["pending", "accepted", "rejected"]:
+        """A draft that changed nothing counts as accepted."""
+        if self._edit is not None and not self._edit.is_decided:
+            return "pending"
+        return "accepted" if self.rejection is None else "rejected"
+
+    @property
+    def rejection(self) -> EditRejected | None:
+        return None if self._edit is None else self._edit.rejection
+
+    def wait(self, timeout: float | None = None) -> Any:
+        """Waits until the hub has accepted the edit. With asyncio, await the result.
+
+        Raises:
+            EditRejected: The hub has rejected the edit. The next `flush` or `close` also raises it.
+            TimeoutError: The edit is still pending after `timeout` seconds. The copy keeps it and retries.
+            Unreachable: There is no `timeout`, and there was no progress for the client's `patience`.
+        """
+        return self._copy._wait_for_edit(self._edit, timeout)
+
+
 # _thawed.py: The editable lists and dicts of a draft. Each is a shallow copy that thaws a child when code first reaches
 # it. Code that bypasses their methods, as `heapq` does, can get a child that is still frozen. Changing that child
 # raises TypeError, so the change is neither lost nor visible in the copy's value.
@@ -6266,11 +6913,12 @@ _FINAL_TYPES = (str, bool, type(None), _FrozenDict, _FrozenList)
 class Draft(Generic[_Value]):
     """The editable value within `with copy.edit() as draft`. It becomes read-only when the block ends."""
 
-    __slots__ = ("_is_open", "_value")
+    __slots__ = ("_is_open", "_outcome", "_value")
 
     def __init__(self, value: _Value) -> None:
         self._value = value
         self._is_open = True
+        self._outcome: EditOutcome | None = None
 
     @property
     def value(self) -> _Value:
@@ -6283,6 +6931,13 @@ class Draft(Generic[_Value]):
         if not self._is_open:
             raise AttributeError(_READ_ONLY)
         self._value = value
+
+    @property
+    def outcome(self) -> EditOutcome:
+        """Tells whether the hub has accepted this edit. It exists once the block has ended without an exception."""
+        if self._outcome is None:
+            raise RuntimeError("the draft has no outcome until its 'with' block has ended without an exception")
+        return self._outcome
 
     def _edited(self) -> JSON:
         return self._value
@@ -7084,7 +7739,8 @@ class SynchronizedCopy(Generic[_Value]):
     """
 
     def __init__(
-        self, client: _StreamingClient, swarm: str, agent: str, key: str, type: _CopyKind | _ModelClass
+        self, client: _StreamingClient, swarm: str, agent: str, key: str, type: _CopyKind | _ModelClass, *,
+        read_only: bool = False,
     ) -> None:
         self._model = _ModelType(key, type) if inspect.isclass(type) else None
         kind = "document" if self._model else cast(_CopyKind, type)
@@ -7100,7 +7756,7 @@ class SynchronizedCopy(Generic[_Value]):
         self.type: _CopyKind = kind
         self._client = client
         self._process = os.getpid()
-        self._live = _LiveCopy(agent, key, kind)
+        self._live = _LiveCopy(agent, key, kind, is_read_only=read_only)
         self._edits = self._live.state.edits
         self._is_closing = False
         self._has_stopped = False
@@ -7142,6 +7798,10 @@ class SynchronizedCopy(Generic[_Value]):
         return value
 
     @property
+    def is_read_only(self) -> bool:
+        return self._live.is_read_only
+
+    @property
     def lost_edits(self) -> list[dict[str, JSON]]:
         """The newest 100 edits of this copy that the hub accepted, but that another agent's write has displaced."""
         self._check_process()
@@ -7152,45 +7812,91 @@ class SynchronizedCopy(Generic[_Value]):
     def edit(self) -> Iterator[Draft[_Value]]:
         """Lets you change `draft.value` in a plain `with` block. The difference is sent in the background.
 
-        An exception discards the draft. So does an invalid value, for which the end of the block raises TypeError or
-        ValueError. With 10,000 unsent edits, it raises RuntimeError. Threads edit one at a time, so keep the block
-        short. The blocks of asyncio tasks can overlap, and the hub then merges their edits.
+        An exception discards the draft. So does a value that is invalid or passes the swarm's size limit, for which the
+        end of the block raises TypeError or ValueError. With 10,000 unsent edits, it raises RuntimeError. Threads edit
+        one at a time, so keep the block short. The blocks of asyncio tasks can overlap, and the hub then merges their
+        edits. After the block, `draft.outcome` tells whether the hub has accepted the edit.
         """
+        opened = self._begin_draft()
+        try:
+            before = self._edits.or_empty(opened.before)
+            draft: Draft[_Value] = _TypedDraft(self._model, before) if self._model else Draft(before)
+            try:
+                yield draft
+                edited = draft._edited()
+                if self.type == "set" and isinstance(edited, (set, frozenset)):
+                    edited = list(edited)
+                sealer = _Sealer()
+                draft._outcome = self._record(opened, sealer.seal(edited))
+                # Released programs may reuse parts of the other kinds' drafts.
+                if self.type == "document":
+                    sealer.close_containers()
+            finally:
+                draft._close(self._edits.value)
+        finally:
+            self._end_draft(opened)
+
+    def replace_text(self, path: str, start: int, end: int, text: str) -> EditOutcome:
+        """Replaces the characters from `start` to `end` of a document's string, whose JSON Pointer is `path`.
+
+        Unlike `edit`, it tells the hub exactly where a repeated letter was typed. Use it for the keys of an editor.
+        """
+        if self.type != "document":
+            raise TypeError(f"only a document has texts, but {self.key} is open as a {self.type}; use edit()")
+        if not (type(text) is str and type(start) is int and type(end) is int):
+            raise TypeError(f"replace_text needs two integers and a string, not {start!r}, {end!r} and {text!r}")
+        opened = self._begin_draft()
+        try:
+            old = _value_at(opened.before, path) if path[:1] in ("", "/") else None
+            if not isinstance(old, str):
+                raise ValueError(f"{self.key} has no string at {path!r}; create it with edit()")  # noqa: TRY004
+            if not 0 <= start <= end <= len(old):
+                raise ValueError(f"the string at {path!r} has {len(old)} characters, so no range from {start} to {end}")
+            if old[start:end] == text:
+                return EditOutcome(self, None)
+            step = _text_step(path, old, start, end, text)
+            after = _patched(opened.before, [step])
+            if self._model:
+                self._model.read(after)
+            return self._record(opened, after, step)
+        finally:
+            self._end_draft(opened)
+
+    def _begin_draft(self) -> _OpenDraft:
         self._check_open()
+        if self._live.is_read_only:
+            raise RuntimeError(
+                f"the copy of {self.key} is read-only; to edit it, open it with member.state.copy(), without read_only")
         if not self._draft_lock.acquire(timeout=_DRAFT_TIMEOUT):
             raise TimeoutError(f"another thread has been editing {self.key} for {_DRAFT_TIMEOUT} s; keep edits short")
         try:
-            yield from self._draft()
-        finally:
-            self._draft_lock.release()
-
-    def _draft(self) -> Iterator[Draft[_Value]]:
-        with self._lock:
-            opened = self._edits.begin_draft()
-        before = self._edits.or_empty(opened.before)
-        draft: Draft[_Value] = _TypedDraft(self._model, before) if self._model else Draft(before)
-        try:
-            yield draft
-            edited = draft._edited()
-            sealer = _Sealer()
-            after = sealer.seal(list(edited) if self.type == "set" and isinstance(edited, (set, frozenset)) else edited)
-            self._check_process()
             with self._lock:
-                if edit := self._edits.make_edit(opened, after, time.monotonic()):
-                    self._check_open()
-                    self._edits.add(edit, opened, after)
-                    self._link.schedule(self._live)
-            # Released programs may reuse parts of the other kinds' drafts.
-            if self.type == "document":
-                sealer.close_containers()
-        finally:
+                return self._edits.begin_draft()
+        except BaseException:
+            self._draft_lock.release()
+            raise
+
+    def _record(self, opened: _OpenDraft, after: JSON, step: _Step | None = None) -> EditOutcome:
+        self._check_process()
+        with self._lock:
+            if edit := self._edits.make_edit(opened, after, time.monotonic(), step):
+                self._check_open()
+                self._edits.add(edit, opened, after)
+                self._link.schedule(self._live)
+        return EditOutcome(self, edit)
+
+    def _end_draft(self, opened: _OpenDraft) -> None:
+        try:
             if os.getpid() == self._process:
                 with self._lock:
                     self._edits.end_draft(opened)
-            draft._close(self._edits.value)
+        finally:
+            self._draft_lock.release()
 
     def flush(self) -> None:
         """Waits until the hub has all earlier edits, and `value` has all changes from before this call.
+
+        For a read-only copy, it returns at once.
 
         Raises:
             EditRejected: The hub has rejected an edit since the previous flush.
@@ -7317,6 +8023,8 @@ class SynchronizedCopy(Generic[_Value]):
     # Waiting
 
     def _synchronize(self, patience: float) -> None:
+        if self._live.is_read_only:
+            return
         with self._lock:
             flush = self._live.state.begin_flush()
             decided = self._edits.decided
@@ -7335,6 +8043,29 @@ class SynchronizedCopy(Generic[_Value]):
         finally:
             with self._lock:
                 self._live.state.end_flush(flush)
+
+    def _wait_for_edit(self, edit: _PendingEdit | None, timeout: float | None) -> None:
+        if edit is None:
+            return
+        self._check_process()
+        with self._lock:
+            decided = self._edits.decided
+            self._live.state.hurry(edit.number)
+            self._link.schedule(self._live)
+
+        def has_progress() -> bool:
+            return edit.is_decided or self._live.has_ended or (timeout is None and self._edits.decided > decided)
+
+        while not edit.is_decided:
+            if self._live.has_ended:
+                self._check_open()
+            if not self._wait_until(has_progress, self._patience if timeout is None else timeout):
+                if timeout is None:
+                    raise self._unreachable(self._patience)
+                raise TimeoutError(f"the edit of {self.key} is still pending after {timeout:g} s; the copy keeps it")
+            decided = self._edits.decided
+        if edit.rejection is not None:
+            raise edit.rejection.with_traceback(None)
 
     def _wait_until(self, condition: Callable[[], bool], timeout: float, waits: _Waits | None = None) -> bool:
         """Returns False if the time is up or `waits` has ended."""
@@ -7668,6 +8399,53 @@ class StateReader(_ConflictReader):
                 "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
                 timeout=self._swarm.hub.timeout + timeout_ms / 1000)
 
+    @overload
+    def copy(
+        self, key: str, type: Literal["counter"], *, read_only: bool = ...
+    ) -> SynchronizedCopy[int]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: Literal["set"], *, read_only: bool = ...
+    ) -> SynchronizedCopy[list[JSON]]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: Literal["map"], *, read_only: bool = ...
+    ) -> SynchronizedCopy[dict[str, JSON]]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: Literal["document", "register"] = ..., *, read_only: bool = ...
+    ) -> SynchronizedCopy[JSON]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: type[_Value], *, read_only: bool = ...
+    ) -> SynchronizedCopy[_Value]: ...
+
+    def copy(
+        self, key: str, type: _CopyKind | _ModelClass = "document", *, read_only: bool = False
+    ) -> SynchronizedCopy[JSON]:
+        """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
+
+        A document is any JSON value, and the hub merges concurrent edits of its fields, lists and texts. An absent key
+        reads as {}, or for the other types as 0, [], {} or None. A key of another type raises `HubError`. Close the
+        copy when you are done, or use it as a context manager.
+
+        Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
+        sends only what you changed, and keeps the stored fields that the type does not know.
+
+        A copy with `read_only` needs only the right to read, and takes no part in full syncs. The copies of
+        `Swarm.state` are always read-only, because they have no agent.
+        """
+        swarm = self._swarm
+        agent = self.agent if isinstance(self, State) else None
+        copy: SynchronizedCopy[JSON] = SynchronizedCopy(
+            swarm.hub, swarm.name, "" if agent is None else agent, key, type, read_only=read_only or agent is None)
+        copy._open()
+        return copy
+
 
 class State(StateReader, _DocumentWriter):
     """Reads and writes the shared state as an agent. Get it from `Member.state`.
@@ -7679,36 +8457,6 @@ class State(StateReader, _DocumentWriter):
     def __init__(self, swarm: Swarm, agent: str) -> None:
         super().__init__(swarm)
         self.agent = agent
-
-    @overload
-    def copy(self, key: str, type: Literal["counter"]) -> SynchronizedCopy[int]: ...
-
-    @overload
-    def copy(self, key: str, type: Literal["set"]) -> SynchronizedCopy[list[JSON]]: ...
-
-    @overload
-    def copy(self, key: str, type: Literal["map"]) -> SynchronizedCopy[dict[str, JSON]]: ...
-
-    @overload
-    def copy(self, key: str, type: Literal["document", "register"] = ...) -> SynchronizedCopy[JSON]: ...
-
-    @overload
-    def copy(self, key: str, type: type[_Value]) -> SynchronizedCopy[_Value]: ...
-
-    def copy(self, key: str, type: _CopyKind | _ModelClass = "document") -> SynchronizedCopy[JSON]:
-        """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
-
-        A document is any JSON value, and the hub merges concurrent edits of its fields, lists and texts. An absent key
-        reads as {}, or for the other types as 0, [], {} or None. A key of another type raises `HubError`. Close the
-        copy when you are done, or use it as a context manager.
-
-        Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
-        sends only what you changed, and keeps the stored fields that the type does not know.
-        """
-        swarm = self._swarm
-        copy: SynchronizedCopy[JSON] = SynchronizedCopy(swarm.hub, swarm.name, self.agent, key, type)
-        copy._open()
-        return copy
 
     def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
         """Adds to a counter."""

@@ -8,14 +8,16 @@ import use_package  # noqa: F401
 
 # isort: split
 from moaiflow import HubError, Unreachable
+from moaiflow._copy_policy import _CopyPolicy
 from moaiflow._copy_state import _CopyState, _Effects, _MustReconnect
 from moaiflow._frozen import _ABSENT, _freeze
-from moaiflow._patches import _diff, _patched, _PatchMisfit
+from moaiflow._moves import _Collision, _move_steps
+from moaiflow._patches import _diff, _patched, _PatchMisfit, _released_patch
 
 VECTORS = Path(__file__).resolve().parents[2] / "Tests/CopyVectors"
 PATCHES = json.loads((VECTORS / "patches.json").read_text(encoding="utf-8"))
 SCRIPTS = json.loads((VECTORS / "copies.json").read_text(encoding="utf-8"))["scripts"]
-EFFECTS = ("rejected", "lost", "confirms", "flushed", "reconnects", "fails")
+EFFECTS = ("rejected", "lost", "confirms", "flushed", "reconnects", "fails", "too_large")
 
 
 def cases(items):
@@ -33,7 +35,8 @@ def side(case, name):
 
 @cases(PATCHES["diffs"])
 def test_diff(case) -> None:
-    assert text(_diff(side(case, "old"), side(case, "new"))) == text(case["patch"])
+    policy = _CopyPolicy(texts=case.get("texts", []))
+    assert text(_diff(side(case, "old"), side(case, "new"), policy.is_typed)) == text(case["patch"])
 
 
 @cases(PATCHES["diffs"] + PATCHES["applies"])
@@ -52,6 +55,25 @@ def test_misfit(case) -> None:
     assert text(old) == text(side(case, "old"))
 
 
+@cases(PATCHES["released"])
+def test_released_form(case) -> None:
+    assert text(_released_patch(side(case, "old"), side(case, "patch"))) == text(case["released"])
+
+
+@cases(PATCHES["moves"])
+def test_move(case) -> None:
+    local, foreign = side(case, "local"), side(case, "foreign")
+    if "collision" in case:
+        with pytest.raises(_Collision) as raised:
+            _move_steps(local, foreign)
+        assert ("other" if raised.value.contested_text is None else "removal") == case["collision"]
+        return
+    moved_local, moved_foreign = _move_steps(local, foreign)
+    assert text([moved_local, moved_foreign]) == text([case["moved_local"], case["moved_foreign"]])
+    for patch in ([local, moved_foreign], [foreign, moved_local]):
+        assert text(_patched(side(case, "old"), patch)) == text(case["new"])
+
+
 class Script:
     """Has a method for each action."""
 
@@ -60,6 +82,7 @@ class Script:
         self.drafts = {}
         self.request = None
         self.open_flush = None
+        self.now = 1.0
 
     def run(self, step) -> dict:
         """Returns the step's effects."""
@@ -69,6 +92,8 @@ class Script:
             return {"reconnects": True}
         except HubError as error:
             return {"fails": error.code}
+        except ValueError as error:
+            return {"too_large": "but the limit is" in str(error)}
         is_flushed = self.open_flush is not None and self.open_flush.is_complete
         if is_flushed:
             self.state.end_flush(self.open_flush)
@@ -98,17 +123,21 @@ class Script:
     def end(self, step) -> None:
         draft = self.drafts.pop(step.get("draft"))
         after = _freeze(step["value"])
-        if edit := self.state.edits.make_edit(draft, after, now=1.0):
-            self.state.edits.add(edit, draft, after)
-        self.state.edits.end_draft(draft)
+        exact = dict(step["step"]) if "step" in step else None
+        try:
+            if edit := self.state.edits.make_edit(draft, after, 1.0, exact):
+                self.state.edits.add(edit, draft, after)
+        finally:
+            self.state.edits.end_draft(draft)
 
     def flush(self, _step) -> None:
         self.open_flush = self.state.begin_flush()
 
     def send(self, step) -> None:
-        request = self.state.next_request(now=3.5)
+        self.now += 2.5
+        request = self.state.next_request(self.now)
         for edit in request.body["edits"] if request else []:
-            assert edit.pop("age_ms", None) == (2500 if "ops" in edit else None)
+            assert edit.pop("age_ms", None) == ((self.now - 1.0) * 1000 if "ops" in edit else None)
         assert text(request and request.body) == text(step["request"])
         self.request = request
 

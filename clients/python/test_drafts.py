@@ -108,6 +108,8 @@ def edit(log: _EditLog, change) -> None:
 def peak_bytes(value, change, count: int) -> int:
     log = _EditLog("key", "document")
     log.advance(_freeze(value), 0, None)
+    # The first edit measures the whole value.
+    edit(log, lambda value: value.update(is_measured=True))
     tracemalloc.start()
     try:
         for _ in range(count):

@@ -33,6 +33,7 @@ from ._async.work import AsyncWork
 from ._copy_changes import CopyChange
 from ._documents import DocumentWrite, Edit, Merged
 from ._drafts import Draft
+from ._edit_outcomes import EditOutcome
 from ._encoding import ballot
 from ._errors import (
     EditRejected,
@@ -64,10 +65,10 @@ from ._versions import Discarded, Resolution, StateVersion
 __all__ = [
     "Answer", "AsyncHub", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState", "AsyncStateReader",
     "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncWork", "Batch", "Change", "CopyChange", "Discarded", "DocumentWrite",
-    "Draft", "Edit", "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory",
-    "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "Reading", "Resolution", "SchemaViolation",
-    "State", "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure",
-    "TaskNotCompleted", "Unreachable", "WaitEnded", "Work", "Written", "ballot", "policy_for",
+    "Draft", "Edit", "EditOutcome", "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost",
+    "Member", "Memory", "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "Reading", "Resolution",
+    "SchemaViolation", "State", "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired",
+    "TaskFailure", "TaskNotCompleted", "Unreachable", "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
 
 # Tracebacks and pickles use the public names, as they do with the single file.

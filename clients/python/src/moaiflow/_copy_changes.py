@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import collections
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ._errors import EditRejected
 from ._frozen import _ABSENT, _freeze
 from ._models import JSON
-from ._patches import _patched, _Step
+from ._patches import _patched, _released_patch
 from .types import CombinedChange
 
 _MAX_QUEUED_CHANGES = 1000
@@ -35,35 +35,41 @@ class CopyChange:
 
 
 class _ChangeQueue:
-    """The changes that one reader has yet to get. The caller locks."""
+    """The changes that one reader has yet to get. The caller locks.
+
+    They wait with their text steps, which are much smaller than the lines that the reader gets.
+    """
 
     def __init__(self) -> None:
         self._changes: collections.deque[CopyChange] = collections.deque()
+        # The confirmed value before the oldest change.
+        self._value = _ABSENT
 
     def __len__(self) -> int:
         return len(self._changes)
 
     def take(self) -> CopyChange | None:
-        return self._changes.popleft() if self._changes else None
+        if not self._changes:
+            return None
+        change = self._changes.popleft()
+        patch = _released_patch(self._value, change.patch)
+        self._value = _patched(self._value, change.patch) if self._changes else _ABSENT
+        return change if patch is change.patch else replace(change, patch=patch)
 
-    def put(self, change: CopyChange, confirmed: JSON) -> None:
-        """`confirmed` is the value that the change leads to."""
+    def put(self, change: CopyChange, before: JSON, after: JSON) -> None:
+        """`before` and `after` are the confirmed values around the change."""
+        if not self._changes:
+            self._value = before
         self._changes.append(change)
         if len(self._changes) >= _MAX_QUEUED_CHANGES:
-            self._changes = collections.deque([_combine_changes(list(self._changes), confirmed)])
+            self._changes = collections.deque([_combine_changes(list(self._changes), self._value, after)])
 
 
-def _combine_changes(changes: list[CopyChange], confirmed: JSON) -> CopyChange:
+def _combine_changes(changes: list[CopyChange], before: JSON, after: JSON) -> CopyChange:
     """Returns one change that replaces the whole value, with the newest losses and guesses and the first rejection."""
-    undo = [_reverse_step(step) for change in reversed(changes) for step in reversed(change.patch)]
-    sides = {"old": _patched(confirmed, undo), "new": confirmed}
-    step = {"path": ""} | {name: value for name, value in sides.items() if value is not _ABSENT}
+    step = {"path": ""} | {name: value for name, value in (("old", before), ("new", after)) if value is not _ABSENT}
     return CopyChange(
         agent=None, is_own=any(change.is_own for change in changes), patch=_freeze([step]), cursor=changes[-1].cursor,
         lost=[loss for change in changes for loss in change.lost][-_MAX_LOST_EDITS:],
         rejection=next((change.rejection for change in changes if change.rejection), None),
         combined=[part for change in changes for part in change.combined][-_MAX_COMBINED_PARTS:])
-
-
-def _reverse_step(step: _Step) -> _Step:
-    return {{"old": "new", "new": "old"}.get(name, name): value for name, value in step.items()}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
@@ -25,6 +26,14 @@ class _CopyRequest:
     copies: list[_LiveCopy] = field(default_factory=list)
     edits: _EditRequest | None = None
 
+    @property
+    def opens(self) -> bool:
+        return self.path in ("/open", "/watch")
+
+    @property
+    def closes(self) -> bool:
+        return self.path in ("/close", "/unwatch")
+
 
 class _CopyRoster:
     """Its requests are sent one at a time, so an opening cannot overtake the copy's closing. The caller locks."""
@@ -37,6 +46,8 @@ class _CopyRoster:
         self._to_open: dict[_LiveCopy, None] = {}
         self._to_close: dict[_LiveCopy, None] = {}
         self._turns: dict[_LiveCopy, None] = {}
+        # The time at which each copy that pauses within a run gets its turn.
+        self._paused: dict[_LiveCopy, float] = {}
         # The IDs of the copies that confirm each sync request.
         self._to_confirm: dict[str, dict[str, None]] = {}
         # The copies of a rejected open request. Opening each alone shows which of them is at fault.
@@ -53,6 +64,10 @@ class _CopyRoster:
         return bool(self._turns or self._to_confirm or self._to_open or self._to_close)
 
     @property
+    def next_turn_at(self) -> float:
+        return min(self._paused.values(), default=math.inf)
+
+    @property
     def is_all_open(self) -> bool:
         return all(copy.state.is_open for copy in reversed(self.copies.values()))
 
@@ -66,10 +81,13 @@ class _CopyRoster:
             return
         self._to_open.pop(copy, None)
         self._turns.pop(copy, None)
+        self._paused.pop(copy, None)
         self._deadlines.pop(copy, None)
         self._suspects.discard(copy)
         self._to_close[copy] = None
         copy.end(error)
+        if copy.is_read_only and self.stream is None:
+            self.release([copy])
 
     def release(self, copies: Iterable[_LiveCopy] | None = None) -> None:
         """Stops telling the hub that these copies, or all removed copies, have closed."""
@@ -80,7 +98,8 @@ class _CopyRoster:
 
     def schedule(self, copy: _LiveCopy) -> None:
         """Queues the requests that a change of the copy has made due."""
-        if copy.state.has_request:
+        is_pausing = copy in self._paused and self._paused[copy] == copy.state.pause_end
+        if not is_pausing and copy.state.has_request:
             self._turns[copy] = None
         for request_id in copy.state.take_confirmations():
             self._to_confirm.setdefault(request_id, {})[copy.id] = None
@@ -93,8 +112,10 @@ class _CopyRoster:
 
     def disconnect(self) -> None:
         self.stream = None
-        for due in (self._to_open, self._turns, self._to_confirm, self._deadlines):
+        for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines):
             due.clear()
+        # A read-only copy ends with its stream.
+        self.release([copy for copy in self._to_close if copy.is_read_only])
         for copy in self.copies.values():
             copy.state.disconnect()
 
@@ -127,13 +148,17 @@ class _CopyRoster:
         if self._to_confirm:
             return self._confirm_request()
         if self._to_close:
-            copies = _of_first_agent(self._to_close)
-            body: dict[str, JSON] = {"agent_id": copies[0].agent, "copies": [copy.id for copy in copies]}
-            return _CopyRequest("/close", body, "closed", copies)
+            return self._close_request()
+        for copy in [copy for copy, end in self._paused.items() if end <= now]:
+            del self._paused[copy]
+            self._turns[copy] = None
         while self._turns:
             copy = next(iter(self._turns))
             del self._turns[copy]
-            if edits := copy.state.next_request(now):
+            self._paused.pop(copy, None)
+            if now < copy.state.pause_end:
+                self._paused[copy] = copy.state.pause_end
+            elif edits := copy.state.next_request(now):
                 body = {"agent_id": copy.agent} | edits.body
                 return _CopyRequest(f"/{copy.id}/edits", body, "accepted", [copy], edits)
         return None
@@ -142,8 +167,17 @@ class _CopyRoster:
         first = next(iter(self._to_open))
         copies = [first] if first in self._suspects else _of_first_agent(self._to_open)
         entries = [{"copy_id": copy.id, "state_key": copy.key} | copy.state.open_entry() for copy in copies]
+        if first.is_read_only:
+            return _CopyRequest("/watch", {"stream": self.stream, "copies": entries}, "watching", copies)
         body = {"agent_id": first.agent, "stream": self.stream, "copies": entries}
         return _CopyRequest("/open", body, "opened", copies)
+
+    def _close_request(self) -> _CopyRequest:
+        copies = _of_first_agent(self._to_close)
+        ids = [copy.id for copy in copies]
+        if copies[0].is_read_only:
+            return _CopyRequest("/unwatch", {"stream": self.stream, "copies": ids}, "watching", copies)
+        return _CopyRequest("/close", {"agent_id": copies[0].agent, "copies": ids}, "closed", copies)
 
     def _confirm_request(self) -> _CopyRequest:
         request_id, due = next(iter(self._to_confirm.items()))
@@ -163,9 +197,9 @@ class _CopyRoster:
             self.schedule(copy)
             edits = request.body["edits"]
             return not edits or bool(response["accepted"] >= edits[0]["n"])
-        if request.path == "/close":
+        if request.closes:
             self.release(request.copies)
-        elif request.path == "/open" and request.body["stream"] == self.stream:
+        elif request.opens and request.body["stream"] == self.stream:
             for copy in request.copies:
                 self._to_open.pop(copy, None)
                 self._suspects.discard(copy)
@@ -178,13 +212,13 @@ class _CopyRoster:
         if request.edits is not None:
             return self._receive_edits_error(request.copies[0], request.edits, error)
         is_transient = _is_transient(error)
-        if request.path == "/close" and not (is_transient and self.copies):
+        if request.closes and not (is_transient and self.copies):
             self.release(request.copies)
-        elif request.path == "/open" and is_transient:
+        elif request.opens and is_transient:
             self.report_outage(error)
-        elif request.path == "/open" and len(request.copies) > 1:
+        elif request.opens and len(request.copies) > 1:
             self._suspects.update(copy for copy in request.copies if not copy.has_ended)
-        elif request.path == "/open":
+        elif request.opens:
             self.remove(request.copies[0], error)
         return not is_transient
 
@@ -208,5 +242,7 @@ class _CopyRoster:
 
 
 def _of_first_agent(copies: dict[_LiveCopy, None]) -> list[_LiveCopy]:
-    agent = next(iter(copies)).agent
-    return list(itertools.islice((copy for copy in copies if copy.agent == agent), _MAX_COPIES_PER_REQUEST))
+    """The copies that can share a request with the first one."""
+    first = next(iter(copies))
+    alike = (copy for copy in copies if (copy.agent, copy.is_read_only) == (first.agent, first.is_read_only))
+    return list(itertools.islice(alike, _MAX_COPIES_PER_REQUEST))

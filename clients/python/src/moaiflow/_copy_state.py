@@ -3,20 +3,28 @@
 from __future__ import annotations
 
 import itertools
+import math
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from ._edits import _EditLog, _PendingEdit
-from ._encoding import _encode_json
+from ._copy_policy import _CopyPolicy
+from ._edits import _EditLog
 from ._errors import EditRejected, HubError, Unreachable, _is_transient
 from ._frozen import _ABSENT, _freeze
 from ._models import JSON
 from ._operations import _CopyKind
-from ._patches import _diff, _patched, _PatchMisfit, _Step
+from ._patches import _patched, _PatchMisfit, _Step
+from ._pending_edits import _PendingEdit
+from ._value_sizes import _json_size
 from .types import CombinedChange
 
-_MAX_REQUEST_EDITS = 100
+_MAX_REQUEST_EDITS = 1000
 _MAX_REQUEST_BYTES = 1 << 20
 _MAX_SYNC_REQUESTS = 1000
+# The seconds between the requests of a run, in which its edits gather.
+_RUN_PAUSE = 0.015
+# The bytes of an edit with one text step, without its strings.
+_TEXT_EDIT_BYTES = 100
 # The statuses for a body that the hub does not read, for example because a value is nested too deeply.
 _UNREADABLE = (400, 413, 422)
 
@@ -69,6 +77,9 @@ class _CopyState:
         self._sent = 0
         self._accepted = 0
         self._alone_until = 0
+        # The time of the latest request, and the number of the last edit that a caller or a full sync has waited for.
+        self._sent_at = -math.inf
+        self._awaited = 0
         self._flushes: list[_Flush] = []
         # The newest edit at the time of each sync request, and the requests that await a confirmation.
         self._sync_edits: dict[str, int] = {}
@@ -102,12 +113,14 @@ class _CopyState:
             self._needs_whole = True
             self.is_open = False
             raise _MustReconnect(f"a change of {self._key} does not fit its copy") from None
+        if policy := update.get("policy"):
+            self.edits.policy = _CopyPolicy(policy["value_bytes"], policy["texts"])
         if update.get("reset"):
-            patch = _freeze(_diff(self.edits.confirmed, confirmed))
+            patch = _freeze(self.edits.diff(self.edits.confirmed, confirmed))
         if update.get("opened"):
             self._open()
         decided = self.edits.decided
-        rejections = self.edits.advance(confirmed, update.get("decided", 0), update.get("rejection"))
+        rejections = self.edits.advance(confirmed, update.get("decided", 0), update.get("rejection"), patch)
         self.edits.cursor = update["cursor"]
         self._complete_flushes()
         return _Effects(
@@ -136,10 +149,23 @@ class _CopyState:
     def _can_send_edits(self) -> bool:
         return bool(self.edits.pending) and self.edits.decided >= self._accepted
 
+    @property
+    def pause_end(self) -> float:
+        """The time before which the next request must not be sent."""
+        oldest = self.edits.pending[0] if self.edits.pending else None
+        if oldest is None or not oldest.continues_run or oldest.number <= self._awaited or self._flushes:
+            return -math.inf
+        return self._sent_at + _RUN_PAUSE
+
+    def hurry(self, number: int) -> None:
+        """Lets the edits up to this number go without a pause."""
+        self._awaited = max(self._awaited, number)
+
     def next_request(self, now: float) -> _EditRequest | None:
         """The caller reports the outcome of each request before it asks for the next."""
-        if not self.has_request:
+        if not self.has_request or now < self.pause_end:
             return None
+        self._sent_at = now
         # A flush goes first, so that it also ends while other threads keep editing.
         if flushes := self._unasked_flushes():
             return _EditRequest({"edits": []}, self._openings, flushes)
@@ -150,27 +176,42 @@ class _CopyState:
         return _EditRequest(body, self._openings)
 
     def _next_edits(self, now: float) -> list[dict[str, JSON]]:
-        first = self.edits.pending[0]
-        count = 1 if first.number <= self._alone_until else _MAX_REQUEST_EDITS
-        lead = self.edits.first_lead(has_base=not self._has_stale_base) if first.patch else []
-        edits = [self._edit_fields(first, lead, now)]
-        if count == 1 or len(self.edits.pending) == 1:
-            return edits
-        size = len(_encode_json(edits[0]))
-        for edit in itertools.islice(self.edits.pending, 1, count):
-            fields = self._edit_fields(edit, edit.lead, now)
-            size += len(_encode_json(fields))
-            if size > _MAX_REQUEST_BYTES or bool(edit.patch) != bool(first.patch):
+        count = 1 if self.edits.pending[0].number <= self._alone_until else _MAX_REQUEST_EDITS
+        candidates = itertools.islice(self._edits_of_one_form(now), count)
+        edits = [next(candidates)]
+        size = 0
+        for fields in candidates:
+            size = (size or _request_size(edits[0])) + _request_size(fields)
+            if size > _MAX_REQUEST_BYTES:
                 break
             edits.append(fields)
         return edits
+
+    def _edits_of_one_form(self, now: float) -> Iterator[dict[str, JSON]]:
+        """Yields the oldest pending edits that can share a request."""
+        pending = self.edits.pending
+        first = pending[0]
+        is_typing = self.edits.policy.is_typing
+        if is_typing(first.preview) and not self._has_stale_base:
+            for edit in itertools.takewhile(lambda edit: is_typing(edit.preview), pending):
+                yield {"n": edit.number, "patch": edit.preview}
+            return
+        lead = self.edits.first_lead(has_base=not self._has_stale_base) if first.patch else []
+        for edit in itertools.takewhile(lambda edit: bool(edit.patch) == bool(first.patch), pending):
+            yield self._edit_fields(edit, lead if edit is first else edit.lead, now)
 
     def _edit_fields(self, edit: _PendingEdit, lead: list[_Step], now: float) -> dict[str, JSON]:
         if not edit.patch:
             age_ms = max(0, int((now - edit.made_at) * 1000))
             return {"n": edit.number, "ops": edit.operations, "base": edit.base, "age_ms": age_ms}
-        optional = {"from": lead, "follows_rejected": edit.follows_rejected, "overwrites": self._kind != "document"}
-        return {"n": edit.number, "patch": edit.patch} | {name: value for name, value in optional.items() if value}
+        fields: dict[str, JSON] = {"n": edit.number, "patch": edit.patch}
+        if lead:
+            fields["from"] = lead
+        if edit.follows_rejected:
+            fields["follows_rejected"] = True
+        if self._kind != "document":
+            fields["overwrites"] = True
+        return fields
 
     def receive_response(self, request: _EditRequest, response: dict[str, JSON]) -> None:
         if request.opening != self._openings:
@@ -205,7 +246,7 @@ class _CopyState:
             return _Effects()
         number = edits[0]["n"]
         rejection = {"first": number, "n": number, "code": error.code, "detail": error.detail}
-        rejections = self.edits.advance(self.edits.confirmed, number, rejection)
+        rejections = self.edits.advance(self.edits.confirmed, number, rejection, [])
         return _Effects(has_decided=bool(rejections), rejections=rejections)
 
     # Flushes
@@ -232,6 +273,7 @@ class _CopyState:
 
     def receive_sync(self, request_id: str) -> None:
         self._unconfirmed[request_id] = self._sync_edits.setdefault(request_id, self.edits.newest)
+        self.hurry(self._unconfirmed[request_id])
         if len(self._sync_edits) > _MAX_SYNC_REQUESTS:
             oldest = next(iter(self._sync_edits))
             del self._sync_edits[oldest]
@@ -245,6 +287,15 @@ class _CopyState:
         for request_id in due:
             del self._unconfirmed[request_id]
         return due
+
+
+def _request_size(edit: dict[str, JSON]) -> int:
+    """The approximate bytes that an edit takes in a request. It does not encode the many edits of a run."""
+    patch = edit.get("patch", ())
+    if len(patch) == 1 and "at" in patch[0] and "from" not in edit:
+        step = patch[0]
+        return _TEXT_EDIT_BYTES + _json_size(step["path"] + step["old"] + step["new"])
+    return _json_size(edit)
 
 
 def _cursor_revision(cursor: str) -> int:

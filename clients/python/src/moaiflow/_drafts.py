@@ -7,6 +7,7 @@ import math
 import operator
 from typing import Generic, TypeVar
 
+from ._edit_outcomes import EditOutcome
 from ._encoding import _encode_json
 from ._frozen import _ABSENT, _READ_ONLY, _FrozenDict, _FrozenList, _sort_fields
 from ._models import JSON
@@ -22,11 +23,12 @@ _FINAL_TYPES = (str, bool, type(None), _FrozenDict, _FrozenList)
 class Draft(Generic[_Value]):
     """The editable value within `with copy.edit() as draft`. It becomes read-only when the block ends."""
 
-    __slots__ = ("_is_open", "_value")
+    __slots__ = ("_is_open", "_outcome", "_value")
 
     def __init__(self, value: _Value) -> None:
         self._value = value
         self._is_open = True
+        self._outcome: EditOutcome | None = None
 
     @property
     def value(self) -> _Value:
@@ -39,6 +41,13 @@ class Draft(Generic[_Value]):
         if not self._is_open:
             raise AttributeError(_READ_ONLY)
         self._value = value
+
+    @property
+    def outcome(self) -> EditOutcome:
+        """Tells whether the hub has accepted this edit. It exists once the block has ended without an exception."""
+        if self._outcome is None:
+            raise RuntimeError("the draft has no outcome until its 'with' block has ended without an exception")
+        return self._outcome
 
     def _edited(self) -> JSON:
         return self._value

@@ -4,62 +4,39 @@ from __future__ import annotations
 
 import collections
 import contextlib
-from dataclasses import dataclass, field
 
-from ._encoding import _encode_json
+from ._copy_policy import _CopyPolicy
 from ._errors import EditRejected
 from ._frozen import _ABSENT
 from ._held_paths import _held_paths, _HeldPath, _overlay, _PathSet
 from ._models import JSON
+from ._moves import _moved_patch
 from ._operations import _EMPTY_VALUES, _apply, _CopyKind, _difference
-from ._patches import _diff, _is_same, _patched, _PatchMisfit, _Step
+from ._patches import _diff, _is_same, _patched, _PatchMisfit, _ReleasedPatch, _Step
+from ._pending_edits import _OpenDraft, _PendingEdit, _RunEnd
+from ._previews import _Previews, _with_previews
+from ._text_steps import _utf8_length
+from ._value_sizes import _growth, _SizeMeter
 from .types import Operation
 
 _MAX_PENDING_EDITS = 10_000
-_MAX_VALUE_BYTES = 512 << 10
-
-
-@dataclass(eq=False)
-class _OpenDraft:
-    """The value and cursor that a draft began with, and what has happened since then."""
-
-    before: JSON
-    base: str | None
-    # The fields of a map, or the whole of a register, that other edits of the copy have changed.
-    changed: _PathSet = field(default_factory=_PathSet)
-    # The paths of the edits that were rejected or marked.
-    undone: _PathSet = field(default_factory=_PathSet)
-
-
-@dataclass(eq=False, slots=True)
-class _PendingEdit:
-    """It is sent as its patch if it has one, and otherwise as its operations."""
-
-    number: int
-    # The cursor at which the draft began, and the monotonic time at which it ended.
-    base: str | None
-    made_at: float
-    operations: list[Operation]
-    patch: list[_Step] = field(default_factory=list)
-    # Leads from the value that the previous patch edit left to the value that this draft began with.
-    lead: list[_Step] = field(default_factory=list)
-    paths: frozenset[_HeldPath] = frozenset()
-    follows_rejected: bool = False
 
 
 class _EditLog:
-    """Keeps only two whole values for its pending edits, however many there are. The caller locks."""
+    """Keeps only a few whole values for its pending edits, however many there are. The caller locks."""
 
     def __init__(self, key: str, kind: _CopyKind) -> None:
         self._key = key
         self._kind: _CopyKind = kind
         self._drafts: set[_OpenDraft] = set()
-        # The number of pending edits that hold each path.
-        self._held: collections.Counter[_HeldPath] = collections.Counter()
+        self._previews = _Previews()
         self._shown = _ABSENT
+        self._meter = _SizeMeter()
+        self._run_end: _RunEnd | None = None
         # The value that the oldest pending patch edit began with, and the value that the newest one left.
         self._first_before = _ABSENT
         self._last_after = _ABSENT
+        self.policy = _CopyPolicy()
         self.pending: collections.deque[_PendingEdit] = collections.deque()
         self.newest = 0
         self.confirmed = _ABSENT
@@ -77,56 +54,70 @@ class _EditLog:
     def or_empty(self, value: JSON) -> JSON:
         return _EMPTY_VALUES[self._kind] if value is _ABSENT else value
 
+    def diff(self, old: JSON, new: JSON) -> list[_Step]:
+        return _diff(old, new, self.policy.is_typed)
+
     def first_lead(self, *, has_base: bool) -> list[_Step]:
         """Leads to the value that the oldest patch edit began with, from the confirmed value or an absent value."""
-        return _diff(self.confirmed if has_base else _ABSENT, self._first_before)
+        return self.diff(self.confirmed if has_base else _ABSENT, self._first_before)
 
     # Drafts
 
     def begin_draft(self) -> _OpenDraft:
-        draft = _OpenDraft(self._shown, self.cursor)
+        draft = _OpenDraft(self._shown, self.cursor, self._run_end)
         self._drafts.add(draft)
         return draft
 
     def end_draft(self, draft: _OpenDraft) -> None:
         self._drafts.discard(draft)
 
-    def add(self, edit: _PendingEdit, draft: _OpenDraft, after: JSON) -> None:
-        """Takes the result and the arguments of `make_edit`."""
-        if len(self.pending) >= _MAX_PENDING_EDITS:
-            raise RuntimeError(f"the copy of {self._key} has {_MAX_PENDING_EDITS} unsent edits; call flush() first")
-        if edit.patch:
-            self._chain(edit, draft.before, after)
-        if not edit.follows_rejected:
-            self._held.update(edit.paths)
-            self._shown = self._shown_with(edit, draft.before, after)
-        if fields := self._changed_fields(edit.operations):
-            for other in self._drafts:
-                other.changed.add(fields)
-        self.pending.append(edit)
-        self.newest = edit.number
+    def make_edit(self, draft: _OpenDraft, after: JSON, now: float, step: _Step | None = None) -> _PendingEdit | None:
+        """Returns None if the frozen value is unchanged. Raises TypeError or ValueError if the hub cannot accept it.
 
-    def make_edit(self, draft: _OpenDraft, after: JSON, now: float) -> _PendingEdit | None:
-        """Returns None if the frozen value is unchanged. Raises TypeError or ValueError if the hub cannot accept it."""
-        before = self.or_empty(draft.before)
-        edit = _PendingEdit(self.newest + 1, draft.base, now, [])
+        `step` is the exact text step that leads to `after`, if the caller knows it.
+        """
+        edit = _PendingEdit(self.newest + 1, draft.base, now, [], [], [])
         if self._kind != "document":
-            edit.operations = _difference(self._kind, before, after)
+            edit.operations = _difference(self._kind, self.or_empty(draft.before), after)
             edit.paths = self._changed_fields(edit.operations)
             if not edit.operations:
                 return None
-            _check_size([part for operation in edit.operations for name, part in operation.items() if name != "op"])
-            if not (self._has_patch_edit or draft.changed.overlaps(edit.paths)):
+            if not (self._has_patch_edit or draft.changed & edit.paths):
                 return edit
-        elif draft.before is _ABSENT and _is_same(before, after):
+        elif draft.before is _ABSENT and _is_same(self.or_empty(draft.before), after):
             return None
-        edit.patch = _diff(draft.before, after)
-        _check_size([step.get("new") for step in edit.patch])
-        # A name that is not valid Unicode must raise here, and not when the edit is sent.
-        _encode_json([step["path"] for step in edit.patch])
-        edit.paths = _held_paths(draft.before, edit.patch)
-        edit.follows_rejected = draft.undone.overlaps(edit.paths)
-        return edit if edit.patch else None
+        edit.patch = self.diff(draft.before, after) if step is None else [step]
+        if not edit.patch:
+            return None
+        if draft.run_end is not None and draft.run_end.is_continued_by(edit.patch):
+            edit.continues_run = True
+            edit.paths = draft.run_end.held
+            if self.policy.is_typed(draft.run_end.path):
+                edit.patch[0]["continues"] = True
+        else:
+            edit.paths = _held_paths(draft.before, edit.patch)
+        edit.follows_rejected = bool(draft.undone) and _PathSet(draft.undone).overlaps(edit.paths)
+        return edit
+
+    def add(self, edit: _PendingEdit, draft: _OpenDraft, after: JSON) -> None:
+        """Takes the result and the arguments of `make_edit`. Raises ValueError if the value would be too large."""
+        if len(self.pending) >= _MAX_PENDING_EDITS:
+            raise RuntimeError(f"the copy of {self._key} has {_MAX_PENDING_EDITS} unsent edits; call flush() first")
+        if self._shown is not draft.before and edit.patch:
+            # Content that is not valid Unicode must raise here, also if the copy will not show it.
+            _growth(draft.before, after, edit.patch)
+        shown, steps = self._shown_with(edit, draft.before, after)
+        self._check_size(shown, steps if self._shown is draft.before else None)
+        if edit.patch:
+            self._chain(edit, draft.before, after)
+        self._run_end = None
+        if not edit.follows_rejected:
+            self._show(edit, shown, steps if self._kind == "document" else None)
+        if edit.operations:
+            for other in self._drafts:
+                other.changed |= self._changed_fields(edit.operations)
+        self.pending.append(edit)
+        self.newest = edit.number
 
     @property
     def _has_patch_edit(self) -> bool:
@@ -138,82 +129,137 @@ class _EditLog:
             return frozenset((operation["field"],) for operation in operations)
         return frozenset([()] if self._kind == "register" else [])
 
+    def _shown_with(self, edit: _PendingEdit, before: JSON, after: JSON) -> tuple[JSON, list[_Step] | None]:
+        """Returns the shown value with the edit, and the edit's steps as they apply to the shown value, if they do."""
+        if not edit.patch:
+            return _apply(self._kind, self.value, edit.operations), None
+        if self._shown is before:
+            return after, edit.patch
+        if (steps := _moved_patch(edit.patch, self.diff(before, self._shown))) is not None:
+            return _patched(self._shown, steps), steps
+        return _overlay(self._shown, after, edit.paths), None
+
+    def _check_size(self, shown: JSON, steps: list[_Step] | None) -> None:
+        if self._kind == "counter":
+            return
+        before = self._meter.size_of(self._shown)
+        size = self._meter.size_of(shown) if steps is None else before + _growth(self._shown, shown, steps)
+        if size > self.policy.value_bytes and size > before:
+            raise ValueError(
+                f"with this edit, {self._key} would have {size} bytes, but the limit is {self.policy.value_bytes}; "
+                "use several keys, or raise the swarm's limits.value_bytes")
+        self._meter.note(shown, size)
+
     def _chain(self, edit: _PendingEdit, before: JSON, after: JSON) -> None:
-        if self._has_patch_edit:
-            edit.lead = _diff(self._last_after, before)
-        else:
+        if not self._has_patch_edit:
             self._first_before = before
+        elif before is not self._last_after:
+            edit.lead = self.diff(self._last_after, before)
         self._last_after = after
 
-    def _shown_with(self, edit: _PendingEdit, before: JSON, after: JSON) -> JSON:
-        if not edit.patch:
-            return _apply(self._kind, self.value, edit.operations)
-        if self._shown is before:
-            return after
-        with contextlib.suppress(_PatchMisfit):
-            return _patched(self._shown, edit.patch)
-        return _overlay(self._shown, after, edit.paths)
+    def _show(self, edit: _PendingEdit, shown: JSON, preview: list[_Step] | None) -> None:
+        self._shown = shown
+        self._previews.add(edit, preview, shown)
+        if preview is not None and len(preview) == 1 and "at" in (step := preview[0]):
+            self._run_end = _RunEnd(step["path"], step["at"] + _utf8_length(step["new"]), edit.paths)
 
     # Outcomes
 
-    def advance(self, confirmed: JSON, decided: int, rejection: dict[str, JSON] | None) -> dict[int, EditRejected]:
-        """Takes a new confirmed value and the outcomes up to `decided`. Returns the rejections by their numbers."""
-        rejected: list[_PendingEdit] = []
-        while self.pending and self.pending[0].number <= decided:
-            edit = self._take_oldest()
-            if rejection is not None and rejection["first"] <= edit.number <= rejection["n"]:
-                rejected.append(edit)
-        if rejected:
-            self._mark_followers(rejected)
-        self.confirmed = confirmed
-        if self.pending and self._kind in ("counter", "set"):
+    def advance(
+        self, confirmed: JSON, decided: int, rejection: dict[str, JSON] | None, patch: list[_Step] | None = None
+    ) -> dict[int, EditRejected]:
+        """Takes a new confirmed value and the outcomes up to `decided`. Returns the rejections by their numbers.
+
+        `patch` leads to the new value from the previous one, if the caller has it.
+        """
+        was_run_held = self._is_run_held
+        edits = self._take_decided(decided, rejection)
+        rejections = {edit.number: edit.rejection for edit in edits if edit.rejection is not None}
+        has_marked = self._mark_followers([edit for edit in edits if edit.rejection is not None or edit.is_contested])
+        shown = self._shown
+        if self._kind in ("counter", "set"):
             operations = [operation for edit in self.pending for operation in edit.operations]
-            self._shown = _apply(self._kind, self.or_empty(confirmed), operations)
+            self._shown = _apply(self._kind, self.or_empty(confirmed), operations) if operations else confirmed
+        elif self._kind == "document" and (self.pending or self._run_end is not None):
+            foreign = patch if patch is not None and not edits else self._foreign_steps(edits, confirmed)
+            moved = self._move_previews(confirmed, foreign, has_undone=has_marked)
+            self._shown = self._previews.shown(shown)
+            if self._run_end is not None:
+                is_exact = moved is not None and not (was_run_held or self._is_run_held)
+                self._run_end = self._run_end.moved(moved or [] if is_exact else self.diff(shown, self._shown))
         else:
-            self._shown = _overlay(confirmed, self._shown, self._held)
-        return {edit.number: _rejection_of(edit, rejection or {}) for edit in rejected}
+            self._previews.value = confirmed
+            self._shown = self._previews.shown(shown)
+        self.confirmed = confirmed
+        return rejections
 
-    def _take_oldest(self) -> _PendingEdit:
-        edit = self.pending.popleft()
-        self._release_paths(edit)
-        if not self.pending:
-            self._first_before = _ABSENT
-            self._last_after = _ABSENT
-        elif edit.patch:
-            self._first_before = _patched(self._first_before, [*edit.patch, *self.pending[0].lead])
-        return edit
+    @property
+    def _is_run_held(self) -> bool:
+        return self._run_end is not None and self._previews.held.overlaps(self._run_end.held)
 
-    def _release_paths(self, edit: _PendingEdit) -> None:
-        for path in () if edit.follows_rejected else edit.paths:
-            self._held[path] -= 1
-            if not self._held[path]:
-                del self._held[path]
+    def _take_decided(self, decided: int, rejection: dict[str, JSON] | None) -> list[_PendingEdit]:
+        edits: list[_PendingEdit] = []
+        # They lead from the value that the first of the edits began with to the value that the next one began with.
+        steps: list[_Step] = []
+        while self.pending and self.pending[0].number <= decided:
+            edit = self.pending.popleft()
+            edits.append(edit)
+            self._previews.release(edit)
+            if rejection is not None and rejection["first"] <= edit.number <= rejection["n"]:
+                edit.rejection = _rejection_of(edit, rejection)
+                edit.rejection._patch = _ReleasedPatch(self._first_before, steps, len(steps), edit.patch)
+            edit.is_decided = True
+            if edit.patch and self.pending:
+                steps += edit.patch
+                steps += self.pending[0].lead
+        if self.pending:
+            self._first_before = _patched(self._first_before, steps)
+        else:
+            self._first_before = self._last_after = _ABSENT
+        return edits
 
-    def _mark_followers(self, rejected: list[_PendingEdit]) -> None:
+    def _mark_followers(self, undone_edits: list[_PendingEdit]) -> bool:
+        """Returns whether any of the edits was shown."""
         # The edits that build on a marked edit were marked with it. Later edits never saw it.
-        paths = {path for edit in rejected if not edit.follows_rejected for path in edit.paths}
-        if not paths:
-            return
-        undone = _PathSet()
-        undone.add(paths)
+        undone = _PathSet({path for edit in undone_edits if not edit.follows_rejected for path in edit.paths})
+        if not undone:
+            return False
         for edit in self.pending:
             if edit.patch and not edit.follows_rejected and undone.overlaps(edit.paths):
-                self._release_paths(edit)
+                self._previews.release(edit)
                 edit.follows_rejected = True
+                edit.preview = None
                 undone.add(edit.paths)
-                paths |= edit.paths
         for draft in self._drafts:
-            draft.undone.add(paths)
+            draft.undone.update(undone)
+        return True
 
+    def _foreign_steps(self, decided: list[_PendingEdit], confirmed: JSON) -> list[_Step] | None:
+        """The part of an update that the accepted edits' previews do not explain, or None if they do not fit."""
+        accepted = [edit for edit in decided if edit.rejection is None]
+        if not self.pending and len(accepted) == len(decided):
+            return self.diff(self._previews.value, confirmed)
+        try:
+            return self.diff(_with_previews(self.confirmed, accepted), confirmed)
+        except _PatchMisfit:
+            return None
 
-def _check_size(values: list[JSON]) -> None:
-    if (size := len(_encode_json(values)) - 2) > _MAX_VALUE_BYTES:
-        raise ValueError(f"the edit has {size} bytes, but the limit is {_MAX_VALUE_BYTES}; use several keys")
+    def _move_previews(self, confirmed: JSON, foreign: list[_Step] | None, *, has_undone: bool) -> list[_Step] | None:
+        """Returns the steps by which the previewed value has changed, or None if it had to be rebuilt."""
+        previews = self._previews
+        if foreign is None:
+            previews.drop(self.pending)
+        moved = foreign and previews.move(self.pending, foreign, self.policy)
+        if moved is not None and not has_undone:
+            with contextlib.suppress(_PatchMisfit):
+                previews.value = _patched(previews.value, moved) if self.pending else confirmed
+                return moved
+        previews.rebuild(confirmed, self.pending)
+        return None
 
 
 def _rejection_of(edit: _PendingEdit, rejection: dict[str, JSON]) -> EditRejected:
     error = EditRejected(rejection["code"], rejection["detail"], edit.operations)
-    error.patch = edit.patch
     error.conflict_id = rejection.get("conflict_id")
     error.conflicts = rejection.get("conflicts", [])
     error.violations = rejection.get("violations", [])

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import math
 import traceback
+from collections.abc import Callable
 from typing import Any
 
 from ._models import JSON
@@ -120,7 +121,7 @@ class EditRejected(_PrintableError):
         self.detail = detail
         # The edit of a counter, set, map or register has operations, and that of a document has a patch.
         self.operations = operations
-        self.patch: list[dict[str, JSON]] = []
+        self._patch: list[dict[str, JSON]] | Callable[[], list[dict[str, JSON]]] = []
         # The id under which the hub keeps a conflicting edit for `State.settle`, and its first 20 conflicts.
         self.conflict_id: int | None = None
         self.conflicts: list[Conflict] = []
@@ -129,6 +130,16 @@ class EditRejected(_PrintableError):
         # The number of later edits that were also rejected since the previous flush, and the first 100 of them.
         self.other_count: int = 0
         self.others: list[EditRejected] = []
+
+    @property
+    def patch(self) -> list[dict[str, JSON]]:
+        if callable(patch := self._patch):
+            self._patch = patch = patch()
+        return patch
+
+    @patch.setter
+    def patch(self, patch: list[dict[str, JSON]]) -> None:
+        self._patch = patch
 
     def _message(self) -> str:
         return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")

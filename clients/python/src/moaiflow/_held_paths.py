@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from ._frozen import _ABSENT, _FrozenDict, _sort_fields
 from ._models import JSON
@@ -49,18 +49,33 @@ def _overlay(value: JSON, source: JSON, paths: Iterable[_HeldPath]) -> JSON:
 
 
 class _PathSet:
-    """Tells whether a path is at, above or below one of its own."""
+    """Tells whether a path is at, above or below one of its own. It has a path until each addition is removed."""
 
-    def __init__(self) -> None:
-        self._paths: set[_HeldPath] = set()
-        self._parents: set[_HeldPath] = set()
+    def __init__(self, paths: Iterable[_HeldPath] = ()) -> None:
+        self._paths: dict[_HeldPath, int] = {}
+        self._parents: dict[_HeldPath, int] = {}
+        self.add(paths)
+
+    def __bool__(self) -> bool:
+        return bool(self._paths)
+
+    def __iter__(self) -> Iterator[_HeldPath]:
+        return iter(self._paths)
 
     def add(self, paths: Iterable[_HeldPath]) -> None:
-        for path in paths:
-            self._paths.add(path)
-            self._parents.update(path[:length] for length in range(len(path)))
+        self._count(paths, 1)
+
+    def remove(self, paths: Iterable[_HeldPath]) -> None:
+        self._count(paths, -1)
 
     def overlaps(self, paths: Iterable[_HeldPath]) -> bool:
         return bool(self._paths) and any(
             path in self._parents or any(path[:length] in self._paths for length in range(len(path) + 1))
             for path in paths)
+
+    def _count(self, paths: Iterable[_HeldPath], change: int) -> None:
+        for path in paths:
+            for length in range(len(path) + 1):
+                counts = self._paths if length == len(path) else self._parents
+                if count := counts.pop(path[:length], 0) + change:
+                    counts[path[:length]] = count

@@ -20,10 +20,11 @@ _MAX_OTHER_REJECTIONS = 100
 class _LiveCopy:
     """The part of a copy that the program's calls and the background loops share. The caller locks."""
 
-    def __init__(self, agent: str, key: str, kind: _CopyKind) -> None:
+    def __init__(self, agent: str, key: str, kind: _CopyKind, *, is_read_only: bool = False) -> None:
         self.id = secrets.token_hex(8)
         self.agent = agent
         self.key = key
+        self.is_read_only = is_read_only
         self.state = _CopyState(key, kind)
         # The permanent error that has stopped the copy.
         self.error: Exception | None = None
@@ -44,15 +45,15 @@ class _LiveCopy:
         return self.state.edits.cursor is None
 
     def receive_update(self, update: dict[str, JSON]) -> None:
-        before = self.state.edits.value
-        self._report(self.state.receive_update(update), before, update.get("agent_id"))
+        shown, confirmed = self.state.edits.value, self.state.edits.confirmed
+        self._report(self.state.receive_update(update), shown, confirmed, update.get("agent_id"))
 
     def receive_error(self, request: _EditRequest, error: HubError | Unreachable) -> bool:
         """Returns whether the copy can continue without a backoff."""
-        before = self.state.edits.value
+        shown = self.state.edits.value
         effects = self.state.receive_error(request, error)
         if effects is not None:
-            self._report(effects, before, self.agent)
+            self._report(effects, shown, self.state.edits.confirmed, self.agent)
         return effects is not None
 
     def end(self, error: Exception | None) -> None:
@@ -80,19 +81,24 @@ class _LiveCopy:
         if len(self._rejection.others) < _MAX_OTHER_REJECTIONS:
             self._rejection.others.append(rejection)
 
-    def _report(self, effects: _Effects, before: JSON, agent: str | None) -> None:
+    def _report(self, effects: _Effects, shown: JSON, confirmed: JSON, agent: str | None) -> None:
+        """`shown` and `confirmed` are the values before the effects."""
+        first_rejection = next(iter(effects.rejections.values()), None)
+        if first_rejection is not None:
+            count = len(effects.rejections)
+            edits_name = "an edit" if count == 1 else f"{count} edits"
+            _log.warning("the hub rejected %s of %s: %s", edits_name, self.key, first_rejection)
         for rejection in effects.rejections.values():
-            _log.warning("the hub rejected an edit of %s: %s", self.key, rejection)
             self._keep_rejection(rejection)
         for loss in effects.lost:
             _log.warning("an edit of %s was lost: %s", self.key, loss["detail"])
             self.lost.append(loss)
         edits = self.state.edits
         has_news = effects.patch or effects.lost or effects.rejections or effects.combined
-        if self.queues and (has_news or not _is_same(before, edits.value)):
+        if self.queues and (has_news or not _is_same(shown, edits.value)):
             change = CopyChange(
-                agent, effects.has_decided, effects.patch, edits.cursor or "", effects.lost,
-                next(iter(effects.rejections.values()), None), effects.combined)
+                agent, effects.has_decided, effects.patch, edits.cursor or "", effects.lost, first_rejection,
+                effects.combined)
             for changes in self.queues:
-                changes.put(change, edits.confirmed)
+                changes.put(change, confirmed, edits.confirmed)
         self.notify()

@@ -58,11 +58,11 @@ def _needing_documents(writes: Iterable[JSON] | None = None) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _needing_copies() -> Iterator[None]:
-    """Says what to do if the hub does not know the routes of synchronized copies, or the field `all` of a sync."""
+    """Says what to do if the hub does not know the routes of synchronized copies, or one of their newer fields."""
     try:
         yield
     except HubError as error:
-        if not (_is_unknown_route(error) or (error.field == "/all" and "no such " in error.detail)):
+        if not (_is_unknown_route(error) or (error.field in ("/all", "/version") and "no such " in error.detail)):
             raise
         detail = "the hub is too old for this client's synchronized copies; upgrade the hub"
         raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error

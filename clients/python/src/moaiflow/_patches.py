@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import operator
-from collections.abc import Iterable, Iterator, Sequence
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import Any
 
-from ._frozen import _ABSENT, _FrozenDict, _FrozenList, _sort_fields
+from ._frozen import _ABSENT, _freeze, _FrozenDict, _FrozenList, _sort_fields
 from ._models import JSON
+from ._text_steps import _is_long_or_multiline, _line_step, _splice_text, _text_difference
 
 _Step = dict[str, JSON]
 
@@ -52,27 +55,34 @@ def _changed_names(old: dict[str, JSON], new: dict[str, JSON]) -> list[str]:
     return [*changed, *(old.keys() - new.keys())]
 
 
-def _diff(old: JSON, new: JSON, path: str = "") -> list[_Step]:
-    """Its cost depends on the containers that are not shared, and not on the size of the values."""
+def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, path: str = "") -> list[_Step]:
+    """Its cost depends on the containers that are not shared, and not on the size of the values.
+
+    `is_typed` tells whether the string at a path is a typed text.
+    """
     if old is new:
         return []
-    if isinstance(old, dict) and isinstance(new, dict):
+    if isinstance(old, str) and isinstance(new, str):
+        if old == new:
+            return []
+        is_typed_text = is_typed is not None and is_typed(path)
+        if is_typed_text or _is_long_or_multiline(old):
+            return [_text_difference(path, old, new, is_typed=is_typed_text)]
+    elif isinstance(old, dict) and isinstance(new, dict):
+        steps = []
         # The order of code points is that of UTF-8 bytes.
-        return [
-            step for name in sorted(_changed_names(old, new))
-            for step in _diff(old.get(name, _ABSENT), new.get(name, _ABSENT), f"{path}/{_escape_segment(name)}")]
-    if isinstance(old, list) and isinstance(new, list):
+        for name in sorted(_changed_names(old, new)):
+            steps += _diff(old.get(name, _ABSENT), new.get(name, _ABSENT), is_typed, f"{path}/{_escape_segment(name)}")
+        return steps
+    elif isinstance(old, list) and isinstance(new, list):
         if len(old) == len(new):
             return [
                 step for index in _distinct_indexes(old, new)
-                for step in _diff(old[index], new[index], f"{path}/{index}")]
+                for step in _diff(old[index], new[index], is_typed, f"{path}/{index}")]
         start, old_rest, new_rest = _without_equal_ends(old, new)
         return [{"path": path, "index": start, "old": old_rest, "new": new_rest}]
-    if _is_same(old, new):
+    elif _is_same(old, new):
         return []
-    if isinstance(old, str) and isinstance(new, str) and "\n" in old:
-        start, old_rest, new_rest = _without_equal_ends(_split_lines(old), _split_lines(new))
-        return [{"path": path, "line": start + 1, "old": "".join(old_rest), "new": "".join(new_rest)}]
     return [{"path": path} | {name: side for name, side in (("old", old), ("new", new)) if side is not _ABSENT}]
 
 
@@ -88,12 +98,6 @@ def _equal_length(first: list[JSON], second: list[JSON]) -> int:
     return next(different, min(len(first), len(second)))
 
 
-def _split_lines(text: str) -> list[str]:
-    """Unlike `splitlines`, it ends a line only after a line feed."""
-    *lines, last = text.split("\n")
-    return [line + "\n" for line in lines] + ([last] if last else [])
-
-
 def _escape_segment(name: str) -> str:
     return name.replace("~", "~0").replace("/", "~1")
 
@@ -101,6 +105,18 @@ def _escape_segment(name: str) -> str:
 def _path_segments(path: str) -> list[str]:
     segments = path.split("/")[1:]
     return [segment.replace("~1", "/").replace("~0", "~") for segment in segments] if "~" in path else segments
+
+
+def _value_at(value: JSON, path: str) -> JSON:
+    """Returns _ABSENT if the path leads nowhere."""
+    for segment in _path_segments(path):
+        if isinstance(value, dict):
+            value = value.get(segment, _ABSENT)
+        elif isinstance(value, list) and re.fullmatch("0|[1-9][0-9]*", segment):
+            value = _child(value, int(segment))
+        else:
+            return _ABSENT
+    return value
 
 
 def _patched(value: JSON, patch: Sequence[_Step]) -> JSON:
@@ -117,6 +133,36 @@ def _patched(value: JSON, patch: Sequence[_Step]) -> JSON:
     return patcher.finish()
 
 
+def _released_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
+    """Returns a patch that fits `value` in the form that programs see, which has no text steps."""
+    if not any("at" in step for step in patch):
+        return patch
+    patcher = _Patcher(value)
+    released = []
+    for step in patch:
+        released.append(_line_step(patcher.text_at(step["path"]), step) if "at" in step else step)
+        patcher.apply(step)
+    frozen: list[_Step] = _freeze(released)
+    return frozen
+
+
+@dataclass(eq=False)
+class _ReleasedPatch:
+    """Converts a patch on demand, because each key of a rejected run would otherwise hold its line twice."""
+
+    value: JSON
+    # The first `count` of these steps lead from `value` to the value that `patch` fits.
+    steps: list[_Step]
+    count: int
+    patch: list[_Step]
+
+    def __call__(self) -> list[_Step]:
+        return _released_patch(_patched(self.value, self.steps[:self.count]), self.patch)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return list, (self(),)
+
+
 class _Patcher:
     """Copies each container once, and then changes the copy in place, which no other code can see yet."""
 
@@ -125,26 +171,51 @@ class _Patcher:
         # By their ids, which stay unique because the containers are kept here.
         self._copies: dict[int, JSON] = {}
         self._unsorted: dict[int, dict[str, JSON]] = {}
+        # The text that the latest steps have changed, which is not stored yet: its path, parent, key and bytes.
+        self._text: tuple[str, JSON, Any, bytearray] | None = None
 
     def apply(self, step: _Step) -> None:
-        parent: JSON = self._root
-        key: Any = ""
-        for segment in _path_segments(step["path"]):
-            parent = self._writable(parent, key)
-            key = segment if isinstance(parent, dict) else _list_index(segment, len(parent))
+        if "at" in step:
+            if not _splice_text(self.text_at(step["path"]), step):
+                raise _PatchMisfit
+            return
+        parent, key = self._locate(step["path"])
         if "index" in step:
             _replace_items(self._writable(parent, key), step)
-        elif "line" in step:
-            self._store(parent, key, _replace_lines(_child(parent, key), step))
         elif _is_same(_child(parent, key), step.get("old", _ABSENT)):
             self._store(parent, key, step.get("new", _ABSENT))
         else:
             raise _PatchMisfit
 
+    def text_at(self, path: str) -> bytearray:
+        if self._text is None or self._text[0] != path:
+            parent, key = self._locate(path)
+            if not isinstance(text := _child(parent, key), str):
+                raise _PatchMisfit
+            self._text = (path, parent, key, bytearray(text, "utf-8"))
+        return self._text[3]
+
     def finish(self) -> JSON:
+        self._store_text()
         for fields in self._unsorted.values():
             _sort_fields(fields)
         return self._root.get("", _ABSENT)
+
+    def _store_text(self) -> None:
+        if self._text is not None:
+            _, parent, key, text = self._text
+            self._store(parent, key, text.decode())
+            self._text = None
+
+    def _locate(self, path: str) -> tuple[JSON, Any]:
+        """Returns the writable parent of a path, and the path's name or index in it."""
+        self._store_text()
+        parent: JSON = self._root
+        key: Any = ""
+        for segment in _path_segments(path):
+            parent = self._writable(parent, key)
+            key = segment if isinstance(parent, dict) else _list_index(segment, len(parent))
+        return parent, key
 
     def _writable(self, parent: JSON, key: Any) -> JSON:
         container = _child(parent, key)
@@ -185,15 +256,3 @@ def _replace_items(items: JSON, step: _Step) -> None:
     if not (isinstance(items, list) and 0 <= start <= len(items) and _is_same(items[start:end], step["old"])):
         raise _PatchMisfit
     list.__setitem__(items, slice(start, end), step["new"])
-
-
-def _replace_lines(text: JSON, step: _Step) -> str:
-    if not isinstance(text, str):
-        raise _PatchMisfit
-    lines = _split_lines(text)
-    old = _split_lines(step["old"])
-    start = step["line"] - 1
-    end = start + len(old)
-    if not 0 <= start <= len(lines) or lines[start:end] != old:
-        raise _PatchMisfit
-    return "".join([*lines[:start], step["new"], *lines[end:]])

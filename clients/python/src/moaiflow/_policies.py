@@ -13,7 +13,7 @@ from ._models import JSON
 from ._patches import _escape_segment
 from .types import Policy
 
-_RuleName = Literal["last", "sum", "set", "whole", "lines"]
+_RuleName = Literal["last", "sum", "set", "whole", "lines", "text"]
 # Carries a rule through pydantic's schema generation, which resolves aliases, generics and nested types.
 _RULE_KEYWORD = "x-moaiflow-merge"
 _NAMED_SCHEMAS = ("$defs", "properties", "patternProperties")
@@ -31,6 +31,7 @@ class MergeRule:
 
     With "last", the later write wins. With "sum", the changes of a number add up. With "set", a list is unordered and
     unique. With "whole", the parts of a value do not merge. `MergeRule(key="name")` matches a list's items by a field.
+    With "text", a string merges by characters when copies edit it, so that several authors can type into it.
 
     With "lines", a merge that would have to guess is a conflict, in this field and in all its parts.
     `MergeRule(format="yaml")` names the format of a text, and `MergeRule("lines", format="yaml")` does both.
@@ -53,7 +54,8 @@ class MergeRule:
             is_valid = self.name in get_args(_RuleName)
         if not is_valid:
             raise ValueError(
-                f'a merge rule is "last", "sum", "set", "whole", "lines", key="FIELD" or format="NAME", not {self!r}')
+                'a merge rule is "last", "sum", "set", "whole", "lines", "text", key="FIELD" or format="NAME", '
+                f"not {self!r}")
 
     def _to_json(self) -> JSON:
         if self.format is None:
@@ -217,6 +219,8 @@ class _RuleFinder:
             raise self._error(path, "each agent's first edit would add the default again", "make the default 0")
         if isinstance(rule, dict) and "format" in rule and kinds != {"string"}:
             raise self._error(path, "only texts have a format", "make it a str, or remove the rule")
+        if rule == "text" and kinds != {"string"}:
+            raise self._error(path, "only strings merge by characters", "make it a str, or remove the rule")
         if (rule == "set" or _is_key_rule(rule)) and kinds != {"array"}:
             raise self._error(path, "its rule is for lists", "make it a list, or remove the rule")
         if _is_key_rule(rule):

@@ -160,6 +160,53 @@ class AsyncStateReader(_AsyncConflictReader):
                 "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
                 timeout=self._swarm.hub.timeout + timeout_ms / 1000)
 
+    @overload
+    async def copy(
+        self, key: str, type: Literal["counter"], *, read_only: bool = ...
+    ) -> AsyncSynchronizedCopy[int]: ...
+
+    @overload
+    async def copy(
+        self, key: str, type: Literal["set"], *, read_only: bool = ...
+    ) -> AsyncSynchronizedCopy[list[JSON]]: ...
+
+    @overload
+    async def copy(
+        self, key: str, type: Literal["map"], *, read_only: bool = ...
+    ) -> AsyncSynchronizedCopy[dict[str, JSON]]: ...
+
+    @overload
+    async def copy(
+        self, key: str, type: Literal["document", "register"] = ..., *, read_only: bool = ...
+    ) -> AsyncSynchronizedCopy[JSON]: ...
+
+    @overload
+    async def copy(
+        self, key: str, type: type[_Value], *, read_only: bool = ...
+    ) -> AsyncSynchronizedCopy[_Value]: ...
+
+    async def copy(
+        self, key: str, type: _CopyKind | _ModelClass = "document", *, read_only: bool = False
+    ) -> AsyncSynchronizedCopy[JSON]:
+        """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
+
+        A document is any JSON value, and the hub merges concurrent edits of its fields, lists and texts. An absent key
+        reads as {}, or for the other types as 0, [], {} or None. A key of another type raises `HubError`. Close the
+        copy when you are done, or use it as a context manager.
+
+        Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
+        sends only what you changed, and keeps the stored fields that the type does not know.
+
+        A copy with `read_only` needs only the right to read, and takes no part in full syncs. The copies of
+        `AsyncSwarm.state` are always read-only, because they have no agent.
+        """
+        swarm = self._swarm
+        agent = self.agent if isinstance(self, AsyncState) else None
+        copy: AsyncSynchronizedCopy[JSON] = AsyncSynchronizedCopy(
+            swarm.hub, swarm.name, "" if agent is None else agent, key, type, read_only=read_only or agent is None)
+        await copy._open()
+        return copy
+
 
 class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
     """Reads and writes the shared state as an agent. Get it from `AsyncMember.state`.
@@ -171,36 +218,6 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
     def __init__(self, swarm: AsyncSwarm, agent: str) -> None:
         super().__init__(swarm)
         self.agent = agent
-
-    @overload
-    async def copy(self, key: str, type: Literal["counter"]) -> AsyncSynchronizedCopy[int]: ...
-
-    @overload
-    async def copy(self, key: str, type: Literal["set"]) -> AsyncSynchronizedCopy[list[JSON]]: ...
-
-    @overload
-    async def copy(self, key: str, type: Literal["map"]) -> AsyncSynchronizedCopy[dict[str, JSON]]: ...
-
-    @overload
-    async def copy(self, key: str, type: Literal["document", "register"] = ...) -> AsyncSynchronizedCopy[JSON]: ...
-
-    @overload
-    async def copy(self, key: str, type: type[_Value]) -> AsyncSynchronizedCopy[_Value]: ...
-
-    async def copy(self, key: str, type: _CopyKind | _ModelClass = "document") -> AsyncSynchronizedCopy[JSON]:
-        """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
-
-        A document is any JSON value, and the hub merges concurrent edits of its fields, lists and texts. An absent key
-        reads as {}, or for the other types as 0, [], {} or None. A key of another type raises `HubError`. Close the
-        copy when you are done, or use it as a context manager.
-
-        Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
-        sends only what you changed, and keeps the stored fields that the type does not know.
-        """
-        swarm = self._swarm
-        copy: AsyncSynchronizedCopy[JSON] = AsyncSynchronizedCopy(swarm.hub, swarm.name, self.agent, key, type)
-        await copy._open()
-        return copy
 
     async def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
         """Adds to a counter."""

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Generic, cast, get_args
 
 from .._copy_changes import CopyChange, _ChangeQueue
 from .._drafts import Draft, _Sealer, _Value
+from .._edit_outcomes import EditOutcome
 from .._encoding import _encode_json
 from .._endpoint import _PROBE_TIMEOUT
 from .._errors import EditRejected, Unreachable, _log
@@ -22,6 +23,9 @@ from .._model_edits import _TypedDraft
 from .._model_types import _ModelClass, _ModelType
 from .._models import JSON
 from .._operations import _CopyKind
+from .._patches import _patched, _Step, _value_at
+from .._pending_edits import _OpenDraft, _PendingEdit
+from .._text_steps import _text_step
 from .._waits import _EXIT_TIMEOUT, _Waits
 from .concurrency import _Executor, _Inbox
 from .copy_registry import _CopyRegistry, _close_copies
@@ -38,7 +42,8 @@ class SynchronizedCopy(Generic[_Value]):
     """
 
     def __init__(
-        self, client: _StreamingClient, swarm: str, agent: str, key: str, type: _CopyKind | _ModelClass
+        self, client: _StreamingClient, swarm: str, agent: str, key: str, type: _CopyKind | _ModelClass, *,
+        read_only: bool = False,
     ) -> None:
         self._model = _ModelType(key, type) if inspect.isclass(type) else None
         kind = "document" if self._model else cast(_CopyKind, type)
@@ -54,7 +59,7 @@ class SynchronizedCopy(Generic[_Value]):
         self.type: _CopyKind = kind
         self._client = client
         self._process = os.getpid()
-        self._live = _LiveCopy(agent, key, kind)
+        self._live = _LiveCopy(agent, key, kind, is_read_only=read_only)
         self._edits = self._live.state.edits
         self._is_closing = False
         self._has_stopped = False
@@ -96,6 +101,10 @@ class SynchronizedCopy(Generic[_Value]):
         return value
 
     @property
+    def is_read_only(self) -> bool:
+        return self._live.is_read_only
+
+    @property
     def lost_edits(self) -> list[dict[str, JSON]]:
         """The newest 100 edits of this copy that the hub accepted, but that another agent's write has displaced."""
         self._check_process()
@@ -106,45 +115,91 @@ class SynchronizedCopy(Generic[_Value]):
     def edit(self) -> Iterator[Draft[_Value]]:
         """Lets you change `draft.value` in a plain `with` block. The difference is sent in the background.
 
-        An exception discards the draft. So does an invalid value, for which the end of the block raises TypeError or
-        ValueError. With 10,000 unsent edits, it raises RuntimeError. Threads edit one at a time, so keep the block
-        short. The blocks of asyncio tasks can overlap, and the hub then merges their edits.
+        An exception discards the draft. So does a value that is invalid or passes the swarm's size limit, for which the
+        end of the block raises TypeError or ValueError. With 10,000 unsent edits, it raises RuntimeError. Threads edit
+        one at a time, so keep the block short. The blocks of asyncio tasks can overlap, and the hub then merges their
+        edits. After the block, `draft.outcome` tells whether the hub has accepted the edit.
         """
+        opened = self._begin_draft()
+        try:
+            before = self._edits.or_empty(opened.before)
+            draft: Draft[_Value] = _TypedDraft(self._model, before) if self._model else Draft(before)
+            try:
+                yield draft
+                edited = draft._edited()
+                if self.type == "set" and isinstance(edited, (set, frozenset)):
+                    edited = list(edited)
+                sealer = _Sealer()
+                draft._outcome = self._record(opened, sealer.seal(edited))
+                # Released programs may reuse parts of the other kinds' drafts.
+                if self.type == "document":
+                    sealer.close_containers()
+            finally:
+                draft._close(self._edits.value)
+        finally:
+            self._end_draft(opened)
+
+    def replace_text(self, path: str, start: int, end: int, text: str) -> EditOutcome:
+        """Replaces the characters from `start` to `end` of a document's string, whose JSON Pointer is `path`.
+
+        Unlike `edit`, it tells the hub exactly where a repeated letter was typed. Use it for the keys of an editor.
+        """
+        if self.type != "document":
+            raise TypeError(f"only a document has texts, but {self.key} is open as a {self.type}; use edit()")
+        if not (type(text) is str and type(start) is int and type(end) is int):
+            raise TypeError(f"replace_text needs two integers and a string, not {start!r}, {end!r} and {text!r}")
+        opened = self._begin_draft()
+        try:
+            old = _value_at(opened.before, path) if path[:1] in ("", "/") else None
+            if not isinstance(old, str):
+                raise ValueError(f"{self.key} has no string at {path!r}; create it with edit()")  # noqa: TRY004
+            if not 0 <= start <= end <= len(old):
+                raise ValueError(f"the string at {path!r} has {len(old)} characters, so no range from {start} to {end}")
+            if old[start:end] == text:
+                return EditOutcome(self, None)
+            step = _text_step(path, old, start, end, text)
+            after = _patched(opened.before, [step])
+            if self._model:
+                self._model.read(after)
+            return self._record(opened, after, step)
+        finally:
+            self._end_draft(opened)
+
+    def _begin_draft(self) -> _OpenDraft:
         self._check_open()
+        if self._live.is_read_only:
+            raise RuntimeError(
+                f"the copy of {self.key} is read-only; to edit it, open it with member.state.copy(), without read_only")
         if not self._draft_lock.acquire(timeout=_DRAFT_TIMEOUT):
             raise TimeoutError(f"another thread has been editing {self.key} for {_DRAFT_TIMEOUT} s; keep edits short")
         try:
-            yield from self._draft()
-        finally:
-            self._draft_lock.release()
-
-    def _draft(self) -> Iterator[Draft[_Value]]:
-        with self._lock:
-            opened = self._edits.begin_draft()
-        before = self._edits.or_empty(opened.before)
-        draft: Draft[_Value] = _TypedDraft(self._model, before) if self._model else Draft(before)
-        try:
-            yield draft
-            edited = draft._edited()
-            sealer = _Sealer()
-            after = sealer.seal(list(edited) if self.type == "set" and isinstance(edited, (set, frozenset)) else edited)
-            self._check_process()
             with self._lock:
-                if edit := self._edits.make_edit(opened, after, time.monotonic()):
-                    self._check_open()
-                    self._edits.add(edit, opened, after)
-                    self._link.schedule(self._live)
-            # Released programs may reuse parts of the other kinds' drafts.
-            if self.type == "document":
-                sealer.close_containers()
-        finally:
+                return self._edits.begin_draft()
+        except BaseException:
+            self._draft_lock.release()
+            raise
+
+    def _record(self, opened: _OpenDraft, after: JSON, step: _Step | None = None) -> EditOutcome:
+        self._check_process()
+        with self._lock:
+            if edit := self._edits.make_edit(opened, after, time.monotonic(), step):
+                self._check_open()
+                self._edits.add(edit, opened, after)
+                self._link.schedule(self._live)
+        return EditOutcome(self, edit)
+
+    def _end_draft(self, opened: _OpenDraft) -> None:
+        try:
             if os.getpid() == self._process:
                 with self._lock:
                     self._edits.end_draft(opened)
-            draft._close(self._edits.value)
+        finally:
+            self._draft_lock.release()
 
     def flush(self) -> None:
         """Waits until the hub has all earlier edits, and `value` has all changes from before this call.
+
+        For a read-only copy, it returns at once.
 
         Raises:
             EditRejected: The hub has rejected an edit since the previous flush.
@@ -271,6 +326,8 @@ class SynchronizedCopy(Generic[_Value]):
     # Waiting
 
     def _synchronize(self, patience: float) -> None:
+        if self._live.is_read_only:
+            return
         with self._lock:
             flush = self._live.state.begin_flush()
             decided = self._edits.decided
@@ -289,6 +346,29 @@ class SynchronizedCopy(Generic[_Value]):
         finally:
             with self._lock:
                 self._live.state.end_flush(flush)
+
+    def _wait_for_edit(self, edit: _PendingEdit | None, timeout: float | None) -> None:
+        if edit is None:
+            return
+        self._check_process()
+        with self._lock:
+            decided = self._edits.decided
+            self._live.state.hurry(edit.number)
+            self._link.schedule(self._live)
+
+        def has_progress() -> bool:
+            return edit.is_decided or self._live.has_ended or (timeout is None and self._edits.decided > decided)
+
+        while not edit.is_decided:
+            if self._live.has_ended:
+                self._check_open()
+            if not self._wait_until(has_progress, self._patience if timeout is None else timeout):
+                if timeout is None:
+                    raise self._unreachable(self._patience)
+                raise TimeoutError(f"the edit of {self.key} is still pending after {timeout:g} s; the copy keeps it")
+            decided = self._edits.decided
+        if edit.rejection is not None:
+            raise edit.rejection.with_traceback(None)
 
     def _wait_until(self, condition: Callable[[], bool], timeout: float, waits: _Waits | None = None) -> bool:
         """Returns False if the time is up or `waits` has ended."""

@@ -152,7 +152,7 @@ class _CopyLink:
         timeout = self._client.timeout
         stream = secrets.token_hex(8)
         heartbeat_ms = int(max(_MIN_HEARTBEAT_MS, min(timeout * 1000 / 3, _MAX_HEARTBEAT_MS)))
-        path = f"{self._path}/events" + _query_string({"stream": stream, "heartbeat_ms": heartbeat_ms})
+        path = f"{self._path}/events" + _query_string({"version": 2, "stream": stream, "heartbeat_ms": heartbeat_ms})
         self._stream_waits = _Waits(self._waits)
         with _needing_copies():
             download = self._client._download(
@@ -234,10 +234,12 @@ class _CopyLink:
             request = None if delay > 0 else self._roster.next_request(now)
             waits = self._request_waits or self._waits
             self._is_idle = request is None
+            if request is None and delay <= 0:
+                delay = min(self._roster.next_turn_at - now, 60.0)
             if self._roster.is_empty:
                 self.stop_if_unused()
         if request is None:
-            self._inbox.wait(delay if delay > 0 else 60.0)
+            self._inbox.wait(delay)
         elif self._send(request, waits):
             self._request_backoff = _Backoff(0)
         else:

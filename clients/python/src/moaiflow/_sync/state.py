@@ -161,6 +161,53 @@ class StateReader(_ConflictReader):
                 "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
                 timeout=self._swarm.hub.timeout + timeout_ms / 1000)
 
+    @overload
+    def copy(
+        self, key: str, type: Literal["counter"], *, read_only: bool = ...
+    ) -> SynchronizedCopy[int]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: Literal["set"], *, read_only: bool = ...
+    ) -> SynchronizedCopy[list[JSON]]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: Literal["map"], *, read_only: bool = ...
+    ) -> SynchronizedCopy[dict[str, JSON]]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: Literal["document", "register"] = ..., *, read_only: bool = ...
+    ) -> SynchronizedCopy[JSON]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: type[_Value], *, read_only: bool = ...
+    ) -> SynchronizedCopy[_Value]: ...
+
+    def copy(
+        self, key: str, type: _CopyKind | _ModelClass = "document", *, read_only: bool = False
+    ) -> SynchronizedCopy[JSON]:
+        """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
+
+        A document is any JSON value, and the hub merges concurrent edits of its fields, lists and texts. An absent key
+        reads as {}, or for the other types as 0, [], {} or None. A key of another type raises `HubError`. Close the
+        copy when you are done, or use it as a context manager.
+
+        Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
+        sends only what you changed, and keeps the stored fields that the type does not know.
+
+        A copy with `read_only` needs only the right to read, and takes no part in full syncs. The copies of
+        `Swarm.state` are always read-only, because they have no agent.
+        """
+        swarm = self._swarm
+        agent = self.agent if isinstance(self, State) else None
+        copy: SynchronizedCopy[JSON] = SynchronizedCopy(
+            swarm.hub, swarm.name, "" if agent is None else agent, key, type, read_only=read_only or agent is None)
+        copy._open()
+        return copy
+
 
 class State(StateReader, _DocumentWriter):
     """Reads and writes the shared state as an agent. Get it from `Member.state`.
@@ -172,36 +219,6 @@ class State(StateReader, _DocumentWriter):
     def __init__(self, swarm: Swarm, agent: str) -> None:
         super().__init__(swarm)
         self.agent = agent
-
-    @overload
-    def copy(self, key: str, type: Literal["counter"]) -> SynchronizedCopy[int]: ...
-
-    @overload
-    def copy(self, key: str, type: Literal["set"]) -> SynchronizedCopy[list[JSON]]: ...
-
-    @overload
-    def copy(self, key: str, type: Literal["map"]) -> SynchronizedCopy[dict[str, JSON]]: ...
-
-    @overload
-    def copy(self, key: str, type: Literal["document", "register"] = ...) -> SynchronizedCopy[JSON]: ...
-
-    @overload
-    def copy(self, key: str, type: type[_Value]) -> SynchronizedCopy[_Value]: ...
-
-    def copy(self, key: str, type: _CopyKind | _ModelClass = "document") -> SynchronizedCopy[JSON]:
-        """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
-
-        A document is any JSON value, and the hub merges concurrent edits of its fields, lists and texts. An absent key
-        reads as {}, or for the other types as 0, [], {} or None. A key of another type raises `HubError`. Close the
-        copy when you are done, or use it as a context manager.
-
-        Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
-        sends only what you changed, and keeps the stored fields that the type does not know.
-        """
-        swarm = self._swarm
-        copy: SynchronizedCopy[JSON] = SynchronizedCopy(swarm.hub, swarm.name, self.agent, key, type)
-        copy._open()
-        return copy
 
     def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
         """Adds to a counter."""

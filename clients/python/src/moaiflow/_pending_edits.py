@@ -1,0 +1,66 @@
+"""The records that a synchronized copy keeps of its open drafts and its pending edits."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from ._errors import EditRejected
+from ._held_paths import _HeldPath
+from ._models import JSON
+from ._moves import _moved_patch
+from ._patches import _Step
+from ._text_steps import _utf8_length
+from .types import Operation
+
+
+@dataclass(slots=True)
+class _RunEnd:
+    """The place in the shown value at which the copy's last edit ended, if that edit was one text step."""
+
+    path: str
+    offset: int
+    held: frozenset[_HeldPath]
+
+    def is_continued_by(self, patch: list[_Step]) -> bool:
+        step = patch[0]
+        return len(patch) == 1 and "at" in step and step["path"] == self.path and (
+            step["at"] == self.offset or step["at"] + _utf8_length(step["old"]) == self.offset)
+
+    def moved(self, patch: list[_Step]) -> _RunEnd | None:
+        moved = _moved_patch([{"path": self.path, "at": self.offset, "old": "", "new": "", "continues": True}], patch)
+        return None if moved is None else _RunEnd(moved[0]["path"], moved[0]["at"], self.held)
+
+
+@dataclass(eq=False, slots=True)
+class _OpenDraft:
+    """The state that a draft began with, and what has happened since then."""
+
+    before: JSON
+    base: str | None
+    run_end: _RunEnd | None
+    # The fields of a map, or the whole of a register, that other edits of the copy have changed.
+    changed: set[_HeldPath] = field(default_factory=set)
+    # The paths of the edits that were rejected or marked.
+    undone: set[_HeldPath] = field(default_factory=set)
+
+
+@dataclass(eq=False, slots=True)
+class _PendingEdit:
+    """It is sent as its patch if it has one, and otherwise as its operations."""
+
+    number: int
+    # The cursor at which the draft began, and the monotonic time at which it ended.
+    base: str | None
+    made_at: float
+    operations: list[Operation]
+    patch: list[_Step]
+    # Leads from the value that the previous patch edit left to the value that this draft began with.
+    lead: list[_Step]
+    paths: frozenset[_HeldPath] = frozenset()
+    # The patch as it applies after the confirmed value and the earlier previews.
+    preview: list[_Step] | None = None
+    continues_run: bool = False
+    is_contested: bool = False
+    follows_rejected: bool = False
+    is_decided: bool = False
+    rejection: EditRejected | None = None
