@@ -1,8 +1,10 @@
+export {BindOptions, TextField} from "./copy/binding/field.js";
 export {CopyChange} from "./copy/changes.js";
-export {Draft, SynchronizedCopy} from "./copy/copy.js";
+export {Draft, ReadOnlyCopy, SynchronizedCopy} from "./copy/copy.js";
+export {EditHandle, EditStatus} from "./copy/edit-handles.js";
+export {PatchStep} from "./copy/state/line-steps.js";
 export {LostEdit} from "./copy/state/messages.js";
 export {CopyKind} from "./copy/state/operations.js";
-export {PatchStep} from "./copy/state/patch.js";
 export {Frozen} from "./copy/values/frozen.js";
 export * from "./documents/types.js";
 export {EditRejectedError, MergeConflict, SchemaViolation, TaskExpiredError, TaskNotCompletedError} from "./errors.js";

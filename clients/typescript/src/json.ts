@@ -75,6 +75,11 @@ export const MAX_DEPTH = 512;
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
+/** Whether the text has no half of a surrogate pair. */
+export function isWellFormed(text: string): boolean {
+  return (text as {isWellFormed?: () => boolean}).isWellFormed?.() ?? !LONE_SURROGATE.test(text);
+}
+
 /** Writes JSON with exact numbers. Throws a `TypeError` for a value that JSON would change. */
 export function stringify(value: unknown): string {
   return new Writer("request").write(value);
@@ -93,7 +98,7 @@ class Writer {
   write(value: unknown): string {
     switch (typeof value) {
       case "string":
-        if (LONE_SURROGATE.test(value)) throw this.unsupported("a string with half of a surrogate pair");
+        if (!isWellFormed(value)) throw this.unsupported("a string with half of a surrogate pair");
         return JSON.stringify(value);
       case "boolean":
         return String(value);

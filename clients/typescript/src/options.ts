@@ -12,7 +12,10 @@ export interface HubOptions {
   consistency?: "session"|"linearizable"|"stale";
   /** Pass true to read `2.0` as a `Float`. By default it is a plain number. */
   exactFloats?: boolean;
-  /** By default, a browser asks its user before it closes a page whose copies have unconfirmed edits. */
+  /**
+   * Whether a browser asks its user before it closes a page whose copies have unconfirmed edits. By default, it asks
+   * only for the copies on which you have called `bindText`.
+   */
   warnBeforeUnload?: boolean;
   /** Receives problems that no call can report, such as a stream that reconnects. The default is `console.warn`. */
   onWarning?: (message: string) => void;

@@ -1,6 +1,6 @@
 import {Api, paginate, paginateBack, split} from "./api.js";
 import {ChangeFeed, readChanges} from "./changes.js";
-import {SynchronizedCopy} from "./copy/copy.js";
+import {openSession, ReadOnlyCopy, SynchronizedCopy} from "./copy/copy.js";
 import type {CopyKind} from "./copy/state/operations.js";
 import type {DocumentEdit, DocumentOptions, DocumentResult, Settlement, UpdateOptions} from "./documents/types.js";
 import {PreparedWrites, updateDocument, writeDocument} from "./documents/writes.js";
@@ -151,6 +151,17 @@ export class StateReader {
     return {...report, result: fromWire(report.result)};
   }
 
+  /** Opens a copy like `State.copy`, but one that cannot edit and takes no part in full syncs. Observers can use it. */
+  watch<T = JsonObject>(key: string, type?: "document"|"map", options?: ReadOptions): Promise<ReadOnlyCopy<T>>;
+  watch<T extends number|bigint = number>(key: string, type: "counter", options?: ReadOptions):
+      Promise<ReadOnlyCopy<T>>;
+  watch<Element = Json>(key: string, type: "set", options?: ReadOptions): Promise<ReadOnlyCopy<Element[]>>;
+  watch<T = Json>(key: string, type: "register", options?: ReadOptions): Promise<ReadOnlyCopy<T|null>>;
+  watch(key: string, type: CopyKind, options?: ReadOptions): Promise<ReadOnlyCopy>;
+  async watch(key: string, type: CopyKind = "document", options: ReadOptions = {}): Promise<unknown> {
+    return new ReadOnlyCopy(await openSession(this.api, undefined, key, type, options));
+  }
+
   /**
    * Delivers what has changed since a position, and then each new change. The stream resumes after a lost connection
    * without gaps or repeats, and waits for its hub for as long as you read it. It ends if the swarm is deleted.
@@ -186,8 +197,8 @@ export class State extends StateReader {
   copy<T extends object = JsonObject>(key: string, type: "map", options?: ReadOptions): Promise<SynchronizedCopy<T>>;
   copy<T = Json>(key: string, type: "register", options?: ReadOptions): Promise<SynchronizedCopy<T|null>>;
   copy(key: string, type: CopyKind, options?: ReadOptions): Promise<SynchronizedCopy>;
-  copy(key: string, type: CopyKind = "document", options: ReadOptions = {}): Promise<unknown> {
-    return SynchronizedCopy.open(this.api, this.agentId, key, type, options);
+  async copy(key: string, type: CopyKind = "document", options: ReadOptions = {}): Promise<unknown> {
+    return new SynchronizedCopy(await openSession(this.api, this.agentId, key, type, options));
   }
 
   /** Writes a whole value. A new key is a register, unless you pass `crdtType`. */

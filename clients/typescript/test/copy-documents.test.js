@@ -163,15 +163,14 @@ test("an edit keeps other numbers exact, and __proto__ stays a field", async ({a
   assert.deepEqual(copy.value, await alice.state.get("plan"));
 });
 
-test("an edit that makes a document too large is undone", async ({alice}) => {
-  const copy = await alice.state.copy("plan");
-  assert.throws(() => copy.edit(draft => draft.value.a = "x".repeat(600_000)), /512 KiB/);
-  copy.edit(draft => draft.value.a = "x".repeat(300_000));
-  copy.edit(draft => draft.value.b = "x".repeat(300_000));
-  await assert.rejects(copy.flush(), {name: "EditRejectedError", message: /at most 524288/});
-  copy.edit(draft => draft.value.c = 1);
+test("a document can grow to 8 MiB, and the edit that passes that limit throws", async ({alice, bob}) => {
+  const [copy, other] = await Promise.all([alice.state.copy("plan"), bob.state.copy("plan")]);
+  copy.edit(draft => draft.value.a = "x".repeat(2 ** 22));
+  copy.edit(draft => draft.value.a += "x".repeat(2 ** 22 - `{"a":""}`.length));
+  assert.throws(() => copy.edit(draft => draft.value.a += "x"), {name: "RangeError", message: /exceed 8 MiB/});
   await copy.close();
-  assert.deepEqual(Object.keys(copy.value), ["a", "c"]);
+  await other.flush();
+  assert(other.value.a === copy.value.a && (await bob.state.copy("plan")).value.a === copy.value.a);
 });
 
 /** Makes the hub combine an edit of a held copy with an edit of the same paragraph. */

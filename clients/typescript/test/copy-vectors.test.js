@@ -6,8 +6,11 @@ import {test} from "node:test";
 
 import {CopyState} from "../dist/copy/state/copy-state.js";
 import {Flushes} from "../dist/copy/state/flushes.js";
+import {withLineSteps} from "../dist/copy/state/line-steps.js";
+import {movePatch} from "../dist/copy/state/moving.js";
 import {Outbox} from "../dist/copy/state/outbox.js";
 import {applyPatch, diff, PatchMismatch} from "../dist/copy/state/patch.js";
+import {Policy} from "../dist/copy/state/policy.js";
 import {SyncRequests} from "../dist/copy/state/sync-requests.js";
 import {HubError, mayRecover} from "../dist/errors.js";
 import {parse} from "../dist/json-parser.js";
@@ -17,13 +20,32 @@ import {fromWire, toWire} from "../dist/wire.js";
 const load = async name =>
     parse(await readFile(new URL(`../../../Tests/CopyVectors/${name}`, import.meta.url), "utf8"));
 const onWire = message => parse(stringify(toWire(message)));
-const {diffs, applies, misfits} = await load("patches.json");
+const {diffs, applies, misfits, released, moves} = await load("patches.json");
 const {scripts} = await load("copies.json");
 
 test("patches are found and applied as in the other clients", () => {
-  for (const each of diffs) assert.deepEqual(diff(each.old, each.new), each.patch, each.name);
+  for (const {name, texts, patch, ...values} of diffs) {
+    assert.deepEqual(diff(values.old, values.new, new Policy({texts}).isTyped), patch, name);
+  }
   for (const each of [...diffs, ...applies]) assert.deepEqual(applyPatch(each.old, each.patch), each.new, each.name);
   for (const each of misfits) assert.throws(() => applyPatch(each.old, each.patch), PatchMismatch, each.name);
+});
+
+test("programs see text steps as lines", () => {
+  for (const each of released) assert.deepEqual(withLineSteps(each.old, each.patch), each.released, each.name);
+});
+
+test("steps move past each other as in the other clients", () => {
+  for (const {name, local, foreign, collision, ...each} of moves) {
+    const moved = movePatch([local], foreign);
+    if (collision) {
+      assert.equal(moved.isRemoval, collision === "removal", name);
+      continue;
+    }
+    assert.deepEqual(moved, {local: [each.moved_local], foreign: each.moved_foreign}, name);
+    assert.deepEqual(applyPatch(each.old, [local, moved.foreign]), each.new, name);
+    assert.deepEqual(applyPatch(each.old, [foreign, ...moved.local]), each.new, name);
+  }
 });
 
 /** Plays the stream and the request loop. Each action returns its effects. */
@@ -61,18 +83,24 @@ class ScriptedCopy {
     this.syncs.note(request_id, ["copy"]);
   }
 
-  edit({value}) {
+  edit({value, step}) {
     this.begin({});
-    this.end({value});
+    return this.end({value, step});
   }
 
   begin({draft}) {
     this.drafts.set(draft, this.state.beginDraft());
   }
 
-  end({draft, value}) {
-    this.state.commit(this.drafts.get(draft), value, 0);
-    this.state.dropDraft(this.drafts.get(draft));
+  end({draft, value, step}) {
+    try {
+      this.state.commit(this.drafts.get(draft), value, 0, step && [step]);
+    } catch (error) {
+      assert.match(error.message, /would exceed/);
+      return {too_large: true};
+    } finally {
+      this.state.dropDraft(this.drafts.get(draft));
+    }
   }
 
   flush() {
@@ -129,7 +157,7 @@ for (const {name, kind, steps} of scripts) {
     const copy = new ScriptedCopy(kind);
     for (const step of steps) {
       const effects = copy.run(step);
-      for (const field of ["rejected", "lost", "confirms", "flushed", "reconnects", "fails"]) {
+      for (const field of ["rejected", "too_large", "lost", "confirms", "flushed", "reconnects", "fails"]) {
         assert.deepEqual(effects[field], step[field], `${field} after ${stringify(step)}`);
       }
       if ("shown" in step) assert.deepEqual(copy.state.shown, step.shown);

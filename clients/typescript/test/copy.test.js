@@ -62,7 +62,8 @@ test("mutations and invalid edits throw and change nothing", async ({swarm, alic
     assert.throws(mutate, /copy\.edit/);
   }
   const deep = range(64).reduce(inner => [inner], []);
-  const invalid = [[{}, /array/], [[NaN], /NaN/], [["x".repeat(2 ** 19)], /512/], [range(9999), /9999/], [deep, /64/]];
+  const invalid =
+      [[{}, /array/], [[NaN], /NaN/], [["x".repeat(2 ** 23)], /would exceed/], [range(9999), /9999/], [deep, /64/]];
   for (const [value, message] of invalid) assert.throws(() => copy.edit(draft => draft.value = value), message);
   assert.throws(() => copy.edit(async draft => draft.value.pop()), /async/);
   assert.throws(() => copy.edit(draft => draft.value.pop() && assert.fail("mine")), /mine/);
@@ -112,17 +113,17 @@ test("each edit shows and counts once while responses are lost", async ({alice, 
   const errors = new Set();
   const edit = () => copy.edit(draft => errors.add(draft.value++ - edits++));
   const lossy = await proxy(async (request, response, ask) => {
-    if (copy && edits < 110) edit();
+    if (copy && edits < 1010) edit();
     if (!isUpload(request) || ++uploads % 2 === 0) return false;
     await buffer(await ask());
     return response.destroy();
   });
   copy = await connect(lossy.url, {patienceMs: 0}).bob.state.copy("n", "counter");
-  range(105).forEach(edit);
-  await eventually(() => edits === 110);
+  range(1005).forEach(edit);
+  await eventually(() => edits === 1010);
   await copy.close();
-  assert.deepEqual([copy.value, await alice.state.get("n"), [...errors]], [110, 110, [0]]);
-  assert.equal(lossy.bodies("/edits")[0].edits.length, 100);
+  assert.deepEqual([copy.value, await alice.state.get("n"), [...errors]], [1010, 1010, [0]]);
+  assert.equal(lossy.bodies("/edits")[0].edits.length, 1000);
 });
 
 test("a rejected edit is dropped and thrown once", async ({hub, swarm, alice, warnings}) => {
@@ -236,9 +237,9 @@ test("flush keeps waiting while the hub works through a backlog", async ({proxy,
   // Each request takes a third of the client's patience.
   const slow = await proxy(request => isUpload(request) && sleep(1000));
   const copy = await connect(slow.url, {patienceMs: 3000}).bob.state.copy("n", "counter");
-  for (const _ of range(301)) copy.edit(add(1));
+  for (const _ of range(3001)) copy.edit(add(1));
   await copy.close();
-  assert.equal(copy.value, 301);
+  assert.equal(copy.value, 3001);
 });
 
 test("a new type or a deleted swarm stops a copy", async ({hub, swarm, alice}) => {

@@ -1,8 +1,10 @@
 import {after, onAbort} from "../abort.js";
 import type {EditRejectedError} from "../errors.js";
 import type {CombinedChange} from "../generated/responses.js";
+import {PatchStep, withLineSteps} from "./state/line-steps.js";
 import type {LostEdit} from "./state/messages.js";
-import {Patch, PatchStep, replacement} from "./state/patch.js";
+import {applyPatch, isTextStep, Patch, replacement} from "./state/patch.js";
+import {INSPECT} from "./values/drafting.js";
 import {freeze} from "./values/frozen.js";
 import type {Maybe} from "./values/tree.js";
 
@@ -27,15 +29,13 @@ export interface CopyChange {
   readonly combined: readonly Readonly<CombinedChange>[];
 }
 
-/** A change, with the confirmed values before and after it. */
-interface Entry {
-  change: CopyChange;
-  before: Maybe;
-  after: Maybe;
-}
+/** A change with the protocol's steps. */
+export type RawChange = Omit<CopyChange, "patch">&{patch: Patch};
 
 interface Reader {
-  queue: Entry[];
+  queue: RawChange[];
+  /** The confirmed value before the queue's first change. Keeping one for each change could take gigabytes. */
+  before: Maybe;
   waiters: Set<() => void>;
 }
 
@@ -62,11 +62,12 @@ export class ChangeDelivery {
 
   /** Collects changes from now on. A generator would start only at the first read. */
   iterate(signal: AbortSignal|undefined): AsyncIterableIterator<CopyChange> {
-    const reader: Reader = {queue: [], waiters: new Set()};
+    const reader: Reader = {queue: [], before: undefined, waiters: new Set()};
     this.readers.add(reader);
     const stop = () => {
       this.readers.delete(reader);
       reader.queue.length = 0;
+      reader.before = undefined;
       wake(reader);
     };
     const unsubscribe = onAbort(signal, stop);
@@ -78,8 +79,12 @@ export class ChangeDelivery {
     const next = async () => {
       while (reader.queue.length === 0 && this.readers.has(reader) && !this.ending) await nextWake(reader);
       signal?.throwIfAborted();
-      const entry = reader.queue.shift();
-      if (entry) return {done: false, value: entry.change} as const;
+      const change = reader.queue.shift();
+      if (change) {
+        const {before} = reader;
+        reader.before = reader.queue.length > 0 ? applyPatch(before, change.patch) : undefined;
+        return {done: false, value: this.present(change, before)} as const;
+      }
       const error = this.readers.has(reader) ? this.ending?.error : undefined;
       const result = await finish();
       if (error) throw error;
@@ -89,14 +94,16 @@ export class ChangeDelivery {
     return iterator;
   }
 
-  publish(given: CopyChange, before: Maybe, after: Maybe): void {
-    const combined = given.combined.map(part => ({...part, value: freeze(part.value, this.exactFloats)}));
-    const change = {...given, patch: this.present(given.patch), combined};
+  /** `before` and `after` are the confirmed values. */
+  publish(raw: RawChange, before: Maybe, after: Maybe): void {
     for (const reader of this.readers) {
-      reader.queue.push({change, before, after});
-      if (reader.queue.length > MAX_QUEUED_CHANGES) reader.queue = [this.collapse(reader.queue)];
+      if (reader.queue.length === 0) reader.before = before;
+      reader.queue.push(raw);
+      if (reader.queue.length > MAX_QUEUED_CHANGES) reader.queue = [collapse(reader.queue, reader.before, after)];
       wake(reader);
     }
+    if (this.callbacks.size === 0) return;
+    const change = this.present(raw, before);
     for (const callback of [...this.callbacks]) {
       if (this.callbacks.has(callback)) callback(change);
     }
@@ -109,26 +116,40 @@ export class ChangeDelivery {
     this.readers.forEach(wake);
   }
 
-  private collapse(entries: Entry[]): Entry {
-    const changes = entries.map(entry => entry.change);
-    const {before} = entries[0] as Entry;
-    const {after, change: {cursor}} = entries.at(-1) as Entry;
-    const change = {
-      agentId: undefined,
-      isOwn: changes.some(each => each.isOwn),
-      patch: this.present([replacement("", before, after)]),
-      cursor,
-      lost: changes.flatMap(each => each.lost).slice(-MAX_LOST_EDITS),
-      rejection: changes.find(each => each.rejection)?.rejection,
-      combined: changes.flatMap(each => each.combined).slice(-MAX_COMBINED_PARTS),
-    };
-    return {change, before, after};
-  }
-
-  private present(patch: Patch): Patch {
+  private present(raw: RawChange, before: Maybe): CopyChange {
     const view = (value: Maybe) => value === undefined ? undefined : freeze(value, this.exactFloats);
-    return patch.map(step => ({...step, ...replacement(step.path, view(step.old), view(step.new))}));
+    const convert = (value: Maybe) =>
+        withLineSteps(value, raw.patch)
+            .map(step => ({...step, ...replacement(step.path, view(step.old), view(step.new))}));
+    const combined = raw.combined.map(part => ({...part, value: freeze(part.value, this.exactFloats)}));
+    if (!raw.patch.some(isTextStep)) return {...raw, combined, patch: convert(undefined)};
+    return withLazyPatch({...raw, combined}, before, convert);
   }
+}
+
+/** Finding a step's line takes a pass over its text, and most programs never read the patch. */
+function withLazyPatch(raw: RawChange, before: Maybe, convert: (before: Maybe) => PatchStep[]): CopyChange {
+  let patch: PatchStep[]|undefined;
+  const get = () => {
+    patch ??= convert(before);
+    before = undefined;
+    return patch;
+  };
+  // Node's `console.log` would show the accessor instead of the steps.
+  const inspect = () => ({...raw});
+  return Object.defineProperties(raw, {patch: {get, enumerable: true}, [INSPECT]: {value: inspect}});
+}
+
+function collapse(changes: RawChange[], before: Maybe, after: Maybe): RawChange {
+  return {
+    agentId: undefined,
+    isOwn: changes.some(each => each.isOwn),
+    patch: [replacement("", before, after)],
+    cursor: (changes.at(-1) as RawChange).cursor,
+    lost: changes.flatMap(each => each.lost).slice(-MAX_LOST_EDITS),
+    rejection: changes.find(each => each.rejection)?.rejection,
+    combined: changes.flatMap(each => each.combined).slice(-MAX_COMBINED_PARTS),
+  };
 }
 
 function wake(reader: Reader): void {

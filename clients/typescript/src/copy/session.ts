@@ -8,14 +8,15 @@ import {atExit} from "../platform/at-exit.js";
 import {randomId} from "../platform/random.js";
 import {UnloadWarning} from "../platform/unload-warning.js";
 import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
+import {EditHandle, EditHandles} from "./edit-handles.js";
 import {CopyLink} from "./link/link.js";
 import {UnreportedRejections} from "./rejections.js";
 import {SnapshotListeners} from "./snapshots.js";
-import type {CopyState, Outcome} from "./state/copy-state.js";
+import type {Committed, CopyState, Outcome} from "./state/copy-state.js";
 import {Flushes} from "./state/flushes.js";
 import type {LostEdit, Rejection, Update} from "./state/messages.js";
 import {Outbox} from "./state/outbox.js";
-import {diff} from "./state/patch.js";
+import type {Patch} from "./state/patch.js";
 import {isEqual} from "./values/tree.js";
 
 /** The life of one copy, from `open` until `close` or a permanent error. */
@@ -27,17 +28,27 @@ export class CopySession {
   readonly snapshots: SnapshotListeners;
   /** Newest last. */
   lostEdits: readonly LostEdit[] = [];
+  /**
+   * Called right after the shown value may have changed, and before the program can edit again. They get the steps, if
+   * those are known. They are also called when the copy stops accepting edits.
+   */
+  readonly views = new Set<(steps: Patch|undefined) => void>();
   private readonly link: CopyLink;
+  private readonly handles = new EditHandles((decided, signal) => this.awaitOutcome(decided, signal));
   private readonly running = new AbortController();
   private readonly closed: MoaiFlowError;
   private readonly cleanups: Array<() => void> = [];
   private readonly rejections = new UnreportedRejections();
   private readonly unloadWarning = new UnloadWarning();
+  private warnsBeforeUnload: boolean|undefined;
+  private awaitedOutcomes = 0;
   private onOpened: (() => void)|undefined;
   private closing: Promise<void>|undefined;
   private leaving: Promise<void>|undefined;
 
-  constructor(private readonly api: Api, readonly agentId: string, readonly state: CopyState) {
+  /** A read-only copy has no agent. */
+  constructor(private readonly api: Api, readonly agentId: string|undefined, readonly state: CopyState) {
+    this.warnsBeforeUnload = api.transport.warnBeforeUnload;
     this.outbox = new Outbox(state);
     this.flushes = new Flushes(state);
     this.link = CopyLink.of(api);
@@ -51,6 +62,29 @@ export class CopySession {
   /** Whether the program has never seen the copy. Its `open` call then reports errors as any other call would. */
   get isNew(): boolean {
     return this.state.cursor === undefined;
+  }
+
+  get acceptsEdits(): boolean {
+    return this.agentId !== undefined && !this.closing && !this.running.signal.aborted;
+  }
+
+  /** Whether the program is waiting for an edit. */
+  get isAwaited(): boolean {
+    return this.flushes.count > 0 || this.awaitedOutcomes > 0;
+  }
+
+  get exactFloats(): boolean {
+    return this.api.transport.exactFloats;
+  }
+
+  warn(message: string): void {
+    this.api.transport.warn(message);
+  }
+
+  /** Turns on the unload warning, unless the program has turned it off. */
+  preferUnloadWarning(): void {
+    this.warnsBeforeUnload ??= true;
+    this.updateUnloadWarning();
   }
 
   async open(signal: AbortSignal|undefined): Promise<void> {
@@ -83,10 +117,14 @@ export class CopySession {
   }
 
   /** Call it after an edit. It sends the pending edits soon. */
-  submit(): void {
+  submit(edit: Committed|undefined): EditHandle {
+    const handle = this.handles.add(edit?.n);
+    if (!edit) return handle;
     this.link.wake(this);
     this.updateUnloadWarning();
+    this.updateViews(edit.steps);
     this.snapshots.notifyIfChanged();
+    return handle;
   }
 
   async flush(signal: AbortSignal|undefined): Promise<void> {
@@ -98,6 +136,7 @@ export class CopySession {
   close(): Promise<void> {
     if (this.closing) return this.closing.catch(() => {});
     this.closing = this.finish();
+    this.updateViews([]);
     return this.closing;
   }
 
@@ -106,6 +145,8 @@ export class CopySession {
     if (this.running.signal.aborted) return;
     this.running.abort(reason);
     this.updateUnloadWarning();
+    this.handles.abandon();
+    this.updateViews([]);
     this.leaving = this.api.transport.track(this.link.remove(this));
     this.changes.end(reason === this.closed ? undefined : reason);
     this.warnAboutPending(String(reason));
@@ -142,15 +183,17 @@ export class CopySession {
     const before = state.confirmed;
     const mayBeSilent = changes.hasListeners && (patch.length === 0 || reset);
     const shown = mayBeSilent ? state.shown : undefined;
-    const {decidedCount, rejected} = change();
+    const {decidedCount, rejected, steps: shownSteps} = change();
+    this.updateViews(shownSteps);
     this.updateUnloadWarning();
     const rejection = rejected && this.noteRejection(rejected);
+    this.handles.acceptBefore(state.pending[0]?.n ?? Infinity);
     this.noteLosses(lost);
     this.flushes.settle();
     const isOwn = decidedCount > 0;
     if (!changes.hasListeners) return;
     // A listener's previous value is the confirmed one, also after a reset.
-    const steps = reset ? diff(before, state.confirmed) : patch;
+    const steps = reset ? state.diff(before, state.confirmed) : patch;
     const hasNews = steps.length > 0 || lost.length > 0 || combined.length > 0 || rejection;
     if (!hasNews && isEqual(shown, state.shown)) return;
     const {cursor = "", confirmed} = state;
@@ -178,6 +221,12 @@ export class CopySession {
     const done = new Promise<void>(resolve => cancel = this.flushes.add(resolve));
     this.link.hurry(this);
     await this.withPatience(done, signal).finally(cancel);
+  }
+
+  private async awaitOutcome(decided: Promise<void>, signal: AbortSignal|undefined): Promise<void> {
+    this.awaitedOutcomes++;
+    this.link.hurry(this);
+    await this.withPatience(decided, signal).finally(() => this.awaitedOutcomes--);
   }
 
   /** Gives up after a period in which no earlier edit was decided. The timer also keeps the process alive. */
@@ -213,10 +262,12 @@ export class CopySession {
     const {code, detail, conflictId, conflicts: exact = [], violations} = rejection;
     const plain = () => withPlainNumbers(exact as unknown as Json) as unknown as DocumentConflict[];
     const conflicts = transport.exactFloats ? exact : plain();
-    const errors = edits.map(
-        operations =>
-            new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations));
-    for (const error of errors) this.rejections.add(error);
+    const errors = edits.map(({n, operations}) => {
+      const error = new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations);
+      this.rejections.add(error);
+      this.handles.reject(n, error);
+      return error;
+    });
     const first = errors[0] as EditRejectedError;
     transport.warn(first.message);
     return first;
@@ -228,10 +279,14 @@ export class CopySession {
     for (const {detail} of lost) this.api.transport.warn(`an edit of "${this.state.key}" was lost: ${detail}`);
   }
 
+  private updateViews(steps: Patch|undefined): void {
+    for (const view of this.views) view(steps);
+  }
+
   /** A stopped copy cannot deliver its edits, however long the page stays open. */
   private updateUnloadWarning(): void {
     const isDelivering = this.state.pending.length > 0 && !this.running.signal.aborted;
-    this.unloadWarning.set(isDelivering && this.api.transport.warnBeforeUnload);
+    this.unloadWarning.set(isDelivering && this.warnsBeforeUnload === true);
   }
 
   private warnAboutPending(cause: string): void {

@@ -5,8 +5,9 @@ import {hasFloats, restoreFloats, withHiddenFloats} from "../floats.js";
 import {isObject, Json, stringify} from "../json.js";
 import {parse} from "../json-parser.js";
 
-// The characters that one client keeps by base or by key. Values without whole floats take none.
-const MAX_REMEMBERED_SIZE = 8 * 1024 * 1024;
+// The characters that one client keeps by base or by key. Values without whole floats take none. A value of 8 MiB
+// fits under both names.
+const MAX_REMEMBERED_SIZE = 20 * 1024 * 1024;
 const ENTRY_OVERHEAD = 256;
 
 /** A value with its floats. It is JSON text, so a program cannot change it. */

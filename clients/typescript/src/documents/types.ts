@@ -67,8 +67,10 @@ export type DocumentFormat = "text"|"markdown"|"yaml"|"toml"|"json"|"code";
 /**
  * How concurrent edits of a path merge. `{key}` names the field that identifies a list's items, and `{format}` the
  * format of a text. With `lines`, a merge that would have to guess is a conflict, at the path and below it.
+ * With "text", a string merges by characters when copies edit it.
  */
-export type MergeRule = "last"|"sum"|"set"|"whole"|"lines"|{key: string}|{format: DocumentFormat, lines?: boolean};
+export type MergeRule =
+    "last"|"sum"|"set"|"whole"|"lines"|"text"|{key: string}|{format: DocumentFormat, lines?: boolean};
 
 export interface MergeOptions extends ReadOptions, Pick<DocumentOptions, "prefer"|"sameChange"> {
   /** Gives paths a rule, as the `merge` of a key policy does. In a path, `*` matches any field or item. */

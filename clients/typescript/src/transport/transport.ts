@@ -50,7 +50,7 @@ export class Transport {
   readonly timeoutMs: number;
   readonly patienceMs: number;
   readonly exactFloats: boolean;
-  readonly warnBeforeUnload: boolean;
+  readonly warnBeforeUnload: boolean|undefined;
   readonly originals: Originals;
   readonly warn: (message: string) => void;
   readonly positions = new Positions();
@@ -74,7 +74,7 @@ export class Transport {
     this.timeoutMs = checkDuration("timeoutMs", options.timeoutMs ?? 30_000, 1);
     this.patienceMs = checkDuration("patienceMs", options.patienceMs ?? 30_000);
     this.exactFloats = options.exactFloats ?? false;
-    this.warnBeforeUnload = options.warnBeforeUnload ?? true;
+    this.warnBeforeUnload = options.warnBeforeUnload;
     this.originals = new Originals(this.exactFloats);
     const warn = options.onWarning ?? (message => console.warn(`moaiflow: ${message}`));
     this.warn = message => warn(printable(message));

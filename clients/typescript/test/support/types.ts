@@ -49,6 +49,15 @@ export async function useCore(hub: Hub, member: Member, version: StateVersion<Pa
   for await (const {lost} of page.changes()) lost.concat(page.lostEdits).map(edit => edit.detail);
   (await member.state.copy("plan", "document")).edit(draft => draft.value.title = "Launch");
   useSyncExternalStore(page.subscribe, page.getSnapshot).url.trim();
+  await page.replaceText("/url", 0, 0, "https://").wait();
+  page.bindText(document.createElement("textarea"), "/url")();
+  const watched = await hub.swarm().state.watch<Page>("page");
+  watched.bindText(document.createElement("input"), watched.value.url);
+  await hub.swarm().setPolicy({pattern: "page", merge: {"/url": "text"}});
+  // @ts-expect-error: a read-only copy cannot edit
+  watched.edit(() => {});
+  // @ts-expect-error: not a text field
+  page.bindText(document.createElement("div"), "/url");
   // @ts-expect-error: a page has no such field
   page.edit(draft => draft.value.missing = 1);
   // @ts-expect-error: not a strategy

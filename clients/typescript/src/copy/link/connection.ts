@@ -83,7 +83,8 @@ export class Connection {
   }
 
   private explainFailedStart(error: unknown): unknown {
-    if (hasCode(error, "not_found")) {
+    // A hub of 0.5.0 has the route, but not its parameter.
+    if (hasCode(error, "not_found") || (error instanceof HubError && error.problem.field === "/version")) {
       const message = `the hub at ${this.endpoint.url} is too old for this client's copies; upgrade the hub`;
       return new MoaiFlowError(message, {cause: error});
     }
@@ -94,7 +95,7 @@ export class Connection {
 
   private requestFor(stream: string): Request {
     const {timeoutMs} = this;
-    const query = {stream, heartbeatMs: Math.min(Math.floor(timeoutMs / 3), MAX_HEARTBEAT_MS)};
+    const query = {version: 2, stream, heartbeatMs: Math.min(Math.floor(timeoutMs / 3), MAX_HEARTBEAT_MS)};
     return this.api.untypedRequest("GET ~/copies/events", {query}, {timeoutMs, isBackground: true});
   }
 

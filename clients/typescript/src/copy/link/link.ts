@@ -54,7 +54,11 @@ export class CopyLink {
     const {connection} = this;
     // A request that opens the copy must not arrive after the one that closes it.
     const opening = connection?.requests.forget(session);
-    if (!session.isNew || opening) await this.departures.add(session, opening);
+    const {agentId} = session;
+    // A read-only copy ends with its stream.
+    const stream = connection?.requests.stream;
+    const owner = agentId !== undefined ? {agentId} : stream ? {stream} : undefined;
+    if (owner && (!session.isNew || opening)) await this.departures.add(owner, session.id, opening);
     if (this.sessions.size > 0) return;
     this.connection?.end(new Reconnect("it has no copies"));
     this.pause?.abort();

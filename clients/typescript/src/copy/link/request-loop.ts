@@ -33,6 +33,8 @@ export class RequestLoop {
   /** The copies that may have something to send, in the order of their turns. */
   private readonly due = new Set<CopySession>();
   private readonly syncs: SyncRequests;
+  /** Cancels the timer that ends the earliest pause of a run. */
+  private cancelWake: (() => void)|undefined;
   private endIdling: (() => void)|undefined;
   private retrying: {scope: Scope, backoff: Backoff}|undefined;
 
@@ -121,11 +123,13 @@ export class RequestLoop {
     return this.openAll(first.agentId, batch);
   }
 
-  private async openAll(agentId: string, batch: CopySession[]): Promise<void> {
+  private async openAll(agentId: string|undefined, batch: CopySession[]): Promise<void> {
     const copies = batch.map(({id, state, outbox}) => ({copyId: id, stateKey: state.key, ...outbox.opening()}));
     try {
-      const body = {agentId, stream: this.stream, copies};
-      const sent = this.send(this.api.request("POST ~/copies/open", {body}, DELIVERY));
+      const body = {stream: this.stream, copies};
+      const sent = this.send(
+          agentId === undefined ? this.api.untypedRequest("POST ~/copies/watch", {body}, DELIVERY) :
+                                  this.api.request("POST ~/copies/open", {body: {...body, agentId}}, DELIVERY));
       for (const session of batch) this.openings.set(session, sent);
       await sent;
     } catch (error) {
@@ -157,13 +161,24 @@ export class RequestLoop {
   }
 
   private sendForNextCopy(): Promise<void>|undefined {
+    this.cancelWake?.();
+    let wakeInMs = Infinity;
     for (const session of this.due) {
+      const {id, outbox, flushes} = session;
+      if (!outbox.isOpen || !this.sessions.has(id) || !(flushes.hasRequest || outbox.hasRequest)) {
+        this.due.delete(session);
+        continue;
+      }
+      const pauseMs = outbox.pauseMs(performance.now());
+      if (pauseMs > 0 && !session.isAwaited && !this.syncs.awaits(id)) {
+        wakeInMs = Math.min(wakeInMs, pauseMs);
+        continue;
+      }
       this.due.delete(session);
-      const {outbox, flushes} = session;
-      if (!outbox.isOpen || !this.sessions.has(session.id) || !(flushes.hasRequest || outbox.hasRequest)) continue;
       this.due.add(session);
       return flushes.hasRequest ? this.askForCursor(session) : this.sendEdits(session);
     }
+    if (wakeInMs < Infinity) this.cancelWake = after(Math.ceil(wakeInMs), () => this.endIdling?.(), DELIVERY);
     return undefined;
   }
 

@@ -2,7 +2,7 @@ import {isNode} from "../../platform/node-modules.js";
 import type {ServerEvent} from "../../transport/events.js";
 
 // Tabs can run different releases. Change this name if the messages, or the stream's events, change their meaning.
-const PROTOCOL = "moaiflow-copies-1";
+const PROTOCOL = "moaiflow-copies-2";
 
 /** A stream that is ready. */
 export interface Offer {

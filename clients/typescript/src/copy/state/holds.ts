@@ -1,4 +1,4 @@
-// A pending edit holds the paths that it changes. There, a copy keeps showing its own value instead of the hub's.
+// A pending edit holds the paths that it changes. If it has no preview, the copy keeps showing its own value there.
 
 import {childPath, fieldOf, isRecord, Maybe, segmentsOf, withFields} from "../values/tree.js";
 import type {Patch} from "./patch.js";
@@ -29,6 +29,10 @@ export class Holds {
     return holds;
   }
 
+  get isEmpty(): boolean {
+    return this.count === 0 && this.children.size === 0;
+  }
+
   add(paths: readonly string[]): void {
     for (const path of paths) this.adjust(segmentsOf(path), 1);
   }
@@ -39,7 +43,7 @@ export class Holds {
 
   /** Whether one of the paths is at, above or below a held path. */
   overlaps(paths: readonly string[]): boolean {
-    return paths.some(path => this.reaches(segmentsOf(path)));
+    return !this.isEmpty && paths.some(path => this.reaches(segmentsOf(path)));
   }
 
   /** Returns `base`, with the parts of `kept` at the held paths. */
@@ -49,10 +53,6 @@ export class Holds {
     const overlayField = ([name, child]: [string, Holds]):
         [string, Maybe] => [name, child.overlay(fieldOf(base, name), fieldOf(kept, name))];
     return withFields(base, Array.from(this.children, overlayField));
-  }
-
-  private get isEmpty(): boolean {
-    return this.count === 0 && this.children.size === 0;
   }
 
   private reaches([name, ...rest]: string[]): boolean {

@@ -27,6 +27,11 @@ export interface Rejection {
   violations?: Violation[];
 }
 
+export interface PolicyMessage {
+  valueBytes: number;
+  texts: Array<{path: string, typed: boolean}>;
+}
+
 export interface Update {
   cursor: string;
   patch: Patch;
@@ -38,6 +43,7 @@ export interface Update {
   rejection?: Rejection;
   lost?: LostEdit[];
   combined?: CombinedChange[];
+  policy?: PolicyMessage;
 }
 
 export interface Opening {

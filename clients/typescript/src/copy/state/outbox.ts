@@ -2,11 +2,13 @@ import {stringify} from "../../json.js";
 import {utf8Length} from "../../platform/utf8.js";
 import type {CopyState} from "./copy-state.js";
 import type {EditRequest, Opening, OperationsEdit, PatchEdit} from "./messages.js";
-import {diff, Patch} from "./patch.js";
-import type {ReplayedEdit} from "./pending-edits.js";
+import {Patch, soleTextStep} from "./patch.js";
+import type {PendingEdit} from "./pending-edits.js";
 
-const MAX_BATCH_EDITS = 100;
+const MAX_BATCH_EDITS = 1000;
 const MAX_BATCH_BYTES = 1024 * 1024;
+/** The edits of a run wait this long after the previous request, so that they share the next one. */
+const RUN_PAUSE_MS = 15;
 /** With these statuses, the hub refuses a whole request for one of its edits. */
 const UNACCEPTABLE = [400, 413, 422];
 
@@ -24,11 +26,17 @@ export class Outbox {
   private aloneUpTo = 0;
   /** Set from `stale_base` until a request succeeds. */
   private omitsBase = false;
+  private requestedAt = -Infinity;
 
   constructor(private readonly state: CopyState) {}
 
   get hasRequest(): boolean {
     return this.isOpen && (this.state.pending[0]?.n ?? 0) > this.accepted;
+  }
+
+  /** How long the next request should wait, unless the program or a full sync is waiting. */
+  pauseMs(now: number): number {
+    return this.state.pending[0]?.continuesRun ? Math.max(0, this.requestedAt + RUN_PAUSE_MS - now) : 0;
   }
 
   opening(): Opening {
@@ -51,15 +59,12 @@ export class Outbox {
     const limit = oldest.n <= this.aloneUpTo ? 1 : MAX_BATCH_EDITS;
     const edits: EditRequest["edits"] = [];
     let bytes = 0;
-    for (const replayed of state.replay()) {
-      const {edit, began} = replayed;
-      if (edit.form !== oldest.form) break;
-      const from = () => edit === oldest ? diff(hasBase ? state.confirmed : undefined, began) : edit.from;
-      const message = edit.form === "patch" ? this.asPatch(replayed, from()) : this.asOperations(replayed, now);
+    this.requestedAt = now;
+    for (const message of oldest.form === "patch" ? this.patchEdits(hasBase) : this.operationEdits(now)) {
       bytes += utf8Length(stringify(message));
       if (edits.length > 0 && bytes > MAX_BATCH_BYTES) break;
       edits.push(message);
-      this.sent = Math.max(this.sent, edit.n);
+      this.sent = Math.max(this.sent, message.n);
       if (edits.length === limit) break;
     }
     return {base: hasBase ? state.cursor : undefined, edits};
@@ -84,16 +89,36 @@ export class Outbox {
     return "resend";
   }
 
-  private asPatch({edit: {n, patch, followsRejected}}: ReplayedEdit, from: Patch): PatchEdit {
-    const flags = {
-      followsRejected: followsRejected || undefined,
-      overwrites: this.state.kind !== "document" || undefined
-    };
-    return {n, patch, from: from.length > 0 ? from : undefined, ...flags};
+  private * patchEdits(hasBase: boolean): Generator<PatchEdit, void> {
+    const {state} = this;
+    const [oldest] = state.pending;
+    const isTyping = hasBase && this.typedPreviewOf(oldest) !== undefined;
+    for (const edit of state.pending) {
+      const patch = isTyping ? this.typedPreviewOf(edit) : edit.patch;
+      if (!patch || edit.form !== "patch") return;
+      const first = () => state.diff(hasBase ? state.confirmed : undefined, state.oldestBegan);
+      const from = isTyping ? [] : edit === oldest ? first() : edit.from;
+      yield {
+        n: edit.n,
+        patch,
+        from: from.length > 0 ? from : undefined,
+        followsRejected: edit.followsRejected || undefined,
+        overwrites: state.kind !== "document" || undefined,
+      };
+    }
   }
 
-  private asOperations(replayed: ReplayedEdit, now: number): OperationsEdit {
-    const {n, base, madeAt} = replayed.edit;
-    return {n, ops: this.state.operationsOf(replayed), base, ageMs: Math.max(0, Math.round(now - madeAt))};
+  /** Returns undefined unless the edit's preview is one step in a typed text. */
+  private typedPreviewOf(edit: PendingEdit|undefined): Patch|undefined {
+    const step = soleTextStep(edit?.preview);
+    return step && this.state.policy.isTyped(step.path) ? [step] : undefined;
+  }
+
+  private * operationEdits(now: number): Generator<OperationsEdit, void> {
+    for (const replayed of this.state.replay()) {
+      const {n, form, base, madeAt} = replayed.edit;
+      if (form !== "operations") return;
+      yield {n, ops: this.state.operationsOf(replayed), base, ageMs: Math.max(0, Math.round(now - madeAt))};
+    }
   }
 }

@@ -29,6 +29,14 @@ export class SyncRequests {
     if (this.requests.size > MAX_REQUESTS) this.requests.delete(this.requests.keys().next().value);
   }
 
+  /** Whether a full sync is waiting for this copy. */
+  awaits(copyId: string): boolean {
+    for (const {unconfirmed} of this.requests.values()) {
+      if (unconfirmed.has(copyId)) return true;
+    }
+    return false;
+  }
+
   /** Returns copies whose noted edits are decided, and counts them as confirmed until the request repeats. */
   takeConfirmation(): {requestId: string, copies: string[]}|undefined {
     for (const [requestId, {noted, unconfirmed}] of this.requests) {

@@ -2,12 +2,12 @@
 // an accessor, which copies one level when the program first reads it.
 
 import {hasFloats, restoreFloats} from "../../floats.js";
-import {Float, Json, MAX_DEPTH, stringify} from "../../json.js";
+import {Float, isWellFormed, Json, MAX_DEPTH, stringify} from "../../json.js";
 import {parse, setOwn} from "../../json-parser.js";
 import {sourceOfView} from "./frozen.js";
 import {Container, fieldOf, isContainer, isRecord, Maybe, objectOf} from "./tree.js";
 
-const INSPECT = Symbol.for("nodejs.util.inspect.custom");
+export const INSPECT = Symbol.for("nodejs.util.inspect.custom");
 
 /** Makes Node's `console.log` show the parts instead of their accessors. */
 function inspect(this: object): object {
@@ -84,6 +84,7 @@ export class Drafting {
   private settle(draft: unknown, original: Maybe, depth: number): Json {
     if (draft === original && draft !== undefined) return original as Json;
     if (depth > MAX_DEPTH) throw new TypeError("the draft is circular or nested too deeply");
+    if (typeof draft === "string" && isWellFormed(draft)) return draft;
     if (typeof draft === "object" && draft !== null) {
       const shared = sourceOfView(draft);
       if (shared) return shared;

@@ -53,3 +53,21 @@ export function childPath(path: string, name: string|number): string {
 export function segmentsOf(path: string): string[] {
   return path.split("/").slice(1).map(segment => segment.replaceAll("~1", "/").replaceAll("~0", "~"));
 }
+
+/** Whether `path` is below `parent`. */
+export function isBelow(path: string, parent: string): boolean {
+  return path.startsWith(parent) && path[parent.length] === "/";
+}
+
+/** Returns undefined unless the segment is the index of an item. */
+export function indexIn(list: Json[], segment: string): number|undefined {
+  return /^(0|[1-9]\d*)$/.test(segment) && Number(segment) < list.length ? Number(segment) : undefined;
+}
+
+export function childOf(value: Maybe, segment: string): Maybe {
+  return Array.isArray(value) ? value[indexIn(value, segment) ?? value.length] : fieldOf(value, segment);
+}
+
+export function valueAt(value: Maybe, path: string): Maybe {
+  return segmentsOf(path).reduce(childOf, value);
+}
