@@ -228,6 +228,13 @@ bench-copies: setup ## compare synchronized copies with pycrdt-websocket
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=clients/python/src:Tools/peers .build-python/bin/python -B Tools/bench-copies .build/release/moai-flow
 
+.PHONY: bench-streams
+bench-streams: setup ## compare streaming tokens into a copy with pycrdt-websocket
+	@Tools/python.sh
+	@.build-python/bin/python -m pip install --quiet --requirement Tools/peers/requirements.txt
+	@Tools/build --configuration release --product moai-flow
+	PYTHONPATH=clients/python/src:Tools/peers .build-python/bin/python -B Tools/bench-streams .build/release/moai-flow
+
 .PHONY: bench-intents
 bench-intents: setup ## compare the merge with git and Loro, on edits whose intended result is known
 	@Tools/python.sh
