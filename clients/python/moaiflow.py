@@ -3206,6 +3206,9 @@ def _line_step(text: bytearray, step: dict[str, JSON]) -> dict[str, JSON]:
 
 _Step = dict[str, JSON]
 
+# A plain loop compares fewer fields faster than `_distinct_indexes` does.
+_FEW_FIELDS = 16
+
 
 class _PatchMisfit(Exception):
     """The value does not have what a step replaces."""
@@ -3240,11 +3243,10 @@ def _distinct_indexes(first: Iterable[JSON], second: Iterable[JSON]) -> Iterator
 
 def _changed_names(old: dict[str, JSON], new: dict[str, JSON]) -> list[str]:
     """The fields that do not have the same object in both dicts. It thaws no item of a draft's dict."""
-    names = list(new)
-    if names == list(old):
+    if len(new) > _FEW_FIELDS and (names := list(new)) == list(old):
         return [names[index] for index in _distinct_indexes(dict.values(old), dict.values(new))]
     changed = [name for name, item in dict.items(new) if old.get(name, _ABSENT) is not item]
-    return [*changed, *(old.keys() - new.keys())]
+    return changed if old.keys() <= new.keys() else [*changed, *(old.keys() - new.keys())]
 
 
 def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, path: str = "") -> list[_Step]:
@@ -3946,7 +3948,7 @@ def _growth(before: JSON, after: JSON, patch: Sequence[_Step]) -> int:
     resized = set()
     for step in patch:
         if "at" in step:
-            growth += _json_size(step["new"]) - _json_size(step["old"])
+            growth += _json_size(step["new"]) - (_json_size(step["old"]) if step["old"] else len('""'))
         elif "index" in step:
             growth += _items_size(step["new"]) - _items_size(step["old"])
             resized.add(step["path"])
@@ -4774,7 +4776,7 @@ class _CopyRoster:
     def schedule(self, copy: _LiveCopy) -> None:
         """Queues the requests that a change of the copy has made due."""
         is_pausing = copy in self._paused and self._paused[copy] == copy.state.pause_end
-        if not is_pausing and copy.state.has_request:
+        if not (is_pausing or copy in self._turns) and copy.state.has_request:
             self._turns[copy] = None
         for request_id in copy.state.take_confirmations():
             self._to_confirm.setdefault(request_id, {})[copy.id] = None
@@ -6990,20 +6992,23 @@ class _Sealer:
 
     def _seal_fields(self, edited: dict[str, JSON], origin: dict[str, JSON] | None) -> JSON:
         old = origin or {}
-        names = _changed_names(old, edited)
-        if any(type(name) is not str for name in names):
-            return self._seal_converted(edited)
-        changed = {name: self._seal(dict.__getitem__(edited, name)) for name in names if name in edited}
-        if origin is not None and all(old.get(name, _ABSENT) is changed.get(name, _ABSENT) for name in names):
-            return origin
         fields = _FrozenDict(old)
-        dict.update(fields, changed)
-        for name in names:
-            if name not in changed:
+        is_changed = origin is None
+        has_new_field = False
+        for name in _changed_names(old, edited):
+            if type(name) is not str:
+                return self._seal_converted(edited)
+            item = dict.get(edited, name, _ABSENT)
+            if item is _ABSENT:
                 dict.__delitem__(fields, name)
-        if not changed.keys() <= old.keys():
+            else:
+                item = self._seal(item)
+                dict.__setitem__(fields, name, item)
+            is_changed = is_changed or item is not old.get(name, _ABSENT)
+            has_new_field = has_new_field or name not in old
+        if has_new_field:
             _sort_fields(fields)
-        return fields
+        return fields if is_changed else origin
 
     def _seal_items(self, edited: list[JSON], origin: list[JSON] | None) -> JSON:
         old = origin or []
@@ -7880,7 +7885,8 @@ class SynchronizedCopy(Generic[_Value]):
         self._check_process()
         with self._lock:
             if edit := self._edits.make_edit(opened, after, time.monotonic(), step):
-                self._check_open()
+                if self._is_closing or self._live.error is not None:
+                    self._check_open()
                 self._edits.add(edit, opened, after)
                 self._link.schedule(self._live)
         return EditOutcome(self, edit)

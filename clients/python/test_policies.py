@@ -291,6 +291,7 @@ class Service(BaseModel):
     config: Annotated[str, MergeRule(format="yaml")] = ""
     script: Annotated[str | None, MergeRule("lines", format="code")] = None
     visit: Annotated[Visit | None, MergeRule("lines")] = None
+    notes: Annotated[str, MergeRule("text")] = ""
     tags: Annotated[set[str], MergeRule("lines")] = set()
 
 
@@ -298,6 +299,7 @@ class TextRuleTests(SharedHubTests):
     def test_lines_and_formats_become_rules_and_keep_the_rules_below_them(self) -> None:
         self.assertEqual(policy_for("*", Service)["merge"], {
             "/config": {"format": "yaml"}, "/script": {"format": "code", "lines": True}, "/visit": "lines",
+            "/notes": "text",
             "/visit/count": "sum", "/tags": "set"})
 
     def test_the_hub_refuses_a_guess(self) -> None:
@@ -313,6 +315,7 @@ class TextRuleTests(SharedHubTests):
                 MergeRule(**options)
         fields = {
             "only texts have a format": Annotated[int, MergeRule(format="yaml")],
+            "only strings merge by characters": Annotated[int, MergeRule("text")],
             "both the merge rules": Annotated[list[Visit], MergeRule(key="id"), MergeRule("lines")],
         }
         for message, field in fields.items():

@@ -99,7 +99,7 @@ class _CopyRoster:
     def schedule(self, copy: _LiveCopy) -> None:
         """Queues the requests that a change of the copy has made due."""
         is_pausing = copy in self._paused and self._paused[copy] == copy.state.pause_end
-        if not is_pausing and copy.state.has_request:
+        if not (is_pausing or copy in self._turns) and copy.state.has_request:
             self._turns[copy] = None
         for request_id in copy.state.take_confirmations():
             self._to_confirm.setdefault(request_id, {})[copy.id] = None

@@ -100,20 +100,23 @@ class _Sealer:
 
     def _seal_fields(self, edited: dict[str, JSON], origin: dict[str, JSON] | None) -> JSON:
         old = origin or {}
-        names = _changed_names(old, edited)
-        if any(type(name) is not str for name in names):
-            return self._seal_converted(edited)
-        changed = {name: self._seal(dict.__getitem__(edited, name)) for name in names if name in edited}
-        if origin is not None and all(old.get(name, _ABSENT) is changed.get(name, _ABSENT) for name in names):
-            return origin
         fields = _FrozenDict(old)
-        dict.update(fields, changed)
-        for name in names:
-            if name not in changed:
+        is_changed = origin is None
+        has_new_field = False
+        for name in _changed_names(old, edited):
+            if type(name) is not str:
+                return self._seal_converted(edited)
+            item = dict.get(edited, name, _ABSENT)
+            if item is _ABSENT:
                 dict.__delitem__(fields, name)
-        if not changed.keys() <= old.keys():
+            else:
+                item = self._seal(item)
+                dict.__setitem__(fields, name, item)
+            is_changed = is_changed or item is not old.get(name, _ABSENT)
+            has_new_field = has_new_field or name not in old
+        if has_new_field:
             _sort_fields(fields)
-        return fields
+        return fields if is_changed else origin
 
     def _seal_items(self, edited: list[JSON], origin: list[JSON] | None) -> JSON:
         old = origin or []

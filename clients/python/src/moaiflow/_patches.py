@@ -14,6 +14,9 @@ from ._text_steps import _is_long_or_multiline, _line_step, _splice_text, _text_
 
 _Step = dict[str, JSON]
 
+# A plain loop compares fewer fields faster than `_distinct_indexes` does.
+_FEW_FIELDS = 16
+
 
 class _PatchMisfit(Exception):
     """The value does not have what a step replaces."""
@@ -48,11 +51,10 @@ def _distinct_indexes(first: Iterable[JSON], second: Iterable[JSON]) -> Iterator
 
 def _changed_names(old: dict[str, JSON], new: dict[str, JSON]) -> list[str]:
     """The fields that do not have the same object in both dicts. It thaws no item of a draft's dict."""
-    names = list(new)
-    if names == list(old):
+    if len(new) > _FEW_FIELDS and (names := list(new)) == list(old):
         return [names[index] for index in _distinct_indexes(dict.values(old), dict.values(new))]
     changed = [name for name, item in dict.items(new) if old.get(name, _ABSENT) is not item]
-    return [*changed, *(old.keys() - new.keys())]
+    return changed if old.keys() <= new.keys() else [*changed, *(old.keys() - new.keys())]
 
 
 def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, path: str = "") -> list[_Step]:

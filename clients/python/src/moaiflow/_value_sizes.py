@@ -42,7 +42,7 @@ def _growth(before: JSON, after: JSON, patch: Sequence[_Step]) -> int:
     resized = set()
     for step in patch:
         if "at" in step:
-            growth += _json_size(step["new"]) - _json_size(step["old"])
+            growth += _json_size(step["new"]) - (_json_size(step["old"]) if step["old"] else len('""'))
         elif "index" in step:
             growth += _items_size(step["new"]) - _items_size(step["old"])
             resized.add(step["path"])

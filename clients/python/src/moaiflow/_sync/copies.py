@@ -183,7 +183,8 @@ class SynchronizedCopy(Generic[_Value]):
         self._check_process()
         with self._lock:
             if edit := self._edits.make_edit(opened, after, time.monotonic(), step):
-                self._check_open()
+                if self._is_closing or self._live.error is not None:
+                    self._check_open()
                 self._edits.add(edit, opened, after)
                 self._link.schedule(self._live)
         return EditOutcome(self, edit)
