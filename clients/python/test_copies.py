@@ -108,8 +108,8 @@ class CopyTests(SharedHubTests):
     def test_invalid_and_abandoned_edits_change_nothing(self) -> None:
         for kind, *values in [
             ("counter", True, 1.5, 1 << 63), ("set", "a", list(range(10_000))), ("map", []),
-            ("register", object(), float("nan"), "x" * (512 << 10)),
-            ("document", {"a": [object()]}, {"a": "\ud800"}, {"a": 1 << 63}, {"a": "x" * (512 << 10)}),
+            ("register", object(), float("nan"), "x" * (8 << 20)),
+            ("document", {"a": [object()]}, {"a": "\ud800"}, {"a": 1 << 63}, {"a": "x" * (8 << 20)}),
         ]:
             copy = self.alice.state.copy(kind, kind)
             for value in values:

@@ -42,6 +42,8 @@ METHODS = {
     "post copies/confirm": State.copy,
     "get copies/events": State.copy,
     "post copies/open": State.copy,
+    "post copies/unwatch": SynchronizedCopy.close,
+    "post copies/watch": State.copy,
     "post copies/*/edits": SynchronizedCopy.edit,
     "get log": Swarm.log,
     "get memory": Memory.statistics,

@@ -112,6 +112,8 @@ def main(module: str, *excluded: str) -> None:
     LOOP.set_default_executor(concurrent.futures.ThreadPoolExecutor(64))
     threading.Thread(target=LOOP.run_forever, daemon=True).start()
     moaiflow.Hub = sys.modules["real_hub"].Hub = BlockingHub
+    wait = moaiflow.EditOutcome.wait
+    moaiflow.EditOutcome.wait = lambda outcome, timeout=None: wait_for(wait(outcome, timeout))
     tests = list(cases(unittest.defaultTestLoader.loadTestsFromName(module)))
     unknown = [name for name in excluded if not any(name in test.id().split(".") for test in tests)]
     assert not unknown, f"{module} has no tests named {unknown}"

@@ -35,6 +35,9 @@ class SharedTests(unittest.TestCase):
     def test_documents(self) -> None:
         self.check("test_documents")
 
+    def test_live_texts(self) -> None:
+        self.check("test_live_texts")
+
     def test_mail_and_votes(self) -> None:
         self.check("test_mail_and_votes")
 
