@@ -8,7 +8,8 @@ import {reservedItems} from "./reservations.js";
 import {revertButton} from "./rewind.js";
 import {briefReason, hasGivenUp, isRunner} from "./runner-records.js";
 import {taskLink, taskTitle} from "./task-labels.js";
-import {describeCopyEdit, describeDecision, describeMergeConflict, describeRejectedEdit, describeSettlement, describeWrites} from "./writes.js";
+import {isLongRun} from "./text-runs.js";
+import {describeCopyEdit, describeDecision, describeMergeConflict, describeRejectedEdit, describeSettlement, describeTextRun, describeWrites, runExcerpt} from "./writes.js";
 
 /** @type {Record<string, string>} */
 const agentEvents = {
@@ -125,7 +126,8 @@ export function describeDenial({what, agent_id: holder, purpose}) {
  * @returns {Child}
  */
 function describeAction(entry, context) {
-  const {reservation, rewind} = entry;
+  const {reservation, rewind, textRun} = entry;
+  if (isLongRun(entry)) return describeTextRun(textRun);
   if (reservation?.conflict) return ["was denied ", describeDenial(reservation.conflict)];
   const refusal = refusalOf(entry);
   if (refusal?.code === "merge_conflict") return describeMergeConflict(entry);
@@ -151,7 +153,8 @@ function describeAction(entry, context) {
   // The key may not show this write, so the sentence alone could mislead.
   const conflict =
       writtenKeys(entry).some((key) => key.overwrote?.length) && [" · ", link(url("conflicts"), "Conflict")];
-  return [entry.copy_id ? describeCopyEdit(writes[0]) : describeWrites(writes), conflict];
+  const excerpt = textRun?.edits[0].at !== undefined && runExcerpt(textRun);
+  return [entry.copy_id ? describeCopyEdit(writes[0]) : describeWrites(writes), excerpt, conflict];
 }
 
 /**

@@ -183,11 +183,11 @@ export class Swarm {
    * only six connections to the hub across all tabs.
    * @param {string} path
    * @param {string} kind
-   * @param {() => any} since returns the start position for each connection
+   * @param {() => Json | Promise<Json>} query returns the parameters of each connection, such as its start position
    * @param {(event: any) => void} onEvent
    * @param {(error: unknown) => void} onStatus gets the error, or null once the stream is connected
    */
-  async follow(path, kind, since, onEvent, onStatus) {
+  async follow(path, kind, query, onEvent, onStatus) {
     let pause = 250;
     for (;;) {
       await untilVisible();
@@ -198,7 +198,7 @@ export class Swarm {
       document.addEventListener("visibilitychange", hide);
       try {
         const response = await fetch(
-            `${this.path}${path}?since=${encodeURIComponent(await since())}`,
+            `${this.path}${path}?${new URLSearchParams(await query())}`,
             {headers: {...headers, Accept: "text/event-stream"}, signal: hiding.signal});
         if (!response.ok || !response.body) throw new Problem(response.status, await response.json().catch(() => null));
         onStatus(null);
@@ -208,7 +208,11 @@ export class Swarm {
         for (;;) {
           const {value, done} = await reader.read();
           if (done) break;
-          const events = (rest + value).split("\n\n");
+          // An event can have megabytes, so it is searched only once it is complete.
+          const isComplete = value.startsWith("\n") || value.includes("\n\n");
+          rest += value;
+          if (!isComplete) continue;
+          const events = rest.split("\n\n");
           rest = events.pop() ?? "";
           for (const event of events) {
             const data =

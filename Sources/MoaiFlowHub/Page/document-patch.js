@@ -1,12 +1,15 @@
 // Shows the patch of a document write, with one row per changed path, list position or run of lines.
 import {growingList} from "./components.js";
 import {h} from "./dom.js";
-import {inline, joined} from "./format.js";
+import {ending, inline, joined} from "./format.js";
+import {textOfRun} from "./text-runs.js";
 import {isText, valueText, wholeValueButton} from "./value-display.js";
 import {compareWords} from "./word-diff.js";
 
 /** The longest JSON of a value that is shown within a line. */
 const inlineLimit = 80;
+/** The most characters to show of the text that a run added or removed. */
+const runLimit = 600;
 
 /**
  * Names a part of a document, such as `/todos/2` or `/notes lines 4–6`.
@@ -24,8 +27,11 @@ export function placeOf({path, index, line, line_count: lineCount}) {
  * @param {number} [total] if `parts` has only the first ones
  */
 export function listPlaces(parts, total = parts.length) {
-  const names = parts.slice(0, 3).map((part) => h("code", {}, inline(placeOf(part), 60)));
-  return [joined(names), total > names.length && ` and ${(total - names.length).toLocaleString("en")} more`];
+  // Several text steps can change one text.
+  const places = parts.filter((part, index) => part.at === undefined || part.path !== parts[index - 1]?.path);
+  const names = places.slice(0, 3).map((part) => h("code", {}, inline(placeOf(part), 60)));
+  const rest = total - (parts.length - places.length) - names.length;
+  return [joined(names), rest > 0 && ` and ${rest.toLocaleString("en")} more`];
 }
 
 /**
@@ -42,6 +48,20 @@ export function textChange(before, after) {
     return h("div", {class: name}, h("span", {class: "lines"}, content), whole);
   });
   return h("div", {class: "text-change"}, blocks);
+}
+
+/**
+ * The text that a run of typing or streaming removed and added. A long text shows its end, where it grows.
+ * @param {import("./text-runs.js").TextRun} run
+ */
+export function runChange(run) {
+  const blocks = Object.entries(textOfRun(run)).filter(([, text]) => text).map(([name, whole]) => {
+    const text = String(whole);
+    const title = name === "added" ? "Added text" : "Removed text";
+    const all = text.length > runLimit && wholeValueButton("Show all", title, text);
+    return h("div", {class: name}, h("span", {class: "lines"}, ending(text, runLimit).replaceAll("\r\n", "\n")), all);
+  });
+  return h("ul", {class: "diff"}, h("li", {}, h("div", {class: "text-change"}, blocks)));
 }
 
 /** @param {Json} step */

@@ -1,6 +1,9 @@
 // Formats values, times and counts for display.
 import {h, visible} from "./dom.js";
 
+/** The characters that `inline` reads beyond its limit, for its tooltip and for whitespace that it collapses. */
+const slack = 10_000;
+
 /**
  * @param {string} text
  * @param {number} limit
@@ -10,14 +13,39 @@ export function truncate(text, limit) {
 }
 
 /**
+ * Like `truncate`, but keeps the end.
+ * @param {string} text
+ * @param {number} limit
+ */
+export function ending(text, limit) {
+  return text.length > limit ? "…" + text.slice(1 - limit).replace(/^[\udc00-\udfff]/, "") : text;
+}
+
+/**
+ * Serializes a value that can have megabytes. Only the first `limit` characters of the result are exact.
+ * @param {any} value
+ * @param {number} limit
+ * @returns {string}
+ */
+export function jsonStart(value, limit) {
+  let room = limit;
+  const shorten = (/** @type {string} */ _, /** @type {any} */ part) => {
+    if (room < 0) return undefined;
+    room -= typeof part === "string" ? part.length + 1 : 1;
+    return typeof part === "string" || Array.isArray(part) ? part.slice(0, limit + 1) : part;
+  };
+  return JSON.stringify(value, shorten) ?? "";
+}
+
+/**
  * Shows a string or a JSON value on one line.
  * @param {any} value
  * @param {number} [limit]
  */
 export function inline(value, limit = 160) {
-  const text = typeof value === "string" ? value : JSON.stringify(value) ?? "";
+  const text = typeof value === "string" ? value : jsonStart(value, limit + slack);
   // Cutting first keeps a list of large values fast.
-  const line = text.slice(0, limit + 10_000).replace(/\s+/g, " ");
+  const line = text.slice(0, limit + slack).replace(/\s+/g, " ");
   const title = line.length > limit ? visible(line.slice(0, 2000)) : null;
   return h("span", {class: "isolate", title}, truncate(line, limit));
 }
@@ -38,9 +66,12 @@ export function block(value) {
  */
 export function firstField(record, ...names) { return record[names.find((name) => name in record) ?? ""]; }
 
-/** @param {Json} operation */
-function describeOperation(operation) {
-  const value = JSON.stringify(firstField(operation, "value", "element", "by"));
+/**
+ * @param {Json} operation
+ * @param {number} limit
+ */
+function describeOperation(operation, limit) {
+  const value = jsonStart(firstField(operation, "value", "element", "by"), limit + slack);
   switch (operation.op) {
     case "put":
       return `${operation.field} = ${value}`;
@@ -64,7 +95,9 @@ function describeOperation(operation) {
  * @param {Json[]} list
  * @param {number} [limit]
  */
-export function operations(list, limit) { return h("code", {}, inline(list.map(describeOperation).join(", "), limit)); }
+export function operations(list, limit = 160) {
+  return h("code", {}, inline(list.map((operation) => describeOperation(operation, limit)).join(", "), limit));
+}
 
 const clockTime = new Intl.DateTimeFormat(undefined, {timeStyle: "medium"});
 const dayAndTime =

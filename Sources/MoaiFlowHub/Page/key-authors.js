@@ -5,6 +5,8 @@ import {h} from "./dom.js";
 import {firstField, inline, plural, time} from "./format.js";
 import {agentLink} from "./links.js";
 
+export const authorsTitle = "Who wrote which part";
+
 /**
  * Why a value lost against another.
  * @type {Record<string, string>}
@@ -76,14 +78,13 @@ export function keyAuthors(explanation) {
   if (!explanation) return null;
   /** @type {Record<string, Json[]>} */
   const {parts = [], authors = []} = explanation;
-  const title = "Who wrote which part";
   const depth = explanation.crdt_type === "map" ? 1 : 0;
   const isDetailed = authors.some(({path, line}) => line !== undefined || path.split("/").length > depth + 1);
-  if (!isDetailed) return parts.length > 0 && section(title, partsTable(parts));
+  if (!isDetailed) return parts.length > 0 && section(authorsTitle, partsTable(parts));
   const unlisted = explanation.author_count - authors.length;
   const replaced = parts.filter(({lost}) => lost?.length);
   return section(
-      title, authorsTable(authors, explanation.reading?.value),
+      authorsTitle, authorsTable(authors, explanation.reading?.value),
       unlisted > 0 && muted(`and ${plural(unlisted, "more part")}`),
       replaced.length > 0 && h("details", {}, h("summary", {}, "Replaced values"), partsTable(replaced)));
 }

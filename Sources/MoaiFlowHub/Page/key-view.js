@@ -2,15 +2,17 @@
 import {combinedParts} from "./combined.js";
 import {avatar, breadcrumb, button, grow, muted, rows, section, viewHeader} from "./components.js";
 import {diff} from "./diff.js";
-import {documentPatch} from "./document-patch.js";
+import {documentPatch, listPlaces, runChange} from "./document-patch.js";
 import {fill, h} from "./dom.js";
 import {capitalize, errorText, firstField, inline, operations, time} from "./format.js";
 import {keptWritesSection, loadKeptWrites} from "./kept-writes.js";
-import {keyAuthors} from "./key-authors.js";
+import {authorsTitle, keyAuthors} from "./key-authors.js";
 import {agentLink, url} from "./links.js";
 import {discardInput} from "./preserve.js";
 import {revertButton} from "./rewind.js";
-import {valueBlock} from "./value-display.js";
+import {SlowPart} from "./slow-part.js";
+import {combineRuns, isLongRun, startRun} from "./text-runs.js";
+import {isLarge, valueBlock} from "./value-display.js";
 import {valueEditor} from "./value-editor.js";
 
 const pageSize = 200;
@@ -45,12 +47,19 @@ function versionSlider({key, reading, changes, hasOlder}, context) {
     if (slider.value !== position) void show();
   };
   slider.addEventListener("input", show);
-  const control = h("label", {class: "slider"}, hasOlder ? `${last} writes ago` : "First", slider, "Now");
+  const start =
+      changes.some((change) => change.first_revision) ? `Revision ${changes[last].revision}` : `${last} writes ago`;
+  const control = h("label", {class: "slider"}, hasOlder ? start : "First", slider, "Now");
   return section("Earlier versions", h("div", {class: "panel card"}, control, output));
 }
 
 /** @param {Json} change */
-function describeChange({deleted, delta, patch}) {
+function describeChange(change) {
+  const {deleted, delta, patch, textRun: run} = change;
+  if (isLongRun(change)) {
+    const revisions = ` (revisions ${run.firstRevision}–${run.lastRevision})`;
+    return [" typed or streamed", run.path && [" into ", listPlaces([run])], revisions, runChange(run)];
+  }
   if (deleted) return " deleted the key";
   if (patch?.length) return [" edited the value", documentPatch(patch, 4)];
   return [
@@ -64,11 +73,15 @@ function describeChange({deleted, delta, patch}) {
  * @param {Context} context
  */
 function historySection(changes, context) {
+  // A change is drawn once, which saves comparing its words again and keeps its patch expanded.
+  const drawn = context.memo("changes", () => /** @type {Map<string, Node>} */ (new Map()));
+  const previous = new Map(drawn);
+  drawn.clear();
   const items = changes.map((change) => {
-    // A change is drawn once, which saves comparing its words again and keeps its patch expanded.
-    const text = context.memo(`change ${change.revision} ${change.timestamp}`, () => {
-      return grow(agentLink(change.agent_id), describeChange(change), combinedParts(change.combined));
-    });
+    const name = `${change.textRun?.firstRevision} ${change.revision} ${change.timestamp}`;
+    const text =
+        previous.get(name) ?? grow(agentLink(change.agent_id), describeChange(change), combinedParts(change.combined));
+    drawn.set(name, text);
     return [avatar(change.agent_id), text, revertButton(change, context), time(change.timestamp)];
   });
   return section("History", rows(items));
@@ -84,31 +97,78 @@ async function loadChanges({swarm}, key, pages) {
   let before;
   for (let page = 0; page < pages && before !== null; page += 1) {
     /** @type {Json | null} */
-    const history = await swarm.find("unknown_key", `${keyPath(key)}/history`, {limit: pageSize, before, as: "patch"});
+    const history = await swarm.find("unknown_key", `${keyPath(key)}/history`, {limit: pageSize, before, as: "runs"});
     changes.push(...(history?.changes ?? []));
     before = history?.next ?? null;
   }
-  return {changes, hasOlder: before !== null};
+  for (const change of changes) change.textRun = change.combined ? null : startRun({...change, state_key: key});
+  // The hub ends a run at the end of a page, and at each edit of another author.
+  return {changes, rows: combineRuns(changes, () => [key]), pages, hasOlder: before !== null};
 }
 
 /**
- * Loads the explanation and the changes. Those of a document can have megabytes, so they are reused until it changes.
+ * What the view keeps between loads.
+ * @param {Context} context
+ */
+function viewState({memo, refresh}) {
+  return memo("key", () => {
+    return {
+      pages: 1,
+      history: new SlowPart(refresh),
+      explanation: new SlowPart(refresh),
+      largeReading: /** @type {Json | null} */ (null),
+      wantsAuthors: false
+    };
+  });
+}
+
+/**
+ * A large value is loaded again only if it has changed.
  * @param {Context} context
  * @param {string} key
- * @param {Json | null} reading
- * @param {number} pages
+ * @returns {Promise<Json | null>}
  */
-async function loadPast(context, key, reading, pages) {
-  const last = context.memo("past", () => /** @type {Json} */ ({}));
-  const version = reading?.base && `${reading.base} ${pages}`;
-  if (version && version === last.version) return last.past;
+async function loadReading(context, key) {
+  const state = viewState(context);
+  const known = state.largeReading;
+  if (known) {
+    const {keys: [listed]} = await context.swarm.get("/state", {prefix: key, limit: 1});
+    if (["state_key", "revision", "timestamp"].every((field) => listed?.[field] === known[field])) return known;
+  }
+  const reading = await context.swarm.find("unknown_key", keyPath(key));
+  state.largeReading = isLarge(reading?.value) ? reading : null;
+  return reading;
+}
+
+/** @param {Context} context */
+async function loadKey(context) {
+  const {swarm, parts: [, key]} = context;
+  const state = viewState(context);
+  const [reading, kept] = await Promise.all([loadReading(context, key), loadKeptWrites(context, key)]);
+  const {pages, largeReading} = state;
+  // The past of a document can have megabytes, so it is reused until the document changes.
+  const isPlain = state.history.value?.changes.every((/** @type {Json} */ change) => !change.patch);
+  const version = isPlain && !largeReading ? undefined : reading?.base;
+  // An explanation has up to ten copies of the value.
+  const offersAuthors = Boolean(largeReading) && !state.wantsAuthors;
   const [explanation, history] = await Promise.all([
-    context.swarm.find("unknown_key", `${keyPath(key)}/explain`),
-    loadChanges(context, key, pages),
+    offersAuthors ? null : state.explanation.get(version, () => swarm.find("unknown_key", `${keyPath(key)}/explain`)),
+    state.history.get(version && `${version} ${pages}`, () => loadChanges(context, key, pages)),
   ]);
-  const past = {explanation, ...history};
-  if (history.changes.some(({patch}) => patch)) Object.assign(last, {version, past});
-  return past;
+  return {key, reading, kept, offersAuthors, explanation, history};
+}
+
+/**
+ * @param {{offersAuthors: boolean, explanation?: Json | null}} data
+ * @param {Context} context
+ */
+function authorsSection({offersAuthors, explanation}, context) {
+  const show = () => {
+    viewState(context).wantsAuthors = true;
+    context.refresh();
+  };
+  if (offersAuthors) return section(authorsTitle, h("p", {}, button("Show authors", show)));
+  return explanation === undefined ? section(authorsTitle, muted("Loading…")) : keyAuthors(explanation);
 }
 
 /**
@@ -120,7 +180,7 @@ async function loadPast(context, key, reading, pages) {
 function valueCard(key, reading, context) {
   if (!reading) return h("div", {class: "panel card"}, muted("This key does not exist."));
   const last = context.memo("value card", () => /** @type {Json} */ ({}));
-  const bases = [last.base, last.card?.querySelector("textarea")?.dataset.base];
+  const bases = [last.base, last.card?.querySelector("textarea")?.dataset.base ?? last.base];
   if (reading.base && bases.every((base) => base === reading.base)) return last.card;
   const caption = muted(
       `${capitalize(reading.crdt_type)}, revision ${reading.revision}, written by `, agentLink(reading.agent_id),
@@ -134,18 +194,13 @@ function valueCard(key, reading, context) {
 /** @type {View} */
 export const keyView = {
   title: "State",
-  async load(context) {
-    const {swarm, parts: [, key], memo} = context;
-    const paging = memo("paging", () => ({pages: 1}));
-    const [reading, kept] = await Promise.all([swarm.find("unknown_key", keyPath(key)), loadKeptWrites(context, key)]);
-    return {key, reading, kept, paging, ...await loadPast(context, key, reading, paging.pages)};
-  },
+  load: loadKey,
   draw(data, context) {
-    const {key, reading, paging} = data;
-    /** @type {Json[]} */
-    const changes = data.changes;
+    const {key, reading, history} = data;
     const loadOlder = () => {
-      paging.pages += 1;
+      const state = viewState(context);
+      state.pages = history.pages + 1;
+      state.history.hurry();
       // A moved slider pauses the view, which would hide the older changes.
       for (const slider of document.querySelectorAll(".slider")) discardInput(slider);
       context.refresh();
@@ -155,10 +210,11 @@ export const keyView = {
       viewHeader(inline(key, 300)),
       valueCard(key, reading, context),
       keptWritesSection(data.kept, context),
-      keyAuthors(data.explanation),
-      changes.length > 1 && versionSlider(data, context),
-      changes.length > 0 && historySection(changes, context),
-      data.hasOlder && h("div", {class: "feed-footer"}, button("Load older", loadOlder)),
+      authorsSection(data, context),
+      !history && section("History", muted("Loading…")),
+      history?.changes.length > 1 && versionSlider({key, reading, ...history}, context),
+      history?.changes.length > 0 && historySection(history.rows, context),
+      history?.hasOlder && h("div", {class: "feed-footer"}, button("Load older", loadOlder)),
     ];
   },
 };

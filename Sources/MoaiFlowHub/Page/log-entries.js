@@ -1,5 +1,6 @@
 // Extracts messages, conflicts and other facts from log entries.
 import {isRunner, isRunnerKey} from "./runner-records.js";
+import {startRun} from "./text-runs.js";
 
 /** Rejections that decide nothing, because the hub or the copy retries the write, or has already applied it. */
 const retriedCodes = ["changed_since_planned", "edit_skipped", "unknown_copy"];
@@ -57,6 +58,25 @@ export function combinedPartsOf(entry) {
  * @returns {Json | undefined}
  */
 export function refusalOf({outcome}) { return outcome?.refusal ?? outcome?.replica?.kept; }
+
+/**
+ * The keys that an entry wrote or tried to write.
+ * @param {Json} entry
+ * @returns {string[]}
+ */
+export function keysOf(entry) {
+  return [...writesOf(entry), ...writtenKeys(entry), refusalOf(entry) ?? {}].map((item) => item.state_key);
+}
+
+/**
+ * Returns null unless an entry only types or streams into one text, and has nothing else to report.
+ * @param {Json} entry
+ */
+export function textRunOf(entry) {
+  const {writes, revision, appended_at: timestamp, settles} = entry;
+  if (writes?.length !== 1 || settles !== undefined || isConflict(entry) || writes[0].combined) return null;
+  return startRun({...writes[0], revision, timestamp, version: writtenKeys(entry)[0]?.version});
+}
 
 /**
  * The agent that an entry declares offline or back online, and otherwise the entry's author.

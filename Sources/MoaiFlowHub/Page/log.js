@@ -1,17 +1,22 @@
 // Reads the log: new entries from one event stream, and older entries page by page.
 import {errorText} from "./format.js";
-import {matchesFilter} from "./log-entries.js";
+import {keysOf, matchesFilter, textRunOf} from "./log-entries.js";
+import {combineRuns, pointerSegment, startRun, stringStep} from "./text-runs.js";
 
-/** The number of entries that one click on "Load older" adds. */
+/** The number of rows that one click on "Load older" adds. */
 const pageSize = 50;
+/** The most entries that the hub returns at once. Pages grow to this size within a run of typing or streaming. */
+const largestPage = 1000;
 /** A filtered page can be empty, so one click may need several requests. */
 const requestsPerLoad = 25;
-/** The number of live entries that a feed keeps, and the largest gap that a reconnecting stream replays. */
+/** The number of live rows that a feed keeps, and the largest gap that a reconnecting stream replays. */
 const liveLimit = 500;
 /** The number of feeds that stay loaded, so that the Back button finds the same entries. */
 const feedLimit = 8;
+/** The number of recently written fields whose values are kept, to find typing without the log. */
+const fieldLimit = 16;
 
-/** The entries that match one filter, newest first. */
+/** The entries that match one filter, newest first. A run of typing or streaming is one entry with a `textRun`. */
 export class Feed {
   /**
    * @param {Log} log
@@ -33,9 +38,17 @@ export class Feed {
   addLive(entry) {
     if (!matchesFilter(entry, this.filter) || entry.revision <= this.entries[0]?.revision) return;
     this.entries.unshift(entry);
-    if (this.entries.length <= this.capacity) return;
-    this.entries.length = this.capacity;
-    if (this.log.isReadable) this.next = `${this.log.epoch}-${this.entries[this.capacity - 1].revision}`;
+    // The first page replaces the edits that it also has, so they stay separate until it arrives.
+    if (entry.textRun && this.next !== "head") this.entries = combineRuns(this.entries, keysOf);
+    this.keepNewest(this.capacity);
+  }
+
+  /** @param {number} count */
+  keepNewest(count) {
+    if (this.entries.length <= count) return;
+    this.entries = combineRuns(this.entries, keysOf).slice(0, count);
+    if (!this.log.isReadable) return;
+    this.next = `${this.log.epoch}-${this.entries[this.entries.length - 1].revision}`;
   }
 
   async loadOlder() {
@@ -43,9 +56,14 @@ export class Feed {
     this.isLoading = true;
     const previousError = this.error;
     try {
-      let added = 0;
+      let [added, limit] = [0, pageSize];
       for (let requests = 0; this.next && added < pageSize && requests < requestsPerLoad; requests += 1) {
-        added += await this.loadPage();
+        const page = await this.loadPage(limit);
+        added += page.added;
+        // A large page can end far beyond the run.
+        if (limit > pageSize && added > pageSize) this.keepNewest(this.entries.length - added + pageSize);
+        limit = page.combined > limit / 2 ? Math.min(largestPage, 4 * limit) : pageSize;
+        if (page.combined) this.log.onChange();
       }
       this.error = "";
     } catch (error) { this.error = errorText(error); }
@@ -54,19 +72,31 @@ export class Feed {
     if (!this.error || this.error !== previousError || this.next !== "head") this.log.onChange();
   }
 
-  async loadPage() {
+  /**
+   * Returns the number of new rows, and the number of entries that became part of a run.
+   * @param {number} limit
+   */
+  async loadPage(limit) {
     // Keeps live entries from pushing out the end of the list while the request is running.
     this.capacity = Infinity;
     try {
       const {hidesRunner, ...query} = this.filter;
-      const page = await this.log.swarm.get("/log", {...query, before: this.next, limit: pageSize});
+      const page = await this.log.swarm.get("/log", {...query, before: this.next, limit, text_steps: true});
+      if (this.next === "head") {
+        const newest = page.entries[0]?.revision ?? 0;
+        const live = this.entries.filter((entry) => !entry.textRun || entry.revision > newest);
+        this.entries = combineRuns(live, keysOf);
+      }
       const known = new Set(this.entries.map(({revision}) => revision));
       /** @type {Json[]} */
       const entries = page.entries;
       const added = entries.filter((entry) => !known.has(entry.revision) && matchesFilter(entry, {hidesRunner}));
-      this.entries = [...this.entries, ...added].sort((left, right) => right.revision - left.revision);
+      for (const entry of added) entry.textRun = textRunOf(entry);
+      const all = [...this.entries, ...added].sort((left, right) => right.revision - left.revision);
+      this.entries = combineRuns(all, keysOf);
       this.next = page.next;
-      return added.length;
+      const combined = all.length - this.entries.length;
+      return {added: added.length - combined, combined};
     } finally { this.capacity = this.entries.length + liveLimit; }
   }
 }
@@ -89,6 +119,8 @@ export class Log {
     this.feeds = new Map();
     /** @type {number[]} when the most recent entries arrived */
     this.arrivals = [];
+    /** @type {Map<string, any>} the latest values by key and path, for roles that may not read the log */
+    this.fields = new Map();
   }
 
   /**
@@ -111,9 +143,12 @@ export class Log {
   /** @param {(error: unknown) => void} onStatus */
   follow(onStatus) {
     if (this.isReadable) {
-      void this.swarm.follow("/log", "entry", () => this.resumePosition(), (entry) => this.add(entry), onStatus);
+      const query = async () => ({since: await this.resumePosition(), text_steps: true});
+      const add = (/** @type {Json} */ entry) => this.add({...entry, textRun: textRunOf(entry)});
+      void this.swarm.follow("/log", "entry", query, add, onStatus);
     } else {
-      void this.swarm.follow("/changes", "change", () => "head", (batch) => this.addChanges(batch), onStatus);
+      void this.swarm.follow(
+          "/changes", "change", () => ({since: "head"}), (batch) => this.addChanges(batch), onStatus);
     }
   }
 
@@ -147,6 +182,27 @@ export class Log {
   addChanges({agent_id: author, timestamp, changes}) {
     if (!changes.length) return;
     const [first] = changes;
-    this.add({agent_id: author ?? first.agent_id, appended_at: timestamp ?? first.timestamp, writes: changes});
+    const step = changes.length === 1 && this.stringStepOf(first);
+    const textRun = step ? startRun({...first, patch: [step]}) : null;
+    // The feed does not show the values, which can have megabytes.
+    const writes = changes.map((/** @type {Json} */ {state_key, deleted}) => ({state_key, deleted}));
+    this.add({agent_id: author ?? first.agent_id, appended_at: timestamp ?? first.timestamp, writes, textRun});
+  }
+
+  /**
+   * Compares a change, which has a whole field or register, with the previous value. Returns null unless one string
+   * has changed.
+   * @param {Json} change
+   */
+  stringStepOf({state_key: key, delta}) {
+    if (delta?.ops?.length !== 1) return null;
+    const [{field, value}] = delta.ops;
+    const path = field === undefined ? "" : `/${pointerSegment(field)}`;
+    const name = JSON.stringify([key, path]);
+    const step = stringStep(this.fields.get(name), value, path);
+    this.fields.delete(name);
+    this.fields.set(name, value);
+    if (this.fields.size > fieldLimit) this.fields.delete(this.fields.keys().next().value);
+    return step;
   }
 }

@@ -12,6 +12,8 @@ import {findView} from "./views.js";
 
 /** The minimum time between two loads, in milliseconds. */
 const minimumInterval = 400;
+/** After a slower load, the next one waits as long as it took, up to this many milliseconds. */
+const maximumInterval = 3000;
 /** The time after which a slow load is reported, in milliseconds. */
 const slowLoad = 10_000;
 
@@ -34,6 +36,7 @@ export class Renderer {
     this.isDrawn = false;
     this.isSignedOut = false;
     this.loadedAt = 0;
+    this.interval = minimumInterval;
     /** Counts loads, so that the result of a superseded load can be dropped. */
     this.loadCount = 0;
     /** Drawing waits until this time, because replacing a pressed element would swallow the click. */
@@ -103,7 +106,7 @@ export class Renderer {
   refresh() {
     if (this.isStale || this.isSignedOut) return;
     this.isStale = true;
-    if (!this.isLoading) this.schedule(this.loadedAt + minimumInterval - performance.now());
+    if (!this.isLoading) this.schedule(this.loadedAt + this.interval - performance.now());
   }
 
   /** @param {number} delay */
@@ -120,6 +123,7 @@ export class Renderer {
     this.isLoading = true;
     this.isStale = false;
     const number = ++this.loadCount;
+    const start = performance.now();
     const isCurrent = () => number === this.loadCount;
     const warning = setTimeout(() => {
       if (isCurrent()) showError("load", "The hub has not responded for 10 s. Still waiting.");
@@ -137,9 +141,10 @@ export class Renderer {
     }
     this.isLoading = false;
     this.loadedAt = performance.now();
+    this.interval = Math.min(maximumInterval, Math.max(minimumInterval, this.loadedAt - start));
     // Some changes have no log entry, such as the time since a heartbeat. Only admins can follow the log at all.
     const pollInterval = this.view.pollInterval ?? (this.context.isAdmin ? 5000 : 1500);
-    if (!this.isSignedOut) this.schedule(this.isStale ? minimumInterval : pollInterval);
+    if (!this.isSignedOut) this.schedule(this.isStale ? this.interval : pollInterval);
   }
 
   redraw() {

@@ -7,6 +7,7 @@ import {documentPatch} from "./document-patch.js";
 import {fill, h} from "./dom.js";
 import {errorText, inline, joined, operations, plural} from "./format.js";
 import {sideBySide} from "./side-by-side.js";
+import {isLongRun} from "./text-runs.js";
 
 const keyLimit = 100;
 
@@ -78,8 +79,9 @@ function openRewind(agent, scopes, context) {
       const report = await context.swarm.post("/rewind", {...request, dry_run: true});
       if (number !== previewCount) return;
       previewed = request;
+      const writes = "keys" in request ? "writes to this key" : "writes";
       const isOpenEnded =
-          "since" in request && muted(`This also reverts anything that ${agent} writes before you confirm.`);
+          "since" in request && muted(`This also reverts anything that ${agent} ${writes} before you confirm.`);
       fill(result, preview(report), isOpenEnded);
       confirm.disabled = !report.changes.length;
     } catch (error) {
@@ -97,18 +99,44 @@ function openRewind(agent, scopes, context) {
 }
 
 /**
- * @param {Json} write a log entry, or a change from the history of a key
- * @param {Context} context
+ * The hub reverts one entry, or an agent's writes since a revision. It cannot stop at the end of a run.
+ * @param {string} agent
+ * @param {import("./text-runs.js").TextRun} run
+ * @returns {Scope[]}
  */
-export function revertButton({revision, agent_id: agent}, context) {
-  const scopes = [
+function runScopes(agent, {key, firstRevision, lastRevision}) {
+  return [
+    {
+      label: `These edits and all other writes by ${agent} to this key from revision ${firstRevision} on`,
+      target: async () => ({agent_id: agent, since: firstRevision - 1, keys: [key]})
+    },
+    {label: `Only the last edit (revision ${lastRevision})`, target: async () => ({revision: lastRevision})},
+  ];
+}
+
+/**
+ * @param {string} agent
+ * @param {number} revision
+ * @returns {Scope[]}
+ */
+function writeScopes(agent, revision) {
+  return [
     {label: `Only this write (revision ${revision})`, target: async () => ({revision})},
     {
       label: `This write and all later writes by ${agent}`,
       target: async () => ({agent_id: agent, since: revision - 1})
     },
   ];
-  const attributes = {class: "plain", "data-focus": `revert ${revision}`};
+}
+
+/**
+ * @param {Json} write a log entry, or a change from the history of a key
+ * @param {Context} context
+ */
+export function revertButton(write, context) {
+  const {revision, agent_id: agent, textRun} = write;
+  const scopes = isLongRun(write) ? runScopes(agent, textRun) : writeScopes(agent, revision);
+  const attributes = {class: "plain", "data-focus": `revert ${textRun?.firstRevision ?? revision}`};
   return context.isAdmin && button("Revert…", () => openRewind(agent, scopes, context), attributes);
 }
 

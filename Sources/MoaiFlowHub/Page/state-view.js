@@ -17,13 +17,27 @@ function prefixForm(prefix) {
   return h("form", {class: "toolbar", "data-persistent": true, submit}, input, h("button", {}, "Filter"));
 }
 
+/**
+ * The values can have megabytes, so they are loaded again only if a key of the page has changed.
+ * @param {Context} context
+ */
+async function loadKeys({swarm, parts, memo}) {
+  const query = {limit: pageSize, prefix: parts[1] || undefined, after: parts[2]};
+  const last = memo("keys", () => /** @type {Json} */ ({}));
+  if (last.page && versionOf(await swarm.get("/state", query)) === versionOf(last.page)) return last.page;
+  last.page = await swarm.get("/state", {...query, include: "value"});
+  return last.page;
+}
+
+/** @param {{keys: Json[], next: string | null}} page */
+function versionOf({keys, next}) {
+  return JSON.stringify([next, keys.map((key) => [key.state_key, key.revision, key.timestamp])]);
+}
+
 /** @type {View} */
 export const stateView = {
   title: "State",
-  load({
-    swarm,
-    parts: [, prefix, after]
-  }) { return swarm.get("/state", {include: "value", limit: pageSize, prefix: prefix || undefined, after});},
+  load: loadKeys,
   /** @param {{keys: Json[], next: string | null}} page */
   draw({keys, next}, {parts, memo}) {
     const prefix = parts[1] ?? "";

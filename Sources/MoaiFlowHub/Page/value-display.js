@@ -2,12 +2,17 @@
 import {button} from "./components.js";
 import {openDialog} from "./dialog.js";
 import {h} from "./dom.js";
-import {truncate} from "./format.js";
+import {jsonStart, truncate} from "./format.js";
 
 /** The most characters of a value in a view, which lays them out again after each change. */
 const previewLimit = 20_000;
 /** The characters in one piece of a whole value. The browser lays out only the pieces that are in sight. */
 const pieceLength = 10_000;
+/** The characters of JSON above which a value is too slow to edit in a text field, or to explain after each change. */
+const largeValue = 1_000_000;
+
+/** @param {any} value */
+export function isLarge(value) { return jsonStart(value, largeValue).length > largeValue; }
 
 /**
  * Whether a value is shown and edited as plain text.

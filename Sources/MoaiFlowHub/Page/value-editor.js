@@ -4,7 +4,7 @@ import {muted} from "./components.js";
 import {fill, h} from "./dom.js";
 import {agentLink} from "./links.js";
 import {conflictList, settlementForm} from "./settlement.js";
-import {valueBlock} from "./value-display.js";
+import {isLarge, valueBlock} from "./value-display.js";
 import {ValueInput} from "./value-input.js";
 
 /** @typedef {import("./value-input.js").Submission} Submission */
@@ -180,6 +180,9 @@ class ValueEditor {
  * @param {Context} context
  */
 export function valueEditor(path, reading, context) {
+  if (isLarge(reading.value)) {
+    return muted("This value is too large to edit here. Edit it with ", h("code", {}, "moai-flow state edit"), ".");
+  }
   if (!keepsNumbers && /\d/.test(JSON.stringify(reading.value).replace(/"(?:[^"\\]|\\.)*"/g, ""))) {
     return muted(
         "This browser could change the numbers in this value. Edit it with ", h("code", {}, "moai-flow state edit"),

@@ -1,18 +1,20 @@
 // Describes state writes, and the decisions that cause them.
 import {listPlaces} from "./document-patch.js";
 import {h} from "./dom.js";
-import {inline, joined, operations} from "./format.js";
+import {ending, inline, joined, jsonStart, operations, plural} from "./format.js";
 import {agentLink, keyLink, link, url} from "./links.js";
 import {refusalOf, writesOf} from "./log-entries.js";
+import {textOfRun} from "./text-runs.js";
 
 /** @param {Json} write */
 function describeDocumentWrite({state_key: key, patch}) {
   const name = keyLink(key, 60);
   if (!patch.length) return ["left ", name, " unchanged"];
   const [first] = patch;
-  if (first.path || "line" in first || "index" in first) return ["edited ", name, " at ", listPlaces(patch)];
+  if (first.path || "line" in first || "index" in first || "at" in first)
+    return ["edited ", name, " at ", listPlaces(patch)];
   if (!("new" in first)) return ["deleted ", name];
-  return ["wrote ", name, ": ", h("code", {}, "= ", inline(JSON.stringify(first.new), 100))];
+  return ["wrote ", name, ": ", h("code", {}, "= ", inline(jsonStart(first.new, 10_000), 100))];
 }
 
 /**
@@ -36,6 +38,25 @@ export function describeCopyEdit({state_key: key, patch, ops}) {
   const action = ["edited a copy of ", keyLink(key, 60)];
   if (!patch) return [action, ": ", operations(ops.slice(0, 5), 100)];
   return [action, patch.length ? [" at ", listPlaces(patch)] : ", which changed nothing"];
+}
+
+/**
+ * The end of the text that a run added, or else of the text that it removed.
+ * @param {import("./text-runs.js").TextRun} run
+ */
+export function runExcerpt(run) {
+  const {added, removed} = textOfRun(run);
+  const text = (added || removed).trim();
+  return text && [added ? ": " : ": removed ", h(added ? "ins" : "del", {}, inline(ending(text, 120)))];
+}
+
+/**
+ * Describes a run of typing or streaming, without its author.
+ * @param {import("./text-runs.js").TextRun} run
+ */
+export function describeTextRun(run) {
+  const place = run.path && [" at ", listPlaces([run])];
+  return ["typed or streamed into ", keyLink(run.key, 60), place, ` (${plural(run.count, "edit")})`, runExcerpt(run)];
 }
 
 /**
