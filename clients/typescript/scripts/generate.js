@@ -32,6 +32,8 @@ const ROUTES = {
   "POST ~/copies/close": "closed",
   "POST ~/copies/confirm": "confirmed",
   "POST ~/copies/open": "opened",
+  "POST ~/copies/unwatch": "watching",
+  "POST ~/copies/watch": "watching",
   "POST ~/copies/{copy_id}/edits": "accepted",
   "GET ~/log": "entries",
   "GET ~/memory": "namespaces",

@@ -91,6 +91,7 @@ test("a handle's wait ends with its signal, or when the copy fails", async conte
   await failed;
   assert.equal(handle.status, "unknown");
   await assert.rejects(handle.wait(), {code: "unknown_swarm"});
+  await assert.rejects(copy.close(), {code: "unknown_swarm"});
 });
 
 test("an observer's copies follow changes across a restart, and take no part in syncs", async () => {

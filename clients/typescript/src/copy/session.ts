@@ -32,7 +32,7 @@ export class CopySession {
    * Called right after the shown value may have changed, and before the program can edit again. They get the steps, if
    * those are known. They are also called when the copy stops accepting edits.
    */
-  readonly views = new Set<(steps: Patch|undefined) => void>();
+  readonly views = new Set<(steps: Patch|undefined, source: "hub"|"program") => void>();
   private readonly link: CopyLink;
   private readonly handles = new EditHandles((decided, signal) => this.awaitOutcome(decided, signal));
   private readonly running = new AbortController();
@@ -184,7 +184,7 @@ export class CopySession {
     const mayBeSilent = changes.hasListeners && (patch.length === 0 || reset);
     const shown = mayBeSilent ? state.shown : undefined;
     const {decidedCount, rejected, steps: shownSteps} = change();
-    this.updateViews(shownSteps);
+    this.updateViews(shownSteps, "hub");
     this.updateUnloadWarning();
     const rejection = rejected && this.noteRejection(rejected);
     this.handles.acceptBefore(state.pending[0]?.n ?? Infinity);
@@ -279,8 +279,8 @@ export class CopySession {
     for (const {detail} of lost) this.api.transport.warn(`an edit of "${this.state.key}" was lost: ${detail}`);
   }
 
-  private updateViews(steps: Patch|undefined): void {
-    for (const view of this.views) view(steps);
+  private updateViews(steps: Patch|undefined, source: "hub"|"program" = "program"): void {
+    for (const view of this.views) view(steps, source);
   }
 
   /** A stopped copy cannot deliver its edits, however long the page stays open. */

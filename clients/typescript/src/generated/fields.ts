@@ -26,6 +26,8 @@ export const MARKERS = {
   "POST ~/copies/close": "closed",
   "POST ~/copies/confirm": "confirmed",
   "POST ~/copies/open": "opened",
+  "POST ~/copies/unwatch": "watching",
+  "POST ~/copies/watch": "watching",
   "POST ~/copies/{copy_id}/edits": "accepted",
   "GET ~/log": "entries",
   "GET ~/memory": "namespaces",

@@ -453,7 +453,15 @@ export interface PendingWrite {
   delete?: boolean;
   ifRevision?: number;
   ops?: Array<AppliedOperation>;
-  patch?: Array<DocumentChange>;
+  patch?: Array<{
+    at?: number;
+    continues?: boolean;
+    index?: number;
+    line?: number;
+    new?: Json;
+    old?: Json;
+    path: string;
+  }>;
   stateKey: string;
   strategy?: "lww" | "vector";
   valueOf?: "counter" | "set" | "map" | "register";
@@ -520,6 +528,7 @@ export interface KeyEvent {
   created?: boolean;
   deleted?: boolean;
   delta?: {ops?: Array<AppliedOperation>; replace?: Json};
+  firstRevision?: number;
   logical?: number;
   patch?: Array<DocumentChange>;
   revision: number;

@@ -219,6 +219,23 @@ export interface Routes {
     };
     response: {opened: boolean};
   };
+  "POST ~/copies/unwatch": {
+    body: {copies: ReadonlyArray<string>; stream: string};
+    response: {watching: boolean};
+  };
+  "POST ~/copies/watch": {
+    body: {
+      copies: ReadonlyArray<{
+        copyId: string;
+        cursor?: string;
+        sent?: number;
+        stateKey: string;
+        whole?: boolean;
+      }>;
+      stream: string;
+    };
+    response: {watching: boolean};
+  };
   "POST ~/copies/{copy_id}/edits": {
     path: {copyId: string};
     body: {
@@ -229,6 +246,8 @@ export interface Routes {
         base?: string;
         followsRejected?: boolean;
         from?: ReadonlyArray<{
+          at?: number;
+          continues?: boolean;
           index?: number;
           line?: number;
           new?: unknown;
@@ -239,6 +258,8 @@ export interface Routes {
         ops?: ReadonlyArray<Requests.Operation>;
         overwrites?: boolean;
         patch?: ReadonlyArray<{
+          at?: number;
+          continues?: boolean;
           index?: number;
           line?: number;
           new?: unknown;
@@ -259,6 +280,7 @@ export interface Routes {
       limit?: number;
       since?: string;
       task?: string;
+      textSteps?: boolean;
       until?: string;
     };
     response: {
@@ -526,7 +548,7 @@ export interface Routes {
   "GET ~/state/{state_key}/history": {
     path: {stateKey: string};
     query: {
-      as?: "delta" | "patch";
+      as?: "delta" | "patch" | "runs";
       atLeast?: number | string;
       before?: number | string;
       limit?: number;

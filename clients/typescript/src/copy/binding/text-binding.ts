@@ -1,3 +1,4 @@
+import {after} from "../../abort.js";
 import type {CopySession} from "../session.js";
 import {isTextStep, Patch, PatchMismatch, spliceOf} from "../state/patch.js";
 import {editText} from "../text-edits.js";
@@ -8,6 +9,7 @@ import {LineEnds} from "./line-ends.js";
 import {findSplices, invert, moveChanges, movePosition, refine} from "./text-changes.js";
 import {Direction, UndoHistory} from "./undo-history.js";
 
+const HIDDEN_FRAME_MS = 250;
 const MAX_UNSHOWN_CHANGES = 1000;
 /** Adjacent inputs of one of these types are undone together. */
 const GROUPED_INPUTS = ["insertText", "deleteContentBackward", "deleteContentForward"];
@@ -25,8 +27,9 @@ export class TextBinding {
   private text = "";
   /** The field's value before the user's current input. */
   private displayed = "";
-  /** Leads from `displayed` to `text`. A change of the value would end an IME composition, so changes wait here. */
+  /** Leads from `displayed` to `text`. Changes wait for the next frame, or for the end of an IME composition. */
   private unshown: Splices[] = [];
+  private cancelRender: (() => void)|undefined;
   private isComposing = false;
   private selectedBeforeInput: Selection|undefined;
   /** Set while the binding edits the copy. It takes the place of finding out what has changed. */
@@ -52,6 +55,7 @@ export class TextBinding {
   unbind(): void {
     if (this.listening.signal.aborted) return;
     if (this.isComposing) this.endComposition();
+    this.render();
     this.listening.abort();
     this.session.views.delete(this.follow);
     this.lock(false);
@@ -73,7 +77,7 @@ export class TextBinding {
   }
 
   /** Takes a change of the copy. */
-  private readonly follow = (steps: Patch|undefined): void => {
+  private readonly follow = (steps: Patch|undefined, source: "hub"|"program" = "program"): void => {
     const {stored, text, onOwnEdit} = this;
     const current = textAt(this.session.state.shownOrAbsent, this.path);
     this.lock(current === undefined || !this.session.acceptsEdits);
@@ -89,7 +93,9 @@ export class TextBinding {
       }
       if (this.unshown.length > MAX_UNSHOWN_CHANGES) this.unshown = [findSplices(this.displayed, this.text)];
     }
-    this.render();
+    // Each change of the field costs a layout. One for each token of a stream could leave no time for typing.
+    if (source === "program") return this.render();
+    if (this.unshown.length > 0) this.cancelRender ??= beforeNextFrame(() => this.render());
   };
 
   /** Returns undefined unless the text steps at the path lead from the given texts to the current one. */
@@ -111,6 +117,8 @@ export class TextBinding {
   }
 
   private render(): void {
+    this.cancelRender?.();
+    this.cancelRender = undefined;
     if (this.isComposing) return;
     showText(this.field, this.text, this.unshown);
     this.displayed = this.text;
@@ -126,15 +134,18 @@ export class TextBinding {
     if (event.inputType === "historyUndo") return this.travel("undo", event);
     if (event.inputType === "historyRedo") return this.travel("redo", event);
     if (this.isComposing) return;
+    this.noteSelection();
+  }
+
+  private noteSelection(): void {
     // A form's reset changes the value without an input event.
-    this.render();
+    if (this.field.value !== this.displayed) this.render();
     this.selectedBeforeInput = selectionOf(this.field);
   }
 
   private beginComposition(): void {
     if (this.isComposing) return;
-    this.render();
-    this.selectedBeforeInput = selectionOf(this.field);
+    this.noteSelection();
     this.isComposing = true;
   }
 
@@ -162,6 +173,7 @@ export class TextBinding {
   private travel(direction: Direction|undefined, event: Event): void {
     if (!direction || this.isComposing || event.defaultPrevented) return;
     event.preventDefault();
+    this.render();
     const {field, text} = this;
     const splices = this.history.peek(direction);
     const last = splices?.at(-1);
@@ -190,6 +202,16 @@ export class TextBinding {
     // The copy does not report an edit that changes nothing.
     if (this.onOwnEdit === onApplied) this.follow([]);
   }
+}
+
+/** A hidden page has no frames. Returns a function that cancels the call. */
+function beforeNextFrame(callback: () => void): () => void {
+  const frame = requestAnimationFrame(callback);
+  const cancelTimer = after(HIDDEN_FRAME_MS, callback);
+  return () => {
+    cancelAnimationFrame(frame);
+    cancelTimer();
+  };
 }
 
 function directionOfKey({key, code, ctrlKey, metaKey, altKey, shiftKey}: KeyboardEvent): Direction|undefined {

@@ -55,7 +55,7 @@ export class Departures {
     const delivery = {timeoutMs: CLOSE_TIMEOUT_MS, isUrgent: true, outlivesPage: true};
     try {
       const request = "stream" in owner ?
-          this.api.untypedRequest("POST ~/copies/unwatch", {body: {...owner, copies}}, delivery) :
+          this.api.request("POST ~/copies/unwatch", {body: {...owner, copies}}, delivery) :
           this.api.request("POST ~/copies/close", {body: {...owner, copies}}, delivery);
       // `call` would start a folder's hub again, only to tell it this.
       await transport.sendOnce(transport.endpoint, request, new AbortController().signal);

@@ -128,7 +128,7 @@ export class RequestLoop {
     try {
       const body = {stream: this.stream, copies};
       const sent = this.send(
-          agentId === undefined ? this.api.untypedRequest("POST ~/copies/watch", {body}, DELIVERY) :
+          agentId === undefined ? this.api.request("POST ~/copies/watch", {body}, DELIVERY) :
                                   this.api.request("POST ~/copies/open", {body: {...body, agentId}}, DELIVERY));
       for (const session of batch) this.openings.set(session, sent);
       await sent;
