@@ -10,6 +10,7 @@ missing=
 command -v chromium >/dev/null 2>&1 && command -v chromedriver >/dev/null 2>&1 || missing="chromium chromium-driver"
 command -v clang-format >/dev/null 2>&1 || missing="$missing clang-format"
 command -v tsc >/dev/null 2>&1 || missing="$missing node-typescript"
+[ -d /usr/share/nodejs/react-dom/umd ] || missing="$missing node-react-dom"
 command -v tmux >/dev/null 2>&1 || missing="$missing tmux"
 command -v curl >/dev/null 2>&1 || missing="$missing curl"
 command -v bwrap >/dev/null 2>&1 || missing="$missing bubblewrap"

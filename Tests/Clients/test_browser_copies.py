@@ -1,11 +1,14 @@
 """Runs the TypeScript client and Examples/Browser in Chromium, from another origin than the hub's."""
 
+import json
 import os
+import re
 import subprocess
 import sys
 import urllib.parse
 from typing import Any
 
+import pytest
 from browser_client import HOLD_EDITS, ROOT, BrowserClientTestCase
 from page_browser import HOSTILE_LINE, Keys
 from real_hub import eventually
@@ -22,23 +25,25 @@ WITH_CLIENT = """
 
 
 class BrowserCopyTests(BrowserClientTestCase):
-    def load_example(self, token: str) -> None:
-        settings = urllib.parse.urlencode({"hub": self.url, "token": token, "name": "kim"})
+    def load_example(self, token: str, **more: str) -> None:
+        settings = urllib.parse.urlencode({"hub": self.url, "token": token, "name": "kim", **more})
         self.browser.get(f"{self.origin}/Examples/Browser/#{settings}")
 
     def open_example(self, plan: dict[str, Any]) -> None:
         self.start_hub("--allow-origin", self.origin)
+        for policy in json.loads((ROOT / "Examples/Browser/settings.json").read_text())["policies"]:
+            self.swarm.set_policy(policy)
         self.swarm.join("ann").state.merge("plan", plan)
         self.load_example(self.token("kim"))
         self.sees("Connected.")
 
-    def start_agent(self) -> None:
-        command = [sys.executable, "-B", ROOT / "Examples/Browser/agent.py", self.url]
-        environment = {**os.environ, "MOAI_FLOW_TOKEN": self.token("helper")}
+    def start_agent(self, name: str) -> None:
+        command = [sys.executable, "-B", ROOT / f"Examples/Browser/{name}.py", self.url]
+        environment = {**os.environ, "MOAI_FLOW_TOKEN": self.token(name)}
         agent = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True)
         self.addCleanup(agent.communicate)
         self.addCleanup(agent.kill)
-        self.assertEqual(agent.stdout.readline(), "waiting for to-dos\n")
+        self.assertIn("waiting for", agent.stdout.readline())
 
     def value_of(self, selector: str) -> str:
         return self.browser.execute_script("return document.querySelector(arguments[0]).value", selector)
@@ -48,41 +53,72 @@ class BrowserCopyTests(BrowserClientTestCase):
         self.browser.get(f"{self.origin}/Examples/")
         return self.browser.execute_async_script(WITH_CLIENT.replace("BODY", body), self.url, self.token("kim"))
 
-    def test_the_edits_of_a_person_and_an_agent_both_survive(self) -> None:
-        self.open_example({"title": "Launch", "notes": "Agenda\n\nShip Friday.\n"})
+    def test_a_person_types_while_one_agent_streams_and_another_ticks_the_list(self) -> None:
+        self.open_example({"title": "Launch", "notes": "Ship Friday."})
+        for name in ["writer", "checker"]:
+            self.start_agent(name)
         self.enter("#new-todo", HOSTILE_LINE)
-        self.types(Keys.ENTER, "Write the announcement", Keys.ENTER)
-        eventually(lambda: len(self.swarm.state.value("plan").get("todos", [])) == 2)
-
-        # The agent changes the notes while the person's edit of them is still on its way.
-        self.browser.execute_script(HOLD_EDITS)
+        self.types(Keys.ENTER)
         self.field("#notes")
-        self.browser.execute_script("notes.setSelectionRange(13, 13)")
-        self.types("on ")
-        self.start_agent()
-        self.sees("Changed by helper.")
-        self.browser.execute_script("release()")
-        eventually(lambda: "Done:" in self.value_of("#notes"))
-        self.types("next ")
+        self.browser.execute_script("notes.setSelectionRange(5, 5)")
+        for typed, streamed in [("on ", "start"), ("next ", "customer")]:
+            eventually(lambda streamed=streamed: streamed in self.value_of("#notes"))
+            self.types(typed)
 
-        notes = f"Done: Write the announcement\nDone: {HOSTILE_LINE}\nAgenda\n\nShip on next Friday.\n"
-        eventually(lambda: self.swarm.state.value("plan")["notes"] == notes)
+        eventually(lambda: self.texts("#todos li:has(:checked)") == [HOSTILE_LINE])
+        report = self.swarm.state.sync("plan", all=True)
+        self.assertEqual(sorted(report["responders"]), ["checker", "kim", "writer"])
+        notes = self.swarm.state.value("plan")["notes"]
+        self.assertRegex(notes, rf"^Ship on next Friday\.\n\n{re.escape(HOSTILE_LINE)}: start with [a-z, ]+ ask for\.$")
         self.assertEqual(self.value_of("#notes"), notes)
-        self.assertEqual(self.texts("#todos li:has(:checked)"), [HOSTILE_LINE, "Write the announcement"])
         self.assertEqual(self.texts("#editor :is(img, script)"), [])
-        self.assertEqual(sorted(self.swarm.state.sync("plan", all=True)["responders"]), ["helper", "kim"])
+        self.nothingWentWrong()
+
+    @pytest.mark.slow
+    def test_the_picture_of_the_guide(self) -> None:
+        """Copy the result to docs/browser.png."""
+        self.open_example({})
+        size = {"width": 660, "height": 630, "deviceScaleFactor": 1, "mobile": False}
+        self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
+        self.addCleanup(self.browser.execute_cdp_cmd, "Emulation.clearDeviceMetricsOverride", {})
+        for name in ["writer", "checker"]:
+            self.start_agent(name)
+        self.types(Keys.TAB, "Launch plan", Keys.TAB, Keys.TAB, "We ship on Friday.")
+        eventually(lambda: self.swarm.state.value("plan").get("notes") == "We ship on Friday.")
+        self.field("#new-todo")
+        self.types("Pricing page", Keys.ENTER, "Announcement", Keys.ENTER)
+        self.field("#notes")
+        self.types(" Kim asks legal about the")
+        eventually(lambda: self.value_of("#notes").count("works,") == 2)
+        self.browser.save_screenshot(f"{os.environ['PAGE_PICTURES']}/browser.png")
+        self.assertEqual(self.texts("#todos li:has(:checked)")[0], "Pricing page")
+
+    def test_an_observer_follows_the_page_in_two_tabs_but_cannot_type(self) -> None:
+        self.open_example({"notes": "Ship"})
+        token = self.token(None)
+        tabs = []
+        for _ in range(2):
+            tabs.append(self.open_window("tab"))
+            self.load_example(token, watch="")
+            self.sees("Connected.")
+        self.field("#notes")
+        self.types("x")
+        self.swarm.join("ann").state.merge("plan", {"notes": "Ship Friday"}, base=self.swarm.state.read("plan"))
+        for tab in tabs:
+            self.browser.switch_to.window(tab)
+            eventually(lambda: self.value_of("#notes") == "Ship Friday")
+        self.assertEqual(self.swarm.state.sync("plan", all=True)["responders"], ["kim"])
         self.nothingWentWrong()
 
     def test_a_conflict_is_shown_and_can_be_settled(self) -> None:
-        todos = [{"id": "a", "text": "Write the announcement", "done": True}]
+        todos = [{"id": "a", "text": "Write the announcement", "status": "done"}]
         self.open_example({"title": "Draft", "todos": todos, "notes": "Done: Write the announcement\n"})
         self.browser.execute_script(HOLD_EDITS)
         self.enter("#title", "Launch on Friday")
-        self.swarm.join("ann").state.update("plan", lambda plan: {**plan, "title": "Launch on Monday"})
+        self.swarm.join("ann").state.update("plan", lambda plan: {**plan, "title": "Release on Monday"})
         self.browser.execute_script("release()")
         self.sees('Your edit of /title conflicts with an edit by ann.\nYours: "Launch on Friday"')
-        self.assertEqual(self.value_of("#title"), "Launch on Monday")
-        self.browser.save_screenshot(f"{os.environ['PAGE_PICTURES']}/browser-example.png")
+        self.assertEqual(self.value_of("#title"), "Release on Monday")
         self.press("Use mine")
         eventually(lambda: self.value_of("#title") == "Launch on Friday" and not self.texts("#conflicts li"))
 
