@@ -3,6 +3,7 @@ import {agentChip, emptyState, table, viewHeader} from "./components.js";
 import {h} from "./dom.js";
 import {capitalize, inline, relativeTime} from "./format.js";
 import {keyLink, link, url} from "./links.js";
+import {isLarge} from "./value-display.js";
 
 const pageSize = 200;
 
@@ -18,15 +19,16 @@ function prefixForm(prefix) {
 }
 
 /**
- * The values can have megabytes, so they are loaded again only if a key of the page has changed.
+ * A page with large values is loaded again only if one of its keys has changed.
  * @param {Context} context
  */
 async function loadKeys({swarm, parts, memo}) {
   const query = {limit: pageSize, prefix: parts[1] || undefined, after: parts[2]};
   const last = memo("keys", () => /** @type {Json} */ ({}));
   if (last.page && versionOf(await swarm.get("/state", query)) === versionOf(last.page)) return last.page;
-  last.page = await swarm.get("/state", {...query, include: "value"});
-  return last.page;
+  const page = await swarm.get("/state", {...query, include: "value"});
+  last.page = isLarge(page) ? page : null;
+  return page;
 }
 
 /** @param {{keys: Json[], next: string | null}} page */
