@@ -29,6 +29,20 @@ package enum CopyTarget: FuzzTarget {
     let found = try? DocumentPatch.steps(from: value, to: new).applied(to: value)
     try Finding.unless(
       found == new || new?.depth ?? 0 > ValueLimits.default.depth, "the diff does not lead to the value")
+    try Finding.unless(
+      (try? steps.inWholeLines(on: value).applied(to: value)) == new, "the whole lines do not lead to the value")
+    guard steps.count == 2 else { return }
+    if let run = steps[0].followed(by: steps[1]) {
+      try Finding.unless((try? [run].applied(to: value)) == new, "the run does not lead to the value")
+    }
+    // The second step may also fit the first one's value, as a concurrent step.
+    guard (try? [steps[1]].applied(to: value)) != nil,
+      case .moved(let local, let foreign) = steps[0].moved(past: steps[1]),
+      steps.allSatisfy({ $0.offset != nil })
+    else { return }
+    try Finding.unless(
+      (try? [steps[0], foreign].applied(to: value)) == (try? [steps[1], local].applied(to: value)),
+      "the moved steps lead to different values")
   }
 
   package static func seeds() async throws -> [[UInt8]] {
@@ -38,7 +52,15 @@ package enum CopyTarget: FuzzTarget {
       {"path": "/text", "line": 2, "old": "b\\n", "new": "c"}, {"path": "/n", "old": 2}]
       """
     let cursor = #""000000000000000e-7""#
+    let typing = """
+      [{"path": "/text", "at": 2, "old": "b", "new": "🐝"}, {"path": "/text", "at": 2, "old": "", "new": "é", "continues": true}]
+      """
     return [
+      #"{"base": \#(cursor), "edits": [{"n": 1, "patch": \#(typing)}]}"#,
+      """
+      {"copies": [], "cursor": \(cursor), "patch": \(typing), \
+      "policy": {"value_bytes": 9, "texts": [{"path": "/*", "typed": true}]}}
+      """,
       #"{"base": \#(cursor), "edits": [{"n": 1, "patch": \#(steps), "from": [], "follows_rejected": true}]}"#,
       #"{"edits": [{"n": 7, "base": \#(cursor), "age_ms": 5, "ops": [{"op": "increment", "by": 1}]}]}"#,
       """

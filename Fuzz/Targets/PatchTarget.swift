@@ -17,7 +17,7 @@ package enum PatchTarget: FuzzTarget {
     var writer = ByteWriter()
     patch.encode(into: &writer)
     try Finding.unless(writer.bytes == bytes, "a second spelling of \(patch)")
-    for change in patch.changes { try JSONTarget.checkWriting(DocumentChange.form.json(of: change)) }
+    for change in patch.changes { try JSONTarget.checkWriting(DocumentChange.stepForm.json(of: change)) }
     let new: StateValue?
     do { new = try patch.applied(to: value) } catch { return true }
     try Finding.unless((try? patch.reversed.applied(to: new)) == value, "the reversed patch does not restore the value")
@@ -34,6 +34,10 @@ package enum PatchTarget: FuzzTarget {
         seeds.append(InputParts.part(JSONWriter.bytes(values[0])) + InputParts.part(writer.bytes))
       }
     }
+    let line = StateValue(String(repeating: "wörd ", count: 60))
+    var writer = ByteWriter()
+    DocumentPatch(from: line, to: StateValue((line.stringValue ?? "") + "🐝")).compacted(on: line).encode(into: &writer)
+    seeds.append(InputParts.part(JSONWriter.bytes(line)) + InputParts.part(writer.bytes))
     let kept = try await SampleSwarm().entries.compactMap { stored -> [UInt8]? in
       if case .conflict(let conflict) = try Entry(decoding: stored.payload).action { conflict.kept } else { nil }
     }

@@ -95,7 +95,7 @@ public struct HubClient: Sendable {
     _ name: SwarmName, settings: SwarmSettings? = nil
   ) async throws(SwarmError) -> SwarmStatus {
     let answer = try await transport.write(
-      HubCall(.put, ["v1", "swarms", name.description], body: settings?.json), id: transport.newID())
+      HubCall(.put, ["v1", "swarms", name.description], body: settings?.requestJSON), id: transport.newID())
     return try answer.reading { try SwarmStatus(answer: $0) }
   }
 

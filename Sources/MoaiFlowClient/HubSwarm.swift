@@ -76,7 +76,7 @@ extension HubSwarm: SwarmConnection {
       return try await outcome(of: batch, id) { try Outcome(batch: $0) }
     case .settings(let settings):
       let agent = request.author == .operator ? nil : request.author.description
-      return try await outcome(of: call(.put, query: [("agent_id", agent)], body: settings.json), id) {
+      return try await outcome(of: call(.put, query: [("agent_id", agent)], body: settings.requestJSON), id) {
         Outcome(settingsAt: try $0.integer("revision"))
       }
     case .replica(let command): return try await perform(command, as: request.author, id)

@@ -307,13 +307,15 @@ public final class ClusterJournal: Journal {
     var left = changes[...]
     while !left.isEmpty {
       let part = RecordRun.part(of: left, limit: min(store.blobLimit, 900_000))
-      do { try await store.put(part.bytes, as: run.parts, of: run.id, in: epoch) } catch {
-        // No record names it yet.
-        try? await store.removeRun(run.id, in: epoch)
-        if case .refused(let what) = error { refusal.withLock { $0 = what } }
-        throw JournalError(error, swarm)
+      for piece in RecordRun.pieces(of: part.bytes, limit: store.blobLimit) {
+        do { try await store.put(piece, as: run.parts, of: run.id, in: epoch) } catch {
+          // No record names it yet.
+          try? await store.removeRun(run.id, in: epoch)
+          if case .refused(let what) = error { refusal.withLock { $0 = what } }
+          throw JournalError(error, swarm)
+        }
+        run.parts += 1
       }
-      run.parts += 1
       run.bytes += part.bytes.count
       left = left.dropFirst(part.count)
     }

@@ -8,19 +8,20 @@ public struct HubConfiguration: Sendable {
   public var port = 8420
   /// The origins whose web pages may call the hub. Without tokens, these pages have full access.
   public var allowedOrigins: Set<WebOrigin> = []
-  /// Bytes of a request's body at most; more is 413. Raising it lets one request take more memory.
-  public var bodyBytes = 4 << 20
+  /// The most bytes in a request's body, beyond which it gets 413. The default fits the largest value and its base.
+  /// Raising it lets one request take more memory.
+  public var bodyBytes = 20 << 20
   /// The total size of the large request bodies that the hub holds at once, in bytes. Beyond it, they get 503.
   public var bufferedBodyBytes = 128 << 20
   /// Bytes of a body that is too long that are read and thrown away, so that its sender gets the answer; beyond that the
   /// connection is closed.
-  public var discardedBytes = 8 << 20
+  public var discardedBytes = 40 << 20
   /// Streams that are open at once at most; one more is answered 503.
   public var streams = 20_000
   /// How often a stream that has nothing to say says so, and how soon a filtered one tells its place.
   public var heartbeat = Duration.seconds(15)
   /// How long a connection may say nothing, or take for the head of a request, or for its body; streams that are open do
-  /// not count. The largest body comes in time at 56 kB/s. Longer
+  /// not count. The largest body comes in time at 280 kB/s. Longer
   /// than clients keep a connection that they do not use (60 s is usual), so that they close it, and not the hub.
   public var idleTimeout = Duration.seconds(75)
   /// Bytes of all headers of a request, and headers, at most.

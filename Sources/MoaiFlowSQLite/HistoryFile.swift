@@ -37,7 +37,7 @@ extension SQLiteStore: HistoryIndexStore {
 ///
 /// Each call opens the file, so that a hub with many swarms holds no descriptors for it. It is never flushed to disk.
 private struct HistoryFile: HistoryIndex {
-  private static let version = 2
+  private static let version = 3
   private static let bucketBits: Int64 = 12
 
   let folder: String

@@ -140,6 +140,9 @@ class Case:
     def run(self, port, swarm):
         """Returns the refusal, or None if the hub accepted the request."""
         caller = Caller(port, swarm, f"c{self.number:04}", random.Random(f"{self}"))
+        if self.kind.limit == VALUE_BYTES:
+            # The default of 8 MiB would make these cases slow, and exceed what a cluster can write at once.
+            caller.send("PUT", "", {"limits": {"value_bytes": VALUE_BYTES}})
         try:
             self.kind.send(caller, self.size)
         except Refused as refusal:

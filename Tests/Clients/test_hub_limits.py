@@ -4,6 +4,8 @@ r"""Large input and many connections at a hub with limited memory and open files
 """
 
 import contextlib
+import http.client
+import json
 import os
 import pathlib
 import resource
@@ -36,10 +38,25 @@ class HubLimits(unittest.TestCase):
         return (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
 
     def test_an_oversized_content_length_is_refused_before_the_body(self):
-        for length in [(4 << 20) + 1, 10**12]:
+        for length in [(20 << 20) + 1, 10**12]:
             connection = self.connect()
             connection.sendall(HEAD % length + b"{")
             self.assertEqual(connection.recv(12), b"HTTP/1.1 413")
+
+    def test_a_released_swift_client_reads_and_keeps_a_large_limit(self):
+        def settings(method, body=b""):
+            """That client sends no headers of its own."""
+            connection = self.connect()
+            head = f"{method} /v1/swarms/default HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {len(body)}\r\n\r\n"
+            connection.sendall(head.encode() + body)
+            response = http.client.HTTPResponse(connection)
+            response.begin()
+            return json.load(response)
+
+        limits = settings("GET")["limits"]
+        self.assertEqual(limits["value_bytes"], 512 << 10)
+        settings("PUT", json.dumps({"limits": limits}).encode())
+        self.ann.state.set("large", "x" * 600_000)
 
     def test_unfinished_uploads_cannot_use_up_the_memory(self):
         uploads = [self.connect() for _ in range(300)]

@@ -40,6 +40,17 @@ import Testing
     // example ends
 
     // example begins
+    let typed = KeyPolicy(pattern: GlobPattern("answer"), merge: try MergeRules(["/text": .text]))
+    try await swarm.replaceSettings(SwarmSettings(policies: [typed]))
+    let answer = try await alice.state.copy(of: "answer")
+    try await answer.edit { $0["text"] = "" }
+    for token in ["The ", "cache ", "is "] { try await answer.edit { $0["text"]?.stringValue? += token } }
+    try await answer.submit { $0["text"]?.stringValue? += "cold." }.outcome()
+    print(try await bob.state.readOnlyCopy(of: "answer").value)  // {"text":"The cache is cold."}
+    try await answer.close()
+    // example ends
+
+    // example begins
     let report = try await swarm.state.synchronizeAll("plan", id: .random())
     print(report.copies.map(\.agrees))  // [true, true]
     print(try await mine.value)  // {"steps":["design","build"],"title":"Release"}

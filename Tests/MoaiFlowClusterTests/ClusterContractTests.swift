@@ -53,6 +53,22 @@ import Testing
     #expect(await contract.violations() == [])
   }
 
+  @Test("a checkpoint holds a document that edits have grown beyond the size of one blob")
+  func largeRecord() async throws {
+    let shared = MemoryBlobs.Shared()
+    var options = SwarmOptions()
+    options.checkpointEntries = 5
+    let store = Opened(shared, blobLimit: 10_000)
+    let swarm = try await Swarm.open(in: store, options: options)
+    let state = try await swarm.join(as: "ann").state
+    let item = StateValue(String(repeating: "x", count: 4_000))
+    for _ in 0..<12 { try await state.edit("doc", [.append(item, to: "/list")]) }
+    try await swarm.close()
+    let other = Opened(shared, blobLimit: 10_000)
+    let saved = try await SwarmState.loading(from: try await other.open(.default), upTo: .max)
+    #expect(saved.reading(of: try StateKey("doc"))?.value["list"]?.arrayValue?.count ?? 0 >= 5)
+  }
+
   @Test("what a crash has left of a deleted swarm goes; a log stays whose record is missing, and may be what was lost")
   func unfinishedDeletion() async throws {
     let blobs = MemoryBlobs()

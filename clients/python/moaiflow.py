@@ -372,6 +372,7 @@ class KeyEvent(_KeyEventBase, total=False):
     created: bool
     deleted: bool
     delta: dict[str, Any]
+    first_revision: int
     logical: int
     patch: list[dict[str, Any]]
     rewind: dict[str, Any]

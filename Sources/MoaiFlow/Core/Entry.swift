@@ -16,6 +16,8 @@ public struct Entry: Sendable, Hashable {
   package private(set) var version: UInt64
   /// The writer's estimate of journal time when it accepted the command. Only hubs that share a journal set it.
   package var sentAt: Int64?
+  /// Set if the writer saw an empty journal. As the first entry, it gives the swarm the size limit of 8 MiB (rule §2.1).
+  package var startsLargeSwarm = false
 
   /// Why the agent failed, in an entry that declares a failure. Nil in the entries of earlier releases.
   package var failureCause: FailureCause?

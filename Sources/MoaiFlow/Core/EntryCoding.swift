@@ -15,6 +15,13 @@ extension Entry {
   ///
   /// Only an entry with a ``CombinedChange``, or with merge rules for texts, has this version.
   package static let guessesVersion: UInt64 = 8
+  /// It has the rules of version 7, and allows values above 512 KiB.
+  ///
+  /// Only an entry that changes a part of a line, covers a run of edits, or sets the rule `text` or such a size limit
+  /// has this version.
+  package static let liveDocumentsVersion: UInt64 = 9
+  /// The version that marks an entry with ``startsLargeSwarm``. The entry's own version follows it.
+  private static let largeSwarmVersion: UInt64 = 10
 
   /// The most bytes that an entry has beside its command.
   static let frameBytes = 336
@@ -26,6 +33,7 @@ extension Entry {
       writer.varint(Entry.stampedVersion)
       writer.signed(sentAt)
     }
+    if startsLargeSwarm { writer.varint(Entry.largeSwarmVersion) }
     writer.varint(version)
     writer.string(author.name.string)
     writer.bool(via != nil)
@@ -49,7 +57,9 @@ extension Entry {
       sentAt = try reader.signed("entry.sent_at")
       version = try reader.varint("entry.version")
     }
-    guard version <= Entry.guessesVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
+    let startsLargeSwarm = version == Entry.largeSwarmVersion
+    if startsLargeSwarm { version = try reader.varint("entry.version") }
+    guard version <= Entry.liveDocumentsVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
     let author = try reader.agent("entry.author")
     let via = try reader.bool("entry.via") ? try reader.agent("entry.via") : nil
     let id = CommandID(high: try reader.fixed64("entry.id"), low: try reader.fixed64("entry.id"))
@@ -65,11 +75,12 @@ extension Entry {
       ? try Action(command, by: author, version: version, termsFrom: &reader)
       : Action(command, by: author, version: version)
     try reader.finish("entry")
-    guard command.allows(version) else {
+    guard action.allows(version, as: command) else {
       throw reader.failure(.notCanonical("such an entry cannot have version \(version)"), "entry.version")
     }
     self.init(author: author, via: via, id: id, requestHash: hash, action: action, version: version)
     self.sentAt = sentAt
+    self.startsLargeSwarm = startsLargeSwarm
     self.failureCause = failureCause
   }
 }
@@ -89,6 +100,7 @@ extension Entry.Action {
 
   /// The oldest version that can express the action.
   var version: UInt64 {
+    if coversRun { return Entry.liveDocumentsVersion }
     switch self {
     case .command(let command): return command.version
     case .write(let command, let terms):
@@ -98,6 +110,14 @@ extension Entry.Action {
     case .copies, .agentSweep: return Entry.copyRulesVersion
     case .notificationClaim: return 0
     }
+  }
+
+  private var coversRun: Bool { copyEdit?.count ?? 1 > 1 }
+
+  /// - Parameter command: the action's released command.
+  fileprivate func allows(_ version: UInt64, as command: Command) -> Bool {
+    guard version == Entry.liveDocumentsVersion else { return !command.needsLiveVersion && command.allows(version) }
+    return coversRun || command.needsLiveVersion || command.allowsLargeValues
   }
 
   fileprivate func encodeTerms(into writer: inout ByteWriter, version: UInt64) {
@@ -117,7 +137,7 @@ extension Entry.Action {
       writer.maybe(conflict.kept) { $1.blob($0) }
     }
     guard version >= Entry.copyRulesVersion else { return }
-    writer.maybe(copyEdit) { $0.encode(into: &$1) }
+    writer.maybe(copyEdit) { $0.encode(into: &$1, version: version) }
     writer.maybe(copyCommand) { $0.encode(into: &$1) }
     if !verdicts.isEmpty { writer.list(verdicts) { $0.encode(into: &$1) } }
   }
@@ -129,7 +149,9 @@ extension Entry.Action {
     let conflict = try reader.bool("documents.refusal") ? try RecordedConflict(of: command, from: &reader) : nil
     var copyCommand: CopyCommand?
     if version >= Entry.copyRulesVersion {
-      terms.copyEdit = try reader.maybe("entry.copy", CopyEditStamp.init(from:))
+      terms.copyEdit = try reader.maybe("entry.copy") { reader throws(DecodingFailure) in
+        try CopyEditStamp(from: &reader, version: version)
+      }
       copyCommand = try reader.maybe("entry.copies", CopyCommand.init(from:))
       if !reader.isAtEnd {
         terms.verdicts = try reader.list("entry.verdicts", SchemaVerdict.decode)
@@ -183,6 +205,19 @@ extension Command {
       return settings.policies.contains(where: \.merge.describesTexts)
     }
     return writesThatMayBeDocuments?.contains { $0.document?.report.combined.isEmpty == false } == true
+  }
+
+  fileprivate var needsLiveVersion: Bool {
+    if case .settings(.replace(let settings)) = self { return settings.policies.contains(where: \.merge.hasTypedTexts) }
+    return writesThatMayBeDocuments?.contains { write in
+      write.document.map { $0.patch.hasTextChanges || $0.sent?.recipe?.patch.hasTextChanges == true } == true
+    } == true
+  }
+
+  /// An entry of an earlier version can have such a limit too, and is refused when it is applied.
+  fileprivate var allowsLargeValues: Bool {
+    guard case .settings(.replace(let settings)) = self else { return false }
+    return settings.limits.valueBytes > SwarmLimits.releasedValueBytes
   }
 
   var addsTasks: Bool {
@@ -249,6 +284,7 @@ extension Command {
 
   /// The oldest version that can express the command, so that older hubs can read it if possible.
   var version: UInt64 {
+    if needsLiveVersion || allowsLargeValues { return Entry.liveDocumentsVersion }
     if needsGuessesVersion { return Entry.guessesVersion }
     if writesThatMayBeDocuments?.contains(where: { $0.document != nil }) == true { return Entry.documentRulesVersion }
     if setsDocumentPolicies { return Entry.copyRulesVersion }

@@ -18,7 +18,8 @@ extension EntryRules {
     case Entry.sessionRulesVersion: self = [.sessions, .corrections]
     case Entry.workerRulesVersion: self = [.sessions, .corrections, .workers]
     case Entry.documentRulesVersion: self = [.sessions, .corrections, .workers, .documents]
-    case Entry.copyRulesVersion, Entry.guessesVersion: self = [.sessions, .corrections, .workers, .documents, .copies]
+    case Entry.copyRulesVersion...Entry.liveDocumentsVersion:
+      self = [.sessions, .corrections, .workers, .documents, .copies]
     default: self = []
     }
   }

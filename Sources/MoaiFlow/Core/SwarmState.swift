@@ -59,6 +59,7 @@ package struct SwarmState: Sendable {
   ) -> Applied {
     precondition(revision == self.revision + 1, "entries apply in order, without gaps")
     self.revision = revision
+    if revision == 1 { settings.begin(isLargeSwarm: entry.startsLargeSwarm) }
     prolongLeases(by: entry, appendedAt: appendedAt)
     time = max(time, appendedAt)
     tasks.lost.beginEntry()
@@ -109,6 +110,9 @@ package struct SwarmState: Sendable {
       outcome: outcome, author: entry.author, timestamp: timestamp, decidedWrites: decidedWrites,
       events: events(of: outcome, event, changes))
   }
+
+  /// Moves to a later entry, in a replay of one key that leaves out the others.
+  mutating func skip(to revision: Revision) { self.revision = revision }
 
   /// The outcome that a command id has already, if it is remembered.
   package func outcome(of id: CommandID, by agent: AgentID, requestHash: UInt64) -> Outcome? {
@@ -221,7 +225,7 @@ package struct SwarmState: Sendable {
       digest(transaction)
       return (.state(state.outcome(of: rewind, at: revision)), changes)
     case .settings(let command):
-      try settings.apply(command)
+      try settings.apply(command, version: entry.version)
       links = nil
       scheduleIdleKeys()
       scheduleReplicas()
@@ -321,6 +325,7 @@ extension SwarmState {
   mutating func finishLoading(
     revision: Revision, time: Int64, chain: UInt64, lastTimestamp: Timestamp, deadlines: Deadlines
   ) {
+    if revision > 0 { settings.begin(isLargeSwarm: false) }
     state.lastForgotten = revision
     self.revision = revision
     self.time = time

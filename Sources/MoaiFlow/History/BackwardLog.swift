@@ -7,6 +7,8 @@ package struct LogPage: Sendable {
     package let appendedAt: Int64
     package let entry: Entry
     package let outcome: Outcome
+    /// By key, the entry's patches that change parts of lines, in whole lines.
+    var wholeLines: [StateKey: DocumentPatch] = [:]
   }
 
   package var entries: [Item] = []
@@ -19,7 +21,9 @@ package struct LogPage: Sendable {
 extension LogPage.Item {
   package static let answered = Entry.answered + [.text("summary").required, .text("became").required]
 
-  package var json: StateValue { entry.json(revision: revision, appendedAt: appendedAt, outcome: outcome) }
+  package var json: StateValue {
+    showingWholeLines(in: entry.json(revision: revision, appendedAt: appendedAt, outcome: outcome))
+  }
 
   /// ``json`` with a `summary` of the command and what it `became`, for people.
   package var summarized: StateValue {
@@ -35,11 +39,12 @@ extension Swarm {
   package nonisolated func log(
     before: RevisionReference?, matching filter: LogFilter, limit: Int
   ) async throws(SwarmError) -> LogPage {
-    try await drive(
+    let page = try await drive(
       HistoryOperation<LogPage> { swarm throws(SwarmError) in
         let reader = try swarm.logReader(filter, before: before)
         return .find { journal async throws(SwarmError) in try await reader.page(limit: limit, in: journal) }
       })
+    return filter.keepsTextSteps ? page : try await addingWholeLines(to: page)
   }
 }
 

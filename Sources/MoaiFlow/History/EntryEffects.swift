@@ -6,6 +6,8 @@ enum HistorySubject: Sendable {
   case agent(AgentID)
   case task(TaskID)
   case kind(LogFilter.Kind)
+  /// The entries that wrote a key and left its value as it was.
+  case unchangedKey(StateKey)
 
   var bytes: [UInt8] {
     switch self {
@@ -13,6 +15,7 @@ enum HistorySubject: Sendable {
     case .agent(let agent): [2] + agent.name.string.utf8
     case .task(let task): [3] + task.bytes
     case .kind(let kind): [4] + kind.rawValue.utf8
+    case .unchangedKey(let key): [5] + key.name.string.utf8
     }
   }
 }
@@ -33,6 +36,8 @@ struct EntryEffects: Sendable {
   private var large: [Int] = []
   /// The entry's writes, if there is such a change.
   private var writes: [KeyWrite] = []
+  private var unchangedKeys: [StateKey] = []
+  private let timestamp: Timestamp
   private var tasks: [(task: TaskID, event: TaskHistoryPage.Event)] = []
   /// An estimate of the memory that it retains.
   private(set) var bytes = 256
@@ -40,6 +45,9 @@ struct EntryEffects: Sendable {
   /// - Parameter state: the state that applying the entry produced.
   init(_ entry: Entry, _ applied: SwarmState.Applied, in state: borrowing SwarmState) {
     (revision, chain, author, outcome) = (state.revision, state.chain, entry.author, applied.outcome)
+    timestamp = applied.timestamp
+    unchangedKeys = applied.unchangedKeys(of: entry)
+    bytes += 64 * unchangedKeys.count
     var rewind: RewindTarget?
     var isTaskCommand = false
     switch entry.command {
@@ -121,10 +129,21 @@ struct EntryEffects: Sendable {
         add(.key(key)) { writer in for item in group { item.change.encode(into: &writer) } }
       }
     }
+    for key in unchangedKeys { add(.unchangedKey(key)) { $0.timestamp(timestamp) } }
     for (task, event) in tasks { add(.task(task)) { event.encode(into: &$0) } }
     if outcome.isConflict { add(.kind(.conflict)) { _ in } }
     if sendsMessages, !outcome.isRepeat, (try? outcome.accepted()) != nil { add(.kind(.message)) { _ in } }
     return records
+  }
+}
+
+extension SwarmState.Applied {
+  /// The keys that the entry wrote without a visible change.
+  fileprivate func unchangedKeys(of entry: Entry) -> [StateKey] {
+    if case .state(let outcome) = outcome.result, outcome.onlyKey?.changed == true { return [] }
+    guard hasWritten else { return [] }
+    let changed = Set(changes.lazy.map(\.key))
+    return (decidedWrites?.writes.stateKeys ?? entry.stateKeys).filter { !changed.contains($0) }
   }
 }
 

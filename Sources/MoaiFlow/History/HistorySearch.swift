@@ -4,6 +4,8 @@ import MoaiCRDT
 struct HistorySearch: Sendable {
   /// The most items in a page.
   static let pageLimit = 1_000
+  /// The most changes that a page of runs combines. A longer run continues on the next page.
+  static let runLimit = 5_000
   /// The approximate size of a page. The newest entry is always included.
   static let byteLimit = 4 << 20
 
@@ -90,7 +92,7 @@ struct HistorySlice<Item: Sendable>: Sendable {
   let head: Revision
 }
 
-/// Runs the step that ``SwarmMachine/history(of:limit:before:decode:finish:)`` returns.
+/// Runs the step that ``SwarmMachine/history(of:limit:searching:before:decode:finish:)`` returns.
 struct HistoryOperation<Answer: Sendable>: LocalOperation {
   let begin: @Sendable (SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
 
@@ -105,15 +107,16 @@ extension SwarmMachine {
   /// The step that reads one page of a subject's history. The items of one entry stay together.
   ///
   /// - Parameters:
+  ///   - searching: the number of items to find, if `finish` makes fewer of them.
   ///   - decode: returns a record's items, oldest first.
   ///   - finish: builds the result from the page.
   func history<Item, Page>(
-    of subject: HistorySubject, limit: Int, before: RevisionReference?,
+    of subject: HistorySubject, limit: Int, searching: Int? = nil, before: RevisionReference?,
     decode: @escaping @Sendable (HistoryRecord) throws(DecodingFailure) -> [Item],
     finish: @escaping @Sendable (HistorySlice<Item>, ReplayableJournal) async throws(SwarmError) -> Page
   ) throws(SwarmError) -> OperationStep<Page> {
     guard limit > 0 else { throw .invalid(field: "/limit", "must be at least 1, not \(limit)") }
-    let limit = min(limit, HistorySearch.pageLimit)
+    let limit = searching ?? min(limit, HistorySearch.pageLimit)
     let empty = HistorySlice<Item>(horizon: horizon, head: core.revision)
     let end = if let before { try resolve(before, field: "/before") - 1 } else { empty.head }
     return .find { [indexer = options.historyIndexer] journal async throws(SwarmError) in

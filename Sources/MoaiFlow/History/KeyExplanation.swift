@@ -136,13 +136,27 @@ extension KeyExplanation.Part {
 }
 
 extension SwarmMachine {
-  /// Costs a replay of the journal, and the memory of another swarm beside the last few writes of each part of the key.
+  /// Replays the key's own entries. If the index is missing, or they do not lead to the key's record, it replays the
+  /// whole swarm instead.
   func explanation(_ query: ExplanationQuery) throws(SwarmError) -> OperationStep<Answer> {
     guard query.limit > 0 else { throw .invalid(field: "/limit", "must be at least 1, not \(query.limit)") }
-    let (end, horizon) = (core.revision, horizon)
-    return .find { journal async throws(SwarmError) in
+    let end = core.revision
+    let reading = core.reading(of: query.key)
+    let isKnown = core.state.keys.slot(of: query.key) != nil
+    return .find {
+      [horizon, indexer = options.historyIndexer, settings = core.settings.settings] journal async throws(SwarmError) in
+      guard isKnown else { return .explanation(nil) }
       var trace = KeyTrace(query.key, part: query.part?.part)
-      try await trace.read(journal, from: horizon, through: end)
+      var isComplete = false
+      if let entries = try await KeyEntries(
+        of: query.key, in: horizon + 1..<max(horizon, end) + 1, settings: settings, indexer, journal)
+      {
+        isComplete = try await trace.read(entries, in: journal, from: horizon, through: end)
+      }
+      if !isComplete || trace.end?.reading(of: query.key) != reading {
+        trace = KeyTrace(query.key, part: query.part?.part)
+        try await trace.read(journal, from: horizon, through: end)
+      }
       return .explanation(trace.explanation(limit: query.limit, path: query.path, horizon: horizon))
     }
   }

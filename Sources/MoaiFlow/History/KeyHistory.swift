@@ -9,6 +9,8 @@ public struct HistoryQuery: Sendable, Hashable {
   public var before: RevisionReference?
   /// If true, a document write has only its patch. That avoids rebuilding the values for its content.
   public var asPatches = false
+  /// Whether a run of one agent's typing or streaming is one change. It needs ``asPatches``.
+  package var combinesRuns = false
 
   public init(_ key: StateKey, limit: Int = 50, before: RevisionReference? = nil) {
     self.key = key
@@ -40,6 +42,8 @@ public struct HistoryPage: Sendable, Hashable {
     public internal(set) var patch: [DocumentChange] = []
     /// For a document write, up to 20 parts of the new value that rest on a guess of the merge.
     public internal(set) var combined: [CombinedChange] = []
+    /// Set if the change is a run of several entries, of which it is the last.
+    package internal(set) var firstRevision: Revision?
     /// The patch in the form that the history index stores.
     var documentPatch: DocumentPatch?
     /// Set if the content or the patch must still be read from the journal.
@@ -59,7 +63,8 @@ public struct HistoryPage: Sendable, Hashable {
 extension SwarmMachine {
   func history(_ query: HistoryQuery) throws(SwarmError) -> OperationStep<Answer> {
     let snapshot = snapshot(of: query.key)
-    return try history(of: .key(query.key), limit: query.limit, before: query.before) {
+    let searched = query.combinesRuns ? HistorySearch.runLimit : nil
+    return try history(of: .key(query.key), limit: query.limit, searching: searched, before: query.before) {
       record throws(DecodingFailure) in
       try record.changes()
     } finish: { [documentCache] indexed, journal throws(SwarmError) in
@@ -67,7 +72,7 @@ extension SwarmMachine {
       let versions = DocumentVersions(snapshot: snapshot, journal: journal.entries, cache: documentCache) {
         revision throws(SwarmError) in try await SwarmState.past(of: journal, at: revision)
       }
-      let page = query.asPatches ? found : try await versions.addingContent(to: found)
+      let page = try await versions.completing(found, for: query)
       let changes = page.items.map { item in
         var change = item
         change.patch = item.documentPatch?.changes ?? []

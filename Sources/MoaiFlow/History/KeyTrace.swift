@@ -48,36 +48,79 @@ struct KeyTrace {
     self.part = part
   }
 
+  /// Replays the whole swarm.
   mutating func read(
     _ journal: ReplayableJournal, from horizon: Revision, through end: Revision
   ) async throws(SwarmError) {
     var walk = JournalWalk(journal, from: try await SwarmState.past(of: journal, at: horizon), through: end)
     while let step = try await walk.next() {
-      let before = walk.state.record(of: key)
-      var writes = step.entry.writes
-      var touched = step.entry.stateKeys.contains(key) ? snapshot(of: before, step.entry, writes) : nil
-      // What a decision writes is known when it was made. For any other entry a copy would cost as much as the key has parts.
-      let kept = step.entry.mayDecide ? before : nil
-      let patch = writes.first { $0.key == key }?.document?.patch
-      if patch != nil, document == nil { document = DocumentTrace(of: key, in: walk.state) }
-      let applied = walk.apply(step)
-      if let decided = applied.decidedWrites?.writes {
-        writes = decided
-        if writes.stateKeys.contains(key) { touched = snapshot(of: kept, step.entry, writes) }
-      }
-      let author = KeyExplanation.Author(
-        agent: applied.decidedWrites?.author ?? step.entry.author, timestamp: applied.timestamp, revision: step.revision
-      )
-      if document != nil, applied.changes.contains(where: { $0.key == key }) {
-        document?.note(walk.state.reading(of: key)?.value, patch: applied.hasWritten ? patch : nil, by: author)
-      }
-      let expiry = applied.changes.first { $0.key == key && $0.agent == .journal }
-      if let expiry {
-        noteDeletion(.init(agent: expiry.agent, timestamp: expiry.timestamp, revision: step.revision))
-      }
-      if let touched, applied.hasWritten { note(step, writes, author, expiry == nil ? touched : .absent, walk.state) }
+      let before = prepare(for: step, in: walk.state)
+      note(step, walk.apply(step), before, in: walk.state)
     }
     self.end = walk.state
+  }
+
+  /// Replays only the key's own entries. Returns false if one of them needs the rest of the swarm.
+  mutating func read(
+    _ entries: KeyEntries, in journal: ReplayableJournal, from horizon: Revision, through end: Revision
+  ) async throws(SwarmError) -> Bool {
+    var state = try await SwarmState.past(of: journal, at: horizon)
+    var page: ArraySlice<JournalEntry> = []
+    for (index, item) in entries.items.enumerated() {
+      page = page.drop { $0.revision < item.revision }
+      if page.isEmpty {
+        // One read covers the following entries of the key, as long as few others lie between them.
+        let ahead = entries.items[index...].prefix(500).enumerated().prefix { $1.revision - item.revision <= 4 * $0 }
+        page = try await journal.entries.page(
+          after: item.revision - 1, upTo: ahead.last?.element.revision ?? item.revision)[...]
+      }
+      guard let stored = page.first else { return false }
+      let step = JournalWalk.Step(stored: stored, entry: try stored.entry(after: item.revision - 1))
+      let before = prepare(for: step, in: state)
+      guard let applied = state.apply(step.entry, as: item, of: entries) else { return false }
+      note(step, applied, before, in: state)
+    }
+    state.skip(to: end)
+    self.end = state
+    return true
+  }
+
+  /// The key before an entry.
+  private struct Before {
+    let touched: Snapshot?
+    /// The whole record, if the entry may make writes that it does not list. A copy costs as much as the key has parts.
+    let record: KeyRecord?
+  }
+
+  private mutating func prepare(for step: JournalWalk.Step, in state: SwarmState) -> Before {
+    let record = state.record(of: key)
+    let writes = step.entry.writes
+    if document == nil, writes.contains(where: { $0.key == key && $0.document != nil }) {
+      document = DocumentTrace(of: key, in: state)
+    }
+    return Before(
+      touched: step.entry.stateKeys.contains(key) ? snapshot(of: record, step.entry, writes) : nil,
+      record: step.entry.mayDecide ? record : nil)
+  }
+
+  private mutating func note(
+    _ step: JournalWalk.Step, _ applied: SwarmState.Applied, _ before: Before, in state: SwarmState
+  ) {
+    var writes = step.entry.writes
+    var touched = before.touched
+    let patch = writes.first { $0.key == key }?.document?.patch
+    if let decided = applied.decidedWrites?.writes {
+      writes = decided
+      if writes.stateKeys.contains(key) { touched = snapshot(of: before.record, step.entry, writes) }
+    }
+    let author = KeyExplanation.Author(
+      agent: applied.decidedWrites?.author ?? step.entry.author, timestamp: applied.timestamp, revision: step.revision)
+    if document != nil, applied.changes.contains(where: { $0.key == key }) {
+      document?.note(state.reading(of: key)?.value, patch: applied.hasWritten ? patch : nil, by: author)
+    }
+    let expiry = applied.changes.first { $0.key == key && $0.agent == .journal }
+    if let expiry { noteDeletion(.init(agent: expiry.agent, timestamp: expiry.timestamp, revision: step.revision)) }
+    if let touched, applied.hasWritten { note(step, writes, author, expiry == nil ? touched : .absent, state) }
   }
 
   /// What the entry may change, as it is before it applies.
@@ -205,7 +248,7 @@ extension SwarmState {
 
 extension Entry {
   /// Whether it may bring what a proposal, or the answer to a question, writes.
-  fileprivate var mayDecide: Bool {
+  var mayDecide: Bool {
     switch command {
     case .consensus, .question: true
     default: false

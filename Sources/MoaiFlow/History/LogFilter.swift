@@ -19,6 +19,8 @@ package struct LogFilter: Sendable, Hashable {
   /// The first and last time of the append, in milliseconds since 1970.
   package var from: Int64?
   package var until: Int64?
+  /// Whether patches keep the form in which they are stored, which can change parts of lines.
+  package var keepsTextSteps = false
 
   package init(kind: Kind? = nil) { self.kind = kind }
 
@@ -62,9 +64,12 @@ package struct LogReader: Sendable {
         let effects = EntryEffects(step.entry, step.applied, in: replay.state)
         isSelected = subjects.allSatisfy { !effects.records(about: $0).isEmpty }
       }
-      let item = LogPage.Item(
+      var item = LogPage.Item(
         revision: step.stored.revision, appendedAt: step.stored.appendedAt, entry: step.entry,
         outcome: step.applied.outcome)
+      for key in isSelected && !filter.keepsTextSteps ? item.keysWithTextSteps : [] {
+        item.addWholeLines(of: key, after: replay.state.reading(of: key)?.value)
+      }
       return (item, isSelected)
     }
     return nil

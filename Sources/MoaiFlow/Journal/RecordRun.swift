@@ -63,19 +63,45 @@ package enum RecordRun {
       if let bytes = change.bytes { writer.blob(bytes) }
       count += 1
     }
-    var hash = StableHash()
-    hash.combine(bytes: writer.bytes)
-    writer.fixed64(hash.finalize())
+    writer.fixed64(checksum(of: writer.bytes))
     return (writer.bytes, count)
+  }
+
+  /// Cuts a part into pieces of at most `limit` bytes, because one record can exceed what a backend stores at once.
+  ///
+  /// Each piece but the last ends with the complement of its own checksum. The part's checksum covers them all.
+  package static func pieces(of part: [UInt8], limit: Int) -> [[UInt8]] {
+    var pieces: [[UInt8]] = []
+    var rest = part[...]
+    while rest.count > limit {
+      let content = Array(rest.prefix(limit - 8))
+      var writer = ByteWriter(reservingCapacity: limit)
+      writer.raw(content)
+      writer.fixed64(~checksum(of: content))
+      pieces.append(writer.bytes)
+      rest = rest.dropFirst(content.count)
+    }
+    return pieces + [Array(rest)]
+  }
+
+  /// The content of a piece that further ones follow. Nil for a whole part, and for the last piece.
+  package static func content(ofContinued piece: [UInt8]) -> [UInt8]? {
+    var tail = ByteReader(Array(piece.suffix(8)))
+    let content = Array(piece.dropLast(8))
+    return (try? tail.fixed64("hash")) == ~checksum(of: content) ? content : nil
+  }
+
+  private static func checksum(of content: [UInt8]) -> UInt64 {
+    var hash = StableHash()
+    hash.combine(bytes: content)
+    return hash.finalize()
   }
 
   package static func changes(in part: [UInt8]) throws(DecodingFailure) -> [RecordChange] {
     guard part.count >= 8 else { throw DecodingFailure(.truncated, field: "part", offset: 0) }
     var tail = ByteReader(Array(part.suffix(8)))
     let content = Array(part.dropLast(8))
-    var hash = StableHash()
-    hash.combine(bytes: content)
-    guard try tail.fixed64("hash") == hash.finalize() else {
+    guard try tail.fixed64("hash") == checksum(of: content) else {
       throw DecodingFailure(.malformed("the part does not match its checksum"), field: "hash", offset: part.count - 8)
     }
     var reader = ByteReader(content)

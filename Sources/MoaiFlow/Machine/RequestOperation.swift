@@ -188,8 +188,11 @@ extension SwarmMachine {
   /// Builds a command that can be applied without history. It is valid only if `past` is complete afterwards.
   private mutating func plan(_ request: Request, _ past: inout PastValues) throws(SwarmError) -> Command {
     switch request.body {
-    case .settings(let settings):
+    case .settings(var settings):
       try settings.topology.center?.checkIsMember("/topology/center")
+      if !settings.limits.choosesValueBytes {
+        settings.limits.valueBytes = max(settings.limits.valueBytes, core.settings.settings.limits.valueBytes)
+      }
       return .settings(.replace(settings))
     case .replica(let command):
       switch command {

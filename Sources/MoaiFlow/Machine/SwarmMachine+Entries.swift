@@ -35,6 +35,7 @@ extension SwarmMachine {
     _ reply: @escaping @Sendable (Result<Aftermath, SwarmError>) -> Void = { _ in }
   ) -> CommandQueue.Item {
     var entry = entry
+    entry.startsLargeSwarm = core.revision == 0
     if stalenessLimit != nil { entry.sentAt = instant.wall - lead + lag - overdue }
     return CommandQueue.Item(entry: entry, payload: entry.encoded(), readsBack: readsBack, reply: reply)
   }

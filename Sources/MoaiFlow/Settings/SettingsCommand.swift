@@ -123,9 +123,9 @@ extension SwarmSettings {
     }
     let valueBytes = try reader.signed("settings.value_bytes")
     let siblings = try reader.signed("settings.siblings")
-    let limits = SwarmLimits(
-      valueBytes: Int(valueBytes), siblings: Int(siblings),
-      replicaIdleMilliseconds: try reader.signed("settings.replica_idle_ms"))
+    var limits = SwarmLimits(
+      siblings: Int(siblings), replicaIdleMilliseconds: try reader.signed("settings.replica_idle_ms"))
+    limits.valueBytes = Int(valueBytes)
     let retention = HistoryRetention(
       milliseconds: try reader.optionalSigned("settings.history_ms"),
       entries: try reader.optionalSigned("settings.history_entries"))

@@ -7,17 +7,28 @@ struct SettingsTable: Sendable {
   static let durations: ClosedRange<Int64> = 1...(100 * 366 * 24 * 60 * 60 * 1000)
   private static var durationText: String { "\(durations.lowerBound) to \(durations.upperBound)" }
 
-  private(set) var settings = SwarmSettings()
+  private(set) var settings = SwarmSettings(limits: SwarmLimits(valueBytes: SwarmLimits.maximumValueBytes))
   /// Whether a policy lets keys go that nobody changes.
   private(set) var deletesIdleKeys = false
   private var isDirty = false
-  /// Whether checkpoints hold a record of them: not before they were set for the first time.
+  /// Whether checkpoints hold a record of them: not for the defaults of release 0.5.0.
   private var isKept = false
 
-  mutating func apply(_ command: SettingsCommand) throws(SettingsRefusal) {
+  /// Fixes the size limit of a swarm without settings, which depends on its first entry (rule §2.1).
+  mutating func begin(isLargeSwarm: Bool) {
+    guard !isKept else { return }
+    if !isLargeSwarm { settings.limits.valueBytes = SwarmLimits.releasedValueBytes }
+    isDirty = isLargeSwarm
+    isKept = isLargeSwarm
+  }
+
+  /// - Parameter version: that of the entry.
+  mutating func apply(_ command: SettingsCommand, version: UInt64) throws(SettingsRefusal) {
     switch command {
     case .replace(let new):
-      try SettingsTable.check(new)
+      let isReleased = version < Entry.liveDocumentsVersion
+      try SettingsTable.check(
+        new, valueBytes: isReleased ? SwarmLimits.releasedValueBytes : SwarmLimits.maximumValueBytes)
       take(new)
       isDirty = true
       isKept = true
@@ -25,10 +36,10 @@ struct SettingsTable: Sendable {
   }
 
   /// What may be in force.
-  static func check(_ settings: SwarmSettings) throws(SettingsRefusal) {
-    guard 1...SwarmLimits.maximumValueBytes ~= settings.limits.valueBytes else {
-      throw .limit(
-        "limits.value_bytes is \(settings.limits.valueBytes), allowed are 1 to \(SwarmLimits.maximumValueBytes)")
+  static func check(_ settings: SwarmSettings, valueBytes: Int = SwarmLimits.maximumValueBytes) throws(SettingsRefusal)
+  {
+    guard 1...valueBytes ~= settings.limits.valueBytes else {
+      throw .limit("limits.value_bytes is \(settings.limits.valueBytes), allowed are 1 to \(valueBytes)")
     }
     guard 1...4096 ~= settings.limits.siblings else {
       throw .limit("limits.siblings is \(settings.limits.siblings), allowed are 1 to 4096")

@@ -94,8 +94,15 @@ public struct HistoryRetention: Sendable, Hashable {
 
 /// Limits that decide outcomes; the same on every hub.
 public struct SwarmLimits: Sendable, Hashable {
-  /// Canonical JSON bytes of one key's value. Raising it costs memory for every reader of a large key.
-  public var valueBytes: Int
+  /// The most bytes of canonical JSON in one key's value. Raising it costs memory for every reader of a large key.
+  ///
+  /// A new swarm allows 8 MiB, and one that release 0.5.0 or earlier created allows 512 KiB. Unless you set this, new
+  /// settings keep a swarm's limit if it is above 512 KiB.
+  public var valueBytes: Int {
+    get { valueLimit.bytes }
+    set { valueLimit = ValueLimit(bytes: newValue, isChosen: true) }
+  }
+  private var valueLimit = ValueLimit(bytes: SwarmLimits.releasedValueBytes, isChosen: false)
   /// Writes of one register or field that have not seen each other. Raising it lets writers with stale bases pile up
   /// more of them before they are told to read again.
   public var siblings: Int
@@ -113,16 +120,31 @@ public struct SwarmLimits: Sendable, Hashable {
 
   /// One day.
   public static let defaultRetireAfter: Int64 = 24 * 60 * 60 * 1000
-  public static let maximumValueBytes = 512 * 1024
+  public static let maximumValueBytes = ValueLimits.largestBytes
+  /// The limit of a swarm that release 0.5.0 or earlier created.
+  package static let releasedValueBytes = 512 << 10
+  /// An argument for `valueBytes` that chooses no limit.
+  public static let defaultValueBytes = Int.min
   /// Thirty days.
   public static let defaultReplicaIdle: Int64 = 30 * 24 * 60 * 60 * 1000
 
   public init(
-    valueBytes: Int = SwarmLimits.maximumValueBytes, siblings: Int = 64,
+    valueBytes: Int = SwarmLimits.defaultValueBytes, siblings: Int = 64,
     replicaIdleMilliseconds: Int64 = SwarmLimits.defaultReplicaIdle
   ) {
-    self.valueBytes = valueBytes
     self.siblings = siblings
     self.replicaIdleMilliseconds = replicaIdleMilliseconds
+    if valueBytes != SwarmLimits.defaultValueBytes { self.valueBytes = valueBytes }
+  }
+
+  package var choosesValueBytes: Bool { valueLimit.isChosen }
+
+  /// Limits with the same number are equal, whether or not a program chose it.
+  private struct ValueLimit: Sendable, Hashable {
+    let bytes: Int
+    let isChosen: Bool
+
+    static func == (left: Self, right: Self) -> Bool { left.bytes == right.bytes }
+    func hash(into hasher: inout Hasher) { hasher.combine(bytes) }
   }
 }

@@ -126,7 +126,7 @@ extension JournalCommand: FacetCommand {
 extension KeyWrite {
   package static let answered =
     delta(JSONSchema.open(StateOperation.answered)) + [
-      .number("base"), .number("if_revision"), .list("patch", DocumentChange.form.answered),
+      .number("base"), .number("if_revision"), .list("patch", DocumentChange.stepForm.answered),
       .list("combined", CombinedChange.form.answered),
     ]
 
@@ -152,7 +152,7 @@ extension KeyWrite {
     case .patch(let write):
       // Released programs expect operations in every write that is not a deletion.
       fields.add("ops", .array([]))
-      fields.add("patch", .array(write.patch.changes.map(DocumentChange.form.json)))
+      fields.add("patch", .array(write.patch.changes.map(DocumentChange.stepForm.json)))
       let combined = write.report.combined
       if !combined.isEmpty { fields.add("combined", .array(combined.map(CombinedChange.form.json))) }
     }

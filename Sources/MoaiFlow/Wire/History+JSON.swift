@@ -25,6 +25,7 @@ extension HistoryPage.Change {
   }
   .adding(\.patch) { .some("patch", $0, DocumentChange.form.form) }
   .adding(\.combined) { .some("combined", $0, CombinedChange.form.form) }
+  .adding(\.firstRevision) { .optional("first_revision", $0, .integer) }
 }
 
 extension TaskHistoryPage {

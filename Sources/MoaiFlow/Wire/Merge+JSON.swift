@@ -43,6 +43,10 @@ extension DocumentChange {
     .field("path", \.path, .path), .optional("index", \.index, .count), .optional("line", \.line, .count),
     .optional("old", \.old, .anything), .optional("new", \.new, .anything)
   ) { DocumentChange(path: $0, index: $1, line: $2, old: $3, new: $4) }
+
+  /// The form of the copy protocol, which also has text steps.
+  package static let stepForm = form.adding(\.offset) { .optional("at", $0, .count) }
+    .adding(\.continuesRun) { .mark("continues", $0) }
 }
 
 extension MergeRules {

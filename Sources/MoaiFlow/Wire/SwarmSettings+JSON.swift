@@ -17,6 +17,13 @@ extension SwarmSettings {
   /// limits: {value_bytes, siblings, replica_idle_ms, task_aging_ms?, retire_after_ms?, …}, retention?: {history_ms?, history_entries?}, topology?: {kind, center?, width}}`.
   public var json: StateValue { fields.json }
 
+  /// ``json`` without a size limit that the program did not choose.
+  package var requestJSON: StateValue {
+    var json = json
+    if !limits.choosesValueBytes { json["limits"]?["value_bytes"] = .none }
+    return json
+  }
+
   static let fieldNames: Set<UTF8String> = ["policies", "limits", "retention", "topology"]
 
   var fields: WireFields {
@@ -162,9 +169,9 @@ extension SwarmLimits {
     let fields = try WireObject(
       json, at: JSONPointer("limits"),
       allowing: Set(Self.described.map { UTF8String($0.name) }))
-    valueBytes = Int(
-      try fields.integer(
-        "value_bytes", in: 1...Int64(SwarmLimits.maximumValueBytes), default: Int64(valueBytes)))
+    if let bytes = try fields.optionalInteger("value_bytes", in: 1...Int64(SwarmLimits.maximumValueBytes)) {
+      valueBytes = Int(bytes)
+    }
     siblings = Int(try fields.integer("siblings", in: 1...4096, default: Int64(siblings)))
     replicaIdleMilliseconds = try fields.integer(
       "replica_idle_ms", in: SettingsTable.durations, default: replicaIdleMilliseconds)

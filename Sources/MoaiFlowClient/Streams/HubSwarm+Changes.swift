@@ -81,7 +81,7 @@ extension HubSwarm: ChangeSource {
 
 extension ChangeBatch {
   fileprivate init(_ event: EventParser.Event, after known: Revision, isFirst: Bool) throws {
-    let json = try JSONParser(limits: JSONLimits(bytes: 64 << 20, depth: 160)).parse(event.data)
+    let json = try JSONParser(limits: JSONLimits(bytes: 64 << 20, depth: 160, elements: 16 << 20)).parse(event.data)
     try self.init(answer: WireObject(answer: json), after: known, isFirst: isFirst)
   }
 }

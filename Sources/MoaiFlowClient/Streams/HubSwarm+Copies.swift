@@ -41,7 +41,7 @@ extension HubSwarm: CopyHost {
   private func read(
     _ id: CopyStreamID, heartbeat: Int64, _ silence: ReadTimeout, _ receive: (CopyEvent) async -> Void
   ) async throws(SwarmError) {
-    let query = [("stream", ReplicaID(id).description), ("heartbeat_ms", "\(heartbeat)")]
+    let query = [("version", "2"), ("stream", ReplicaID(id).description), ("heartbeat_ms", "\(heartbeat)")]
     let stream = try await transport.open(call(.get, "copies", "events", query: query), lastEventID: nil)
     defer { stream.close() }
     var parser = EventParser()

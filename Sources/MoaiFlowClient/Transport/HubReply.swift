@@ -21,8 +21,8 @@ enum HubReply {
   /// The maximum size of a response.
   static let answerBytes = 64 << 20
   /// The maximum number of JSON values in a response. At two bytes per value, it covers a 4 MiB page, as much again for
-  /// the rest of an entry, and one more value.
-  private static let answerValues = 5_000_000
+  /// the rest of an entry, and two of the largest values.
+  private static let answerValues = 13_000_000
 
   /// - Parameter place: the configured address to which `call` was sent.
   init(_ head: HubReplyHead, _ body: ByteBuffer, at place: String, _ call: HubCall) {

@@ -308,6 +308,7 @@ final class HubTransport: Sendable {
   private func request(_ call: HubCall, _ headers: [(String, String)]) -> HTTPClientRequest {
     let place = place.withLock { $0 }
     var request = HTTPClientRequest(url: place.url + call.target)
+    request.headers.add(name: "User-Agent", value: "moaiflow-swift/\(Release.version)")
     if let hub = place.hub { request.headers.add(name: "Moai-Hub", value: hub) }
     request.method = HTTPMethod(rawValue: call.method.rawValue)
     if let token { request.headers.add(name: "Authorization", value: "Bearer \(token)") }

@@ -123,8 +123,8 @@ actor FrameWriter {
     guard Frame.overhead + 24 + count > store.blobLimit else { return nil }
     return .invalid(
       """
-      an entry of \(count) bytes exceeds the storage backend's limit of \(store.blobLimit) bytes; raise \
-      'max_payload' on the NATS servers
+      an entry of \(count) bytes exceeds the storage backend's limit of \(store.blobLimit) bytes; write a \
+      large document in several edits, or raise 'max_payload' on the NATS servers
       """
     )
   }

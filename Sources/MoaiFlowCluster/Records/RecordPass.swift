@@ -30,7 +30,7 @@ struct RecordPass: Sendable {
   private var fronts = Heap<Front>()
   private var hasBegun = false
   /// The first run's next part, on its way while the one before is being taken.
-  private var ahead: Task<Result<[RecordChange], JournalError>, Never>?
+  private var ahead: Task<Result<PartSource.Part, JournalError>, Never>?
   private let source: PartSource
 
   init(_ checkpoint: SwarmRecord.Checkpoint, of swarm: SwarmName, _ epoch: Epoch, in store: any BlobStore) {
@@ -87,18 +87,20 @@ struct RecordPass: Sendable {
   private mutating func fill(_ index: Int) async throws(JournalError) {
     (readers[index].changes, readers[index].index) = ([], 0)
     while readers[index].changes.isEmpty, readers[index].part < readers[index].run.parts {
-      let (part, run) = (readers[index].part, readers[index].run)
-      if index == 0, let ahead, case .success(let changes) = await ahead.value {
-        readers[index].changes = changes
+      let run = readers[index].run
+      let part: PartSource.Part
+      if index == 0, let ahead, case .success(let loaded) = await ahead.value {
+        part = loaded
       } else {
-        readers[index].changes = try await source.changes(in: part, of: run.id)
+        part = try await source.part(from: readers[index].part, of: run)
       }
-      readers[index].part += 1
+      readers[index].changes = part.changes
+      readers[index].part = part.next
       guard index == 0 else { continue }
       ahead = nil
-      guard part + 1 < run.parts else { continue }
+      guard part.next < run.parts else { continue }
       ahead = Task { [source] in
-        do throws(JournalError) { return .success(try await source.changes(in: part + 1, of: run.id)) } catch {
+        do throws(JournalError) { return .success(try await source.part(from: part.next, of: run)) } catch {
           return .failure(error)
         }
       }
@@ -113,11 +115,26 @@ private struct PartSource: Sendable {
   let epoch: Epoch
   let revision: Revision
 
-  func changes(in part: Int, of run: UInt64) async throws(JournalError) -> [RecordChange] {
-    let bytes: [UInt8]?
-    do { bytes = try await store.part(part, of: run, in: epoch) } catch { throw JournalError(error, swarm) }
-    guard let bytes else { throw .invalid("the checkpoint at revision \(revision) is no longer kept") }
-    do { return try RecordRun.changes(in: bytes) } catch {
+  struct Part: Sendable {
+    let changes: [RecordChange]
+    /// The number of the piece that follows it.
+    let next: Int
+  }
+
+  /// Reads the part that starts with a piece.
+  func part(from first: Int, of run: SwarmRecord.Run) async throws(JournalError) -> Part {
+    var bytes: [UInt8] = []
+    var next = first
+    while next < run.parts {
+      let piece: [UInt8]?
+      do { piece = try await store.part(next, of: run.id, in: epoch) } catch { throw JournalError(error, swarm) }
+      guard let piece else { throw .invalid("the checkpoint at revision \(revision) is no longer kept") }
+      next += 1
+      let continued = RecordRun.content(ofContinued: piece)
+      bytes += continued ?? piece
+      if continued == nil { break }
+    }
+    do { return Part(changes: try RecordRun.changes(in: bytes), next: next) } catch {
       throw .damaged("a part of the checkpoint at revision \(revision) is damaged: \(error)")
     }
   }

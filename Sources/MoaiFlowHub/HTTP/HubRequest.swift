@@ -81,7 +81,9 @@ final class HubRequest: Sendable {
       problem.headers[.acceptEncoding] = "identity"
       throw problem
     }
-    let parser = JSONParser(limits: JSONLimits(bytes: max(body.readableBytes, 1), depth: HubRequest.jsonDepth))
+    let parser = JSONParser(
+      limits: JSONLimits(
+        bytes: max(body.readableBytes, 1), depth: HubRequest.jsonDepth, elements: JSONLimits.valueElements))
     let parsed: Result<StateValue, JSONError> = body.withUnsafeReadableBytes { bytes in
       do throws(JSONError) { return .success(try parser.parse(body: bytes)) } catch { return .failure(error) }
     }

@@ -7,14 +7,15 @@ extension Route {
   private static let copyIDs = JSONSchema.Field.list("copies", of: JSONForm.copyID.schema).required
   private static let copyEdit = JSONSchema.closed([
     .number("n").required, .list("ops", of: JSONSchema.operation), .text("base"), .number("age_ms"),
-    .list("patch", DocumentChange.form.asked), .list("from", DocumentChange.form.asked), .flag("follows_rejected"),
+    .list("patch", DocumentChange.stepForm.asked), .list("from", DocumentChange.stepForm.asked),
+    .flag("follows_rejected"),
     .flag("overwrites"),
   ])
 
   static let copyRoutes: [Route] = [
     Route(
-      .get, "\(swarm)/copies/events", "Stream the updates of a client's synchronized copies", needs: .write,
-      query: ["stream", "heartbeat_ms"], answers: ResponseSchema(types: ["text/event-stream"])
+      .get, "\(swarm)/copies/events", "Stream the updates of a client's synchronized copies", needs: .read,
+      query: ["stream", "heartbeat_ms", "version"], answers: ResponseSchema(types: ["text/event-stream"])
     ) { request, hub in
       try await CopyStream.open(for: request, hub)
     },
@@ -41,6 +42,24 @@ extension Route {
       let copies = try body.copyIDs(atMost: CopyCommand.limit)
       try await hub.swarm(of: request).run(.closeCopies(copies, by: author.agent, via: author.via))
       return .json(["closed": true])
+    },
+    Route(
+      .post, "\(swarm)/copies/watch", "Open read-only copies on a stream", needs: .read,
+      takes: [.text("stream").required, .list("copies", of: JSONSchema.closed(CopyOpening.form.asked)).required],
+      answers: [.flag("watching").required]
+    ) { request, hub in
+      let body = try request.object()
+      try await hub.swarm(of: request).run(.watchCopies(try body.openings(), on: try body.streamID()))
+      return .json(["watching": true])
+    },
+    Route(
+      .post, "\(swarm)/copies/unwatch", "Close read-only copies", needs: .read,
+      takes: [.text("stream").required, copyIDs], answers: [.flag("watching").required]
+    ) { request, hub in
+      let body = try request.object()
+      try await hub.swarm(of: request).run(
+        .unwatchCopies(try body.copyIDs(atMost: CopyCommand.limit), on: try body.streamID()))
+      return .json(["watching": false])
     },
     Route(
       .post, "\(swarm)/copies/confirm", "Confirm a full sync for synchronized copies", needs: .write,

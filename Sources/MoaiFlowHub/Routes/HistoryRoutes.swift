@@ -11,7 +11,9 @@ extension Route {
     ) { request, hub in
       var query = HistoryQuery(
         try request.stateKey(), limit: try request.query.limit(), before: try request.query.reference("before"))
-      query.asPatches = try request.query.choice("as", of: HistoryForm.self) == .patch
+      let form = try request.query.choice("as", of: HistoryForm.self)
+      query.asPatches = form == .patch || form == .runs
+      query.combinesRuns = form == .runs
       guard case .history(let page) = try await hub.answer(.history(query), of: hub.swarm(of: request), to: request)
       else { throw Problem.mismatch }
       guard query.asPatches, let fields = page.json.objectValue else { return .json(page.json) }
@@ -81,6 +83,8 @@ extension Route {
 /// How a history shows a document write: with its patch and its delta, or with its patch alone.
 enum HistoryForm: String, CaseIterable {
   case delta, patch
+  /// Like `patch`, with one change for each run of an agent's typing or streaming.
+  case runs
 }
 
 extension Caller {

@@ -10,7 +10,8 @@ extension Route {
     Route(
       .get, "\(swarm)/log",
       "List journal entries with their outcomes: oldest first, newest first with before, or as an event stream",
-      needs: .administer, query: ["since", "before", "limit", "agent", "task", "key", "kind", "from", "until"],
+      needs: .administer,
+      query: ["since", "before", "limit", "agent", "task", "key", "kind", "from", "until", "text_steps"],
       answers: ResponseSchema(
         fields: [.list("entries", LogPage.Item.answered).required, .next, .revision, .cursor],
         types: ["text/event-stream"], isResumed: true)
@@ -34,7 +35,11 @@ extension Route {
     var reader = try await hub.log(
       of: swarm, since: try request.query.reference("since"), filter: try await request.logFilter(for: swarm))
     var (page, scanned) = (LogPage(), 0)
-    while page.entries.count < limit, scanned < scanLimit, let (item, isSelected) = try await reader.next() {
+    var rebuiltBytes = 0
+    while page.entries.count < limit, scanned < scanLimit, rebuiltBytes <= LogPage.rebuiltByteLimit,
+      let (item, isSelected) = try await reader.next()
+    {
+      rebuiltBytes += item.rebuiltBytes
       if isSelected { page.entries.append(item) }
       (page.next, scanned) = (item.revision, scanned + 1)
     }
@@ -63,6 +68,7 @@ extension HubRequest {
     filter.key = try query.name("key") { text throws(NameError) in try StateKey(text) }
     filter.task = try await task(inQuery: "task", of: swarm)
     (filter.from, filter.until) = (try time("from"), try time("until"))
+    filter.keepsTextSteps = try query.flag("text_steps") ?? false
     return filter
   }
 }

@@ -6,7 +6,11 @@ import ServiceLifecycle
 
 /// The events of all synchronized copies that one client has in a swarm.
 struct CopyStream: Sendable {
+  /// The bytes of events from which they are written, so that a stalled reader holds little more than one event.
+  private static let writeBytes = 64 << 10
+
   private let id: CopyStreamID
+  private let version: CopyProtocolVersion
   private let heartbeat: Duration?
   private let swarm: Swarm
   private let request: HubRequest
@@ -15,11 +19,13 @@ struct CopyStream: Sendable {
   static func open(for request: HubRequest, _ hub: HubContext) async throws -> HubResponse {
     let id = try ReplicaID(digits: request.query["stream"] ?? "", field: "/stream").rawValue
     let heartbeat = try request.query.integer("heartbeat_ms", in: 100...60_000)
+    let version = try request.query.integer("version", in: 1...2).flatMap(CopyProtocolVersion.init) ?? .wholeLines
     guard request.takesEventStream else {
       throw Problem(.notAcceptable, "not_acceptable", "this is a stream; send Accept: text/event-stream")
     }
     let stream = CopyStream(
-      id: id, heartbeat: heartbeat.map { .milliseconds($0) }, swarm: try await hub.swarm(of: request), request: request,
+      id: id, version: version, heartbeat: heartbeat.map { .milliseconds($0) }, swarm: try await hub.swarm(of: request),
+      request: request,
       hub: hub)
     return HubResponse(body: .stream(ResponseBody { writer in try await stream.write(to: &writer) }))
   }
@@ -27,7 +33,7 @@ struct CopyStream: Sendable {
   private func write(to writer: inout any ResponseBodyWriter) async throws {
     try await writer.write(ServerSentEvent.preamble)
     var end = hub.streams.isEnding ? StreamEnd.shutdown : .overflow
-    if let feed = try? await swarm.connectCopies(on: id) {
+    if let feed = try? await swarm.connectCopies(on: id, version: version) {
       let result: Result<StreamEnd, any Error>
       do { result = .success(try await serve(feed, &writer)) } catch { result = .failure(error) }
       await feed.close(isGone: !hub.streams.isEnding)
@@ -52,15 +58,19 @@ struct CopyStream: Sendable {
       departure?.forget()
       hub.streams.remove(number)
     }
-    try await writer.write(buffer(of: [.ready]))
+    try await writer.write(buffer(of: .ready))
     return try await withGracefulShutdownHandler {
       while true {
         switch await feed.take() {
         case .events(let events):
-          // Openings can hold whole values, so a long list is not encoded at once.
-          for start in stride(from: 0, to: events.count, by: 32) {
-            try await writer.write(buffer(of: events[start...].prefix(32)))
+          var unsent = ByteBuffer()
+          for await event in events {
+            unsent.writeImmutableBuffer(buffer(of: event))
+            if unsent.readableBytes >= CopyStream.writeBytes {
+              try await writer.write(exchange(&unsent, with: ByteBuffer()))
+            }
           }
+          if unsent.readableBytes > 0 { try await writer.write(unsent) }
         case .nothing: try await writer.write(ServerSentEvent.comment)
         case .interrupted: return .overflow
         case .ended: return hub.streams.end(of: number, orElse: hub.swarms.end(of: swarm.name))
@@ -72,11 +82,8 @@ struct CopyStream: Sendable {
     }
   }
 
-  private func buffer(of events: some Sequence<CopyEvent>) -> ByteBuffer {
-    var buffer = ByteBuffer()
-    for (name, data) in events.lazy.map(\.json) {
-      buffer.writeImmutableBuffer(ServerSentEvent.buffer(name, id: nil, data))
-    }
-    return buffer
+  private func buffer(of event: CopyEvent) -> ByteBuffer {
+    let (name, data) = event.json
+    return ServerSentEvent.buffer(name, id: nil, data)
   }
 }

@@ -17,6 +17,8 @@ public enum MergeRule: Sendable, Hashable {
   case lines
   /// A text has this format, whatever its key's extension is. With `lines`, the rule ``lines`` applies as well.
   case format(DocumentFormat, lines: Bool = false)
+  /// The edits of copies merge by characters, as typing needs. Insertions never conflict, and overlapping replacements do.
+  case text
 }
 
 /// The ``MergeRule``s for the parts of a document, by path.
@@ -36,7 +38,7 @@ public struct MergeRules: Sendable, Hashable {
   private static let pathBytesLimit = 512
   private static let wildcard: UTF8String = "*"
   private static let words: [UTF8String: MergeRule] = [
-    "last": .last, "sum": .sum, "set": .set, "whole": .whole, "lines": .lines,
+    "last": .last, "sum": .sum, "set": .set, "whole": .whole, "lines": .lines, "text": .text,
   ]
 
   /// In the order of precedence.
@@ -79,6 +81,20 @@ public struct MergeRules: Sendable, Hashable {
     entries.contains { if case .format = $0.rule { true } else { $0.rule == .lines } }
   }
 
+  package var hasTypedTexts: Bool { entries.contains { $0.rule == .text } }
+
+  /// Whether the string at a path merges by characters.
+  package func isTyped(_ path: DocumentPath) -> Bool {
+    guard !isEmpty, rule(at: path.segments) == .text else { return false }
+    return !path.segments.indices.contains { rule(at: Array(path.segments[..<$0]))?.mergesAsOnePart == true }
+  }
+
+  /// The paths that decide which strings are typed texts, in the order of precedence.
+  package var typedPaths: [(path: DocumentPath, isTyped: Bool)] {
+    guard let last = entries.lastIndex(where: { $0.rule == .text }) else { return [] }
+    return entries[...last].filter { $0.rule != .lines }.map { ($0.path, $0.rule == .text) }
+  }
+
   /// Whether a rule applies to the part at this path, or to a part inside it.
   func hasRule(within path: [UTF8String]) -> Bool {
     entries.contains {
@@ -98,7 +114,7 @@ public struct MergeRules: Sendable, Hashable {
     }
   }
 
-  private static func matches(_ pattern: DocumentPath, startOf path: [UTF8String]) -> Bool {
+  package static func matches(_ pattern: DocumentPath, startOf path: [UTF8String]) -> Bool {
     zip(pattern.segments, path).allSatisfy { $0 == wildcard || $0 == $1 }
   }
 }
@@ -150,7 +166,8 @@ extension MergeRules {
       }
       return .format(format, lines: json["lines"] == true)
     }
-    throw WireError(place, #"must be "last", "sum", "set", "whole", "lines", {"key": FIELD} or {"format": NAME}"#)
+    throw WireError(
+      place, #"must be "last", "sum", "set", "whole", "lines", "text", {"key": FIELD} or {"format": NAME}"#)
   }
 
   public var json: StateValue {
@@ -168,6 +185,7 @@ extension MergeRule {
     case .whole: "whole"
     case .key(let field): ["key": StateValue(field)]
     case .lines: "lines"
+    case .text: "text"
     case .format(let format, lines: false): ["format": StateValue(format.rawValue)]
     case .format(let format, lines: true): ["format": StateValue(format.rawValue), "lines": true]
     }

@@ -19,6 +19,8 @@ package struct Merger {
   /// For a copy, whose edit never repeats an earlier one. Equal insertions then both stay. Equal new numbers and equal
   /// changes of a list's items conflict, because both sides may have taken one job from a queue.
   package var countsRepeats = false
+  /// The exact change, if the write is a copy's run of typing.
+  package var run: TypedRun?
   /// The format of the outermost value, if that is a text.
   package var format = DocumentFormat.text
   /// The value that the author last sent from the same base. What the write repeats of it counts once.
@@ -79,7 +81,7 @@ package struct Merger {
       case .last: return isRewind ? stored : written
       case .whole: return mergeIndivisible(base, stored, written)
       case .sum, .set: if let combined = combine(base, stored, written, by: rule) { return combined }
-      case .key, .lines, .format: break
+      case .key, .lines, .format, .text: break
       }
     }
     // Comparing the objects first would compare their deepest fields once for each level.
@@ -89,6 +91,7 @@ package struct Merger {
     }
     if base == written { return stored }
     if base == stored { return written }
+    if let text = mergeTypedText(Sides(base: base, stored: stored, written: written)) { return .string(text) }
     // An optional part is often stored as null. If both sides fill it in, the rules inside it must apply.
     if base?.isNull == true, let empty = stored?.emptied, written?.emptied == empty, rules.hasRule(within: path) {
       return mergeParts(empty, stored, written)

@@ -4,15 +4,19 @@ import MoaiCRDT
 ///
 /// The steps of a change apply in order, and each refers to the value that the earlier steps left.
 public struct DocumentChange: Sendable, Hashable {
-  public let path: DocumentPath
+  public internal(set) var path: DocumentPath
   /// Set if the step replaces items of a list. `old` and `new` are then the items from this index on.
-  public let index: Int?
+  public internal(set) var index: Int?
   /// Set if the step replaces lines of a text. `old` and `new` are then the lines from this one on, counted from 1.
   public let line: Int?
   /// Nil if the part was absent.
   public let old: StateValue?
   /// Nil if the part was removed.
   public let new: StateValue?
+  /// Set if the step replaces a part of a text. Only the copy protocol has such steps, and programs never see them.
+  package var offset: Int?
+  /// Whether a text step continues its author's typing, so that no concurrent insertion may come before it.
+  package var continuesRun = false
 
   package init(path: DocumentPath, index: Int?, line: Int?, old: StateValue?, new: StateValue?) {
     self.path = path
@@ -24,13 +28,29 @@ public struct DocumentChange: Sendable, Hashable {
 }
 
 extension DocumentChange {
+  package init(_ splice: TextSplice, at path: DocumentPath, continuesRun: Bool = false) {
+    self.init(path: path, index: nil, line: nil, old: .string(splice.old), new: .string(splice.new))
+    offset = splice.offset
+    self.continuesRun = continuesRun
+  }
+
+  /// Nil unless this is a well-formed text step.
+  package var splice: TextSplice? {
+    guard let offset, 0...Int(Int32.max) ~= offset, index == nil, line == nil, let old = old?.text, let new = new?.text
+    else { return nil }
+    return TextSplice(offset: offset, old: old, new: new)
+  }
+
+  /// Whether it changes a part of a text.
+  var isInText: Bool { line != nil || offset != nil }
+
   /// The path and line, for a message. It is empty for the whole value.
   package var place: String { path.place(index: index, line: line) }
 
   /// The step in a few words, for a line of a table.
   package var summary: String {
-    let removed = index != nil && old == [] || line != nil && old == "" ? nil : old
-    let added = index != nil && new == [] || line != nil && new == "" ? nil : new
+    let removed = index != nil && old == [] || isInText && old == "" ? nil : old
+    let added = index != nil && new == [] || isInText && new == "" ? nil : new
     let texts = [removed, added].compactMap { $0.map { JSONWriter.text($0, style: .spaced) } }
     let change = (texts.count == 2 ? "" : added == nil ? "remove " : "add ") + texts.joined(separator: " → ")
     return place.isEmpty ? change : "\(place): \(change)"
@@ -81,6 +101,12 @@ extension DocumentPatch {
       for change in lines {
         add(line: change.line + growth + 1, .string(change.old), .string(change.new))
         growth += change.new.lineCount - change.old.lineCount
+      }
+    case .text(let parts):
+      for part in parts {
+        room -= path.approximateSize
+        if room >= 0 { changes.append(DocumentChange(part.splice.shifted(by: growth), at: path)) }
+        growth += part.splice.growth
       }
     }
   }

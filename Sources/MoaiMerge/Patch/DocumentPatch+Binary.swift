@@ -35,6 +35,16 @@ extension DocumentPatch {
         writer.string(change.old.string)
         writer.string(change.new.string)
       }
+    case .text(let changes):
+      writer.byte(5)
+      writer.list(changes) { change, writer in
+        writer.count(change.splice.offset)
+        writer.string(change.splice.old.string)
+        writer.string(change.splice.new.string)
+        writer.count(change.lines.lowerBound)
+        writer.count(change.lines.count)
+        writer.count(change.newLineCount)
+      }
     }
   }
 
@@ -78,8 +88,31 @@ extension DocumentPatch {
       }
       self = .lines(changes)
       isAscending = zip(changes, changes.dropFirst()).allSatisfy { $0.line + $0.old.lineCount <= $1.line }
+    case 5:
+      let changes = try reader.list("patch.text", TextChange.init(from:))
+      self = .text(changes)
+      isAscending = zip(changes, changes.dropFirst()).allSatisfy {
+        $0.splice.range.upperBound <= $1.splice.offset && $0.lines.upperBound <= $1.lines.lowerBound
+      }
     default: throw reader.failure(.malformed("\(tag) is not a kind of patch"), "patch")
     }
     guard isAscending else { throw reader.failure(.notCanonical("changes must ascend"), "patch") }
+  }
+}
+
+extension DocumentPatch.TextChange {
+  fileprivate init(from reader: inout ByteReader) throws(DecodingFailure) {
+    let offset = try reader.position("patch.offset")
+    let old = UTF8String(try reader.string("patch.old"))
+    let new = UTF8String(try reader.string("patch.new"))
+    let line = try reader.position("patch.line")
+    let oldLineCount = try reader.position("patch.old_lines")
+    let newLineCount = try reader.position("patch.new_lines")
+    guard line <= offset else {
+      throw reader.failure(.malformed("a text cannot have so many lines"), "patch.line")
+    }
+    self.init(
+      splice: TextSplice(offset: offset, old: old, new: new), lines: line..<line + oldLineCount,
+      newLineCount: newLineCount)
   }
 }

@@ -12,6 +12,10 @@ private struct PatchBuilder {
   /// How many lists without IDs may enclose a nested patch. Each level hashes its items, so this bounds the cost.
   private static let listDepthLimit = 3
 
+  /// Only the changed middle of a longer text is split into lines.
+  private static let longTextBytes = 16 << 10
+  private static let longListCount = 256
+
   private var diff = SequenceDiff()
   private var listDepth = 0
 
@@ -26,17 +30,52 @@ private struct PatchBuilder {
       }
       return changes.isEmpty ? nil : .fields(changes)
     case _ where old == new: return nil
-    case (.array(let old), .array(let new)): return .items(changesByID(old, new) ?? changesByValue(old, new))
+    case (.array(let old), .array(let new)):
+      return .items(oneChange(old, new) ?? changesByID(old, new) ?? changesByValue(old, new))
     case (.string(let old), .string(let new)) where old.hasLineBreak || new.hasLineBreak:
-      let oldLines = old.lines
-      let newLines = new.lines
-      return .lines(
-        diff.hunks(from: oldLines, to: newLines).map { hunk in
-          .init(
-            line: hunk.old.lowerBound, old: UTF8String(joining: oldLines[hunk.old]),
-            new: UTF8String(joining: newLines[hunk.new]))
-        })
+      return .lines(lineChanges(old, new))
     default: return .replace(old: old, new: new)
+    }
+  }
+
+  /// The change of a long list that only grew at its end, or in which one item with an ID changed. It hashes no item.
+  private mutating func oneChange(_ old: [StateValue], _ new: [StateValue]) -> [DocumentPatch.ItemChange]? {
+    guard old.count >= PatchBuilder.longListCount, new.count >= old.count else { return nil }
+    guard let index = old.indices.first(where: { old[$0] != new[$0] }) else {
+      return [.splice(at: old.count, old: [], new: Array(new[old.count...]))]
+    }
+    guard let id = old[index]["id"], id == new[index]["id"], old[(index + 1)...] == new[(index + 1)...] else {
+      return nil
+    }
+    return patch(from: old[index], to: new[index]).map { [.edit(at: index, $0)] }
+  }
+
+  private mutating func lineChanges(_ old: UTF8String, _ new: UTF8String) -> [DocumentPatch.LineChange] {
+    var old = old
+    var new = new
+    let skipped = old.count > PatchBuilder.longTextBytes ? PatchBuilder.dropEqualLines(&old, &new) : 0
+    let oldLines = old.lines
+    let newLines = new.lines
+    return diff.hunks(from: oldLines, to: newLines).map { hunk in
+      .init(
+        line: skipped + hunk.old.lowerBound, old: UTF8String(joining: oldLines[hunk.old]),
+        new: UTF8String(joining: newLines[hunk.new]))
+    }
+  }
+
+  /// Drops equal lines at both ends of two texts, and returns the number of those at the start.
+  private static func dropEqualLines(_ old: inout UTF8String, _ new: inout UTF8String) -> Int {
+    let oldText = old
+    let newText = new
+    return oldText.withBytes { oldBytes in
+      newText.withBytes { newBytes in
+        let ends = oldBytes.sharedEnds(with: newBytes)
+        let start = oldBytes.startOfLine(at: ends.head)
+        let tail = oldBytes.count - oldBytes.endOfLine(at: oldBytes.count - ends.tail)
+        old = UTF8String(bytes: oldBytes.part(start..<oldBytes.count - tail))
+        new = UTF8String(bytes: newBytes.part(start..<newBytes.count - tail))
+        return oldBytes.part(0..<start).lineBreakCount
+      }
     }
   }
 

@@ -13,6 +13,8 @@ package indirect enum DocumentPatch: Sendable, Hashable {
   case items([ItemChange])
   /// Changes to a text, in ascending order. Their line numbers refer to the old text, and start at 0.
   case lines([LineChange])
+  /// Changes to parts of a text's lines, in ascending order. Their offsets refer to the old text.
+  case text([TextChange])
 
   package struct FieldChange: Sendable, Hashable {
     package let name: UTF8String
@@ -36,6 +38,15 @@ package indirect enum DocumentPatch: Sendable, Hashable {
     package let new: UTF8String
   }
 
+  /// Replaces a part of some lines.
+  package struct TextChange: Sendable, Hashable {
+    package let splice: TextSplice
+    /// The lines that it touches in the old text, from 0. They let the authors of lines be traced without the text.
+    package let lines: Range<Int>
+    /// The number of lines that it leaves there.
+    package let newLineCount: Int
+  }
+
   /// The patch was made for another value.
   package struct Mismatch: Error {
     package init() {}
@@ -57,6 +68,9 @@ extension DocumentPatch {
     case (.items(let changes), .array(let items)): return .array(try DocumentPatch.apply(changes, to: items))
     case (.lines(let changes), .string(let text)):
       guard let changed = text.withBytes({ DocumentPatch.apply(changes, to: $0) }) else { throw Mismatch() }
+      return .string(changed)
+    case (.text(let changes), .string(let text)):
+      guard let changed = changes.map(\.splice).applied(to: text) else { throw Mismatch() }
       return .string(changed)
     default: throw Mismatch()
     }
@@ -145,6 +159,16 @@ extension DocumentPatch {
           defer { growth += change.new.lineCount - change.old.lineCount }
           return LineChange(line: change.line + growth, old: change.new, new: change.old)
         })
+    case .text(let changes):
+      var lineGrowth = 0
+      return .text(
+        changes.map { change in
+          let splice = TextSplice(offset: change.splice.offset + growth, old: change.splice.new, new: change.splice.old)
+          let line = change.lines.lowerBound + lineGrowth
+          growth += change.splice.growth
+          lineGrowth += change.newLineCount - change.lines.count
+          return TextChange(splice: splice, lines: line..<line + change.newLineCount, newLineCount: change.lines.count)
+        })
     }
   }
 
@@ -154,6 +178,7 @@ extension DocumentPatch {
     case .replace(let old, let new): 32 + (old?.encodedSize ?? 0) + (new?.encodedSize ?? 0)
     case .fields(let changes): changes.reduce(32) { $0 + $1.name.count + $1.patch.approximateSize }
     case .lines(let changes): changes.reduce(32) { $0 + 32 + $1.old.count + $1.new.count }
+    case .text(let changes): changes.reduce(32) { $0 + 48 + $1.splice.old.count + $1.splice.new.count }
     case .items(let changes):
       changes.reduce(32) { size, change in
         switch change {
@@ -169,7 +194,7 @@ extension DocumentPatch {
     switch self {
     case .fields(let changes): changes.map(\.name)
     case .replace(_, let new): new?.objectValue?.fields.map(\.name) ?? []
-    case .items, .lines: []
+    case .items, .lines, .text: []
     }
   }
 }

@@ -9,15 +9,12 @@ import MoaiCRDT
 package struct StepApplier {
   package typealias Mismatch = DocumentPatch.Mismatch
 
-  /// One pass over a value costs at most half its encoded size, so this allows eight over the largest value. An edit
-  /// needs two. Raising it lets one request use more CPU time.
-  package static let workLimit = 4 * ValueLimits.default.encodedBytes
-
-  /// One unit is a list item, half a field, or two bytes of text.
-  private var budget = StepApplier.workLimit
+  /// One unit is a list item, half a field, two bytes of a text that changes by lines, or 16 by offsets.
+  private var budget: Int
   private var steps: [DocumentChange] = []
 
-  package init() {}
+  /// A budget for eight passes over a value of this size, or of 512 KiB if that is more. An edit needs two.
+  package init(valueBytes: Int = 0) { budget = 4 * max(valueBytes, ValueLimits.default.encodedBytes) }
 
   /// Whether the last error was caused by the budget. The steps may then fit the value.
   package var isExhausted: Bool { budget < 0 }
@@ -48,6 +45,11 @@ package struct StepApplier {
     } else if isBelow || step.index != nil {
       guard let items = part?.arrayValue else { throw Mismatch() }
       part = .array(try changing(items, from: &next, to: end, depth: depth))
+    } else if step.offset != nil {
+      guard let text = part?.text else { throw Mismatch() }
+      try spend(text.count / 16)
+      guard let changed = try splices(from: &next, to: end, depth: depth).applied(to: text) else { throw Mismatch() }
+      part = .string(changed)
     } else if step.line != nil {
       try spend((part?.text?.count ?? 0) / 2)
       let changes = try lineChanges(from: &next, to: end, depth: depth)
@@ -125,7 +127,23 @@ package struct StepApplier {
     return items.finish()
   }
 
-  /// The consecutive text steps that ascend, with the line numbers of the text before them.
+  /// The consecutive text steps that ascend, with the offsets of the text before them.
+  private func splices(from next: inout Int, to end: Int, depth: Int) throws(Mismatch) -> [TextSplice] {
+    var splices: [TextSplice] = []
+    var growth = 0
+    var firstUnchanged = 0
+    while next < end, steps[next].path.segments.count == depth, steps[next].offset != nil {
+      guard let splice = steps[next].splice else { throw Mismatch() }
+      guard splice.offset >= firstUnchanged else { break }
+      splices.append(splice.shifted(by: -growth))
+      next += 1
+      growth += splice.growth
+      firstUnchanged = splice.offset + splice.new.count
+    }
+    return splices
+  }
+
+  /// The consecutive steps of lines that ascend, with the line numbers of the text before them.
   private func lineChanges(from next: inout Int, to end: Int, depth: Int) throws(Mismatch) -> [DocumentPatch.LineChange]
   {
     var changes: [DocumentPatch.LineChange] = []
@@ -133,7 +151,9 @@ package struct StepApplier {
     var firstUnchanged = 1
     while next < end {
       let step = steps[next]
-      guard step.path.segments.count == depth, step.index == nil, let line = step.line else { break }
+      guard step.path.segments.count == depth, step.index == nil, step.offset == nil, let line = step.line else {
+        break
+      }
       guard line >= 1, line <= Int(Int32.max), let old = step.old?.text, let new = step.new?.text else {
         throw Mismatch()
       }

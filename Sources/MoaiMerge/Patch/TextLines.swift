@@ -17,9 +17,9 @@ extension UTF8String {
     return text.withUTF8(body)
   }
 
-  var hasLineBreak: Bool { withBytes { $0.contains(UTF8String.lineFeed) } }
+  var hasLineBreak: Bool { withBytes { $0.startOfLine(at: $0.count) > 0 } }
   var endsLine: Bool { string.utf8.last == UTF8String.lineFeed }
-  package var lineCount: Int { withBytes { $0.count { $0 == UTF8String.lineFeed } } + (count == 0 || endsLine ? 0 : 1) }
+  package var lineCount: Int { withBytes(\.lineBreakCount) + (count == 0 || endsLine ? 0 : 1) }
 
   /// The lines with their line breaks. The last line may lack one.
   package var lines: [UTF8String] {
@@ -51,8 +51,10 @@ extension Bytes {
   func sharedEnds(with other: Bytes) -> (head: Int, tail: Int) {
     let shorter = Swift.min(count, other.count)
     var head = 0
+    while head + 8 <= shorter, word(at: head) == other.word(at: head) { head += 8 }
     while head < shorter, self[head] == other[head] { head += 1 }
     var tail = 0
+    while head + tail + 8 <= shorter, word(at: count - tail - 8) == other.word(at: other.count - tail - 8) { tail += 8 }
     while head + tail < shorter, self[count - tail - 1] == other[other.count - tail - 1] { tail += 1 }
     return (head, tail)
   }
@@ -62,13 +64,47 @@ extension Bytes {
     var end = offset
     // Skips eight bytes at a time while none of them is a line feed.
     while end + 8 <= count {
-      let bits =
-        UnsafeRawBufferPointer(self).loadUnaligned(fromByteOffset: end, as: UInt64.self) ^ 0x0A0A_0A0A_0A0A_0A0A
-      guard (bits &- 0x0101_0101_0101_0101) & ~bits & 0x8080_8080_8080_8080 == 0 else { break }
+      guard word(at: end).marks(of: UTF8String.lineFeed) == 0 else { break }
       end += 8
     }
     while end < count, self[end] != UTF8String.lineFeed { end += 1 }
     return Swift.min(end + 1, count)
+  }
+
+  /// The offset of the line that contains `offset`.
+  func startOfLine(at offset: Int) -> Int {
+    var start = offset
+    while start >= 8, word(at: start - 8).marks(of: UTF8String.lineFeed) == 0 { start -= 8 }
+    while start > 0, self[start - 1] != UTF8String.lineFeed { start -= 1 }
+    return start
+  }
+
+  var lineBreakCount: Int {
+    var breaks = 0
+    var offset = 0
+    while offset + 8 <= count {
+      breaks += word(at: offset).marks(of: UTF8String.lineFeed).nonzeroBitCount
+      offset += 8
+    }
+    return breaks + self[offset...].count { $0 == UTF8String.lineFeed }
+  }
+
+  /// The eight bytes from an offset on.
+  @inline(__always)
+  func word(at offset: Int) -> UInt64 {
+    UnsafeRawPointer(baseAddress.unsafelyUnwrapped).loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+  }
+}
+
+extension UInt64 {
+  /// The lowest bit of each byte.
+  static var lowBits: UInt64 { 0x0101_0101_0101_0101 }
+
+  /// The highest bit of each of its bytes that has this value.
+  @inline(__always)
+  func marks(of byte: UInt8) -> UInt64 {
+    let bits = self ^ (UInt64(byte) &* .lowBits)
+    return ~(((bits & 0x7F7F_7F7F_7F7F_7F7F) &+ 0x7F7F_7F7F_7F7F_7F7F) | bits | 0x7F7F_7F7F_7F7F_7F7F)
   }
 }
 

@@ -23,5 +23,7 @@ public struct StateObject: Sendable {
   }
 
   /// Strictly ascending by name.
-  public package(set) var fields: [Field]
+  public package(set) var fields: [Field] { didSet { measure = .unknown } }
+  /// See ``StateValue/measure()``. It takes no memory, because a string in a ``StateValue`` is as large.
+  var measure = ValueMeasure.unknown
 }

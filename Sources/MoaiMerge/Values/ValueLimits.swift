@@ -15,6 +15,9 @@ public struct ValueLimits: Hashable, Sendable {
 
   public static let `default` = ValueLimits()
 
+  /// The most bytes that a swarm can allow for a key's value.
+  package static let largestBytes = 8 << 20
+
   /// The limits for reading stored bytes. Release 9dea53e0 stored values that were one level too deep.
   package static let stored = ValueLimits(depth: 72)
 
@@ -34,6 +37,8 @@ public struct ValueLimits: Hashable, Sendable {
     case .array(let values):
       guard room > 0 else { throw .depth(limit: depth) }
       for value in values { try checkShape(value, room: room - 1) }
+    case .object(let object) where object.measure.isKnown:
+      guard object.measure.depth <= room else { throw .depth(limit: depth) }
     case .object(let object):
       guard room > 0 else { throw .depth(limit: depth) }
       for field in object.fields { try checkShape(field.value, room: room - 1) }
@@ -69,6 +74,7 @@ extension StateValue {
     case .double(let value): canonicalText(of: value).utf8.count
     case .string(let text): JSONEscape.quotedSize(text)
     case .array(let values): values.reduce(max(2, values.count + 1)) { $0 + $1.encodedSize }
+    case .object(let object) where object.measure.isKnown: object.measure.size
     case .object(let object):
       object.fields.reduce(max(2, object.count + 1)) {
         $0 + JSONEscape.quotedSize($1.name) + 1 + $1.value.encodedSize
@@ -81,6 +87,7 @@ extension StateValue {
     switch self {
     case .null, .bool, .int, .double, .string: 0
     case .array(let values): 1 + (values.lazy.map(\.depth).max() ?? 0)
+    case .object(let object) where object.measure.isKnown: object.measure.depth
     case .object(let object): 1 + (object.fields.lazy.map(\.value.depth).max() ?? 0)
     }
   }

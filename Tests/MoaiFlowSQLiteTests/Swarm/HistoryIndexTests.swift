@@ -61,6 +61,42 @@ import Testing
       task: try await swarm.tasks.history(of: task).events)
   }
 
+  @Test("a key's own entries explain it as a replay of the swarm does", arguments: sample(0..<8))
+  func explanations(seed: Int) async throws {
+    func explanations(of swarm: Swarm) async throws -> [KeyExplanation?] {
+      var found: [KeyExplanation?] = []
+      for key in ["note", "tags", "count", "doc", "map", "absent"] { found.append(try await swarm.state.explain(key)) }
+      return found
+    }
+    try await withFolder { folder in
+      let indexed = try await session(folder) { swarm in
+        var random = SplitMix64(seed: UInt64(seed))
+        let agents = [try await swarm.join(as: "ben").state, try await swarm.join(as: "cid").state]
+        let copy = try await agents[0].copy(of: "map", as: [UTF8String: StateValue].self)
+        try await work(in: swarm, seed: UInt64(seed))
+        var cursors = [try await swarm.status().cursor]
+        for _ in 0..<30 {
+          cursors = cursors.suffix(3) + [try await swarm.status().cursor]
+          let state = agents[random.below(2)]
+          let value = StateValue(random.below(3))
+          switch random.below(6) {
+          case 0: try await state.set("note", to: value)
+          case 1: try await state.set("map", to: ["a": value], base: cursors[random.below(cursors.count)], type: .map)
+          case 2: try await state.edit("doc", [.append(value, to: "/list")])
+          case 3: _ = try? await state.rewind(RewindRequest(.revision(.revision(try await swarm.status().revision))))
+          case 4: try await state.remove(value, from: "tags")
+          default:
+            try await copy.edit { $0["a"] = value }
+            try await copy.flush()
+          }
+        }
+        try? await copy.close()
+        return try await explanations(of: swarm)
+      }
+      #expect(try await session(folder, hasIndex: false, explanations).map { $0?.json } == indexed.map { $0?.json })
+    }
+  }
+
   private func file(in folder: String) -> URL { URL(fileURLWithPath: folder + "/history/default.sqlite") }
 
   /// What happens to the index between two sessions.

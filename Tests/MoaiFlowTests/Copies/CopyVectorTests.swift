@@ -16,9 +16,29 @@ import Testing
     for item in try #require(cases["diffs"]?.arrayValue) + #require(cases["applies"]?.arrayValue) {
       #expect(try steps(item["patch"]).applied(to: item["old"]) == item["new"], "\(item)")
       #expect(try DocumentPatch.steps(from: item["old"], to: item["new"]).applied(to: item["old"]) == item["new"])
+      let found = DocumentPatch.textSteps(from: item["old"], to: item["new"]) { _ in true }
+      #expect(try found.applied(to: item["old"]) == item["new"], "\(item)")
     }
     for item in try #require(cases["misfits"]?.arrayValue) {
       #expect(throws: (any Error).self, "\(item)") { try steps(item["patch"]).applied(to: item["old"]) }
+    }
+  }
+
+  @Test func programsSeeWholeLines() throws {
+    for item in try #require(try Self.load("patches")["released"]?.arrayValue) {
+      #expect(try steps(item["patch"]).inWholeLines(on: item["old"]) == steps(item["released"]), "\(item)")
+    }
+  }
+
+  @Test func stepsMovePastEachOther() throws {
+    for item in try #require(try Self.load("patches")["moves"]?.arrayValue) {
+      let pair = try steps(.array([item["local"], item["foreign"]].compactMap(\.self)))
+      switch pair[0].moved(past: pair[1]) {
+      case .collision(let withRemoval): #expect(item["collision"] == (withRemoval ? "removal" : "other"), "\(item)")
+      case .moved(let local, let foreign):
+        let expected = try steps(.array([item["moved_local"], item["moved_foreign"]].compactMap(\.self)))
+        #expect([local, foreign] == expected, "\(item)")
+      }
     }
   }
 
@@ -39,7 +59,7 @@ import Testing
 }
 
 private func steps(_ json: StateValue?) throws -> [DocumentChange] {
-  try JSONForm.list(DocumentChange.form.form).read(json ?? [], .root)
+  try JSONForm.list(DocumentChange.stepForm.form).read(json ?? [], .root)
 }
 
 private struct ScriptRun {
@@ -62,7 +82,10 @@ private struct ScriptRun {
       let request = CommandID(hashing: step["request_id"]?.stringValue ?? "")
       requests[request] = step["request_id"]
       state.takeSync(request)
-    case "edit": try edit(to: step["value"] ?? .null)
+    case "edit":
+      do { try edit(to: step["value"] ?? .null, exact: try step["step"].flatMap { try steps([$0]).first }) } catch {
+        effects["too_large"] = true
+      }
     case "flush": _ = state.beginFlush()
     case "send": try expect(state.nextRequest(at: 0), toBe: step["request"] ?? .null, name)
     case "response": state.take(try CopyReceipt.form.read(json: try #require(step["body"])))
@@ -71,7 +94,7 @@ private struct ScriptRun {
     let confirmed = state.takeConfirmations().compactMap { requests[$0] }
     if !confirmed.isEmpty { effects["confirms"] = .array(confirmed) }
     if !state.takeFinishedFlushes().isEmpty { effects["flushed"] = true }
-    for field in ["confirms", "flushed", "reconnects"] { #expect(effects[field] == step[field], name) }
+    for field in ["confirms", "flushed", "reconnects", "too_large"] { #expect(effects[field] == step[field], name) }
     #expect((effects["fails"] == .none) == (step["fails"] == .none), name)
     #expect(effects["lost"]?.intValue.map(Int.init) == step["lost"]?.arrayValue?.count, name)
     #expect(effects["rejected"]?.arrayValue ?? [] == step["rejected"]?.arrayValue?.compactMap { $0["n"] } ?? [], name)
@@ -105,12 +128,12 @@ private struct ScriptRun {
     }
   }
 
-  private mutating func edit(to value: StateValue) throws {
+  private mutating func edit(to value: StateValue, exact: DocumentChange?) throws {
     func edit<Value: SynchronizedValue>(as _: Value.Type) throws {
       try state.edit(Value(stored: value).operations(since: Value(stored: state.shown())), at: 0)
     }
     switch state.value.type {
-    case nil: try state.edit(to: value)
+    case nil: try state.edit(to: value, exact: exact)
     case .counter: try edit(as: Int.self)
     case .set: try edit(as: Set<StateValue>.self)
     case .map: try edit(as: [UTF8String: StateValue].self)
@@ -144,7 +167,7 @@ private struct ScriptRun {
       case .patch(let patch):
         let seen = try patch.from.applied(to: value)
         value = try patch.steps.applied(to: seen)
-        return [seen, value, .bool(patch.followsRejected)]
+        return [seen, value, .bool(patch.followsRejected), .bool(patch.steps.contains(where: \.continuesRun))]
       }
     }
   }

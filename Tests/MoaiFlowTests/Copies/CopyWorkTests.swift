@@ -67,7 +67,7 @@ import Testing
     let ann = try await ScriptedCopy("ann", in: doc.swarm)
     // After the first step, each one moves the whole list. Together they take two thirds of the budget.
     let front = Self.insertion(into: .list, at: 0)
-    let count = StepApplier.workLimit * 2 / 3 / Self.size
+    let count = 4 * ValueLimits.default.encodedBytes * 2 / 3 / Self.size
     let steps = [Self.insertion(into: .list, at: Self.size)] + [DocumentChange](repeating: front, count: count)
     let afterFirst = try await send([steps, steps], first: 1, of: ann)
     let afterSecond = try await send([steps], first: 2, of: ann)

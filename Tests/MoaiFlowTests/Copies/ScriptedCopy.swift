@@ -8,6 +8,7 @@ import Testing
 final class ScriptedCopy {
   let agent: AgentID
   var state: CopyState
+  private let version: CopyProtocolVersion
   private(set) var swarm: Swarm
   private(set) var stream: CopyStreamID = 0
   private var feed: CopyFeed?
@@ -18,7 +19,11 @@ final class ScriptedCopy {
   private(set) var updates: [CopyUpdate] = []
 
   /// - Parameter type: nil for a document.
-  init(_ agent: String, of key: String = "doc", as type: CRDTType? = nil, in swarm: Swarm) async throws {
+  init(
+    _ agent: String, of key: String = "doc", as type: CRDTType? = nil, version: CopyProtocolVersion = .textSteps,
+    in swarm: Swarm
+  ) async throws {
+    self.version = version
     self.agent = try AgentID(agent)
     self.swarm = swarm
     state = CopyState(id: ReplicaID(.random(in: 1 << 32 ... .max)), key: try StateKey(key), type: type)
@@ -33,7 +38,7 @@ final class ScriptedCopy {
   func connect(to swarm: Swarm) async throws {
     self.swarm = swarm
     stream = .random(in: .min ... .max)
-    feed = try await swarm.connectCopies(on: stream)
+    feed = try await swarm.connectCopies(on: stream, version: version)
     state.disconnect()
     try await swarm.run(.openCopies([state.opening], on: stream, by: agent, via: nil, isInProcess: false))
     try await receive()
@@ -49,6 +54,14 @@ final class ScriptedCopy {
     var value = state.shown() ?? [:]
     body(&value)
     try state.edit(to: value)
+  }
+
+  /// Replaces bytes of the field `text`, as an editor does.
+  func type(_ new: String, at offset: Int, removing old: String = "") throws {
+    let splice = TextSplice(offset: offset, old: UTF8String(old), new: UTF8String(new))
+    let step = DocumentChange(splice, at: DocumentPath(segments: ["text"]))
+    let value = try #require(try [step].applied(to: state.shown()))
+    try state.edit(to: value, exact: step)
   }
 
   func edit(_ operations: StateOperation..., at time: Int64 = 0) throws { try state.edit(operations, at: time) }
@@ -68,7 +81,7 @@ final class ScriptedCopy {
     let feed = try #require(feed)
     if !waits { feed.mailbox.poke() }
     while case .events(let events) = await feed.take() {
-      for event in events {
+      for await event in events {
         if case .sync(let request, _) = event { state.takeSync(request) }
         guard case .update(let update) = event else { continue }
         updates.append(update)

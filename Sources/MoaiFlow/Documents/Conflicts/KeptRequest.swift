@@ -34,9 +34,12 @@ package struct KeptRequest: Sendable {
         writer.maybe(other) { DocumentPatch(from: sight.value, to: $0).encode(into: &$1) }
       }
       writer.maybe(sight.scope) { $1.varint($0) }
-      let flags = [sight.isRecreated, sight.isFromCopy, sight.followsRejected, sight.earlierWrite != nil]
+      let flags = [
+        sight.isRecreated, sight.isFromCopy, sight.followsRejected, sight.earlierWrite != nil, sight.run != nil,
+      ]
       writer.byte(flags.reversed().reduce(0) { $0 << 1 | ($1 ? 1 : 0) })
       if let earlier = sight.earlierWrite { DocumentPatch(from: sight.value, to: earlier).encode(into: &writer) }
+      sight.run?.encode(into: &writer)
     }
     writer.maybe(lease) { $1.lease($0) }
     writer.list(conflicts) { $0.encode(into: &$1) }
@@ -59,11 +62,12 @@ extension KeptRequest {
       sight.certain = try reader.value("kept.certain", from: sight.value)
       sight.scope = try reader.bool("kept.scope") ? try reader.varint("kept.scope") : nil
       let flags = try reader.byte("kept.flags")
-      guard flags < 16 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "kept.flags") }
+      guard flags < 32 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "kept.flags") }
       sight.isRecreated = flags & 1 != 0
       sight.isFromCopy = flags & 2 != 0
       sight.followsRejected = flags & 4 != 0
       if flags & 8 != 0 { sight.earlierWrite = try reader.patched("kept.earlier", from: sight.value) }
+      if flags & 16 != 0 { sight.run = try TypedRun(from: &reader) }
       sights[write.key] = sight
       write.change = .document(document)
       return write
@@ -72,6 +76,27 @@ extension KeptRequest {
     lease = try reader.bool("kept.lease") ? try reader.lease("kept.lease") : nil
     conflicts = try reader.list("kept.conflicts", MergeConflict.init(from:))
     try reader.finish("kept")
+  }
+}
+
+extension TypedRun {
+  fileprivate func encode(into writer: inout ByteWriter) {
+    writer.path(path)
+    writer.count(splice.offset)
+    writer.string(splice.old.string)
+    writer.string(splice.new.string)
+    writer.byte(start.rawValue)
+  }
+
+  fileprivate init(from reader: inout ByteReader) throws(DecodingFailure) {
+    let path = try reader.path("run.path")
+    let splice = TextSplice(
+      offset: try reader.position("run.offset"), old: UTF8String(try reader.string("run.old")),
+      new: UTF8String(try reader.string("run.new")))
+    guard let start = Start(rawValue: try reader.byte("run.start")) else {
+      throw reader.failure(.malformed("is not the start of a run"), "run.start")
+    }
+    self.init(path: path, splice: splice, start: start)
   }
 }
 

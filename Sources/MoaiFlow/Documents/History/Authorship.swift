@@ -39,6 +39,7 @@ struct Authorship: Sendable {
       for field in changes { fields[field.name, default: Authorship(change)].apply(field.patch, as: number) }
     case .lines(let changes):
       splice(changes.map { ($0.line..<$0.line + $0.old.lineCount, $0.new.lineCount) }, as: number)
+    case .text(let changes): splice(changes.map { ($0.lines, $0.newLineCount) }, as: number)
     case .items(let changes):
       var splices: [(old: Range<Int>, count: Int)] = []
       for item in changes {

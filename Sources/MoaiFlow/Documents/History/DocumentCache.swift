@@ -25,10 +25,11 @@ final class DocumentCache: Sendable {
   }
 
   /// Bytes of JSON in a generation. Raising it lets older bases of large documents skip undoing patches.
-  private static let generationBytes = 8 << 20
+  private static let generationBytes = 32 << 20
   private static let overhead = 256
 
   let shownValues = ShownValues()
+  let validValues = ValidValues()
   private let generations = Mutex((newer: Generation(), older: Generation()))
 
   func value(at place: Place) -> StateValue? {

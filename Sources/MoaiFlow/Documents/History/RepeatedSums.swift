@@ -100,7 +100,7 @@ private struct SumChanges {
     switch patch {
     case .replace(let old, let new): add(from: old, to: new, at: path)
     case .fields(let fields): for field in fields { add(field.patch, at: path + [field.name]) }
-    case .lines: break
+    case .lines, .text: break
     case .items(let items):
       for item in items {
         switch item {

@@ -32,10 +32,14 @@ public struct KeySchema: Sendable, Hashable {
   /// The first ten ways in which a value breaks the schema. The result is empty if the value is valid.
   ///
   /// The cost is bounded. A value that would take longer to check has one violation, of the rule `cost`.
-  public func violations(of value: StateValue) -> [SchemaViolation] {
+  public func violations(of value: StateValue) -> [SchemaViolation] { violations(of: value, besideValid: .none) }
+
+  /// - Parameter valid: another value that meets the schema. The parts that both have are not checked again.
+  func violations(of value: StateValue, besideValid valid: StateValue?) -> [SchemaViolation] {
     do {
       let schema = try SchemaCompiler.compile(json, at: .root)
-      return SchemaValidator.violations(of: value, against: schema, within: ValidationBudget(ValidationBudget.limit))
+      return SchemaValidator.violations(
+        of: value, besideValid: valid, against: schema, within: ValidationBudget(ValidationBudget.limit))
     } catch {
       return [SchemaViolation(path: .root, rule: "schema", "cannot be checked until the schema is replaced: \(error)")]
     }

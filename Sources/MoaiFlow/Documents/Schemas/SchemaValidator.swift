@@ -42,15 +42,18 @@ struct SchemaValidator {
     self.budget = budget
   }
 
-  /// - Parameter budget: for each of the two passes.
-  static func violations(of value: StateValue, against schema: CompiledSchema, within budget: ValidationBudget)
-    -> [SchemaViolation]
-  {
+  /// - Parameters:
+  ///   - valid: a value that meets the schema.
+  ///   - budget: for each of the two passes.
+  static func violations(
+    of value: StateValue, besideValid valid: StateValue? = .none, against schema: CompiledSchema,
+    within budget: ValidationBudget
+  ) -> [SchemaViolation] {
     var validator = SchemaValidator(schema: schema, budget: budget)
-    if (try? validator.check(value, by: 0)) == true { return [] }
+    if (try? validator.check(value, by: 0, valid: valid)) == true { return [] }
     var explainer = SchemaValidator(schema: schema, budget: budget)
     explainer.found = []
-    _ = try? explainer.check(value, by: 0)
+    _ = try? explainer.check(value, by: 0, valid: valid)
     if let found = explainer.found, !found.isEmpty { return Array(found.prefix(SchemaViolation.limit)) }
     return [
       SchemaViolation(
@@ -67,13 +70,15 @@ struct SchemaValidator {
     return false
   }
 
-  mutating func check(_ value: StateValue, by node: Node) throws(Exhausted) -> Bool {
+  /// - Parameter valid: a value that is known to meet this node.
+  mutating func check(_ value: StateValue, by node: Node, valid: StateValue? = .none) throws(Exhausted) -> Bool {
+    if let valid, valid == value { return true }
     guard nesting < SchemaValidator.nestingLimit else { throw Exhausted() }
     try budget.spend(SchemaValidator.nodeCost + schema.nodes[node].count)
     nesting += 1
     defer { nesting -= 1 }
     var isValid = true
-    for assertion in schema.nodes[node] where try !check(value, assertion) {
+    for assertion in schema.nodes[node] where try !check(value, assertion, valid: valid) {
       isValid = false
       if case .type = assertion { break }
       if hasEnough { break }
@@ -81,16 +86,27 @@ struct SchemaValidator {
     return isValid
   }
 
-  private mutating func check(_ value: StateValue, _ assertion: CompiledSchema.Assertion) throws(Exhausted) -> Bool {
+  private mutating func check(_ value: StateValue, _ assertion: CompiledSchema.Assertion, valid: StateValue?)
+    throws(Exhausted) -> Bool
+  {
     switch (assertion, value) {
     case (.all(let nodes), _):
-      return try checkEach(nodes) { validator, node throws(Exhausted) in try validator.check(value, by: node) }
-    case (.anyOf(let nodes), _): return try check(value, anyOf: nodes)
-    case (.oneOf(let nodes), _): return try check(value, oneOf: nodes)
+      return try checkEach(nodes) { validator, node throws(Exhausted) in
+        try validator.check(value, by: node, valid: valid)
+      }
+    case (.anyOf(let nodes), _): return try check(value, anyOf: nodes, valid: valid)
+    case (.oneOf(let nodes), _): return try check(value, oneOf: nodes, valid: valid)
     case (.not(let node), _): return try !accepts(value, by: node) || fail("not", "must not be \(value.excerpt)")
     case (.fields(let fields), .object(let object)):
-      return try checkEach(object.fields) { validator, field throws(Exhausted) in try validator.check(field, fields) }
-    case (.items(let prefix, let rest), .array(let items)): return try check(items, prefix: prefix, rest: rest)
+      var earlier = (valid?.objectValue?.fields ?? [])[...]
+      return try checkEach(object.fields) { validator, field throws(Exhausted) in
+        while let next = earlier.first, next.name != field.name, next.name < field.name { earlier.removeFirst() }
+        let old: StateValue? = earlier.first?.name == field.name ? earlier.removeFirst().value : .none
+        if old == .some(field.value) { return true }
+        return try validator.check(field, fields, valid: old)
+      }
+    case (.items(let prefix, let rest), .array(let items)):
+      return try check(items, prefix: prefix, rest: rest, valid: valid?.arrayValue ?? [])
     case (.fieldNames(let node), .object(let object)):
       return try checkEach(object.fields) { validator, field throws(Exhausted) in
         try validator.check(name: field.name, by: node)
@@ -112,7 +128,9 @@ struct SchemaValidator {
 
   // MARK: Parts
 
-  private mutating func check(_ field: StateObject.Field, _ fields: CompiledSchema.Fields) throws(Exhausted) -> Bool {
+  private mutating func check(_ field: StateObject.Field, _ fields: CompiledSchema.Fields, valid: StateValue?)
+    throws(Exhausted) -> Bool
+  {
     try budget.spend(2 + field.name.count / 8)
     path.append(field.name)
     defer { path.removeLast() }
@@ -127,7 +145,9 @@ struct SchemaValidator {
       }
       nodes = [others]
     }
-    return try checkEach(nodes) { validator, node throws(Exhausted) in try validator.check(field.value, by: node) }
+    return try checkEach(nodes) { validator, node throws(Exhausted) in
+      try validator.check(field.value, by: node, valid: valid)
+    }
   }
 
   private mutating func check(name: UTF8String, by node: Node) throws(Exhausted) -> Bool {
@@ -136,15 +156,22 @@ struct SchemaValidator {
     return fail("propertyNames", "has a field whose name \(reason)")
   }
 
-  private mutating func check(_ items: [StateValue], prefix: [Node], rest: Node?) throws(Exhausted) -> Bool {
+  private mutating func check(_ items: [StateValue], prefix: [Node], rest: Node?, valid: [StateValue]) throws(Exhausted)
+    -> Bool
+  {
     if let rest, isNever(rest), items.count > prefix.count {
       return fail("items", "must have at most \(prefix.count) items, but has \(items.count)")
     }
     return try checkEach(0..<(rest == nil ? min(prefix.count, items.count) : items.count)) {
       validator, index throws(Exhausted) in
+      // After an insertion or a removal, an item has its old distance from the end.
+      let shifted = index + valid.count - items.count
+      if min(index, shifted) >= prefix.count, valid[shifted] == items[index] { return true }
       validator.path.append(validator.found == nil ? "" : UTF8String("\(index)"))
       defer { validator.path.removeLast() }
-      return try validator.check(items[index], by: index < prefix.count ? prefix[index] : rest ?? 0)
+      return try validator.check(
+        items[index], by: index < prefix.count ? prefix[index] : rest ?? 0,
+        valid: index < valid.count ? valid[index] : .none)
     }
   }
 
@@ -152,10 +179,12 @@ struct SchemaValidator {
 
   // MARK: Alternatives
 
-  private mutating func accepts(_ value: StateValue, by node: Node) throws(Exhausted) -> Bool {
+  private mutating func accepts(_ value: StateValue, by node: Node, valid: StateValue? = .none) throws(Exhausted)
+    -> Bool
+  {
     let outer = exchange(&found, with: nil)
     defer { found = outer }
-    return try check(value, by: node)
+    return try check(value, by: node, valid: valid)
   }
 
   /// The violations of one subschema. It is empty while the validator only decides.
@@ -168,14 +197,29 @@ struct SchemaValidator {
     return found ?? []
   }
 
-  private mutating func check(_ value: StateValue, anyOf nodes: [Node]) throws(Exhausted) -> Bool {
-    for node in nodes where try accepts(value, by: node) { return true }
+  /// The alternative that a valid container meets, if the types of all others rule it out, as for an optional value.
+  private func alternative(of valid: StateValue?, among nodes: [Node]) throws(Exhausted) -> Node? {
+    guard let valid, valid.objectValue != nil || valid.arrayValue != nil else { return nil }
+    var judge = SchemaValidator(schema: schema, budget: budget)
+    var possible: [Node] = []
+    for node in nodes {
+      let type = schema.nodes[node].first { if case .type = $0 { true } else { false } }
+      if let type, try !judge.checkLeaf(valid, type) { continue }
+      possible.append(node)
+    }
+    return possible.count == 1 ? possible[0] : nil
+  }
+
+  private mutating func check(_ value: StateValue, anyOf nodes: [Node], valid: StateValue?) throws(Exhausted) -> Bool {
+    let met = try alternative(of: valid, among: nodes)
+    for node in nodes where try accepts(value, by: node, valid: node == met ? valid : .none) { return true }
     return try fail("anyOf", value, fittingNoneOf: nodes)
   }
 
-  private mutating func check(_ value: StateValue, oneOf nodes: [Node]) throws(Exhausted) -> Bool {
+  private mutating func check(_ value: StateValue, oneOf nodes: [Node], valid: StateValue?) throws(Exhausted) -> Bool {
+    let met = try alternative(of: valid, among: nodes)
     var count = 0
-    for node in nodes where try accepts(value, by: node) { count += 1 }
+    for node in nodes where try accepts(value, by: node, valid: node == met ? valid : .none) { count += 1 }
     if count == 0 { return try fail("oneOf", value, fittingNoneOf: nodes) }
     return count == 1 || fail("oneOf", "must fit exactly one of the schema's alternatives, but fits \(count)")
   }

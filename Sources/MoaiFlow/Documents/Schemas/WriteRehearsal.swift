@@ -41,12 +41,16 @@ struct WriteRehearsal: Sendable {
   }
 
   /// The verdicts, of which at most one has violations. There are none if another rule refuses the writes.
-  func verdicts() async -> [SchemaVerdict] {
+  func verdicts(_ valid: ValidValues = ValidValues()) async -> [SchemaVerdict] {
     var verdicts: [SchemaVerdict] = []
     var isRefused = false
     for (premise, value) in await MergeLane.run(bytes: size, { values() }) {
       let schema = isRefused ? nil : settings.policy(for: premise.key)?.schema
-      let violations = await MergeLane.run(bytes: value.encodedSize) { schema?.violations(of: value) ?? [] }
+      let bytes = value.encodedSize
+      let violations = await MergeLane.run(bytes: bytes) {
+        schema.map { $0.violations(of: value, besideValid: valid.value(of: premise.key, meeting: $0)) } ?? []
+      }
+      if let schema, violations.isEmpty { valid.note(value, of: premise.key, meeting: schema, bytes: bytes) }
       verdicts.append(SchemaVerdict(premise: premise, violations: violations))
       isRefused = isRefused || !violations.isEmpty
     }

@@ -60,6 +60,13 @@ extension DocumentBase {
     private static let scopeDigits = 8
 
     static func hash(of value: StateValue, in key: StateKey) -> UInt64 {
+      // Released bases hash the whole encoding. A larger value, which they cannot name, uses its objects' digests.
+      guard value.encodedSize <= SwarmLimits.releasedValueBytes else {
+        var hash = StableHash()
+        hash.combine(bytes: Array(key.name.string.utf8))
+        value.digest(into: &hash)
+        return hash.finalize() >> (64 - 4 * hashDigits)
+      }
       var writer = ByteWriter(reservingCapacity: 256)
       writer.string(key.name.string)
       value.encode(into: &writer)

@@ -13,6 +13,12 @@ struct DocumentJob: Sendable {
   var choices: [MergeConflict: MergeConflict.Side] = [:]
   /// Set if the only write is the edit of a copy. ``sights`` then has the value that the edit began with.
   var copyEdit: CopyEditStamp?
+  /// The revision at which the key had the value that a copy's run of typing began with, if that is known.
+  var runBase: Revision?
+  /// The kept write that a conflict of this job replaces, because the job includes it.
+  var supersedes: Revision?
+  /// Whether a conflict ends the job without an entry, so that its caller can try smaller parts.
+  var isTentative = false
 
   /// The keys whose writers take turns, in the order in which they wait: the documents, or all keys if there are none.
   var keys: [StateKey] {

@@ -30,6 +30,12 @@ struct DocumentPlanner: Sendable {
     for (index, write) in job.writes.enumerated() {
       guard let document = write.document, let versions = versions[write.key] else { continue }
       let field = job.field(of: index)
+      let placement = try await placement(ofRunIn: versions)
+      if case .success(let patch)? = placement, let type = versions.snapshot.type {
+        let planned = KeyWrite(key: write.key, PatchWrite(type: type, patch: patch), at: versions.snapshot.revision)
+        writes[index].change = .planned(planned)
+        continue
+      }
       let stored = versions.currentValue()
       let base = try await base(of: document, versions, stored: stored)
       let bytes = max(versions.snapshot.size, document.size)
@@ -40,6 +46,7 @@ struct DocumentPlanner: Sendable {
         }
       }
       var sight = base.sight
+      if case .failure(.contested)? = placement { sight.run?.start = .contested }
       if let ambiguity = base.ambiguity {
         let isSafe = try await MergeLane.run(bytes: bytes) { () throws(SwarmError) in
           guard document.dependsOnBase else { return true }
@@ -84,9 +91,20 @@ struct DocumentPlanner: Sendable {
       undecided.choices = [:]
       return try await DocumentPlanner(author: author, job: undecided, versions: versions, fits: fits).plan()
     }
+    if conflictCount > 0, job.isTentative {
+      throw .refused(.document(.conflict(RefusedMerge(id: nil, conflicts: [], conflictCount: conflictCount))))
+    }
     guard conflictCount == 0 else { return await refusal(conflicts, count: conflictCount, sights) }
     let terms = WriteTerms(settles: job.settles, copyEdit: job.copyEdit)
     return Plan(body: job.body(with: writes), stage: .planned(terms), sent: sent)
+  }
+
+  /// Nil unless the job is a copy's edit.
+  private func placement(ofRunIn versions: DocumentVersions) async throws(SwarmError) -> Result<
+    DocumentPatch, UnplacedRun
+  >? {
+    guard job.copyEdit != nil, let sight = job.sights[versions.snapshot.key] else { return nil }
+    return try await versions.place(sight, from: job.runBase)
   }
 
   private func base(of write: DocumentWrite, _ versions: DocumentVersions, stored: StateValue?) async throws(SwarmError)
@@ -109,7 +127,7 @@ struct DocumentPlanner: Sendable {
     guard depth <= ValueLimits.default.depth || depth <= stored?.depth ?? 0 else {
       throw .invalid(field: field, "\(ValueError.depth(limit: ValueLimits.default.depth))")
     }
-    var patch = PatchWrite(type: type, patch: DocumentPatch(from: stored, to: evaluation.value))
+    var patch = PatchWrite(type: type, patch: DocumentPatch(from: stored, to: evaluation.value).compacted(on: stored))
     guard patch.operationCount <= StatePlanner.operationLimit else {
       throw .invalid(
         field: field, "one write can change at most \(StatePlanner.operationLimit) top-level fields; split it")
@@ -123,8 +141,8 @@ struct DocumentPlanner: Sendable {
     var recipe: PatchWrite.Recipe?
     if sent != value || isAmbiguous {
       // A patch from the base is as small as the author's own edit. One from the result grows with the others' edits.
-      recipe = .init(
-        origin: base.token, patch: DocumentPatch(from: base.token == nil ? value : base.sight.value, to: sent))
+      let origin = base.token == nil ? value : base.sight.value
+      recipe = .init(origin: base.token, patch: DocumentPatch(from: origin, to: sent).compacted(on: origin))
     }
     guard fits(Entry.frameBytes + patch.patch.approximateSize + (recipe?.patch.approximateSize ?? 0)) || recipe == nil
     else { return patch }
@@ -157,7 +175,7 @@ struct DocumentPlanner: Sendable {
       return refusal
     }
     // A settlement that is refused and not kept must leave the first write in place.
-    if refusal.kept != nil { refusal.replaces = job.settles }
+    if refusal.kept != nil { refusal.replaces = job.settles ?? job.supersedes }
     return Plan(body: .write(checks.map { WriteRequest($0.key, change: .planned($0)) }), stage: .conflicted(refusal))
   }
 }

@@ -16,6 +16,8 @@ struct DocumentSight: Sendable, Hashable {
   var followsRejected = false
   /// The value that the author last sent, if the write may repeat a part of it. See ``Merger/earlierWrite``.
   var earlierWrite: StateValue?
+  /// The exact change of ``value``, if the write is a copy's run of typing.
+  var run: TypedRun?
 }
 
 /// The result of merging one document write with the stored value.
@@ -54,6 +56,7 @@ extension DocumentWrite {
     merger.format = key.map(DocumentFormat.init(of:)) ?? .text
     merger.earlierWrite = sight.earlierWrite
     merger.countsRepeats = sight.isFromCopy
+    merger.run = sight.run
     var sight = sight
     var value = stored
     var sent: StateValue?
@@ -76,6 +79,7 @@ extension DocumentWrite {
         if !lost.isEmpty, merger.conflictCount == 0 {
           value = second.merge(sight.value, stored, try written.undoing(lost, field: field))
         }
+        if merger.losesRun(on: stored) { value = stored }
         sent = if case .value(let original) = self.content { original } else { written }
       case .edits(let edits):
         var runner = EditRunner(stored: stored, seen: sight.value, scope: sight.scope, merger: merger)
@@ -125,11 +129,30 @@ extension Merger {
   fileprivate mutating func lostChangesOfFollower(from seen: StateValue?, to written: StateValue) -> [DocumentChange] {
     let found = (conflicts + dropped).prefix(DocumentResult.conflictLimit).map(\.item.path.segments)
     let changes = DocumentPatch.steps(from: seen, to: written).filter { change in
-      !change.onlyInserts && !found.contains { zip($0, change.path.segments).allSatisfy(==) }
+      !change.onlyInserts && !survivesRejection(change)
+        && !found.contains { zip($0, change.path.segments).allSatisfy(==) }
     }
     return changes.filter { change in
       within(change.path, []) { $0.conflict(.followsRejected, change.old, change.old, change.new) } == .stored
     }
+  }
+
+  /// Whether a rule gives the change a meaning that does not depend on the rejected edit.
+  private func survivesRejection(_ change: DocumentChange) -> Bool {
+    let segments = change.path.segments
+    if (0...segments.count).contains(where: { rules.rule(at: Array(segments[..<$0])) == .last }) { return true }
+    if rules.rule(at: segments) == .sum { return change.new?.isNumber == true }
+    return rules.isTyped(change.path) && change.old?.text != nil && change.new?.text != nil
+  }
+
+  /// Reports a run that adds to typing that has met a conflict, unless the merge has found a conflict for it.
+  ///
+  /// - Returns: whether the stored side wins.
+  fileprivate mutating func losesRun(on stored: StateValue?) -> Bool {
+    guard let run, run.start == .continuedAfterConflict, conflictCount == 0, dropped.isEmpty else { return false }
+    let steps = (try? EditTarget(run.path, in: stored))?.steps ?? []
+    let old = StateValue.string(run.splice.old)
+    return within(run.path, steps) { $0.conflict(.followsRejected, old, old, .string(run.splice.new)) } == .stored
   }
 
   /// Reports each part of an ambiguous base that the write removes or reverts, and that its author may not have seen.

@@ -113,8 +113,9 @@ extension EditTarget {
     guard let text = value?.text else { throw failure(value == nil ? .notFound : .wrongType) }
     let offsets = text.offsets(of: old, limit: 2)
     guard offsets.count == 1 else { throw failure(offsets.isEmpty ? .notFound : .notUnique) }
-    return .string(
-      text.withBytes { UTF8String(bytes: Array($0[..<offsets[0]]) + new.string.utf8 + $0[(offsets[0] + old.count)...]) }
-    )
+    guard let result = [TextSplice(offset: offsets[0], old: old, new: new)].applied(to: text) else {
+      throw failure(.notFound)
+    }
+    return .string(result)
   }
 }

@@ -46,6 +46,9 @@ package struct PatchWrite: Sendable, Hashable {
 }
 
 extension StateTable {
+  /// The size from which a document's objects store their measures, so that later edits need not walk them.
+  private static let measuredBytes = 8 << 10
+
   /// Turns a patch into operations on the key's top-level parts, so that readers of changes see an ordinary write.
   ///
   /// The operations have no base. They therefore also replace the hidden concurrent writes of those parts.
@@ -56,18 +59,24 @@ extension StateTable {
   ) throws(StateRefusal) -> KeyWrite {
     func shown(_ part: Part) -> StateValue? { live.flatMap { keys[$0].record.writes(of: part).shownValue(agents) } }
     if let live, keys[live].record.header.type != write.type { throw .changedSincePlanned(key) }
+    let isLarge = live.map { keys[$0].record.viewSize > StateTable.measuredBytes } ?? false
+    func patched(_ part: Part, by patch: DocumentPatch) throws(DocumentPatch.Mismatch) -> StateValue? {
+      var value = try patch.applied(to: shown(part))
+      if isLarge { value?.measure() }
+      return value
+    }
     var operations: [StateOperation] = []
     do throws(DocumentPatch.Mismatch) {
       switch (write.type, write.patch) {
       case (.map, .fields(let changes)) where live != nil:
         for change in changes {
           let part = Part.field(change.name)
-          operations.append(part.operation(showing: try change.patch.applied(to: shown(part))))
+          operations.append(part.operation(showing: try patched(part, by: change.patch)))
         }
       case (.map, .replace(nil, .object(let object))) where live == nil:
         operations = object.fields.map { .put(field: $0.name, $0.value) }
       case (.register, let patch):
-        guard let value = try patch.applied(to: shown(.whole)) else { throw DocumentPatch.Mismatch() }
+        guard let value = try patched(.whole, by: patch) else { throw DocumentPatch.Mismatch() }
         operations = [.assign(value)]
       default: throw DocumentPatch.Mismatch()
       }

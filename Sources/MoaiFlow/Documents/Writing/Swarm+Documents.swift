@@ -44,7 +44,8 @@ extension Swarm {
       planned.demands = request.hasDocuments ? [] : request.demands
       planned.stage = plan.stage
       if plan.hasSchema, case .planned(var terms) = plan.stage {
-        terms.verdicts = try await drive(RehearsalOperation(planned, id: id, hash: hash))?.verdicts() ?? []
+        terms.verdicts =
+          try await drive(RehearsalOperation(planned, id: id, hash: hash))?.verdicts(documentCache.validValues) ?? []
         planned.stage = .planned(terms)
       }
       let aftermath = try await drive(RequestOperation(planned, id: id, hash: hash, readsBack: readsBack))
@@ -62,11 +63,7 @@ extension Swarm {
     guard let snapshots = try await drive(SnapshotOperation(job: job, request: request, id: id, hash: hash)) else {
       return nil
     }
-    let versions = snapshots.documents.map { snapshot in
-      DocumentVersions(snapshot: snapshot, journal: journal, cache: documentCache) { revision throws(SwarmError) in
-        try await self.replay(to: revision)
-      }
-    }
+    let versions = snapshots.documents.map(versions(of:))
     let planner = DocumentPlanner(
       author: request.author, job: job, versions: Dictionary(versions.map { ($0.snapshot.key, $0) }) { $1 },
       fits: { [options] in options.refusal(ofBytes: $0) == nil })
@@ -76,6 +73,12 @@ extension Swarm {
       return plan
     } catch {
       throw await machineError(error, of: id, by: request.author)
+    }
+  }
+
+  nonisolated func versions(of snapshot: DocumentSnapshot) -> DocumentVersions {
+    DocumentVersions(snapshot: snapshot, journal: journal, cache: documentCache) { revision throws(SwarmError) in
+      try await self.replay(to: revision)
     }
   }
 

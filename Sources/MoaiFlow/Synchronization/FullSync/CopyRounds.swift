@@ -154,6 +154,12 @@ extension Swarm {
 
   /// Handles another hub's message about copies.
   func takeCopyMessage(_ message: SyncMessage) async {
+    if case .watchCopies(let stream, let openings) = message {
+      // A copy must not go back to an older value.
+      if machine.copyFeeds.isConnected(stream) { try? await catchUp(isLinearizable: false) }
+      return watch(openings, on: stream, forwards: false)
+    }
+    if case .unwatchCopies(let stream, let copies) = message { return unwatch(copies, on: stream, forwards: false) }
     if case .copiesConfirmed(let request, let copies) = message {
       return step { $0.copyRounds.stopWaiting(for: copies, in: request) }
     }

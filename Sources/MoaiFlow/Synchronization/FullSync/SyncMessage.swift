@@ -21,6 +21,9 @@ enum SyncMessage: Sendable, Hashable {
   /// Has copies confirm, once their hub has applied the entry `result`.
   case askCopies(CommandID, StateKey, result: Revision?, [ReplicaID])
   case copiesConfirmed(CommandID, [ReplicaID])
+  /// Opens read-only copies at the hub that has the stream.
+  case watchCopies(CopyStreamID, [CopyOpening])
+  case unwatchCopies(CopyStreamID, [ReplicaID])
 
   enum Answer: Sendable, Hashable {
     case state(SyncResponse)
@@ -32,7 +35,7 @@ enum SyncMessage: Sendable, Hashable {
 extension SyncMessage {
   var isAboutCopies: Bool {
     switch self {
-    case .askCopies, .copiesConfirmed: true
+    case .askCopies, .copiesConfirmed, .watchCopies, .unwatchCopies: true
     default: false
     }
   }
@@ -78,6 +81,14 @@ extension SyncMessage {
       writer.byte(8)
       writer.id(request)
       writer.list(copies) { $1.fixed64($0.rawValue) }
+    case .watchCopies(let stream, let openings):
+      writer.byte(9)
+      writer.fixed64(stream)
+      writer.list(openings) { $0.encode(into: &$1) }
+    case .unwatchCopies(let stream, let copies):
+      writer.byte(10)
+      writer.fixed64(stream)
+      writer.list(copies) { $1.fixed64($0.rawValue) }
     }
   }
 
@@ -110,6 +121,9 @@ extension SyncMessage {
       let result = try reader.bool("sync.result") ? try reader.revision("sync.result") : nil
       self = .askCopies(request, key, result: result, try reader.copyIDs())
     case 8: self = .copiesConfirmed(try reader.id(), try reader.copyIDs())
+    case 9:
+      self = .watchCopies(try reader.fixed64("sync.stream"), try reader.list("sync.copies", CopyOpening.init(from:)))
+    case 10: self = .unwatchCopies(try reader.fixed64("sync.stream"), try reader.copyIDs())
     case let kind: throw reader.failure(.malformed("\(kind) is not a message"), "sync")
     }
   }

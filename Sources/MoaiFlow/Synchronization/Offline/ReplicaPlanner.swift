@@ -122,7 +122,8 @@ struct ReplicaPlanner {
   }
 
   private func check(_ value: StateValue, field: String, isPart: Bool = false) throws(ReplicaError) {
-    var limits = ValueLimits(encodedBytes: state.settings.limits.valueBytes)
+    // A delta must fit into one request, so an operation's value has the default limit in every swarm.
+    var limits = ValueLimits(encodedBytes: min(state.settings.limits.valueBytes, ValueLimits.default.encodedBytes))
     if isPart { limits.depth -= 1 }
     do { try limits.check(value) } catch { throw .invalid(field: field, "\(error)") }
   }

@@ -2,7 +2,9 @@ import MoaiCRDT
 
 extension SwarmMachine {
   /// Refuses a delta that no replica of ours would make: such bytes are not worth an entry.
-  func check(_ delta: ReplicaDelta) throws(SwarmError) {
+  ///
+  /// - Parameter valueLimits: the limits of each operation's value.
+  func check(_ delta: ReplicaDelta, valueLimits: ValueLimits = .default) throws(SwarmError) {
     guard !delta.writes.isEmpty else { throw .invalid(field: "/deltas/ops", "must have at least one operation") }
     guard delta.writes.allSatisfy({ $0.base == nil && $0.condition == nil }) else {
       throw .invalid(field: "/deltas/ops", "a write of a delta cannot have a base of its own")
@@ -18,7 +20,7 @@ extension SwarmMachine {
     // The settings of the swarm may be stricter; what they refuse is kept, so that the deltas behind it go on.
     for operation in delta.writes.flatMap(\.operations) {
       guard let value = operation.value else { continue }
-      var limits = ValueLimits(encodedBytes: SwarmLimits.maximumValueBytes)
+      var limits = valueLimits
       // A field or an element is one level inside the key's value.
       if operation.type != .register { limits.depth -= 1 }
       do { try limits.check(value) } catch { throw .invalid(field: "/deltas/ops", "\(error)") }

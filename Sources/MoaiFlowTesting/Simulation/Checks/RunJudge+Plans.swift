@@ -11,7 +11,10 @@ extension RunJudge {
     // `DocumentLedger` checks what a merge made of the request.
     guard !entry.isAboutDocuments else { return }
     switch (command.request.body, entry.command) {
-    case (.settings(let asked), .settings(.replace(let planned))):
+    case (.settings(var asked), .settings(.replace(let planned))):
+      if !asked.limits.choosesValueBytes {
+        asked.limits.valueBytes = max(asked.limits.valueBytes, planned.limits.valueBytes)
+      }
       if asked != planned { violation("plan", "entry \(revision) replaces the settings by others than asked for") }
     case (.write(let asked), .state(.write(let planned))):
       judgePlan(of: planned, asked, at: revision, epoch, model)

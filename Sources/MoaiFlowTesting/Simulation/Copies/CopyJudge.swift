@@ -22,9 +22,16 @@ struct CopyJudge {
     let lost: [LostEdit]
   }
 
+  struct Edit {
+    /// The values of a document. Nil for any other kind of copy.
+    let before: StateValue?
+    let after: StateValue?
+    let neverConflicts: Bool
+  }
+
   struct Seen {
     /// Each copy's edits, in the order of their numbers.
-    var edits: [ReplicaID: [(intent: DocumentIntent, neverConflicts: Bool)]] = [:]
+    var edits: [ReplicaID: [Edit]] = [:]
     var rejectionsHeard: [ReplicaID: Int] = [:]
     var closed: Set<ReplicaID> = []
     var agreements: [Agreement] = []
@@ -86,25 +93,29 @@ struct CopyJudge {
     let outcome = replay.state.apply(
       entry, revision: stored.revision, appendedAt: stored.appendedAt, payloadHash: stored.payload.simulationHash
     ).outcome
-    guard let stamp = entry.action.copyEdit, !outcome.isRepeat, !outcome.result.skipsCopyEdit else { return }
+    guard let stamp = entry.action.copyEdit, !outcome.isRepeat, stamp.isDecided(by: outcome.result) else { return }
     let name = "entry \(stored.revision), edit \(stamp.number) of copy \(stamp.copy)"
-    if replay.decided[stamp.copy, default: [:]].updateValue(stored.revision, forKey: stamp.number) != nil {
+    for number in stamp.start...stamp.number
+    where replay.decided[stamp.copy, default: [:]].updateValue(stored.revision, forKey: number) != nil {
       violation("\(name) was decided before")
     }
-    guard let edit = seen.edits[stamp.copy]?.dropFirst(Int(stamp.number) - 1).first else {
+    let run = (seen.edits[stamp.copy] ?? []).dropFirst(Int(stamp.start) - 1).prefix(Int(stamp.count))
+    guard run.count == stamp.count, let first = run.first, let last = run.last else {
       return violation("\(name) was never made")
     }
     if let refusal = outcome.result.copyEditRefusal {
       replay.rejections[stamp.copy, default: 0] += 1
       statistics.refused += 1
       // A restore can take away what an append builds on.
-      if edit.neverConflicts, eras.count == 1 { violation("\(name) cannot conflict, but was rejected: \(refusal)") }
+      if run.contains(where: \.neverConflicts), eras.count == 1 {
+        violation("\(name) cannot conflict, but was rejected: \(refusal)")
+      }
       return
     }
     let after = entry.keys.first.flatMap { replay.state.reading(of: $0)?.value }
     if case .replica(.delta(let delta)) = entry.command {
       noteLosses(by: delta, at: stored.revision, leaving: after, &replay)
-    } else if let problem = edit.intent.violation(from: before, to: after) {
+    } else if let problem = DocumentIntent(from: first.before, to: last.after).violation(from: before, to: after) {
       violation("\(name) \(problem)", rule: "§4.13")
     }
   }

@@ -124,8 +124,9 @@ final class CopyWorld: Sendable {
         let before = value
         let neverConflicts = change(&value, &workload, name)
         guard (before as? StateValue).map({ $0 != value as? StateValue }) ?? true else { return }
-        let intent = DocumentIntent(from: before as? StateValue, to: value as? StateValue)
-        seen.withLock { $0.edits[id, default: []].append((intent, neverConflicts)) }
+        let edit = CopyJudge.Edit(
+          before: before as? StateValue, after: value as? StateValue, neverConflicts: neverConflicts)
+        seen.withLock { $0.edits[id, default: []].append(edit) }
       }
     }
     return Copy(

@@ -51,7 +51,8 @@ final class SimulatedCopyClient: CopyHost, ForwardingConnection {
         if host.isRunning(generation) { await feed.close(isGone: true) }
         return
       }
-      events = next
+      events = []
+      for await event in next { events.append(event) }
     }
     // The connection is silent. The hub notices that long after the client has connected again.
     courier.send { [clock] in

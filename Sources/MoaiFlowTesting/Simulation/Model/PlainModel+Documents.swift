@@ -63,6 +63,12 @@ extension PlainModel {
       items.replaceSubrange(index..<index + old.count, with: change.new?.arrayValue ?? [])
       return .array(items)
     }
+    if let offset = change.offset, let text = value?.stringValue, let old = change.old?.stringValue {
+      let bytes = Array(text.utf8)
+      guard bytes.dropFirst(offset).starts(with: old.utf8) else { throw .other }
+      let new = bytes.prefix(offset) + (change.new?.stringValue ?? "").utf8 + bytes.dropFirst(offset + old.utf8.count)
+      return StateValue(String(decoding: new, as: UTF8.self))
+    }
     if let line = change.line, let text = value?.stringValue, let old = change.old?.stringValue {
       let head = text.split(separator: "\n", omittingEmptySubsequences: false).prefix(line - 1).map { $0 + "\n" }
         .joined()

@@ -140,6 +140,7 @@ struct PlainModel {
   /// Applies the next entry of a journal.
   mutating func apply(_ entry: Entry, appendedAt: Int64) -> PlainVerdict {
     revision += 1
+    if revision == 1, entry.startsLargeSwarm { settings.limits.valueBytes = SwarmLimits.maximumValueBytes }
     standings = tasks.map(\.standing)
     defer {
       for index in tasks.indices where index >= standings.count || tasks[index].standing != standings[index] {

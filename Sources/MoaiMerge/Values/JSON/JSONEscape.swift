@@ -25,19 +25,30 @@ package enum JSONEscape {
 
   /// Bytes of the string with its quotation marks and escapes.
   package static func quotedSize(_ text: UTF8String) -> Int {
-    let bytes = text.string.utf8
-    return text.count + 2 + (bytes.withContiguousStorageIfAvailable(addedSize) ?? addedSize(Array(bytes)))
+    text.count + 2 + text.withBytes(addedSize)
   }
 
-  /// Bytes that the escapes add.
-  private static func addedSize(_ bytes: some Collection<UInt8>) -> Int {
-    // Every stored value is measured, and few have an escape. Without a branch the compiler looks at many bytes at once: eight times as fast.
-    var isNeededSomewhere: UInt8 = 0
-    for byte in bytes {
-      isNeededSomewhere |= (byte < 0x20 ? 1 : 0) | (byte == 0x22 ? 1 : 0) | (byte == backslash ? 1 : 0)
+  /// The bytes that the escapes add.
+  private static func addedSize(_ bytes: Bytes) -> Int {
+    var size = 0
+    var offset = 0
+    while offset < bytes.count {
+      // Most bytes need no escape, so it skips eight at a time.
+      if offset + 8 <= bytes.count {
+        let word = bytes.word(at: offset)
+        if (word & 0xE0E0_E0E0_E0E0_E0E0).marks(of: 0) | word.marks(of: 0x22) | word.marks(of: backslash) == 0 {
+          offset += 8
+          continue
+        }
+      }
+      let end = min(offset + 8, bytes.count)
+      while offset < end {
+        let byte = bytes[offset]
+        if isNeeded(byte) { size += byte >= 0x20 || byte >= 0x08 && byte <= 0x0D && byte != 0x0B ? 1 : 5 }
+        offset += 1
+      }
     }
-    guard isNeededSomewhere != 0 else { return 0 }
-    return bytes.reduce(0) { isNeeded($1) ? $0 + text($1).count - 1 : $0 }
+    return size
   }
 
   private static let backslash: UInt8 = 0x5C

@@ -9,6 +9,8 @@ public struct JSONLimits: Hashable, Sendable {
   public var elements: Int
 
   public static let deepest = 512
+  /// The elements in the largest value of a key, and in a request around it.
+  package static let valueElements = ValueLimits.largestBytes / 2 + 100_000
 
   public init(bytes: Int = 16 * 1024 * 1024, depth: Int = 128, elements: Int = 1_000_000) {
     self.bytes = bytes

@@ -67,6 +67,8 @@ struct CopyReports {
   /// A reader that leaves its loop does not unsubscribe.
   private var readers: [WeakReference<Mailbox<CopyChange>>] = []
 
+  var hasReaders: Bool { !readers.isEmpty }
+
   mutating func subscribe(_ mailbox: Mailbox<CopyChange>) {
     var reader = WeakReference<Mailbox<CopyChange>>()
     reader.object = mailbox

@@ -68,7 +68,7 @@ extension Swarm: CopyHost {
     var failure: SwarmError?
     reading: while true {
       switch await feed.take() {
-      case .events(let events): for event in events { await receive(event) }
+      case .events(let events): for await event in events { await receive(event) }
       case .nothing: continue
       case .interrupted: break reading
       case .ended(let error):

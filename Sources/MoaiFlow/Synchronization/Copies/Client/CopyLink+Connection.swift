@@ -121,6 +121,7 @@ extension CopyLink {
   private func take(_ update: CopyUpdate, for id: ReplicaID) {
     guard let member = members[id], active.contains(id) else { return }
     let pending = member.state.value.pending.count
+    let before = member.reports.hasReaders ? member.state.value.confirmed : .none
     let rejected: [CopyValue.Edit]
     do { rejected = try member.state.take(update) } catch {
       if case .permanent(let reason) = error { stop(id, .failed(reason)) } else { reconnect() }
@@ -131,13 +132,16 @@ extension CopyLink {
       member.phase = .open
       member.waiters[0]?.end(.woken)
     }
-    var change = CopyChange(patch: update.patch, cursor: update.cursor)
+    var change = CopyChange(
+      patch: member.reports.hasReaders ? update.patch.inWholeLines(on: update.isReset ? .none : before) : [],
+      cursor: update.cursor)
     change.agent = update.agent
     change.isOwn = member.state.value.pending.count < pending
     change.lost = update.lost
     change.combined = update.combined
     change.rejection = rejected.isEmpty ? nil : update.rejection?.refusal
     member.reports.note(change, rejecting: rejected, of: member.state.key)
+    member.settleTickets(rejected: rejected, for: change.rejection)
     schedule(id)
   }
 
@@ -166,7 +170,7 @@ extension CopyLink {
     }
     while let id = connection.due.popFirst() {
       connection.isDue.remove(id)
-      guard active.contains(id), let member = members[id],
+      guard active.contains(id), let member = members[id], !pauses(member),
         let edits = member.state.nextRequest(at: settings.monotonic())
       else { continue }
       return await send(edits, of: member)
@@ -175,15 +179,33 @@ extension CopyLink {
     return nil
   }
 
-  /// Opens the copies that have the same agent as this one.
+  /// Whether a copy's run should grow before it is sent. A timer then gives the copy its next turn.
+  private func pauses(_ member: Member) -> Bool {
+    // An embedded swarm has no traffic to save.
+    let pause = settings.isInProcess ? 0 : member.state.pause(at: settings.monotonic())
+    guard pause > 0, !member.isPaused else { return pause > 0 }
+    member.isPaused = true
+    Task { [id = member.state.id] in
+      try? await settings.clock.sleep(for: .milliseconds(pause))
+      members[id]?.isPaused = false
+      schedule(id)
+    }
+    return true
+  }
+
+  /// Opens the copies that have the same agent and kind as this one.
   private func open(like first: Member, on stream: CopyStreamID) async -> Bool {
-    let group = connection.unopened.compactMap { members[$0] }.filter { $0.agent == first.agent && $0.via == first.via }
-      .prefix(CopyCommand.limit)
+    let group = connection.unopened.compactMap { members[$0] }.filter {
+      $0.agent == first.agent && $0.via == first.via && $0.isReadOnly == first.isReadOnly
+    }
+    .prefix(CopyCommand.limit)
     let ids = Set(group.map(\.state.id))
     do throws(SwarmError) {
+      let openings = group.map(\.state.opening)
       try await host.run(
-        .openCopies(
-          group.map(\.state.opening), on: stream, by: first.agent, via: first.via, isInProcess: settings.isInProcess))
+        first.isReadOnly
+          ? .watchCopies(openings, on: stream)
+          : .openCopies(openings, on: stream, by: first.agent, via: first.via, isInProcess: settings.isInProcess))
     } catch {
       for member in group {
         if error.isTransient { member.endWaits(with: error) } else { stop(member.state.id, .failed(error)) }
@@ -226,6 +248,7 @@ extension CopyLink {
         guard let cursor = member.state.cursor else { break }
         let change = CopyChange(patch: [], cursor: cursor, isOwn: true, rejection: refusal)
         member.reports.note(change, rejecting: [edit], of: member.state.key)
+        member.settleTickets(rejected: [edit], for: refusal)
       }
     }
     return true

@@ -11,13 +11,20 @@ package actor CopyLink {
 
     let agent: AgentID
     let via: AgentID?
+    let isReadOnly: Bool
     var state: CopyState
     var phase = Phase.opening
-    /// The callers that wait for the opening (under 0) or for a flush.
+    /// The callers that wait for the opening (under 0), a flush (above 0) or an edit's outcome (below 0).
     var waiters: [Int: Waiter] = [:]
+    /// The pending edits that have a handle, oldest first.
+    var tickets: [(number: UInt64, ticket: EditTicket)] = []
+    var ticketWaits = 0
+    /// Whether a timer will give the copy its next turn.
+    var isPaused = false
     var reports = CopyReports()
 
-    init(_ state: CopyState, agent: AgentID, via: AgentID?) {
+    init(_ state: CopyState, agent: AgentID, via: AgentID?, isReadOnly: Bool) {
+      self.isReadOnly = isReadOnly
       self.state = state
       self.agent = agent
       self.via = via
@@ -41,9 +48,11 @@ package actor CopyLink {
     settings = host.copySettings
   }
 
-  func open(_ key: StateKey, type: CRDTType?, for agent: AgentID, via: AgentID?) async throws(SwarmError) -> ReplicaID {
+  func open(_ key: StateKey, type: CRDTType?, for agent: AgentID, via: AgentID?, isReadOnly: Bool = false)
+    async throws(SwarmError) -> ReplicaID
+  {
     let id = ReplicaID(settings.newID())
-    let member = Member(CopyState(id: id, key: key, type: type), agent: agent, via: via)
+    let member = Member(CopyState(id: id, key: key, type: type), agent: agent, via: via, isReadOnly: isReadOnly)
     members[id] = member
     active.insert(id)
     connect(id)
@@ -66,6 +75,9 @@ package actor CopyLink {
   {
     let member = try member(id)
     guard case .open = member.phase else { throw .closed }
+    guard !member.isReadOnly else {
+      throw .invalid(field: "", "this copy of \(member.state.key) is read-only; open it with copy(of:) to edit it")
+    }
     try change(&member.state, settings.monotonic())
     schedule(id)
   }
@@ -109,7 +121,7 @@ package actor CopyLink {
     member.reports.subscribe(mailbox)
   }
 
-  private func member(_ id: ReplicaID) throws(SwarmError) -> Member {
+  func member(_ id: ReplicaID) throws(SwarmError) -> Member {
     guard let member = members[id] else { throw .closed }
     if case .failed(let error) = member.phase { throw error }
     return member
@@ -118,13 +130,14 @@ package actor CopyLink {
   private func synchronize(_ member: Member) async throws(SwarmError) {
     if case .failed(let error) = member.phase { throw error }
     if case .closed = member.phase { throw .closed }
+    guard !member.isReadOnly else { return }
     let flush = member.state.beginFlush()
     defer { member.state.cancelFlush(flush) }
     schedule(member.state.id)
     try await wait(for: flush, of: member)
   }
 
-  private func wait(for number: Int, of member: Member) async throws(SwarmError) {
+  func wait(for number: Int, of member: Member) async throws(SwarmError) {
     let waiter = Waiter()
     member.waiters[number] = waiter
     defer { member.waiters[number] = nil }
@@ -143,8 +156,12 @@ package actor CopyLink {
     let failure: SwarmError? = if case .failed(let error) = end { error } else { nil }
     member.endWaits(with: failure ?? .closed)
     member.reports.end(failure)
-    return Task { [host, agent = member.agent, via = member.via] in
-      try? await host.run(.closeCopies([id], by: agent, via: via))
+    return Task { [host, agent = member.agent, via = member.via, isReadOnly = member.isReadOnly] in
+      if !isReadOnly {
+        try? await host.run(.closeCopies([id], by: agent, via: via))
+      } else if let stream = connection.stream {
+        try? await host.run(.unwatchCopies([id], on: stream))
+      }
       if active.isEmpty { disconnect() }
     }
   }

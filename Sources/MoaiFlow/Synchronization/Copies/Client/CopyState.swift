@@ -7,6 +7,8 @@ package struct CopyState: Sendable {
   /// The most edits that may wait for the swarm.
   static let editLimit = 10_000
   private static let requestBytes = 1 << 20
+  /// The milliseconds between the requests of a run. Raising it saves entries and traffic, and delays the text.
+  private static let runInterval: Int64 = 15
 
   /// The reasons why a copy cannot take an update.
   package enum Failure: Error {
@@ -43,6 +45,7 @@ package struct CopyState: Sendable {
   /// The edits up to this one go one at a time, because a request with them was unreadable.
   private var singleUpTo: UInt64 = 0
   private var omitsBase = false
+  private var lastRequestTime: Int64?
 
   private var flushes: [Flush] = []
   private var flushCount = 0
@@ -66,9 +69,11 @@ package struct CopyState: Sendable {
   }
 
   /// Records an edit of a document.
-  package mutating func edit(to new: StateValue) throws(SwarmError) {
+  ///
+  /// - Parameter exact: the edit's only step, if an editor knows it.
+  package mutating func edit(to new: StateValue, exact: DocumentChange? = nil) throws(SwarmError) {
     try checkRoom()
-    try value.addPatch(to: new)
+    try value.addPatch(to: new, exact: exact)
   }
 
   private func checkRoom() throws(SwarmError) {
@@ -99,15 +104,20 @@ package struct CopyState: Sendable {
     if let type = update.type, !value.fits(type) {
       throw .permanent(.refused(.state(.typeMismatch(key, holds: type, asked: value.type ?? .map))))
     }
-    do { try value.confirm(update.patch, isReset: update.isReset) } catch {
+    if let policy = update.policy { value.policy = policy }
+    let rejected: [CopyValue.Edit]
+    do {
+      rejected = try value.confirm(
+        update.patch, isReset: update.isReset, decided: update.decided ?? 0,
+        rejecting: update.rejection.map { $0.first..<max($0.first, $0.last + 1) })
+    } catch {
       wantsWholeValue = true
       throw .misfit
     }
     cursor = update.cursor
     isOpen = true
     wantsWholeValue = false
-    guard let decided = update.decided else { return [] }
-    return value.decide(upTo: decided, rejecting: update.rejection.map { $0.first..<max($0.first, $0.last + 1) })
+    return rejected
   }
 
   package mutating func takeSync(_ request: CommandID) {
@@ -127,6 +137,14 @@ package struct CopyState: Sendable {
 
   // MARK: Requests
 
+  /// The milliseconds for which the next request should wait, so that it carries more of a run.
+  package func pause(at time: Int64) -> Int64 {
+    guard value.pending.first?.continuesRun == true, flushes.isEmpty, !syncs.contains(where: \.isDue),
+      let lastRequestTime
+    else { return 0 }
+    return max(0, lastRequestTime + Self.runInterval - time)
+  }
+
   /// The next request, if the copy has one. It stays in flight until ``take(_:)-(CopyReceipt)`` or ``fail(with:)``.
   package mutating func nextRequest(at time: Int64) -> CopyEdits? {
     guard isOpen, request == nil, value.hasDecided(awaited) else { return nil }
@@ -140,6 +158,7 @@ package struct CopyState: Sendable {
         at: time)
       request = CopyEdits(base: omitsBase || value.type != nil ? nil : cursor, edits: edits)
       sent = max(sent, edits.last?.number ?? 0)
+      lastRequestTime = time
     }
     return request
   }
@@ -175,9 +194,7 @@ package struct CopyState: Sendable {
     case .invalid(_, let problem):
       guard let last = failed.edits.last else { return .stop }
       singleUpTo = max(singleUpTo, last.number)
-      guard failed.edits.count == 1,
-        let edit = value.decide(upTo: last.number, rejecting: last.number..<last.number + 1).first
-      else { return .resend }
+      guard failed.edits.count == 1, let edit = value.reject(last.number) else { return .resend }
       return .rejected(edit, .copy(.invalidEdit(key, problem)))
     default: return error.isTransient ? .retryLater : .stop
     }

@@ -13,8 +13,15 @@ package struct CopyValue: Sendable {
     /// The value that a patch began with. Nil if that is the previous edit's result, which saves keeping every version.
     var start: Boxed<StateValue?>?
     var followsRejected = false
+    /// The patch, moved past the changes that have arrived since. Nil if the copy keeps the held paths as they were.
+    var preview: [DocumentChange]?
+    /// Whether another agent has removed some of the typed text that it removes.
+    var isContested = false
+    /// Whether it starts or ends where the previous edit left off.
+    var continuesRun = false
 
     var operations: [StateOperation] { if case .operations(let operations, _, _) = content { operations } else { [] } }
+    var steps: [DocumentChange] { if case .patch(let steps, _) = content { steps } else { [] } }
     var paths: [DocumentPath] { if case .patch(_, let paths) = content { paths } else { [] } }
   }
 
@@ -22,10 +29,19 @@ package struct CopyValue: Sendable {
   package let type: CRDTType?
   package private(set) var confirmed: StateValue?
   /// Oldest first.
-  private(set) var pending: ArraySlice<Edit> = []
+  var pending: ArraySlice<Edit> = []
+  /// The paths that pending edits without a preview hold, unless those edits follow a rejected one.
+  var keptPaths = HeldPaths()
+  var policy = CopyPolicy()
+  /// Where the copy's last edit has left off in a text, as an empty text step.
+  var runEnd: DocumentChange?
   private(set) var lastNumber: UInt64 = 0
-  private var preview: StateValue?
-  private var isPreviewCurrent = true
+  private var shownValue: StateValue?
+  private var isShownCurrent = true
+  /// False if the shown value has changed by other steps than those that ``runEnd`` has followed.
+  private var isRunEndCurrent = true
+  /// The shown value has at most this size, so that only an edit near the limit must measure it.
+  private var sizeBound = 0
   /// The result of the newest patch.
   private var lastResult: StateValue?
 
@@ -35,21 +51,20 @@ package struct CopyValue: Sendable {
 
   func hasDecided(_ number: UInt64) -> Bool { pending.first.map { $0.number > number } ?? true }
 
-  /// The value that the program sees. It is computed on demand, so that a backlog drains in linear time.
+  /// The value that the program sees. It is computed on demand.
   mutating func shown() -> StateValue? {
-    if isPreviewCurrent { return preview }
-    isPreviewCurrent = true
-    guard type == nil else {
+    if isShownCurrent { return shownValue }
+    isShownCurrent = true
+    let old = shownValue
+    if type == nil {
+      shownValue = valueWithPreviews(keeping: old)
+      if let runEnd, !isRunEndCurrent { self.runEnd = runEnd.following(from: old, to: shownValue, policy) }
+    } else {
       // If the edits overflow a counter now, the swarm will reject them.
-      preview = StateValue.applying(pending.flatMap(\.operations), to: confirmed) ?? confirmed
-      return preview
+      shownValue = StateValue.applying(pending.flatMap(\.operations), to: confirmed) ?? confirmed
     }
-    var value = confirmed
-    for path in Set(pending.lazy.filter { !$0.followsRejected }.flatMap(\.paths)) {
-      StateValue.graft(preview, onto: &value, at: path.segments[...])
-    }
-    preview = value
-    return preview
+    isRunEndCurrent = true
+    return shownValue
   }
 
   // MARK: Edits
@@ -62,26 +77,46 @@ package struct CopyValue: Sendable {
     guard operations.allSatisfy({ $0.type == type }), let value = StateValue.applying(operations, to: shown()) else {
       throw .invalid(field: "/value", "the edit does not fit a \(type?.rawValue ?? "document")")
     }
-    do { try ValueLimits().check(value) } catch { throw .invalid(field: "/value", "\(error)") }
+    try value.checkAsDocument(field: "/value")
+    try checkSize(of: value, adding: .max / 2)
     lastNumber += 1
     pending.append(Edit(number: lastNumber, content: .operations(operations, base: base, time: time)))
-    preview = value
+    shownValue = value
   }
 
-  /// The swarm checks the size, so that an edit costs only what it changes.
-  mutating func addPatch(to new: StateValue) throws(SwarmError) {
+  /// - Parameter exact: the edit's only step, if an editor knows it.
+  mutating func addPatch(to new: StateValue, exact: DocumentChange? = nil) throws(SwarmError) {
     let old = shown()
     guard new != old ?? [:] else { return }
-    let steps = DocumentPatch.steps(from: old, to: new)
+    var steps = exact.map { [$0] } ?? DocumentPatch.textSteps(from: old, to: new, isTyped: policy.isTyped)
     for step in steps {
       try step.new?.checkAsDocument(field: "/value", below: min(step.path.segments.count, ValueLimits.default.depth))
     }
+    try checkSize(of: new, adding: steps.sizeBound)
+    let continuesRun = steps.count == 1 && runEnd.map(steps[0].touches) == true
+    if continuesRun, policy.isTyped(steps[0].path) { steps[0].continuesRun = true }
+    runEnd = steps.count == 1 ? steps[0].end : nil
     lastNumber += 1
-    let paths = Set(steps.map { $0.path.beforeFirstList(in: old) })
+    let paths = Array(Set(steps.map { $0.path.beforeFirstList(in: old) }))
     let start: Boxed<StateValue?>? = !pending.isEmpty && old == lastResult ? nil : .value(old)
-    pending.append(Edit(number: lastNumber, content: .patch(steps, holding: Array(paths)), start: start))
-    preview = new
+    pending.append(
+      Edit(
+        number: lastNumber, content: .patch(steps, holding: paths), start: start,
+        preview: keptPaths.overlaps(paths) ? nil : steps, continuesRun: continuesRun))
+    if keptPaths.overlaps(paths) { keptPaths.insert(paths) }
+    shownValue = new
     lastResult = new
+  }
+
+  /// Refuses an edit that makes the value larger than the swarm allows.
+  ///
+  /// - Parameter growth: an upper bound of the bytes that the edit adds.
+  private mutating func checkSize(of new: StateValue, adding growth: Int) throws(SwarmError) {
+    let size = sizeBound + growth <= policy.valueBytes ? sizeBound + growth : new.encodedSize
+    guard size <= policy.valueBytes || size <= shownValue?.encodedSize ?? 0 else {
+      throw .invalid(field: "/value", "\(ValueError.encodedBytes(size, limit: policy.valueBytes))")
+    }
+    sizeBound = size
   }
 
   /// The oldest pending edits, as a request has them.
@@ -91,14 +126,18 @@ package struct CopyValue: Sendable {
     var edits: [CopyEdit] = []
     var bytes = 0
     var value = fromAbsent ? .none : confirmed
+    let sendsPreviews = !fromAbsent && pending.first.flatMap(typedPreview) != nil
     for edit in pending.prefix(count) {
       let content: CopyEdit.Content
       switch edit.content {
+      case _ where sendsPreviews:
+        guard let steps = typedPreview(of: edit) else { return edits }
+        content = .patch(.init(steps: steps))
       case .operations(let operations, let base, let made):
         content = .operations(operations, base: base, ageMilliseconds: max(0, time - made))
       case .patch(let steps, _):
         let start = edit.start.map(\.value) ?? value
-        let from = edit.start == nil ? [] : DocumentPatch.steps(from: value, to: start)
+        let from = edit.start == nil ? [] : DocumentPatch.textSteps(from: value, to: start) { _ in false }
         content = .patch(.init(from: from, steps: steps, followsRejected: edit.followsRejected))
         value = try? steps.applied(to: start)
       }
@@ -110,74 +149,87 @@ package struct CopyValue: Sendable {
     return edits
   }
 
-  // MARK: Updates
-
-  mutating func confirm(_ patch: [DocumentChange], isReset: Bool) throws(DocumentPatch.Mismatch) {
-    guard isReset || !patch.isEmpty else { return }
-    confirmed = try patch.applied(to: isReset ? .none : confirmed)
-    isPreviewCurrent = false
+  /// The preview of an edit that is one text step in a typed text.
+  private func typedPreview(of edit: Edit) -> [DocumentChange]? {
+    edit.preview.flatMap { $0.count == 1 && $0[0].offset != nil && policy.isTyped($0[0].path) ? $0 : nil }
   }
 
-  /// Removes the edits up to a number, and returns the rejected ones among them.
-  mutating func decide(upTo last: UInt64, rejecting numbers: Range<UInt64>?) -> [Edit] {
-    var rejected: [Edit] = []
-    while let edit = pending.first, edit.number <= last {
-      pending.removeFirst()
-      isPreviewCurrent = false
-      if case .patch(let steps, _) = edit.content, !pending.isEmpty, pending[pending.startIndex].start == nil {
-        pending[pending.startIndex].start = .value(try? steps.applied(to: edit.start?.value))
-      }
-      if numbers?.contains(edit.number) == true { rejected.append(edit) }
+  // MARK: Updates
+
+  /// Takes an update's patch and outcomes, and returns the edits that it rejects.
+  mutating func confirm(
+    _ patch: [DocumentChange], isReset: Bool, decided last: UInt64, rejecting numbers: Range<UInt64>?
+  )
+    throws(DocumentPatch.Mismatch) -> [Edit]
+  {
+    // The kept paths and the run end refer to the value that the copy shows before this update.
+    if runEnd != nil || !pending.isEmpty, type == nil { _ = shown() }
+    let old = confirmed
+    confirmed = try patch.applied(to: isReset ? .none : old)
+    sizeBound = min(sizeBound + patch.sizeBound, .max / 4)
+    let decided = takeEdits(upTo: last)
+    guard isReset || !patch.isEmpty || !decided.isEmpty else { return [] }
+    let rejected = decided.filter { numbers?.contains($0.number) == true }
+    guard type == nil else {
+      isShownCurrent = false
+      return rejected
+    }
+    let undone = decided.filter { !$0.followsRejected && ($0.isContested || numbers?.contains($0.number) == true) }
+    markFollowers(of: undone.flatMap(\.paths))
+    var foreign = patch
+    if isReset || !decided.isEmpty {
+      let accepted = decided.filter { numbers?.contains($0.number) != true }.flatMap { $0.preview ?? [] }
+      let expected = (try? accepted.combiningRuns.applied(to: old)) ?? old
+      let isNeeded = !pending.isEmpty || runEnd != nil
+      foreign = isNeeded ? DocumentPatch.textSteps(from: expected, to: confirmed, isTyped: policy.isTyped) : []
+    }
+    let hadKeptPaths = !keptPaths.isEmpty
+    let moved = movePreviews(past: foreign)
+    if hadKeptPaths || !keptPaths.isEmpty || !rejected.isEmpty || !undone.isEmpty {
+      isRunEndCurrent = false
+      sizeBound = .max / 4
+    }
+    if isRunEndCurrent { runEnd = runEnd?.following(moved) }
+    // Usually the moved steps lead to the new shown value, so a backlog of edits is not applied again.
+    if isRunEndCurrent, !pending.isEmpty, let value = try? moved.applied(to: shownValue) {
+      shownValue = value
+    } else {
+      isShownCurrent = false
+    }
+    return rejected
+  }
+
+  /// Rejects one edit that the swarm could not read.
+  mutating func reject(_ number: UInt64) -> Edit? {
+    try? confirm([], isReset: false, decided: number, rejecting: number..<number + 1).first
+  }
+
+  private mutating func takeEdits(upTo last: UInt64) -> [Edit] {
+    let decided = Array(pending.prefix { $0.number <= last })
+    pending.removeFirst(decided.count)
+    if pending.first?.start == nil, !pending.isEmpty, let origin = decided.lastIndex(where: { $0.start != nil }) {
+      let steps = decided[origin...].flatMap(\.steps).combiningRuns
+      pending[pending.startIndex].start = .value(try? steps.applied(to: decided[origin].start?.value))
     }
     // A slice would keep the decided edits in memory.
     if pending.startIndex > pending.count { pending = Array(pending)[...] }
-    markFollowers(of: rejected.filter { !$0.followsRejected }.flatMap(\.paths))
-    return rejected
+    return decided
   }
 
   /// Marks the pending edits that build on the given paths, directly or through each other.
   private mutating func markFollowers(of paths: [DocumentPath]) {
     guard !paths.isEmpty else { return }
-    var undone = Set(paths)
-    var parents = Set(paths.flatMap(\.prefixes))
-    for index in pending.indices where !pending[index].followsRejected {
-      let own = pending[index].paths
-      guard own.contains(where: { parents.contains($0) || $0.prefixes.contains(where: undone.contains) }) else {
-        continue
-      }
+    var undone = HeldPaths()
+    undone.insert(paths)
+    for index in pending.indices where !pending[index].followsRejected && undone.overlaps(pending[index].paths) {
       pending[index].followsRejected = true
-      undone.formUnion(own)
-      parents.formUnion(own.flatMap(\.prefixes))
+      pending[index].preview = nil
+      undone.insert(pending[index].paths)
     }
   }
 }
 
-extension DocumentPath {
-  /// From the root to the path itself.
-  fileprivate var prefixes: [DocumentPath] { (0...segments.count).map(prefix) }
-
-  /// The part of the path that leads only through objects. Indices shift, so an edit holds a list as a whole.
-  fileprivate func beforeFirstList(in value: StateValue?) -> DocumentPath {
-    var part = value
-    for (length, segment) in segments.enumerated() {
-      guard let object = part?.objectValue else { return prefix(length) }
-      part = object[segment]
-    }
-    return self
-  }
-}
-
-extension StateValue {
-  /// Replaces the part at a path with the source's. If a parent is not an object in both, it replaces that parent.
-  fileprivate static func graft(_ source: StateValue?, onto value: inout StateValue?, at path: ArraySlice<UTF8String>) {
-    guard let name = path.first, let fields = source?.objectValue, var object = value?.objectValue else {
-      value = source
-      return
-    }
-    value = .none
-    var part = object.take(name)
-    graft(fields[name], onto: &part, at: path.dropFirst())
-    object.set(name, to: part)
-    value = .object(object)
-  }
+extension [DocumentChange] {
+  /// An upper bound of the bytes that the steps add to a value.
+  fileprivate var sizeBound: Int { reduce(0) { $0 + ($1.new?.encodedSize ?? 0) + 6 * $1.path.approximateSize + 4 } }
 }

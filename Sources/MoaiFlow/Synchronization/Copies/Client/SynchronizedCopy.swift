@@ -36,13 +36,21 @@ public final class SynchronizedCopy<Value: SynchronizedValue>: Sendable {
   ///
   /// - Throws: `.invalid` if the result is too large or 10,000 edits are unsent. The value is then unchanged.
   public func edit(_ body: @Sendable (inout Value) -> Void) async throws(SwarmError) {
-    try await link.edit(id) { (state, time) throws(SwarmError) in
-      let old = Value(stored: state.shown())
-      var new = old
-      body(&new)
-      if state.value.type == nil, let document = new as? StateValue { return try state.edit(to: document) }
-      try state.edit(new.operations(since: old), at: time)
-    }
+    try await link.edit(id) { (state, time) throws(SwarmError) in try Self.edit(&state, at: time, body) }
+  }
+
+  /// Changes the value as ``edit(_:)`` does, and returns a handle for the outcome of this edit.
+  public func submit(_ body: @Sendable (inout Value) -> Void) async throws(SwarmError) -> EditHandle {
+    let ticket = try await link.submit(id) { (state, time) throws(SwarmError) in try Self.edit(&state, at: time, body) }
+    return EditHandle(owner: self, link: link, copy: id, ticket: ticket)
+  }
+
+  private static func edit(_ state: inout CopyState, at time: Int64, _ body: (inout Value) -> Void) throws(SwarmError) {
+    let old = Value(stored: state.shown())
+    var new = old
+    body(&new)
+    if state.value.type == nil, let document = new as? StateValue { return try state.edit(to: document) }
+    try state.edit(new.operations(since: old), at: time)
   }
 
   /// Waits until the swarm has all earlier edits, and the copy has all earlier changes.
@@ -101,6 +109,12 @@ extension StateSynchronizer {
     try await openCopy(of: key, type: nil)
   }
 
+  /// Opens a copy of a document that only follows its changes. It needs only the right to read, and takes no part in
+  /// full syncs.
+  public func readOnlyCopy(of key: String) async throws(SwarmError) -> SynchronizedCopy<StateValue> {
+    try await openCopy(of: key, type: nil, isReadOnly: true)
+  }
+
   /// Opens a synchronized copy of a counter, set, map or register.
   ///
   /// - Throws: `.refused` if the key has another type than `Value`.
@@ -110,11 +124,14 @@ extension StateSynchronizer {
     try await openCopy(of: key, type: Value.crdtType)
   }
 
-  private func openCopy<Value>(of key: String, type: CRDTType?) async throws(SwarmError) -> SynchronizedCopy<Value> {
+  private func openCopy<Value>(of key: String, type: CRDTType?, isReadOnly: Bool = false) async throws(SwarmError)
+    -> SynchronizedCopy<Value>
+  {
     guard let host = connection as? any CopyHost else {
       throw .invalid(field: "", "a copy needs a member of a Swarm or a HubSwarm")
     }
     let link = host.sharedCopyLink
-    return SynchronizedCopy(try await link.open(try StateKey(checking: key), type: type, for: agent, via: via), link)
+    return SynchronizedCopy(
+      try await link.open(try StateKey(checking: key), type: type, for: agent, via: via, isReadOnly: isReadOnly), link)
   }
 }

@@ -24,12 +24,18 @@ extension Entry {
 /// Identifies one connection of one client.
 package typealias CopyStreamID = UInt64
 
-/// Marks an entry as the numbered edit of a copy.
+/// Marks an entry as the numbered edit of a copy, or as a run of its edits.
 package struct CopyEditStamp: Sendable, Hashable {
   package let copy: ReplicaID
+  /// The number of the last edit.
   package let number: UInt64
   /// The first number of the edit's request. The client has the outcomes of all edits before that one.
   package let first: UInt64
+  /// The number of edits.
+  package var count: UInt64 = 1
+
+  /// The number of the entry's first edit.
+  package var start: UInt64 { number + 1 - count }
 
   /// The greatest number of an edit. Each takes a block of ``dotsPerEdit`` dots.
   static let greatestNumber: UInt64 = 1 << 46
@@ -111,7 +117,7 @@ extension CopyCommand {
 }
 
 extension CopyOpening {
-  fileprivate func encode(into writer: inout ByteWriter) {
+  func encode(into writer: inout ByteWriter) {
     writer.fixed64(copy.rawValue)
     writer.string(key.name.string)
     writer.maybe(cursor) { cursor, writer in
@@ -122,7 +128,7 @@ extension CopyOpening {
     writer.maybe(sent) { $1.varint($0) }
   }
 
-  fileprivate init(from reader: inout ByteReader) throws(DecodingFailure) {
+  init(from reader: inout ByteReader) throws(DecodingFailure) {
     self.init(copy: ReplicaID(try reader.fixed64("copy.id")), key: try reader.key("copy.key"))
     if try reader.bool("copy.cursor") {
       let epoch = Epoch(try reader.fixed64("copy.cursor"))
@@ -134,16 +140,20 @@ extension CopyOpening {
 }
 
 extension CopyEditStamp {
-  func encode(into writer: inout ByteWriter) {
+  func encode(into writer: inout ByteWriter, version: UInt64) {
     writer.fixed64(copy.rawValue)
     writer.varint(number)
     writer.varint(first)
+    if version >= Entry.liveDocumentsVersion { writer.varint(count) }
   }
 
-  init(from reader: inout ByteReader) throws(DecodingFailure) {
+  init(from reader: inout ByteReader, version: UInt64) throws(DecodingFailure) {
     copy = ReplicaID(try reader.fixed64("edit.copy"))
     number = try reader.editNumber("edit.number")
     first = try reader.editNumber("edit.first")
+    guard version >= Entry.liveDocumentsVersion else { return }
+    count = try reader.editNumber("edit.count")
+    guard count >= 1, count <= number else { throw reader.failure(.malformed("is not a run of edits"), "edit.count") }
   }
 }
 

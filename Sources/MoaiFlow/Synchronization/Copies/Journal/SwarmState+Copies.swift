@@ -61,21 +61,21 @@ extension SwarmState {
     guard record.owner == entry.author, entry.writes.allSatisfy({ $0.key == record.key }) else {
       throw .notYours(edit.copy)
     }
-    guard edit.number == max(record.decided + 1, edit.first), record.rejection?.last ?? 0 < edit.first else {
+    guard edit.start == max(record.decided + 1, edit.first), record.rejection?.last ?? 0 < edit.first else {
       throw .notNext(edit.copy)
     }
   }
 
   /// Records the outcome of an admitted edit.
   mutating func decide(_ edit: CopyEditStamp, after result: Outcome.Result) {
-    guard !result.skipsCopyEdit, let record = copies[edit.copy] else { return }
+    guard edit.isDecided(by: result), let record = copies[edit.copy] else { return }
     copies.update(edit.copy) { [time, revision] record in
       record.decided = edit.number
       record.lastSeen = time
       record.absentSince = nil
       record.editRevisions = (record.editRevisions?.lowerBound ?? revision)...revision
       guard let refusal = result.copyEditRefusal else { return }
-      record.rejection = CopyRejection(first: edit.number, last: edit.number, refusal: refusal)
+      record.rejection = CopyRejection(first: edit.start, last: edit.number, refusal: refusal)
     }
     copies.touched.append(edit.copy)
     if result.copyEditRefusal != nil {

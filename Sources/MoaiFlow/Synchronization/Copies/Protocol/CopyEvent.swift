@@ -9,6 +9,13 @@ package enum CopyEvent: Sendable {
   case sync(CommandID, [ReplicaID])
 }
 
+/// The version of the protocol that a stream uses.
+package enum CopyProtocolVersion: Int, Sendable {
+  /// Texts change by whole lines, as clients of 0.5.0 expect.
+  case wholeLines = 1
+  case textSteps = 2
+}
+
 /// Brings copies of one key to a new position.
 package struct CopyUpdate: Sendable {
   package var copies: [ReplicaID]
@@ -27,6 +34,8 @@ package struct CopyUpdate: Sendable {
   package var lost: [LostEdit] = []
   /// The guesses of the merge that made the change.
   package var combined: [CombinedChange] = []
+  /// Set at an opening, and when the swarm's settings change.
+  package var policy: CopyPolicy?
 }
 
 /// Edits of a copy that the swarm did not apply.
@@ -66,7 +75,7 @@ extension CopyUpdate {
   fileprivate static let form = JSONRecord<CopyUpdate>(
     .field("copies", \.copies, .list(.copyID)), .field("cursor", \.cursor, .cursor)
   ) { CopyUpdate(copies: $0, cursor: $1) }
-  .adding(\.patch) { .field("patch", $0, .list(DocumentChange.form.form)) }
+  .adding(\.patch) { .field("patch", $0, .list(DocumentChange.stepForm.form)) }
   .adding(\.isOpening) { .mark("opened", $0) }
   .adding(\.isReset) { .mark("reset", $0) }
   .adding(\.agent) { .optional("agent_id", $0, .author) }
@@ -75,6 +84,7 @@ extension CopyUpdate {
   .adding(\.rejection) { .optional("rejection", $0, CopyRejection.form) }
   .adding(\.lost) { .some("lost", $0, LostEdit.form.form) }
   .adding(\.combined) { .some("combined", $0, CombinedChange.form.form) }
+  .adding(\.policy) { .optional("policy", $0, CopyPolicy.form.form) }
 }
 
 extension CopyRejection {

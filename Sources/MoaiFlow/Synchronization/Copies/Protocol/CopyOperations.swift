@@ -1,6 +1,6 @@
 package import MoaiCRDT
 
-// The four calls that a client makes for its copies, to an embedded swarm or to a hub.
+// The calls that a client makes for its copies, to an embedded swarm or to a hub.
 extension SwarmOperation where Value == Void {
   /// - Parameter isInProcess: whether the copies end with the swarm's process.
   package static func openCopies(
@@ -18,6 +18,25 @@ extension SwarmOperation where Value == Void {
     let fields = WireFields(["copies": JSONForm.list(.copyID).write(closed)])
     return copies(.post("copies", "close", by: agent, fields), marked: "closed") { swarm throws(SwarmError) in
       try await swarm.append(.close(closed), by: agent, via: via)
+    }
+  }
+
+  /// Opens read-only copies.
+  package static func watchCopies(_ openings: [CopyOpening], on stream: CopyStreamID) -> Self {
+    let body: StateValue = [
+      "stream": JSONForm<UInt64>.hash.write(stream), "copies": .array(openings.map { CopyOpening.form.json(of: $0) }),
+    ]
+    return copies(RemoteRequest(method: .post, path: ["copies", "watch"], body: body), marked: "watching") {
+      await $0.watch(openings, on: stream)
+    }
+  }
+
+  package static func unwatchCopies(_ closed: [ReplicaID], on stream: CopyStreamID) -> Self {
+    let body: StateValue = [
+      "stream": JSONForm<UInt64>.hash.write(stream), "copies": JSONForm.list(.copyID).write(closed),
+    ]
+    return copies(RemoteRequest(method: .post, path: ["copies", "unwatch"], body: body), marked: "watching") {
+      await $0.unwatch(closed, on: stream)
     }
   }
 

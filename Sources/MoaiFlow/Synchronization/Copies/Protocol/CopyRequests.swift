@@ -46,7 +46,7 @@ package struct CopyEdit: Sendable, Hashable {
 
 /// Consecutive edits of one copy, all of one form.
 package struct CopyEdits: Sendable, Hashable {
-  package static let limit = 100
+  package static let limit = 1_000
 
   /// The position of the value at which the first patch starts. Nil is an absent value.
   package var base: Cursor?
@@ -68,7 +68,7 @@ package struct CopyReceipt: Sendable, Hashable {
 // MARK: - JSON
 
 extension CopyEdit {
-  private static let steps = JSONForm.list(DocumentChange.form.form)
+  private static let steps = JSONForm.list(DocumentChange.stepForm.form)
 
   private static let names: Set<UTF8String> = [
     "n", "ops", "base", "age_ms", "patch", "from", "follows_rejected", "overwrites",

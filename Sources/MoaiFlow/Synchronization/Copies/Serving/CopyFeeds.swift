@@ -3,7 +3,7 @@ import MoaiCRDT
 /// The copy streams that are connected to this process, and the copies that are open on them.
 ///
 /// The journal says which copy is on which stream, so every hub of a cluster serves its own streams from the same
-/// entries. This runs on the swarm's actor. The patches are computed later, by the streams' readers.
+/// entries. This runs on the swarm's actor. The streams' readers compute the patches of plain writes later.
 struct CopyFeeds: Sendable {
   private struct WatchedKey {
     /// The value that the last update led to.
@@ -13,8 +13,14 @@ struct CopyFeeds: Sendable {
 
   private struct Stream {
     let mailbox: Mailbox<CopyNews>
+    let version: CopyProtocolVersion
     var copies: [ReplicaID: StateKey] = [:]
+    /// The read-only copies, which the journal does not know.
+    var watchers: [ReplicaID: StateKey] = [:]
   }
+
+  /// The most read-only copies on one stream. Further ones are never opened.
+  private static let watcherLimit = 10_000
 
   private var streams: [CopyStreamID: Stream] = [:]
   private var keys: [StateKey: WatchedKey] = [:]
@@ -24,17 +30,19 @@ struct CopyFeeds: Sendable {
 
   func isAttached(_ copy: ReplicaID) -> Bool { streamOfCopy[copy] != nil }
 
+  func isConnected(_ stream: CopyStreamID) -> Bool { streams[stream] != nil }
+
   /// Returns false if the ID is taken.
-  mutating func connect(_ stream: CopyStreamID, _ mailbox: Mailbox<CopyNews>) -> Bool {
+  mutating func connect(_ stream: CopyStreamID, _ mailbox: Mailbox<CopyNews>, version: CopyProtocolVersion) -> Bool {
     guard streams[stream] == nil else { return false }
-    streams[stream] = Stream(mailbox: mailbox)
+    streams[stream] = Stream(mailbox: mailbox, version: version)
     return true
   }
 
   /// Returns the copies that were open on the stream, in ascending order.
   mutating func disconnect(_ id: CopyStreamID) -> [ReplicaID] {
     guard let stream = streams.removeValue(forKey: id) else { return [] }
-    for key in Set(stream.copies.values) { unwatch(key, on: id) { _ in true } }
+    for key in Set(stream.copies.values).union(stream.watchers.values) { unwatch(key, on: id) { _ in true } }
     for copy in stream.copies.keys { streamOfCopy[copy] = nil }
     return stream.copies.keys.sorted()
   }
@@ -62,15 +70,17 @@ struct CopyFeeds: Sendable {
     // A key changes twice if it expires and the same entry writes it again. That is one update.
     var seen: Set<StateKey> = []
     for change in applied.changes where keys[change.key] != nil && seen.insert(change.key).inserted {
-      let delta = advance(by: applied.changes, of: change.key, entry, core)
+      let deltas = advance(by: applied.changes, of: change.key, entry, core)
       let last = applied.changes.last { $0.key == change.key } ?? change
       var update = CopyUpdate(copies: [], cursor: cursor, agent: last.agent)
       update.combined = entry.guesses(about: change.key)
       if case .value = last.content { update.type = last.type }
       for (stream, copies) in keys[change.key]?.copies.sorted(by: { $0.key < $1.key }) ?? [] {
-        update.copies = outcomes.isEmpty ? copies : copies.filter { !outcomes.contains($0) }
+        let delta = streams[stream].flatMap { deltas[$0.version] }
+        let own = outcomes.isEmpty ? [] : copies.filter { outcomes.contains($0) && streamOfCopy[$0] == stream }
+        update.copies = own.isEmpty ? copies : copies.filter { !own.contains($0) }
         if !update.copies.isEmpty { put(.update(update, delta), in: stream) }
-        for copy in copies where unsent.remove(copy) != nil {
+        for copy in own where unsent.remove(copy) != nil {
           put(.update(update.with(newsOf: copy, since: core.revision - 1, core), delta), in: stream)
         }
       }
@@ -86,6 +96,19 @@ struct CopyFeeds: Sendable {
       }
     }
     for copy in touched.sorted() { detachIfMoved(copy, by: entry, core) }
+    if case .settings = applied.outcome.result { publishPolicies(at: cursor, core.settings.settings) }
+  }
+
+  private func publishPolicies(at cursor: Cursor, _ settings: SwarmSettings) {
+    for (key, watched) in keys.sorted(by: { $0.key < $1.key }) {
+      var update = CopyUpdate(copies: [], cursor: cursor)
+      update.policy = CopyPolicy(of: key, in: settings)
+      for (stream, copies) in watched.copies.sorted(by: { $0.key < $1.key })
+      where streams[stream]?.version == .textSteps {
+        update.copies = copies
+        put(.update(update, nil), in: stream)
+      }
+    }
   }
 
   /// Attaches a copy that was opened on a stream of this process.
@@ -93,24 +116,63 @@ struct CopyFeeds: Sendable {
     guard let record = core.copies[opening.copy], streams[record.stream] != nil, !isAttached(opening.copy) else {
       return
     }
-    if keys[record.key] == nil { keys[record.key] = WatchedKey(value: snapshot.record?.view(core.agents)) }
-    keys[record.key]?.copies[record.stream, default: []].append(opening.copy)
     streams[record.stream]?.copies[opening.copy] = record.key
     streamOfCopy[opening.copy] = record.stream
     let known = opening.cursor.flatMap { $0.epoch == core.epoch && $0.revision < core.revision ? $0.revision : nil }
-    var update = CopyUpdate(copies: [], cursor: Cursor(epoch: core.epoch, revision: core.revision), isOpening: true)
-    update.type = snapshot.record?.header.type
     // After a restore, the copy has already heard of the losses that the backup had.
     let heard = known ?? core.pastEpochs.last?.last ?? 0
-    let missed = MissedChanges(
-      snapshot: snapshot, value: keys[record.key]?.value, since: opening.wantsWholeValue ? nil : known)
-    put(.opening(update.with(newsOf: opening.copy, since: heard, core), missed), in: record.stream)
+    let update = openingUpdate(of: opening, on: record.stream, snapshot, core).with(
+      newsOf: opening.copy, since: heard, core)
+    follow(opening, on: record.stream, from: known, update, snapshot)
   }
 
-  /// Moves a watched key's value forward, and returns how to compute the patch.
+  /// Opens a read-only copy on a stream of this process.
+  mutating func watch(
+    _ opening: CopyOpening, on id: CopyStreamID, _ snapshot: DocumentSnapshot, in core: borrowing SwarmState
+  ) {
+    guard let count = streams[id]?.watchers.count, count < CopyFeeds.watcherLimit,
+      streams[id]?.watchers[opening.copy] == nil, streams[id]?.copies[opening.copy] == nil
+    else { return }
+    streams[id]?.watchers[opening.copy] = opening.key
+    let known = opening.cursor.flatMap { $0.epoch == core.epoch && $0.revision <= core.revision ? $0.revision : nil }
+    follow(opening, on: id, from: known, openingUpdate(of: opening, on: id, snapshot, core), snapshot)
+  }
+
+  mutating func unwatch(_ copies: [ReplicaID], on id: CopyStreamID) {
+    for copy in copies {
+      if let key = streams[id]?.watchers.removeValue(forKey: copy) { unwatch(key, on: id) { $0 == copy } }
+    }
+  }
+
+  private func openingUpdate(
+    of opening: CopyOpening, on stream: CopyStreamID, _ snapshot: DocumentSnapshot, _ core: borrowing SwarmState
+  ) -> CopyUpdate {
+    var update = CopyUpdate(
+      copies: [opening.copy], cursor: Cursor(epoch: core.epoch, revision: core.revision), isOpening: true)
+    update.type = snapshot.record?.header.type
+    if streams[stream]?.version == .textSteps {
+      update.policy = CopyPolicy(of: opening.key, in: core.settings.settings)
+    }
+    return update
+  }
+
+  /// Sends a copy the changes since a revision, and all later ones.
+  private mutating func follow(
+    _ opening: CopyOpening, on stream: CopyStreamID, from known: Revision?, _ update: CopyUpdate,
+    _ snapshot: DocumentSnapshot
+  ) {
+    if keys[opening.key] == nil { keys[opening.key] = WatchedKey(value: snapshot.record?.view(snapshot.agents)) }
+    keys[opening.key]?.copies[stream, default: []].append(opening.copy)
+    let missed = MissedChanges(
+      snapshot: snapshot, value: keys[opening.key]?.value, since: opening.wantsWholeValue ? nil : known,
+      form: StepForm(version: streams[stream]?.version ?? .textSteps, rules: snapshot.rules))
+    put(.opening(update, missed), in: stream)
+  }
+
+  /// Moves a watched key's value forward, and returns the patch for each version that its streams use.
   private mutating func advance(
     by changes: [StateChange], of key: StateKey, _ entry: Entry, _ core: borrowing SwarmState
-  ) -> KeyDelta {
+  ) -> [CopyProtocolVersion: KeyDelta] {
     let own = changes.filter { $0.key == key }
     let old = keys[key]?.value
     var new = old
@@ -122,13 +184,17 @@ struct CopyFeeds: Sendable {
       }
     }
     keys[key]?.value = new
-    if own.count == 1, own[0].content != .deleted, let write = entry.writes.first(where: { $0.key == key })?.document,
-      let steps = write.patch.allChanges
-    {
-      return KeyDelta(steps, bytes: write.patch.approximateSize)
-    }
+    let isOneWrite = own.count == 1 && own[0].content != .deleted
+    let patch = isOneWrite ? entry.writes.first { $0.key == key }?.document?.patch : nil
+    let rules = core.settings.settings.policy(for: key)?.merge ?? MergeRules()
     let size = core.state.keys.slot(of: key).map { core.state.keys[$0].record.viewSize } ?? 0
-    return KeyDelta(from: old, to: new, bytes: size)
+    var deltas: [CopyProtocolVersion: KeyDelta] = [:]
+    for version in Set(keys[key]?.copies.keys.compactMap { streams[$0]?.version } ?? []) {
+      let form = StepForm(version: version, rules: rules)
+      deltas[version] =
+        patch.flatMap { form.delta(of: $0, on: old) } ?? KeyDelta(from: old, to: new, bytes: size, form: form)
+    }
+    return deltas
   }
 
   /// Detaches a copy that the journal no longer has on its stream here.
@@ -154,7 +220,7 @@ struct CopyFeeds: Sendable {
 
 extension Entry {
   fileprivate func guesses(about key: StateKey) -> [CombinedChange] {
-    version == Entry.guessesVersion ? writes.first { $0.key == key }?.document?.report.combined ?? [] : []
+    version >= Entry.guessesVersion ? writes.first { $0.key == key }?.document?.report.combined ?? [] : []
   }
 }
 

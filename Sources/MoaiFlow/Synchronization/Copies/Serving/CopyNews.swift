@@ -8,17 +8,41 @@ enum CopyNews: Sendable {
   case update(CopyUpdate, KeyDelta?)
   case sync(CommandID, [ReplicaID])
 
-  /// The weight at which a stream's reader is too slow and must reconnect. It is about 256 MiB of values, most of which
+  /// The weight at which a stream's reader is too slow and must reconnect. It is about 64 MiB of values, most of which
   /// the mailboxes share with each other and with the swarm.
   static let capacity = 16_384
 
-  var weight: Int { if case .update(_, let delta?) = self { 1 + delta.bytes >> 14 } else { 1 } }
+  var weight: Int { if case .update(_, let delta?) = self { 1 + delta.bytes >> 12 } else { 1 } }
+}
+
+/// The way in which a stream's steps change texts.
+struct StepForm: Sendable {
+  let version: CopyProtocolVersion
+  let rules: MergeRules
+
+  func steps(from old: StateValue?, to new: StateValue?) -> [DocumentChange] {
+    switch version {
+    case .wholeLines: DocumentPatch.steps(from: old, to: new)
+    case .textSteps: DocumentPatch.textSteps(from: old, to: new, isTyped: rules.isTyped)
+    }
+  }
+
+  /// Nil if the steps' paths would be too long.
+  func delta(of patch: DocumentPatch, on old: StateValue?) -> KeyDelta? {
+    switch version {
+    case .wholeLines:
+      let lines = patch.inWholeLines(on: old)
+      return lines.allChanges.map { KeyDelta($0, bytes: lines.approximateSize) }
+    case .textSteps:
+      return patch.textSteps(on: old, isTyped: rules.isTyped).map { KeyDelta($0, bytes: patch.approximateSize) }
+    }
+  }
 }
 
 /// The patch of one change. The first stream that needs it computes it for all.
 final class KeyDelta: Sendable {
   private enum State {
-    case values(old: StateValue?, new: StateValue?)
+    case values(old: StateValue?, new: StateValue?, StepForm)
     case steps([DocumentChange])
   }
 
@@ -31,8 +55,8 @@ final class KeyDelta: Sendable {
     self.bytes = bytes
   }
 
-  init(from old: StateValue?, to new: StateValue?, bytes: Int) {
-    state = Mutex(.values(old: old, new: new))
+  init(from old: StateValue?, to new: StateValue?, bytes: Int, form: StepForm) {
+    state = Mutex(.values(old: old, new: new, form))
     self.bytes = bytes
   }
 
@@ -41,8 +65,8 @@ final class KeyDelta: Sendable {
     return await MergeLane.run(bytes: bytes) {
       switch state.withLock({ $0 }) {
       case .steps(let steps): return steps
-      case .values(let old, let new):
-        let steps = DocumentPatch.steps(from: old, to: new)
+      case .values(let old, let new, let form):
+        let steps = form.steps(from: old, to: new)
         state.withLock { $0 = .steps(steps) }
         return steps
       }
@@ -56,6 +80,7 @@ struct MissedChanges: Sendable {
   let value: StateValue?
   /// The copy's revision, or nil if it needs the whole value.
   let since: Revision?
+  let form: StepForm
 
   /// Fills in the patch. It is the whole value unless the key's own history gives the copy's value.
   func complete(_ update: inout CopyUpdate, from versions: DocumentVersions) async {
@@ -65,6 +90,6 @@ struct MissedChanges: Sendable {
       update.patch = DocumentPatch.steps(from: .none, to: value)
       return
     }
-    update.patch = await KeyDelta(from: old, to: value, bytes: snapshot.size).steps()
+    update.patch = await KeyDelta(from: old, to: value, bytes: snapshot.size, form: form).steps()
   }
 }

@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-// Turns the edits of a copy into entries, one for each edit (rule §5.9). The entries' stamps make each count once, so
+// Turns the edits of a copy into entries, one for each edit or run (rule §5.9). The entries' stamps make each count once, so
 // a retry may run beside the first attempt, also at another hub.
 extension Swarm {
   nonisolated func apply(
@@ -10,8 +10,8 @@ extension Swarm {
     if request.edits.isEmpty, isShared { try await catchUp(isLinearizable: false) }
     let record = try await look(at: copy, by: author).record
     if let first = request.edits.first, record.rejection?.last ?? 0 < first.number {
-      let run = CopyEditRun(swarm: self, copy: copy, record: record, via: via, first: first.number)
-      if first.isPatch { try await run.merge(request) } else { try await run.write(request.edits) }
+      let handler = CopyRequestHandler(swarm: self, copy: copy, record: record, via: via, first: first.number)
+      if first.isPatch { try await handler.merge(request) } else { try await handler.write(request.edits) }
     }
     return try await look(at: copy, by: author).receipt
   }
@@ -30,8 +30,7 @@ extension Swarm {
   }
 
   /// The key's value at a copy's position.
-  fileprivate func value(of key: StateKey, at base: Cursor, for copy: ReplicaID) async throws(SwarmError) -> StateValue?
-  {
+  func value(of key: StateKey, at base: Cursor, for copy: ReplicaID) async throws(SwarmError) -> StateValue? {
     if base.epoch == epoch, base.revision > machine.core.revision {
       _ = try await catchesUp(after: machine.core.revision)
     }
@@ -47,10 +46,11 @@ extension Swarm {
     valid: [ReplicaDelta], problem: SwarmError?
   ) {
     step { machine in
+      let limits = ValueLimits(encodedBytes: SwarmLimits.maximumValueBytes)
       var deltas: [ReplicaDelta] = []
       for edit in edits {
         guard let delta = machine.delta(for: edit, of: copy, to: key) else { break }
-        do throws(SwarmError) { try machine.check(delta) } catch { return (deltas, error) }
+        do throws(SwarmError) { try machine.check(delta, valueLimits: limits) } catch { return (deltas, error) }
         deltas.append(delta)
       }
       return (deltas, nil)
@@ -58,20 +58,23 @@ extension Swarm {
   }
 }
 
-/// The edits of one request. It stops after the first that is rejected or skipped.
-private struct CopyEditRun {
+/// Applies the edits of one request. It stops after the first that is rejected or skipped.
+struct CopyRequestHandler {
+  /// How many edits after a rejection are written one at a time.
+  private static let carefulEdits: UInt64 = 100
+
   let swarm: Swarm
   let copy: ReplicaID
   let record: CopyRecord
   let via: AgentID?
   let first: UInt64
 
-  private func stamp(_ number: UInt64) -> CopyEditStamp { CopyEditStamp(copy: copy, number: number, first: first) }
+  func stamp(_ number: UInt64) -> CopyEditStamp { CopyEditStamp(copy: copy, number: number, first: first) }
 
   /// Writes operations. They share one commit, unless a recent rejection suggests that most entries would be skipped.
   func write(_ edits: [CopyEdit]) async throws(SwarmError) {
     var rest = edits.drop { $0.number <= record.decided }
-    let isCareful = record.rejection.map { $0.last + UInt64(CopyEdits.limit) >= first } ?? false
+    let isCareful = record.rejection.map { $0.last + Self.carefulEdits >= first } ?? false
     while let next = rest.first {
       let (deltas, problem) = await swarm.deltas(of: isCareful ? rest.prefix(1) : rest, of: copy, to: record.key)
       if let problem, deltas.isEmpty { return try await reject(next.number, because: problem) }
@@ -86,60 +89,8 @@ private struct CopyEditRun {
     }
   }
 
-  /// Merges patches, one after the other.
-  ///
-  /// They share one work budget. If it runs out, the receipt makes the client send the remaining edits again. An edit
-  /// that needs more than the whole budget is rejected once it leads a request, so that the client makes progress.
-  func merge(_ request: CopyEdits) async throws(SwarmError) {
-    guard request.edits.last?.number ?? 0 > record.decided else { return }
-    var value: StateValue?
-    if let base = request.base { value = try await swarm.value(of: record.key, at: base, for: copy) }
-    var applier = StepApplier()
-    for edit in request.edits {
-      guard case .patch(let patch) = edit.content else { return }
-      let seen: StateValue?
-      do {
-        seen = try applier.apply(patch.from, to: value)
-        value = try applier.apply(patch.steps, to: seen)
-      } catch {
-        if applier.isExhausted {
-          guard edit.number == first, edit.number > record.decided else { return }
-          let problem = "the edit's steps take too much work; send them in ascending order, or split the edit"
-          return try await reject(edit.number, because: .invalid(field: "", problem))
-        }
-        if request.base != nil { throw .refused(.copy(.staleBase(copy))) }
-        throw .invalid(field: "/edits/\(edit.number - first)", "has a step that does not fit the value")
-      }
-      guard edit.number > record.decided else { continue }
-      guard try await merge(patch, number: edit.number, from: seen, to: value) else { return }
-    }
-  }
-
-  /// Returns whether the edit was applied.
-  private func merge(
-    _ patch: CopyEdit.Patch, number: UInt64, from seen: StateValue?, to written: StateValue?
-  ) async throws(SwarmError) -> Bool {
-    do throws(SwarmError) {
-      guard let written else { throw .invalid(field: "", "an edit cannot remove the key; delete it instead") }
-      if !patch.from.isEmpty { try seen?.checkAsDocument(field: "") }
-      let write = DocumentWrite(.value(written), merge: DocumentMerge(prefer: patch.overwrites ? .written : nil))
-      var job = DocumentJob(writes: [WriteRequest(record.key, document: write)], command: nil)
-      job.sights[record.key] = DocumentSight(value: seen, isFromCopy: true, followsRejected: patch.followsRejected)
-      job.copyEdit = stamp(number)
-      let request = Request(author: record.owner, via: via, body: .write([]))
-      let id = swarm.options.makeCommandID()
-      let outcome = try await swarm.perform(job, for: request, id: id, readsBack: false).outcome
-      guard let refusal = outcome.result.copyEditRefusal else { return true }
-      // Without an entry, the edit has no outcome yet.
-      if outcome.revision == 0 { throw .refused(refusal) }
-    } catch {
-      try await reject(number, because: error)
-    }
-    return false
-  }
-
   /// Gives an edit that can never be applied its outcome. Any other error is thrown, so that the client retries.
-  private func reject(_ number: UInt64, because error: SwarmError) async throws(SwarmError) {
+  func reject(_ number: UInt64, because error: SwarmError) async throws(SwarmError) {
     let refusal: Refusal
     switch error {
     case .refused(let reason): refusal = reason
@@ -166,5 +117,15 @@ extension SwarmMachine {
       base: Cursor(epoch: epoch, revision: min(base.revision, shared)), seen: VectorClock(), previousHash: 0,
       timestamp: made >= present.milliseconds ? present : Timestamp(milliseconds: made),
       writes: [KeyWrite(key: key, content: .operations(operations))])
+  }
+}
+
+extension SwarmError {
+  /// Whether the error is about the edit, so that sending it again cannot help.
+  var rejectsEdit: Bool {
+    switch self {
+    case .refused, .invalid, .engine(.invalid): true
+    default: false
+    }
   }
 }

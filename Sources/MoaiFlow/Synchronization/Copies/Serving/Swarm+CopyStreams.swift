@@ -3,13 +3,26 @@ import MoaiCRDT
 /// The swarm's end of one client's stream. Its reader must call ``close(isGone:)``.
 package struct CopyFeed: Sendable {
   package enum Taken: Sendable {
-    case events([CopyEvent])
+    case events(Events)
     /// The mailbox was poked, which asks for a heartbeat.
     case nothing
     /// The client must connect again.
     case interrupted
     /// The swarm has stopped, or the reader was cancelled.
     case ended(SwarmError?)
+  }
+
+  /// Computes each event when it is read, so that a stalled reader holds only one whole value.
+  package struct Events: AsyncSequence, AsyncIteratorProtocol, Sendable {
+    fileprivate let feed: CopyFeed
+    fileprivate var rest: ArraySlice<CopyNews>
+
+    package func makeAsyncIterator() -> Events { self }
+
+    package mutating func next() async -> CopyEvent? {
+      guard let news = rest.popFirst() else { return nil }
+      return await feed.event(for: news)
+    }
   }
 
   fileprivate let id: CopyStreamID
@@ -23,10 +36,7 @@ package struct CopyFeed: Sendable {
     case .poked: return .nothing
     case .overflowed: return .interrupted
     case .ended(let error): return .ended(error)
-    case .elements(let elements):
-      var events: [CopyEvent] = []
-      for element in elements { events.append(await event(for: element)) }
-      return .events(events)
+    case .elements(let elements): return .events(Events(feed: self, rest: elements[...]))
     }
   }
 
@@ -52,11 +62,15 @@ extension Swarm {
   /// How long it keeps the ID of a closed copy, which is longer than a request can be delayed.
   static let closedCopyMemory: Int64 = 24 * 3_600_000
   private static let copySweepInterval: Int64 = 3_600_000
+  /// The most read-only copies in one message to other hubs.
+  private static let forwardedCopies = 50
 
-  package func connectCopies(on stream: CopyStreamID) throws(SwarmError) -> CopyFeed {
+  package func connectCopies(on stream: CopyStreamID, version: CopyProtocolVersion = .textSteps) throws(SwarmError)
+    -> CopyFeed
+  {
     if let stopped = machine.stopped { throw stopped }
     let mailbox = Mailbox<CopyNews>(capacity: CopyNews.capacity)
-    guard stream != 0, step({ $0.copyFeeds.connect(stream, mailbox) }) else {
+    guard stream != 0, step({ $0.copyFeeds.connect(stream, mailbox, version: version) }) else {
       throw .invalid(field: "/stream", "is in use; use a new random ID for each connection")
     }
     return CopyFeed(id: stream, swarm: self, news: mailbox)
@@ -73,6 +87,31 @@ extension Swarm {
     await hearReader(author)
     _ = try await submit(Entry(command, by: author, via: via, id: options.makeCommandID())).get().outcome.accepted()
     if case .open = command { forgetOldCopies() }
+  }
+
+  /// Opens read-only copies, here or at the hub that has the stream.
+  func watch(_ openings: [CopyOpening], on stream: CopyStreamID, forwards: Bool = true) {
+    guard machine.copyFeeds.isConnected(stream) else {
+      if forwards { forward(openings) { .watchCopies(stream, $0) } }
+      return
+    }
+    step { machine in
+      for opening in openings {
+        machine.copyFeeds.watch(opening, on: stream, machine.snapshot(of: opening.key), in: machine.core)
+      }
+    }
+  }
+
+  func unwatch(_ copies: [ReplicaID], on stream: CopyStreamID, forwards: Bool = true) {
+    if forwards, !machine.copyFeeds.isConnected(stream) { forward(copies) { .unwatchCopies(stream, $0) } }
+    step { $0.copyFeeds.unwatch(copies, on: stream) }
+  }
+
+  private func forward<Element>(_ elements: [Element], _ message: ([Element]) -> SyncMessage) {
+    for start in stride(from: 0, to: elements.count, by: Swarm.forwardedCopies) {
+      let part = Array(elements[start...].prefix(Swarm.forwardedCopies))
+      journal.neighbours?.send(GossipMessage.sync(message(part)).encoded())
+    }
   }
 
   /// Runs at most once an hour. Only opening a copy adds a record, so that is the time to look.

@@ -1,0 +1,111 @@
+import MoaiCRDT
+
+/// The entries that wrote one key, as the history index lists them. Replaying only these rebuilds the key's record.
+struct KeyEntries: Sendable {
+  struct Item: Sendable {
+    let revision: Revision
+    let timestamp: Timestamp
+    /// Whether the key expired before the entry applied.
+    var expires = false
+    /// Whether the entry's own writes of the key were made.
+    var writes = true
+  }
+
+  let key: StateKey
+  /// The settings under which every write that was once accepted is accepted again.
+  let settings: SwarmSettings
+  /// Oldest first.
+  private(set) var items: [Item] = []
+
+  /// Nil if the index cannot be used.
+  init?(
+    of key: StateKey, in revisions: Range<Revision>, settings current: SwarmSettings, _ indexer: HistoryIndexer?,
+    _ journal: ReplayableJournal
+  ) async throws(SwarmError) {
+    guard let indexer else { return nil }
+    self.key = key
+    settings = SwarmSettings(
+      policies: current.policy(for: key).map { [KeyPolicy(pattern: $0.pattern, strategy: $0.strategy)] } ?? [],
+      limits: SwarmLimits(valueBytes: SwarmLimits.maximumValueBytes, siblings: current.limits.siblings))
+    var found: [Revision: Item] = [:]
+    let changed = try await indexer.forEachRecord(of: .key(key), in: revisions, journal) { record in
+      let changes = try record.changes()
+      guard let last = changes.last else { return }
+      found[record.revision] = Item(
+        revision: record.revision, timestamp: last.timestamp, expires: changes[0].agent == .journal,
+        writes: last.agent != .journal)
+    }
+    let unchanged = try await indexer.forEachRecord(of: .unchangedKey(key), in: revisions, journal) { record in
+      var reader = ByteReader(record.detail)
+      found[record.revision] = Item(revision: record.revision, timestamp: try reader.timestamp("history.timestamp"))
+    }
+    guard changed, unchanged else { return nil }
+    items = found.values.sorted { $0.revision < $1.revision }
+  }
+}
+
+extension HistoryIndexer {
+  /// Visits all records of a subject. Returns false if the index cannot be used.
+  fileprivate nonisolated func forEachRecord(
+    of subject: HistorySubject, in revisions: Range<Revision>, _ journal: ReplayableJournal,
+    _ visit: (HistoryRecord) throws -> Void
+  ) async throws(SwarmError) -> Bool {
+    var rest = revisions
+    while !rest.isEmpty {
+      let search = HistorySearch(subject: subject, revisions: ClosedRange(rest), limit: HistorySearch.runLimit)
+      guard let records = try await find(search, in: journal), (try? records.forEach(visit)) != nil else {
+        return false
+      }
+      guard search.isSatisfied(by: records), let oldest = records.map(\.revision).min() else { break }
+      rest = rest.lowerBound..<oldest
+    }
+    return true
+  }
+}
+
+extension SwarmState {
+  /// Applies what an accepted entry did to one key, without the rest of the swarm.
+  ///
+  /// Returns nil if that needs the rest, as the writes of a vote and the rewind of several keys do.
+  mutating func apply(_ entry: Entry, as item: KeyEntries.Item, of entries: KeyEntries) -> Applied? {
+    var changes: [StateChange] = []
+    skip(to: item.revision)
+    if item.expires, let slot = state.liveSlot(of: entries.key) {
+      var expiry = Transaction(
+        epoch: epoch, revision: revision, timestamp: item.timestamp, author: agents.index(of: .journal),
+        authorName: .journal)
+      state.delete(slot, in: &expiry)
+      changes = state.commit(&expiry, agents: agents)
+    }
+    var transaction = Transaction(
+      epoch: epoch, revision: revision, timestamp: item.timestamp, author: agents.index(of: entry.author),
+      authorName: entry.author, offline: entry.command.delta.map { OfflineOrigin($0, removed: nil) })
+    transaction.touchedBefore = item.expires ? Set(state.keys.slot(of: entries.key).map { [$0] } ?? []) : []
+    transaction.followsCorrectedRules = entry.followsCorrectedRules
+    transaction.isCopyEdit = entry.action.copyEdit != nil
+    if item.writes {
+      guard (try? write(entry, to: entries, in: &transaction)) == true else { return nil }
+      changes += state.commit(&transaction, agents: agents)
+    }
+    return Applied(
+      outcome: Outcome(revision: revision, result: item.writes ? .state(StateOutcome(keys: [])) : .journal),
+      author: entry.author, timestamp: item.timestamp, decidedWrites: nil, events: [.keysChanged(changes)])
+  }
+
+  private mutating func write(_ entry: Entry, to entries: KeyEntries, in transaction: inout Transaction) throws -> Bool
+  {
+    if case .state(.rewind(let rewind)) = entry.command {
+      guard rewind.effects.count == 1 else { return false }
+      for agent in rewind.agents { _ = agents.index(of: agent) }
+      try state.apply(
+        rewind, in: &transaction, settings: entries.settings, agents: agents, pastEpochs: pastEpochs.rewound)
+      return true
+    }
+    let all = entry.command.delta.map { $0.writes(at: $0.base(in: pastEpochs.epoch(of: revision, else: epoch))) }
+    let writes = (all ?? entry.writes).filter { $0.key == entries.key }
+    // The other writes of a replica's delta decide which dots these take.
+    guard !entry.mayDecide, !writes.isEmpty, all?.count ?? writes.count == writes.count else { return false }
+    _ = try state.apply(writes, in: &transaction, settings: entries.settings, agents: agents)
+    return true
+  }
+}

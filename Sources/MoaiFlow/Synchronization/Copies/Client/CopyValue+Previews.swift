@@ -1,0 +1,93 @@
+import MoaiCRDT
+
+// Shows other agents' changes beside the pending edits (`docs/internals/CopyProtocol.md`, "The value that a copy shows").
+extension CopyValue {
+  /// The confirmed value with the previews, and with the parts of `shown` that edits without a preview hold.
+  mutating func valueWithPreviews(keeping shown: StateValue?) -> StateValue? {
+    var value = confirmed
+    if let all = try? pending.flatMap({ $0.preview ?? [] }).combiningRuns.applied(to: confirmed) {
+      value = all
+    } else {
+      for index in pending.indices {
+        guard let preview = pending[index].preview else { continue }
+        if !keptPaths.overlaps(pending[index].paths), let next = try? preview.applied(to: value) {
+          value = next
+        } else {
+          pending[index].preview = nil
+          keptPaths.insert(pending[index].paths)
+        }
+      }
+    }
+    for path in keptPaths.paths { StateValue.graft(shown, onto: &value, at: path.segments[...]) }
+    return value
+  }
+
+  /// Moves the previews past foreign steps, and returns those steps as they apply after the previews.
+  mutating func movePreviews(past steps: [DocumentChange]) -> [DocumentChange] {
+    var foreign = steps
+    keptPaths = HeldPaths()
+    for index in pending.indices where !pending[index].followsRejected {
+      if keptPaths.overlaps(pending[index].paths) { pending[index].preview = nil }
+      for position in foreign.indices {
+        guard let collision = pending[index].preview?.move(past: &foreign[position]) else { continue }
+        pending[index].isContested = collision.isWithRemoval && policy.isTyped(collision.path)
+        pending[index].preview = nil
+      }
+      if pending[index].preview == nil { keptPaths.insert(pending[index].paths) }
+    }
+    return foreign
+  }
+}
+
+extension DocumentChange {
+  /// For a text step, the empty step at the end of its new text.
+  var end: DocumentChange? {
+    splice.map {
+      DocumentChange(TextSplice(offset: $0.offset + $0.new.count, old: "", new: ""), at: path, continuesRun: true)
+    }
+  }
+
+  /// Whether this is a text step whose old text starts or ends at an ``end``.
+  func touches(_ end: DocumentChange) -> Bool {
+    path == end.path && splice.map { $0.offset == end.offset || $0.range.upperBound == end.offset } == true
+  }
+
+  /// This step after others. Nil if one collides with it.
+  func following(_ steps: [DocumentChange]) -> DocumentChange? {
+    var own = [self]
+    for var step in steps {
+      guard own.move(past: &step) == nil else { return nil }
+    }
+    return own[0]
+  }
+
+  func following(from old: StateValue?, to new: StateValue?, _ policy: CopyPolicy) -> DocumentChange? {
+    following(DocumentPatch.textSteps(from: old, to: new, isTyped: policy.isTyped))
+  }
+}
+
+extension [DocumentChange] {
+  /// The same change with one step for each run, so that applying it copies a text once for each run.
+  var combiningRuns: [DocumentChange] {
+    var runs: [DocumentChange] = []
+    for step in self {
+      if let run = runs.last?.followed(by: step) { runs[runs.count - 1] = run } else { runs.append(step) }
+    }
+    return runs
+  }
+}
+
+extension StateValue {
+  /// Replaces the part at a path with the source's. If a parent is not an object in both, it replaces that parent.
+  fileprivate static func graft(_ source: StateValue?, onto value: inout StateValue?, at path: ArraySlice<UTF8String>) {
+    guard let name = path.first, let fields = source?.objectValue, var object = value?.objectValue else {
+      value = source
+      return
+    }
+    value = .none
+    var part = object.take(name)
+    graft(fields[name], onto: &part, at: path.dropFirst())
+    object.set(name, to: part)
+    value = .object(object)
+  }
+}

@@ -1,0 +1,64 @@
+import MoaiCRDT
+import Synchronization
+
+/// One edit of a ``SynchronizedCopy``, whose outcome you can wait for.
+public struct EditHandle: Sendable {
+  /// Keeps the copy open until the outcome is read.
+  let owner: any Sendable
+  let link: CopyLink
+  let copy: ReplicaID
+  let ticket: EditTicket
+
+  /// Waits until the swarm has accepted the edit. An edit that changed nothing is accepted at once.
+  ///
+  /// - Throws: ``SwarmError/refused(_:)`` if the swarm rejected the edit. After a connection error, the copy keeps the
+  ///   edit and tries again.
+  public func outcome() async throws(SwarmError) { try await link.wait(for: ticket, of: copy) }
+}
+
+/// Holds an edit's outcome once it has one.
+final class EditTicket: Sendable {
+  let outcome = Mutex<Result<Void, SwarmError>?>(nil)
+}
+
+extension CopyLink {
+  /// Makes an edit, and returns its ticket.
+  func submit(_ id: ReplicaID, _ change: @Sendable (inout CopyState, Int64) throws(SwarmError) -> Void)
+    throws(SwarmError) -> EditTicket
+  {
+    let last = members[id]?.state.value.lastNumber
+    try edit(id, change)
+    let ticket = EditTicket()
+    if let member = members[id], member.state.value.lastNumber != last {
+      member.tickets.append((member.state.value.lastNumber, ticket))
+    } else {
+      ticket.outcome.withLock { $0 = .success(()) }
+    }
+    return ticket
+  }
+
+  fileprivate func wait(for ticket: EditTicket, of id: ReplicaID) async throws(SwarmError) {
+    while true {
+      if let outcome = ticket.outcome.withLock({ $0 }) { return try outcome.get() }
+      let member = try member(id)
+      guard active.contains(id) else { throw .closed }
+      member.ticketWaits += 1
+      try await wait(for: -member.ticketWaits, of: member)
+    }
+  }
+}
+
+extension CopyLink.Member {
+  /// Gives the decided edits' tickets their outcomes.
+  func settleTickets(rejected: [CopyValue.Edit], for refusal: Refusal?) {
+    let decided = tickets.prefix { state.value.hasDecided($0.number) }
+    guard !decided.isEmpty else { return }
+    let numbers = Set(rejected.map(\.number))
+    for (number, ticket) in decided {
+      let rejection = numbers.contains(number) ? refusal : nil
+      ticket.outcome.withLock { $0 = rejection.map { .failure(.refused($0)) } ?? .success(()) }
+    }
+    tickets.removeFirst(decided.count)
+    for number in waiters.keys.sorted() where number < 0 { waiters[number]?.end(.woken) }
+  }
+}

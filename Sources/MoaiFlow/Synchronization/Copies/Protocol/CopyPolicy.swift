@@ -1,0 +1,36 @@
+import MoaiCRDT
+
+/// The settings of a swarm that a copy needs.
+package struct CopyPolicy: Sendable, Hashable {
+  struct Text: Sendable, Hashable {
+    /// The segment `*` matches any field or index.
+    let path: DocumentPath
+    let isTyped: Bool
+  }
+
+  var valueBytes = SwarmLimits.releasedValueBytes
+  /// The first one that matches a path decides.
+  var texts: [Text] = []
+
+  func isTyped(_ path: DocumentPath) -> Bool {
+    texts.first {
+      $0.path.segments.count == path.segments.count && MergeRules.matches($0.path, startOf: path.segments)
+    }?
+    .isTyped ?? false
+  }
+}
+
+extension CopyPolicy {
+  init(of key: StateKey, in settings: SwarmSettings) {
+    valueBytes = settings.limits.valueBytes
+    texts = settings.policy(for: key)?.merge.typedPaths.map(Text.init) ?? []
+  }
+
+  private static let textForm = JSONRecord<Text>(.field("path", \.path, .path), .field("typed", \.isTyped, .flag)) {
+    Text(path: $0, isTyped: $1)
+  }
+
+  static let form = JSONRecord<CopyPolicy>(
+    .field("value_bytes", \.valueBytes, .count), .field("texts", \.texts, .list(textForm.form))
+  ) { CopyPolicy(valueBytes: $0, texts: $1) }
+}

@@ -1,0 +1,156 @@
+import MoaiCRDT
+
+/// Consecutive edits of a document that become one entry (`docs/internals/CopyProtocol.md`, "Runs").
+private struct EditRun {
+  /// The bytes of text from which a run takes no further edit, which bounds the cost of combining them.
+  private static let sizeLimit = 64 << 10
+
+  let firstEdit: CopyEdit.Patch
+  private(set) var numbers: ClosedRange<UInt64>
+  private(set) var steps: [DocumentChange]
+
+  /// Takes the longest run from the start of some edits. Nil if they start with no patch.
+  init?(_ edits: ArraySlice<CopyEdit>) {
+    guard let first = edits.first, case .patch(let patch) = first.content else { return nil }
+    firstEdit = patch
+    numbers = first.number...first.number
+    steps = patch.steps
+    guard steps.count == 1, !patch.overwrites else { return }
+    for edit in edits.dropFirst() {
+      guard case .patch(let next) = edit.content, next.from.isEmpty, next.steps.count == 1, !next.overwrites,
+        next.followsRejected == patch.followsRejected, steps[0].new?.text?.count ?? 0 < EditRun.sizeLimit,
+        let combined = steps[0].followed(by: next.steps[0])
+      else { break }
+      steps = [combined]
+      numbers = first.number...edit.number
+    }
+  }
+
+  /// Nil unless it is one text step.
+  var typing: TypedRun? {
+    guard steps.count == 1, let splice = steps[0].splice else { return nil }
+    let isLost = firstEdit.followsRejected && splice.new.count > 0
+    let start: TypedRun.Start = !steps[0].continuesRun ? .new : isLost ? .continuedAfterConflict : .continued
+    return TypedRun(path: steps[0].path, splice: splice, start: start)
+  }
+}
+
+extension CopyRequestHandler {
+  private enum Progress {
+    case applied, stopped
+    /// The run was refused, and none of its edits has an outcome.
+    case split
+  }
+
+  /// Merges patches, one run after the other.
+  ///
+  /// They share one work budget. If it runs out, the receipt makes the client send the remaining edits again. An edit
+  /// that needs more than the whole budget is rejected once it leads a request, so that the client makes progress.
+  func merge(_ request: CopyEdits) async throws(SwarmError) {
+    guard request.edits.last?.number ?? 0 > record.decided else { return }
+    var value: StateValue?
+    if let base = request.base { value = try await swarm.value(of: record.key, at: base, for: copy) }
+    var applier = StepApplier(valueBytes: (value?.encodedSize ?? 0) + request.leadingBytes)
+    var rest = request.edits[...]
+    var longest = startsAfterRefusal ? 1 : rest.count
+    while let next = rest.first {
+      let isDecided = next.number <= record.decided
+      guard let run = EditRun(rest.prefix(isDecided ? min(rest.count, Int(record.decided - next.number + 1)) : longest))
+      else { return }
+      let seen: StateValue?
+      let written: StateValue?
+      do {
+        seen = try applier.apply(run.firstEdit.from, to: value)
+        written = try applier.apply(run.steps, to: seen)
+      } catch {
+        if applier.isExhausted {
+          guard next.number == first, !isDecided else { return }
+          let problem = "the edit's steps take too much work; send them in ascending order, or split the edit"
+          return try await reject(next.number, because: .invalid(field: "", problem))
+        }
+        if request.base != nil { throw .refused(.copy(.staleBase(copy))) }
+        throw .invalid(field: "/edits/\(next.number - first)", "has a step that does not fit the value")
+      }
+      let base = next.number == first && run.firstEdit.from.isEmpty ? request.base?.revision : nil
+      switch isDecided ? .applied : try await merge(run, from: seen, at: base, to: written) {
+      case .stopped: return
+      case .split: longest = run.numbers.count / 2
+      case .applied:
+        value = written
+        rest = rest.dropFirst(run.numbers.count)
+        longest = min(2 * longest, CopyEdits.limit)
+      }
+    }
+  }
+
+  /// Whether the previous edit was refused for another reason than a conflict. The next one probably will be too.
+  private var startsAfterRefusal: Bool {
+    guard let rejection = record.rejection, rejection.last + 1 == first else { return false }
+    if case .document(.conflict) = rejection.refusal { return false } else { return true }
+  }
+
+  /// - Parameter base: a revision at which the key had the value `seen`, if one is known.
+  private func merge(_ run: EditRun, from seen: StateValue?, at base: Revision?, to written: StateValue?)
+    async throws(SwarmError) -> Progress
+  {
+    var stamp = stamp(run.numbers.upperBound)
+    stamp.count = UInt64(run.numbers.count)
+    do throws(SwarmError) {
+      guard let written else { throw .invalid(field: "", "an edit cannot remove the key; delete it instead") }
+      if !run.firstEdit.from.isEmpty { try seen?.checkAsDocument(field: "") }
+      let merge = DocumentMerge(prefer: run.firstEdit.overwrites ? .written : nil)
+      var job = DocumentJob(
+        writes: [WriteRequest(record.key, document: DocumentWrite(.value(written), merge: merge))], command: nil)
+      var sight = DocumentSight(
+        value: seen, isFromCopy: true, followsRejected: run.firstEdit.followsRejected, run: run.typing)
+      job.supersedes = try await takeOverKeptRun(before: run, &sight)
+      job.sights[record.key] = sight
+      job.copyEdit = stamp
+      job.runBase = base
+      job.isTentative = stamp.count > 1 && sight.run == nil
+      let request = Request(author: record.owner, via: via, body: .write([]))
+      let outcome = try await swarm.perform(job, for: request, id: swarm.options.makeCommandID(), readsBack: false)
+        .outcome
+      guard let refusal = outcome.result.copyEditRefusal else { return .applied }
+      // Without an entry, the edit has no outcome yet.
+      if outcome.revision == 0 { throw .refused(refusal) }
+      return stamp.isDecided(by: outcome.result) || outcome.result.skipsCopyEdit ? .stopped : .split
+    } catch {
+      if stamp.count > 1, error.rejectsEdit { return .split }
+      try await reject(stamp.number, because: error)
+      return .stopped
+    }
+  }
+
+  /// Makes a run include the rejected typing that it continues, so that both are one conflict.
+  ///
+  /// - Returns: the ID of that typing's kept write.
+  private func takeOverKeptRun(before run: EditRun, _ sight: inout DocumentSight) async throws(SwarmError) -> Revision?
+  {
+    guard let own = sight.run, own.start == .continuedAfterConflict, let step = run.firstEdit.steps.first?.splice,
+      record.rejection?.last == run.numbers.lowerBound - 1,
+      case .document(.conflict(let refused))? = record.rejection?.refusal,
+      let id = refused.id, let kept = try await swarm.keptRecord(id)?.decodedRequest().sights[record.key]?.run?.splice
+    else { return nil }
+    // The earlier typing ends where the first step starts or ends. Backspace removes the text before that place.
+    for end in [step.range.upperBound, step.offset] where end >= kept.new.count {
+      let earlier = TextSplice(offset: end - kept.new.count, old: kept.old, new: kept.new)
+      let undo = DocumentChange(TextSplice(offset: earlier.offset, old: kept.new, new: kept.old), at: own.path)
+      guard let before = try? [undo].applied(to: sight.value), let whole = earlier.followed(by: own.splice) else {
+        continue
+      }
+      sight.value = before
+      sight.run = TypedRun(path: own.path, splice: whole, start: own.start)
+      return id
+    }
+    return nil
+  }
+}
+
+extension CopyEdits {
+  /// The size of what the first edit puts into the value. Without a base, that is the whole value.
+  fileprivate var leadingBytes: Int {
+    guard base == nil, case .patch(let patch)? = edits.first?.content else { return 0 }
+    return patch.from.first?.new?.encodedSize ?? 0
+  }
+}

@@ -1,0 +1,167 @@
+import MoaiCRDT
+
+/// Merges two versions of a typed text by characters (rule §3.13).
+///
+/// Insertions never conflict. Two removals combine. A replacement conflicts with any removal or other replacement in
+/// the same word.
+struct CharacterMerge {
+  private struct Change {
+    let side: MergeConflict.Side
+    let splice: TextSplice
+    /// The range of the base with the rest of its first and last word.
+    let words: Range<Int>
+    /// Whether the diff gave up, so that the range may also hold unchanged text.
+    let isCoarse: Bool
+
+    init(_ splice: TextSplice, of side: MergeConflict.Side, in base: UTF8String, isCoarse: Bool = false) {
+      self.side = side
+      self.splice = splice
+      self.isCoarse = isCoarse
+      words = base.withBytes { $0.words(around: splice.range) }
+    }
+  }
+
+  /// The most pairs of changes that one group compares.
+  private static let pairLimit = 10_000
+
+  private let base: UTF8String
+  private let start: TypedRun.Start
+  /// The changes of both sides, in the order of their words.
+  private let changes: [Change]
+
+  /// - Parameter run: the written side's change, if it is known exactly.
+  init(_ texts: Sides<UTF8String>, run: TypedRun?, budget: MergeBudget) {
+    base = texts.base
+    start = run?.start ?? .new
+    let stored = CharacterMerge.changes(from: texts.base, to: texts.stored, of: .stored, budget: budget)
+    let written =
+      run.map { [Change($0.splice, of: .written, in: texts.base)] }
+      ?? CharacterMerge.changes(from: texts.base, to: texts.written, of: .written, budget: budget)
+    changes = (stored + written).sorted { $0.words.lowerBound < $1.words.lowerBound }
+  }
+
+  /// - Parameter decide: gets each conflict with its lines in the stored text, and returns the side to use.
+  func result(_ decide: (MergeConflict.Reason, Sides<UTF8String>, Range<Int>) -> MergeConflict.Side) -> UTF8String {
+    base.withBytes { bytes in
+      var result: [UInt8] = []
+      var done = 0
+      var line = 0
+      var rest = changes[...]
+      while let first = rest.first {
+        var end = first.words.upperBound
+        var count = 0
+        for change in rest {
+          guard change.words.lowerBound <= end else { break }
+          end = max(end, change.words.upperBound)
+          count += 1
+        }
+        let group = rest.prefix(count)
+        rest = rest.dropFirst(count)
+        let range = first.words.lowerBound..<end
+        let unchanged = bytes.part(done..<range.lowerBound)
+        result += unchanged
+        line += unchanged.lineBreakCount
+        let texts = Sides(base: nil, stored: MergeConflict.Side.stored, written: .written).map { side in
+          UTF8String(bytes: combining(group.filter { $0.side == side }, over: range, of: bytes))
+        }
+        if let reason = conflict(in: group) {
+          result += texts[decide(reason, texts, line..<line + max(1, texts.stored.lineCount))].string.utf8
+        } else {
+          // A replacement that both sides made counts once.
+          let distinct = group.filter { own in
+            own.side == .stored || !group.contains { $0.side == .stored && isSame($0, own) }
+          }
+          result += combining(distinct, over: range, of: bytes)
+        }
+        line += texts.stored.withBytes(\.lineBreakCount)
+        done = end
+      }
+      return UTF8String(bytes: result + bytes.part(done..<bytes.count))
+    }
+  }
+
+  /// The reason why neighbouring changes cannot be combined.
+  private func conflict(in group: ArraySlice<Change>) -> MergeConflict.Reason? {
+    let stored = group.filter { $0.side == .stored }
+    let written = group.filter { $0.side == .written }
+    guard !stored.isEmpty, !written.isEmpty else { return nil }
+    if start == .continuedAfterConflict { return .changed }
+    if group.contains(where: \.isCoarse) || stored.count * written.count > CharacterMerge.pairLimit {
+      return .tooComplex
+    }
+    for own in written where own.splice.old.count > 0 {
+      for other in stored where other.splice.old.count > 0 && own.words.overlaps(other.words) && !isSame(own, other) {
+        if own.splice.replaces && other.splice.replaces { return .changed }
+        if own.splice.replaces || other.splice.replaces { return .removed }
+      }
+    }
+    // The diff shows an insertion where the stored side has removed the run's text and typed it again.
+    if start == .contested, stored.contains(where: { $0.splice.old.count == 0 }) { return .changed }
+    return nil
+  }
+
+  /// Whether two changes have the same effect, however far their splices reach.
+  private func isSame(_ first: Change, _ second: Change) -> Bool {
+    guard first.splice.replaces, second.splice.replaces, first.words == second.words else { return false }
+    return base.withBytes {
+      combining([first], over: first.words, of: $0) == combining([second], over: first.words, of: $0)
+    }
+  }
+
+  /// A range of the base with some changes. An insertion inside a removed range follows that range's new text.
+  private func combining(_ changes: [Change], over range: Range<Int>, of bytes: Bytes) -> [UInt8] {
+    let first: MergeConflict.Side = start == .new ? .stored : .written
+    func rank(_ change: Change) -> (Int, Int, Int) {
+      (change.splice.offset, change.splice.old.count == 0 ? 0 : 1, change.side == first ? 0 : 1)
+    }
+    var result: [UInt8] = []
+    var done = range.lowerBound
+    for splice in changes.sorted(by: { rank($0) < rank($1) }).map(\.splice) {
+      if done < splice.offset { result += bytes.part(done..<splice.offset) }
+      result += splice.new.string.utf8
+      done = max(done, splice.range.upperBound)
+    }
+    return result + bytes.part(done..<range.upperBound)
+  }
+
+  // MARK: Finding the changes
+
+  private static func changes(
+    from base: UTF8String, to new: UTF8String, of side: MergeConflict.Side, budget: MergeBudget
+  )
+    -> [Change]
+  {
+    guard base != new else { return [] }
+    let whole = TextSplice(from: base, to: new, takesWords: true)
+    guard whole.replaces else { return [Change(whole, of: side, in: base)] }
+    guard budget.spend((whole.old.count + whole.new.count) / 16) else {
+      return [Change(whole, of: side, in: base, isCoarse: true)]
+    }
+    let oldTokens = tokens(of: whole.old)
+    let newTokens = tokens(of: whole.new)
+    var offset = whole.offset
+    var done = 0
+    return budget.diff.hunks(from: oldTokens, to: newTokens).map { hunk in
+      offset += oldTokens[done..<hunk.old.lowerBound].reduce(0) { $0 + $1.count }
+      done = hunk.old.lowerBound
+      let splice = TextSplice(
+        from: UTF8String(joining: oldTokens[hunk.old]), to: UTF8String(joining: newTokens[hunk.new]))
+      return Change(splice.shifted(by: offset), of: side, in: base, isCoarse: hunk.isCoarse)
+    }
+  }
+
+  /// Runs of ASCII letters and digits, and each other Unicode scalar.
+  private static func tokens(of text: UTF8String) -> [UTF8String] {
+    text.withBytes { bytes in
+      var tokens: [UTF8String] = []
+      var start = 0
+      while start < bytes.count {
+        var end = max(start + 1, start + bytes.part(start..<bytes.count).words(around: 0..<0).upperBound)
+        while !bytes.isScalarBoundary(end) { end += 1 }
+        tokens.append(UTF8String(bytes: bytes.part(start..<end)))
+        start = end
+      }
+      return tokens
+    }
+  }
+}
