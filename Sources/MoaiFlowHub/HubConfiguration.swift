@@ -8,14 +8,16 @@ public struct HubConfiguration: Sendable {
   public var port = 8420
   /// The origins whose web pages may call the hub. Without tokens, these pages have full access.
   public var allowedOrigins: Set<WebOrigin> = []
-  /// The most bytes in a request's body, beyond which it gets 413. The default fits the largest value and its base.
-  /// Raising it lets one request take more memory.
-  public var bodyBytes = 20 << 20
+  /// The most bytes in a request's body, beyond which it gets 413. Raising it lets one request take more memory.
+  ///
+  /// Unless you set it, a request that writes one key can have 20 MiB, which fits the largest value and its base.
+  public var bodyBytes = 4 << 20 { didSet { valueBodyBytes = bodyBytes } }
+  private(set) var valueBodyBytes = 20 << 20
   /// The total size of the large request bodies that the hub holds at once, in bytes. Beyond it, they get 503.
   public var bufferedBodyBytes = 128 << 20
   /// Bytes of a body that is too long that are read and thrown away, so that its sender gets the answer; beyond that the
   /// connection is closed.
-  public var discardedBytes = 40 << 20
+  public var discardedBytes = 24 << 20
   /// Streams that are open at once at most; one more is answered 503.
   public var streams = 20_000
   /// How often a stream that has nothing to say says so, and how soon a filtered one tells its place.

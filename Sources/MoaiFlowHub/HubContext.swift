@@ -60,7 +60,7 @@ final class HubContext: Sendable {
       sharedSettings = nil
       contact = nil
     }
-    bodies = BodyBudget(limit: max(configuration.bufferedBodyBytes, configuration.bodyBytes))
+    bodies = BodyBudget(limit: max(configuration.bufferedBodyBytes, configuration.valueBodyBytes))
     streams = StreamRegistry(limit: configuration.streams)
     noteRequest()
   }

@@ -111,8 +111,8 @@ struct BadInputTests {
     try moai("state", "set", "k", "-", "--string", input: [0xC3]).expectFailure(2, "standard input: invalid UTF-8")
     try moai("state", "set", "k", "-").expectFailure(2, "the text ends")
     try moai("state", "set", "k", "-", input: Array("1 2".utf8)).expectFailure(2, "unexpected text after")
-    let large = Array("\"".utf8) + [UInt8](repeating: 0x78, count: 512 * 1024) + Array("\"".utf8)
-    try moai("state", "set", "k", "-", input: large).expectFailure(2, "/value: the value has 524290 bytes")
+    let large = Array("\"".utf8) + [UInt8](repeating: 0x78, count: 8 << 20) + Array("\"".utf8)
+    try moai("state", "set", "k", "-", input: large).expectFailure(2, "/value: the value has 8388610 bytes")
     #expect(try content(in: folder) == before)
   }
 

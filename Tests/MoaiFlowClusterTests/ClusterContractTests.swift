@@ -96,7 +96,7 @@ import Testing
 
   @Test("a checkpoint that the engine will never take leaves nothing there, is not tried again at once, and is named")
   func refusedCheckpoint() async throws {
-    let blobs = MemoryBlobs(blobLimit: 1_000, partLimit: 2_000)
+    let blobs = MemoryBlobs(blobLimit: 4_000, partLimit: 2_000)
     let store = ClusterStore(blobs)
     let journal = try await store.create(.default)
     _ = try await journal.append([[1]])
@@ -113,7 +113,7 @@ import Testing
     #expect(blobs.shared.content.withLock { $0.parts.isEmpty })
     let tried = puts.withLock { $0 }
     // A second store runs a whole attempt from start to refusal. An immediate retry would have put parts by then.
-    let control = ClusterStore(MemoryBlobs(blobLimit: 1_000, partLimit: 2_000))
+    let control = ClusterStore(MemoryBlobs(blobLimit: 4_000, partLimit: 2_000))
     let controlJournal = try await control.create(.default)
     _ = try await controlJournal.append([[1]])
     let controlSave = Task {

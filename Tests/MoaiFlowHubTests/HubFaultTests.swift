@@ -83,7 +83,7 @@ struct HubFaultTests {
     try asking.send(body)
     #expect(String(decoding: try asking.read(), as: UTF8.self).hasPrefix("HTTP/1.1 201"))
     let long = try HubConnection(port: hub.port)
-    try long.send(head + "Content-Length: 9000000\r\n\r\n" + String(repeating: "x", count: 9_000_000))
+    try long.send(head + "Content-Length: 25700000\r\n\r\n" + String(repeating: "x", count: 25_700_000))
     try? long.send("GET /healthz HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
     let answer = String(decoding: try long.readToEnd(), as: UTF8.self)
     #expect(answer.hasPrefix("HTTP/1.1 413") && !answer.contains("200 OK"), "\(answer)")

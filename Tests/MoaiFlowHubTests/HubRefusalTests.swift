@@ -98,11 +98,12 @@ struct HubRefusalTests {
 
   @Test("a body that is too long is 413, and the connection is only closed when it is far too long")
   func tooLong() throws {
-    let long = #"{"agent_id": "a", "value": "\#(String(repeating: "x", count: 5 << 20))"}"#
+    let long = #"{"agent_id": "a", "value": "\#(String(repeating: "x", count: 21 << 20))"}"#
     let answer = try hub("PUT", "state/k", long)
     #expect(answer.status == 413 && answer.code == "too_large")
-    let value = #"{"agent_id": "a", "value": "\#(String(repeating: "x", count: 2 << 20))"}"#
+    let value = #"{"agent_id": "a", "value": "\#(String(repeating: "x", count: 9 << 20))"}"#
     #expect(try hub("PUT", "state/k", value).field == "/value", "the limit of values, not of bodies")
+    #expect(try hub("POST", "batch", value).status == 413)
     #expect(try hub("GET", "/healthz").status == 200)
   }
 

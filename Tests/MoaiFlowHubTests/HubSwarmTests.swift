@@ -206,7 +206,7 @@ struct HubSwarmTests {
         }
       }
     }
-    #expect(bodies == 55)
+    #expect(bodies == 57)
   }
 
   @Test("the document says which query parameters are integers, true or false, or one of some words")

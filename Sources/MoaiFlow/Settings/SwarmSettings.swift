@@ -123,24 +123,27 @@ public struct SwarmLimits: Sendable, Hashable {
   public static let maximumValueBytes = ValueLimits.largestBytes
   /// The limit of a swarm that release 0.5.0 or earlier created.
   package static let releasedValueBytes = 512 << 10
-  /// An argument for `valueBytes` that chooses no limit.
-  public static let defaultValueBytes = Int.min
   /// Thirty days.
   public static let defaultReplicaIdle: Int64 = 30 * 24 * 60 * 60 * 1000
 
   public init(
-    valueBytes: Int = SwarmLimits.defaultValueBytes, siblings: Int = 64,
+    valueBytes: Int = SwarmLimits.maximumValueBytes, siblings: Int = 64,
     replicaIdleMilliseconds: Int64 = SwarmLimits.defaultReplicaIdle
   ) {
+    self.init(siblings: siblings, replicaIdleMilliseconds: replicaIdleMilliseconds)
+    self.valueBytes = valueBytes
+  }
+
+  /// Limits that choose no ``valueBytes``.
+  public init(siblings: Int = 64, replicaIdleMilliseconds: Int64 = SwarmLimits.defaultReplicaIdle) {
     self.siblings = siblings
     self.replicaIdleMilliseconds = replicaIdleMilliseconds
-    if valueBytes != SwarmLimits.defaultValueBytes { self.valueBytes = valueBytes }
   }
 
   package var choosesValueBytes: Bool { valueLimit.isChosen }
 
   /// Limits with the same number are equal, whether or not a program chose it.
-  private struct ValueLimit: Sendable, Hashable {
+  struct ValueLimit: Sendable, Hashable {
     let bytes: Int
     let isChosen: Bool
 

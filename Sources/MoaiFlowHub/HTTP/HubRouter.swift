@@ -64,45 +64,53 @@ struct HubRouter: HTTPResponder {
     let caller = try hub.caller(of: head, for: route)
     // An MCP client gets its error as a JSON-RPC response, which needs the ID from the body.
     let isMCP = route.path == "/mcp"
+    let limit = route.takesValue ? hub.configuration.valueBodyBytes : hub.configuration.bodyBytes
     if let length = head.headers[.contentLength].flatMap({ Int($0) }),
-      length > max(hub.configuration.bodyBytes, isMCP ? MCPMessage.longestBody : 0)
+      length > max(limit, isMCP ? MCPMessage.longestBody : 0)
     {
       let isHuge = length > hub.configuration.discardedBytes
       // Nothing is read after the response to `Connection: close`, and most clients fail if they cannot finish sending.
-      if isHuge || head.headers[.connection]?.lowercased() != "close" { throw self.tooLong(closing: isHuge) }
+      if isHuge || head.headers[.connection]?.lowercased() != "close" { throw self.tooLong(limit, closing: isHuge) }
     }
     var share = BodyBudget.Share(of: hub.bodies)
     defer { share.release() }
     let (body, tooLong) =
       isMCP
       ? try await MCPMessage.collect(request.body, hub.configuration, &share)
-      : (try await collect(request.body, &share), nil)
+      : (try await collect(request.body, limit: limit, &share), nil)
     let response = try await hub.answer(head, of: caller, by: route, parameters, body, tooLong: tooLong).response
     return head.method == .head ? response.withoutContent : response
   }
 
   /// Reads the whole body. An oversized body is drained up to a limit, so that the client receives the error response.
-  private func collect(_ body: RequestBody, _ share: inout BodyBudget.Share) async throws -> ByteBuffer {
+  private func collect(_ body: RequestBody, limit: Int, _ share: inout BodyBudget.Share) async throws -> ByteBuffer {
     var collected = ByteBuffer()
     var count = 0
     for try await part in body {
       count += part.readableBytes
-      if count <= hub.configuration.bodyBytes {
+      if count <= limit {
         try share.grow(to: count)
         if collected.readableBytes == 0 { collected = part } else { collected.writeImmutableBuffer(part) }
       } else if count > hub.configuration.discardedBytes {
-        throw tooLong(closing: true)
+        throw tooLong(limit, closing: true)
       }
     }
-    if count > hub.configuration.bodyBytes { throw tooLong(closing: false) }
+    if count > limit { throw tooLong(limit, closing: false) }
     return collected
   }
 
-  private func tooLong(closing: Bool) -> Problem {
+  private func tooLong(_ limit: Int, closing: Bool) -> Problem {
     var problem = Problem(
-      .contentTooLarge, "too_large", "the body has more than \(hub.configuration.bodyBytes) bytes")
+      .contentTooLarge, "too_large", "the body has more than \(limit) bytes")
     problem.closesConnection = closing
     return problem
+  }
+}
+
+extension Route {
+  /// Whether the body can hold the largest value of a key.
+  fileprivate var takesValue: Bool {
+    path == "/v1/merge" || path.hasSuffix("/edits") || path.contains("/state/{state_key}")
   }
 }
 

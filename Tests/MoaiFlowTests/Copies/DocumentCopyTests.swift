@@ -169,12 +169,11 @@ import Testing
 
   @Test("§5.9 an edit that cannot be stored is rejected, and later edits go on")
   func invalidEdits() async throws {
-    let large = StateValue(String(repeating: "x", count: 300_000))
-    try ann.edit { $0["first"] = large }
-    try await ann.flush()
-    let changes: [(inout StateValue) -> Void] = [{ $0["second"] = large }, { $0 = "not an object" }]
+    let large = StateValue(String(repeating: "x", count: 600_000))
+    let changes: [(inout StateValue) -> Void] = [{ $0["large"] = large }, { $0 = "not an object" }]
     for change in changes {
       try ann.edit(change)
+      try await doc.swarm.replaceSettings(SwarmSettings(limits: SwarmLimits(valueBytes: 512 << 10)))
       try await ann.flush()
       #expect(ann.updates.last?.rejection?.refusal.code == "invalid_edit" && ann.value?["busy"] == 0)
     }

@@ -109,7 +109,7 @@ import Testing
     await #expect(throws: SwarmError.self) { try await ann.state.copy(of: "note", as: Int.self) }
     let copy = try await ann.state.copy(of: "note", as: StateValue.self)
     await #expect(throws: SwarmError.self) {
-      try await copy.edit { $0 = StateValue(String(repeating: "x", count: 600_000)) }
+      try await copy.edit { $0 = StateValue(String(repeating: "x", count: SwarmLimits.maximumValueBytes)) }
     }
     #expect(try await copy.value == "short")
     try await swarm.close()

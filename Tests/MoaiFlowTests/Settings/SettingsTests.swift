@@ -5,6 +5,8 @@ import Testing
 @testable import MoaiFlow
 
 @Suite struct SettingsTests {
+  private static let defaults = SwarmSettings(limits: SwarmLimits(valueBytes: 8 << 20))
+
   @Test(
     "limits outside of what may be set are refused, and the journal can be read again",
     arguments: [
@@ -19,9 +21,9 @@ import Testing
     let told = await swarmError { try await swarm.replaceSettings(SwarmSettings(limits: limits)) }
     let name = limits.siblings == 64 ? "value_bytes" : "siblings"
     #expect(told?.description.contains(name) == true, "told \(String(describing: told))")
-    #expect(try await swarm.settings().settings == SwarmSettings())
+    #expect(try await swarm.settings().settings == Self.defaults)
     let reopened = try await bench.open()
-    #expect(try await reopened.settings().settings == SwarmSettings())
+    #expect(try await reopened.settings().settings == Self.defaults)
   }
 
   @Test("too many policies are refused")
@@ -40,7 +42,7 @@ import Testing
       pattern: GlobPattern(String(repeating: "p", count: 2_000)), bounds: CounterBounds(minimum: 2, maximum: 1))
     await #expect(throws: SwarmError.self) { try await swarm.replaceSettings(SwarmSettings(policies: [policy])) }
     try await swarm.close()
-    #expect(try await bench.open().settings().settings == SwarmSettings())
+    #expect(try await bench.open().settings().settings == Self.defaults)
   }
 
   @Test("settings hold from their entry on, and after reopening")

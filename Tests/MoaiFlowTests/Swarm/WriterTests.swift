@@ -329,7 +329,7 @@ import Testing
       ]) == "/writes/1")
     #expect(
       await field([WriteRequest(key, .value(.array((0..<10_001).map { .int($0) })), type: .set)]) == "")
-    let large = StateValue.string(UTF8String(String(repeating: "x", count: 512 * 1024)))
+    let large = StateValue.string(UTF8String(String(repeating: "x", count: SwarmLimits.maximumValueBytes)))
     #expect(await field([WriteRequest(key, .operations([increment, .add(large)]))]) == "/ops/1/element")
     #expect(await field([WriteRequest(key, .operations([.put(field: "f", large)]))]) == "/ops/0/value")
     #expect(await field([WriteRequest(key, .operations([.assign(large)]))]) == "/ops/0/value")

@@ -50,7 +50,7 @@ test("a rejection has the hub's code and details", async ({alice}) => {
   assert(error instanceof HubError);
   assert.deepEqual([error.code, error.problem.current], ["condition_failed", revision]);
   await assert.rejects(alice.state.set("key", 2, {ifRevison: 0}), {status: 422, message: /if_revison/});
-  await assert.rejects(alice.state.set("key", "x".repeat(5 << 20)), {status: 413});
+  await assert.rejects(alice.state.set("key", "x".repeat(21 << 20)), {status: 413});
   await assert.rejects(alice.state.set("key", NaN), TypeError);
 });
 

@@ -76,7 +76,7 @@ extension DocumentEdit {
   /// Rejects an edit that no document could accept.
   ///
   /// - Parameter field: where the edit is in the request.
-  func check(field: String) throws(SwarmError) {
+  func check(field: String, valueBytes: Int) throws(SwarmError) {
     let path = try DocumentPath(checking: path, field: "\(field)/path")
     let depth = ValueLimits.default.depth
     guard path.segments.count <= depth else {
@@ -84,18 +84,19 @@ extension DocumentEdit {
     }
     switch self {
     case .set(_, let value, let old):
-      try value.checkAsDocument(field: "\(field)/value", below: path.segments.count)
-      try old?.checkAsDocument(field: "\(field)/old")
+      try value.checkAsDocument(field: "\(field)/value", below: path.segments.count, bytes: valueBytes)
+      try old?.checkAsDocument(field: "\(field)/old", bytes: valueBytes)
     case .remove(_, let old):
       guard !path.isRoot else { throw .invalid(field: "\(field)/path", "must not be empty; delete the key instead") }
-      try old?.checkAsDocument(field: "\(field)/old")
-    case .append(let value, _): try value.checkAsDocument(field: "\(field)/value", below: path.segments.count + 1)
+      try old?.checkAsDocument(field: "\(field)/old", bytes: valueBytes)
+    case .append(let value, _):
+      try value.checkAsDocument(field: "\(field)/value", below: path.segments.count + 1, bytes: valueBytes)
     case .insert(let value, _):
       guard path.segments.last.flatMap(ListSelector.init) != nil else {
         throw .invalid(
           field: "\(field)/path", "must end with an index, with id=VALUE, or with - for the end of the list")
       }
-      try value.checkAsDocument(field: "\(field)/value", below: path.segments.count)
+      try value.checkAsDocument(field: "\(field)/value", below: path.segments.count, bytes: valueBytes)
     case .move(let text, _):
       let source = try DocumentPath(checking: text, field: "\(field)/from")
       let isInside = path.segments.count > source.segments.count && path.segments.starts(with: source.segments)
@@ -104,7 +105,7 @@ extension DocumentEdit {
       }
     case .increment(_, let amount):
       guard amount.isNumber else { throw .invalid(field: "\(field)/by", "must be a number, not \(amount.kindName)") }
-      try amount.checkAsDocument(field: "\(field)/by")
+      try amount.checkAsDocument(field: "\(field)/by", bytes: valueBytes)
     case .replaceText(let old, _, _):
       guard !old.isEmpty else { throw .invalid(field: "\(field)/old", "must not be empty; use append to add text") }
     }
@@ -112,11 +113,13 @@ extension DocumentEdit {
 }
 
 extension StateValue {
-  /// Checks the limits that hold in every swarm. A swarm's own size limit applies to the merged value.
+  /// Checks a value that a write names. The swarm's own size limit applies later, to the merged value.
   ///
   /// - Parameter levels: how many containers will enclose the value.
-  package func checkAsDocument(field: String, below levels: Int = 0) throws(SwarmError) {
-    let limits = ValueLimits(encodedBytes: SwarmLimits.maximumValueBytes, depth: ValueLimits.default.depth - levels)
+  package func checkAsDocument(field: String, below levels: Int = 0, bytes: Int = SwarmLimits.maximumValueBytes)
+    throws(SwarmError)
+  {
+    let limits = ValueLimits(encodedBytes: bytes, depth: ValueLimits.default.depth - levels)
     do { try limits.check(self) } catch .depth {
       throw .invalid(field: field, "\(ValueError.depth(limit: ValueLimits.default.depth))")
     } catch {

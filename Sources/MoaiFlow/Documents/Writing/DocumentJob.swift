@@ -34,7 +34,8 @@ struct DocumentJob: Sendable {
     if case .complete = command { "/writes/\(index)" } else { writes.count == 1 ? "" : "/writes/\(index)" }
   }
 
-  func check() throws(SwarmError) {
+  /// - Parameter valueBytes: the size limit of each value in the writes.
+  func check(valueBytes: Int) throws(SwarmError) {
     guard writes.count <= StatePlanner.keyLimit else {
       throw .invalid(field: "/writes", "one request can have at most \(StatePlanner.keyLimit) writes; split it")
     }
@@ -49,7 +50,7 @@ struct DocumentJob: Sendable {
       guard write.type == nil || write.type == .map || write.type == .register else {
         throw .invalid(field: "\(field(of: index))/crdt_type", "a document must be a map or a register")
       }
-      try document.check(field: field(of: index))
+      try document.check(field: field(of: index), valueBytes: valueBytes)
     }
   }
 

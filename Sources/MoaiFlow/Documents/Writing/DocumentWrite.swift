@@ -34,11 +34,11 @@ public struct DocumentWrite: Sendable, Hashable {
   }
 
   /// - Parameter field: where the write is in the request.
-  func check(field: String) throws(SwarmError) {
-    if case .value(let base)? = base?.kind { try base.checkAsDocument(field: "\(field)/base_value") }
+  func check(field: String, valueBytes: Int = SwarmLimits.maximumValueBytes) throws(SwarmError) {
+    if case .value(let base)? = base?.kind { try base.checkAsDocument(field: "\(field)/base_value", bytes: valueBytes) }
     switch content {
     case .value(let value):
-      try value.checkAsDocument(field: "\(field)/merge")
+      try value.checkAsDocument(field: "\(field)/merge", bytes: valueBytes)
       if case .token(let token)? = base?.kind, token.scope != nil, !token.isAmbiguous {
         throw .invalid(
           field: "\(field)/base", "is from a read of one path; read the whole value, or write only at that path")
@@ -47,7 +47,9 @@ public struct DocumentWrite: Sendable, Hashable {
       guard 1...DocumentEdit.limit ~= edits.count else {
         throw .invalid(field: "\(field)/edits", "must have 1 to \(DocumentEdit.limit) operations, not \(edits.count)")
       }
-      for (index, edit) in edits.enumerated() { try edit.check(field: "\(field)/edits/\(index)") }
+      for (index, edit) in edits.enumerated() {
+        try edit.check(field: "\(field)/edits/\(index)", valueBytes: valueBytes)
+      }
     }
   }
 }

@@ -17,7 +17,7 @@ extension Swarm {
   nonisolated func perform(
     _ job: DocumentJob, for request: Request, id: CommandID, readsBack: Bool
   ) async throws(SwarmError) -> Aftermath {
-    try job.check()
+    try job.check(valueBytes: await writtenValueBytes)
     let keys = job.keys
     let hash = request.hash()
     try await takeTurns(at: keys)
@@ -80,6 +80,11 @@ extension Swarm {
     DocumentVersions(snapshot: snapshot, journal: journal, cache: documentCache) { revision throws(SwarmError) in
       try await self.replay(to: revision)
     }
+  }
+
+  /// The size limit of a value that a document write names. It can exceed a lowered limit, so that the key can shrink.
+  private var writtenValueBytes: Int {
+    max(machine.core.settings.settings.limits.valueBytes, SwarmLimits.releasedValueBytes)
   }
 
   private func machineError(_ error: SwarmError, of id: CommandID, by author: AgentID) -> SwarmError {
