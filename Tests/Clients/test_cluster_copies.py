@@ -56,6 +56,6 @@ class SmallPayloads(unittest.TestCase):
                 for _ in range(3):
                     state.edit("doc", Edit.append("/text", "x" * 500_000))
                 hub.stop()
-                self.assertNotIn("checkpoint", hub.log())
+                self.assertNotIn("checkpoint", hub.log)
             with contextlib.closing(RealHub("--engine", servers.url)) as hub, contextlib.closing(hub.client) as client:
                 self.assertEqual(len(client.swarm().state.value("doc")["text"]), 1_500_000)

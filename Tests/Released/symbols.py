@@ -30,7 +30,7 @@ def is_there(line: str, now: set[str]) -> bool:
     constant = declaration.removeprefix("let ")
     return (
         line in now
-        or (constant != declaration and f"{name} :: var {constant} {{ get }}" in now)
+        or (constant != declaration and is_there(f"{name} :: var {constant} {{ get }}", now))
         or line.removesuffix(" { get }") + " { get set }" in now
         or (" async " in declaration and f"{name} :: nonisolated {declaration}" in now)
     )

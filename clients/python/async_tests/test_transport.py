@@ -115,7 +115,7 @@ class FailoverTests(AsyncHubTests):
 class ConnectionTests(AsyncHubTests):
     async def test_the_hub_explains_a_body_that_is_too_large(self) -> None:
         with self.assertRaises(HubError) as rejected:
-            await soon(self.alice.state.set("k", "x" * 20_000_000))
+            await soon(self.alice.state.set("k", "x" * 22_000_000))
         self.assertEqual(rejected.exception.status, 413)
 
     async def test_the_transport_does_not_hide_an_attempt(self) -> None:
