@@ -26,9 +26,14 @@ assert len(tests) > 10
 sys.exit(not unittest.TextTestRunner(verbosity=2).run(unittest.TestSuite(tests)).wasSuccessful())
 """
 
-# Selects all tests but the one that fails whenever the hub gains a route. Node 20 has no --test-skip-pattern, and
-# it runs every test if the pattern matches their parent, "<root>".
-TYPESCRIPT_TESTS = "--test-name-pattern=^(?!<root>$|each of the hub's routes has a method or a reason$)"
+# One test fails whenever the hub gains a route. Two expect a new swarm to refuse values above 512 KiB.
+OUTDATED_TYPESCRIPT_TESTS = (
+    "each of the hub's routes has a method or a reason",
+    "a rejection has the hub's code and details",
+    "an edit that makes a document too large is undone",
+)
+# Node 20 has no --test-skip-pattern, and it runs every test if the pattern matches their parent, "<root>".
+TYPESCRIPT_TESTS = f"--test-name-pattern=^(?!(<root>|{'|'.join(OUTDATED_TYPESCRIPT_TESTS)})$)"
 # `make test` runs the clients of one early release and of the latest. `make test-all` runs the others.
 QUICK_RELEASES = ("80292beb", "9dea53e0")
 
