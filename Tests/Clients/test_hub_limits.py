@@ -13,6 +13,7 @@ import socket
 import sys
 import unittest
 
+import pytest
 from moaiflow import Hub, HubError
 from real_hub import RealHub, eventually
 
@@ -104,3 +105,11 @@ class HubLimits(unittest.TestCase):
             connection.close()
         eventually(lambda: "can accept connections again" in self.hub.log)
         self.assertEqual(self.ann.state.increment("n").reading.value, 1)
+
+    @pytest.mark.slow
+    def test_a_value_of_5_mb_meets_an_ordinary_schema(self):
+        item = {"properties": {"title": {"pattern": "^[a-z ]+$"}, "due": {"format": "date-time"}}}
+        self.ann.swarm.hub.timeout = 600
+        self.ann.swarm.set_policy({"pattern": "plan", "schema": {"items": item}})
+        self.ann.state.merge("plan", [{"title": "write the release notes", "due": "2030-01-02T03:04:05Z"}] * 75_000)
+        self.assertEqual(len(self.ann.state.value("plan")), 75_000)

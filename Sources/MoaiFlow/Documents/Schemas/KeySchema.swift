@@ -38,8 +38,10 @@ public struct KeySchema: Sendable, Hashable {
   func violations(of value: StateValue, besideValid valid: StateValue?) -> [SchemaViolation] {
     do {
       let schema = try SchemaCompiler.compile(json, at: .root)
+      // Each further MiB of the value adds a whole budget.
+      let units = ValidationBudget.limit * (1 + value.encodedSize >> 20)
       return SchemaValidator.violations(
-        of: value, besideValid: valid, against: schema, within: ValidationBudget(ValidationBudget.limit))
+        of: value, besideValid: valid, against: schema, within: ValidationBudget(units))
     } catch {
       return [SchemaViolation(path: .root, rule: "schema", "cannot be checked until the schema is replaced: \(error)")]
     }
