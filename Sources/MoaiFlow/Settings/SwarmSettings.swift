@@ -96,7 +96,7 @@ public struct HistoryRetention: Sendable, Hashable {
 public struct SwarmLimits: Sendable, Hashable {
   /// The most bytes of canonical JSON in one key's value. Raising it costs memory for every reader of a large key.
   ///
-  /// A new swarm allows 8 MiB, and one that release 0.5.0 or earlier created allows 512 KiB. Unless you set this, new
+  /// A new swarm allows 8 MiB. A swarm from release 0.5.0 or earlier allows 512 KiB. Unless you set this, new
   /// settings keep a swarm's limit if it is above 512 KiB.
   public var valueBytes: Int {
     get { valueLimit.bytes }

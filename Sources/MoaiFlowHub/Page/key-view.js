@@ -107,7 +107,7 @@ async function loadChanges({swarm}, key, pages) {
 }
 
 /**
- * What the view keeps between loads.
+ * The data that the view keeps between loads.
  * @param {Context} context
  */
 function viewState({memo, refresh}) {

@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What a copy has typed at one place of a text.
+/// A copy's consecutive edits at one place of a text.
 package struct TypedRun: Sendable, Hashable {
   /// How the run relates to its author's earlier typing.
   package enum Start: UInt8, Sendable {

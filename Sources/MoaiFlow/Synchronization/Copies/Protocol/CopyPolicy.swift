@@ -9,7 +9,7 @@ package struct CopyPolicy: Sendable, Hashable {
   }
 
   var valueBytes = SwarmLimits.releasedValueBytes
-  /// The first one that matches a path decides.
+  /// The first item that matches a path decides.
   var texts: [Text] = []
 
   func isTyped(_ path: DocumentPath) -> Bool {
