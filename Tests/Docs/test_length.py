@@ -1,0 +1,23 @@
+"""Keeps the manual short enough to finish. Words are counted as by `wc -w`, including code.
+
+If a limit is reached, remove repetition first. Then move special cases to docs/reference.
+"""
+
+import unittest
+from pathlib import Path
+
+DOCS = Path(__file__).resolve().parents[2] / "docs"
+
+
+def words(page: Path) -> int:
+    return len(page.read_text(encoding="utf-8").split())
+
+
+class LengthTests(unittest.TestCase):
+    def test_the_quickstart_has_at_most_1500_words(self) -> None:
+        self.assertLessEqual(words(DOCS / "TutorialPrograms.md"), 1_500)
+
+    def test_the_guides_together_have_fewer_than_40000_words(self) -> None:
+        counts = {page.name: words(page) for page in DOCS.glob("*.md")}
+        longest = sorted(counts.items(), key=lambda item: -item[1])[:5]
+        self.assertLess(sum(counts.values()), 40_000, f"the longest guides are {longest}")
