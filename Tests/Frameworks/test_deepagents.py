@@ -94,7 +94,7 @@ class BackendTests(BackendTestCase):
         self.assertIn("ann replaced it", self.other.upload_files([("/a.bin", b"b" + data)])[0].error)
 
     def test_transfers_report_each_file(self):
-        uploads = self.backend.upload_files([("/../a", b""), ("/dir/b", b""), ("/dir", b""), ("/c", noise(400_000))])
+        uploads = self.backend.upload_files([("/../a", b""), ("/dir/b", b""), ("/dir", b""), ("/c", noise(7 << 20))])
         self.assertEqual([each.error for each in uploads[:3]], ["invalid_path", None, "is_directory"])
         self.assertIn("limit", uploads[3].error)
         downloads = self.other.download_files(["/dir/b", "/dir", "/c"])

@@ -158,8 +158,8 @@ class WriteTests(MemoryTestCase):
         self.member.state.increment("memories/count")
         self.member.state.set("memories/picture", {"base64": "/w=="})
         for message, call in [
-            ("limit is 524,288", lambda: self.ann.create("x" * (512 << 10))),
-            ("limit is 524,288", lambda: self.ann.replace("a", "x" * (512 << 10))),
+            ("limit is 8,388,608", lambda: self.ann.create("x" * (8 << 20))),
+            ("limit is 8,388,608", lambda: self.ann.replace("a", "x" * (8 << 20))),
             ("surrogate", lambda: self.ann.insert(0, "\ud800")),
             ("not a file", lambda: self.ann.create("x", "/memories/count")),
             ("binary file", lambda: self.ann.view("/memories/picture")),

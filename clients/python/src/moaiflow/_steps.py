@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Callable, Generator, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from moaiflow import Member, Reading
+from moaiflow import Member, Merged, Reading
 
 if TYPE_CHECKING:
     from moaiflow import AsyncMember
@@ -107,6 +107,18 @@ def write(writes: list[dict[str, Any]]) -> Steps[BatchOutcome]:
     """Applies the writes atomically."""
     outcome: BatchOutcome = yield _Request(lambda state: state.batch(writes))
     return outcome
+
+
+def write_document(write: dict[str, Any]) -> Steps[Merged]:
+    """Applies one document write by its own route, which takes a larger request than a batch."""
+    outcome: Merged = yield _Request(lambda state: state._write_document(write["state_key"], write, None, None))
+    return outcome
+
+
+def value_limit() -> Steps[int]:
+    """Returns the most bytes that one value of the swarm can have."""
+    status = yield _Request(lambda state: state._swarm._call("GET", "", has="limits"))
+    return int(status["limits"]["value_bytes"])
 
 
 def pause(seconds: float) -> Steps[None]:

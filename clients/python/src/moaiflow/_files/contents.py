@@ -7,10 +7,18 @@ import json
 from dataclasses import dataclass
 from typing import Any
 
-from .._blobs import MAX_VALUE_BYTES
 from .errors import FileError
 
 Content = str | bytes
+
+# No swarm allows a larger value. The hub checks a swarm's own limit, which can be lower.
+_MAX_FILE_BYTES = 8 << 20
+
+
+@dataclass(frozen=True)
+class Part:
+    key: str
+    content: Content
 
 
 @dataclass(frozen=True)
@@ -20,6 +28,8 @@ class File:
     content: Content
     revision: int
     timestamp: str
+    # Empty if the file's key holds the content itself.
+    parts: tuple[Part, ...] = ()
 
     @property
     def text(self) -> str:
@@ -39,14 +49,18 @@ def from_bytes(data: bytes) -> Content:
         return data
 
 
-def check_storable(path: str, content: Content) -> None:
+def stored_size(path: str, content: Content) -> int:
     try:
-        size = len(json.dumps(encode(content), ensure_ascii=False, separators=(",", ":")).encode())
+        return len(json.dumps(encode(content), ensure_ascii=False, separators=(",", ":")).encode())
     except UnicodeEncodeError:
         raise FileError(f"{path} was not changed, because the text has an unpaired surrogate. Remove it.") from None
-    if size > MAX_VALUE_BYTES:
+
+
+def check_storable(path: str, content: Content) -> None:
+    size = stored_size(path, content)
+    if size > _MAX_FILE_BYTES:
         raise FileError(
-            f"{path} was not changed, because it would take {size:,} bytes and the limit is {MAX_VALUE_BYTES:,}. "
+            f"{path} was not changed, because it would take {size:,} bytes and the limit is {_MAX_FILE_BYTES:,}. "
             "Split it into smaller files.")
 
 

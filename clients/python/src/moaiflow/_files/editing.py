@@ -22,7 +22,6 @@ from .seen import Seen
 @dataclass(frozen=True)
 class Replacement:
     key: str
-    count: int
     # The text after the change. It is the reader's own version if the change fits that, and otherwise the stored one.
     text: str
     # The position of the first change in `text`.
@@ -36,9 +35,11 @@ class Editor:
     write would apply that change twice.
     """
 
-    def __init__(self, root: Root, reader: Reader) -> None:
+    def __init__(self, root: Root, reader: Reader, is_archive: Callable[[str], bool]) -> None:
+        """`is_archive` selects the paths whose files can have any size."""
         self._root = root
         self._reader = reader
+        self._is_archive = is_archive
 
     def fetch(self, path: str) -> Steps[File]:
         """Returns a file. It counts as read only once you call `show`."""
@@ -64,15 +65,22 @@ class Editor:
     def write(self, path: str, content: Content) -> Steps[Guesses]:
         """Creates a file, or merges the changes from the reader's version into it."""
         key = self._root.key(path)
-        check_storable(path, content)
+        if not self._is_archive(path):
+            check_storable(path, content)
         seen = self._reader.get(key)
         guesses = Guesses()
         if seen is None or seen.gaps:
             yield from storage.retrying(path, lambda: self._create(path, key, content, seen))
-        else:
+        elif not (self._is_archive(path) and (yield from self._overwrite_unchanged(key, seen.content, content))):
             guesses = yield from self._merge(path, key, seen.content, content, "standard")
         self._reader.set(key, Seen(content), content)
         return guesses
+
+    def add(self, path: str, content: Content) -> Steps[bool]:
+        """Creates a file that the reader has not seen. Returns False if the path has other content."""
+        key = self._root.key(path)
+        existing = yield from storage.retrying(path, lambda: self._find_or_create(path, key, content))
+        return existing is None or existing.content == content
 
     def replace(self, path: str, choose: Callable[[str], tuple[str, str]]) -> Steps[Replacement]:
         """Replaces every occurrence of a text in the current file, atomically.
@@ -88,23 +96,15 @@ class Editor:
             old, new = choose(file.text)
             count = file.text.count(old)
             changed = file.text.replace(old, new)
-            check_storable(path, changed)
             # The hub's replacement succeeds whatever else has changed, but it needs a text that occurs once.
-            if count == 1 and is_first_attempt:
-                write = DocumentWrite.edit(file.key, Edit.replace_text("", old, new), keep=False)
-            else:
-                write = DocumentWrite.merge(
-                    file.key, changed, base_value=file.text, if_revision=file.revision, keep=False)
+            edit = Edit.replace_text("", old, new) if count == 1 and is_first_attempt else None
             is_first_attempt = False
-            try:
-                yield from storage.commit(path, [dict(write)])
-            except MergeConflict as error:
-                raise storage.Outdated from error
+            yield from self._change(file, changed, edit)
             before, after = self._reader.update(
                 file.key, lambda seen: seen.replacing(old, new, count) if seen else None, new)
             if before and after and isinstance(before.content, str) and isinstance(after.content, str):
-                return Replacement(file.key, count, after.content, before.content.index(old))
-            return Replacement(file.key, count, changed, file.text.index(old))
+                return Replacement(file.key, after.content, before.content.index(old))
+            return Replacement(file.key, changed, file.text.index(old))
 
         return (yield from storage.retrying(path, attempt))
 
@@ -130,19 +130,50 @@ class Editor:
         _, addition = _insertion(path, file.text, line, text)
         if line > 0:
             raise _unread_line(path, line)
-        changed = addition + file.text
-        check_storable(path, changed)
-        write = DocumentWrite.merge(file.key, changed, base_value=file.text, if_revision=file.revision, keep=False)
-        yield from storage.commit(path, [dict(write)])
+        yield from self._change(file, addition + file.text)
+
+    def _change(self, file: File, changed: str, edit: dict[str, str] | None = None) -> Steps[None]:
+        """Without an edit that leads to `changed`, the file must still be at its revision."""
+        if file.parts or self._is_archive(file.path):
+            yield from storage.overwrite(self._root, file.key, changed, file)
+            return
+        check_storable(file.path, changed)
+        if edit:
+            write = DocumentWrite.edit(file.key, edit, keep=False)
+        else:
+            write = DocumentWrite.merge(file.key, changed, base_value=file.text, if_revision=file.revision, keep=False)
+        try:
+            yield from storage.commit_document(file.path, dict(write))
+        except MergeConflict as error:
+            raise storage.Outdated from error
+
+    def _overwrite_unchanged(self, key: str, base: Content, content: Content) -> Steps[bool]:
+        """The hub cannot merge a file that is stored in parts. Returns False if the write needs a merge."""
+        file = yield from storage.find(self._root, key)
+        if file is None or file.content != base:
+            return False
+        try:
+            yield from storage.overwrite(self._root, key, content, file)
+        except storage.Outdated:
+            return False
+        return True
+
+    def _find_or_create(self, path: str, key: str, content: Content) -> Steps[File | None]:
+        """Returns None if it has created the file."""
+        if existing := (yield from storage.find(self._root, key)):
+            return existing
+        if (yield from storage.is_folder(self._root, key)):
+            raise IsFolder(path)
+        yield from storage.check_folders(self._root, key)
+        if self._is_archive(path):
+            yield from storage.overwrite(self._root, key, content, None)
+        else:
+            yield from storage.commit_document(path, storage.creation(key, content))
+        return None
 
     def _create(self, path: str, key: str, content: Content, seen: Seen | None) -> Steps[None]:
-        existing = yield from storage.find(self._root, key)
-        if existing is None:
-            if (yield from storage.is_folder(self._root, key)):
-                raise IsFolder(path)
-            yield from storage.check_folders(self._root, key)
-            yield from storage.commit(path, [storage.creation(key, content)])
-        elif existing.content != content:
+        existing = yield from self._find_or_create(path, key, content)
+        if existing is not None and existing.content != content:
             if seen and isinstance(seen.content, str):
                 line = seen.content.count("\n", 0, seen.gaps[0].start) + 1
                 raise FileError(
@@ -159,9 +190,8 @@ class Editor:
         write = DocumentWrite.merge(
             key, encode(content), base_value=encode(base), same_change=same_change, type="register", keep=False)
         try:
-            (outcome,) = (yield from storage.commit(path, [dict(write)]))["keys"]
-            if outcome["revision"] > 0:
-                return Guesses(outcome.get("combined", ()), outcome.get("combined_count", 0))
+            if (guesses := (yield from storage.commit_document(path, dict(write)))) is not None:
+                return guesses
         except MergeConflict as error:
             if (yield from storage.find(self._root, key)) is not None:
                 raise conflict_error(path, error) from error

@@ -8,10 +8,11 @@ from collections.abc import Callable, Iterator
 from .. import _steps
 from .._cache import Cache
 from .._steps import Entry, Steps
+from . import parts
 from .contents import Content, as_bytes, decode
 from .paths import Root
 
-# The number of files in one download. Raising it saves requests, but each file can take 512 KiB of memory.
+# The number of files in one download. Raising it saves requests, but each file can take 8 MiB of memory.
 _DOWNLOAD_FILES = 50
 
 
@@ -80,7 +81,8 @@ class Listing:
             entries += (yield from _steps.scan(f"{self._root.prefix}/", after, listed[run[-1]].key, len(run))).entries
         contents = {}
         for entry in entries:
-            if (content := decode(entry.value)) is not None:
+            loaded = yield from parts.load(parts.keys(self._root, entry.value))
+            if (content := parts.joined(loaded) if loaded else decode(entry.value)) is not None:
                 contents[entry.key] = content
                 self._downloads.add(entry, content)
         return contents

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from .. import _blobs, _steps
 from .._blobs import Write
 from .._steps import Entry, Steps
-from . import storage
+from . import parts, storage
 from .contents import Content, File
 from .errors import FileError, InvalidPath, NotFound
 from .listing import Listing
@@ -20,10 +22,11 @@ _MAX_RENAMED_BYTES = 4 << 20
 class Mover:
     """Each write is conditional on the revision that was read, so it cannot discard a concurrent edit."""
 
-    def __init__(self, root: Root, listing: Listing, reader: Reader) -> None:
+    def __init__(self, root: Root, listing: Listing, reader: Reader, is_archive: Callable[[str], bool]) -> None:
         self._root = root
         self._listing = listing
         self._reader = reader
+        self._is_archive = is_archive
 
     def rename(self, source: str, destination: str) -> Steps[None]:
         """Moves a file or a folder atomically, to a path that does not exist."""
@@ -103,10 +106,20 @@ class Mover:
                     raise FileError(
                         f"{path} was not deleted, because {current.path} has changed since you read it. Read it "
                         "again, and then decide whether to delete it.")
+        part_keys = yield from self._part_keys(list(revisions))
         for writes in _blobs.batches(storage.deletion(each, revision) for each, revision in revisions.items()):
             yield from storage.commit(path, writes)
             for write in writes:
                 self._reader.set(write["state_key"], None)
+        yield from _blobs.delete_keys(part_keys)
+
+    def _part_keys(self, keys: list[str]) -> Steps[list[str]]:
+        """The parts of these files. Only archives have parts, so no other file is downloaded."""
+        found = []
+        for key in keys:
+            if self._is_archive(self._root.path(key)) and (reading := (yield from _steps.read(key))):
+                found += parts.keys(self._root, reading.value)
+        return found
 
 
 def _too_large(path: str) -> FileError:

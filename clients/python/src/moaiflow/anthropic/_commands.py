@@ -10,7 +10,7 @@ from typing import TypeVar
 from anthropic.lib.tools import ToolError
 
 from .._files.errors import FileError, IsFolder
-from .._files.line_endings import replacement_for, with_line_endings_of
+from .._files.line_endings import replacement_for, searched_text, with_line_endings_of
 from .._files.reader import Reader, Turn
 from .._files.tree import Tree
 from .._steps import Steps
@@ -52,12 +52,11 @@ class Commands:
     def str_replace(self, command: object) -> Steps[str]:
         path = _argument(command, "path", str)
         old = _argument(command, "old_str", str)
-        new = _argument(command, "new_str", str)
+        new = "" if getattr(command, "new_str", None) is None else _argument(command, "new_str", str)
 
         def choose(text: str) -> tuple[str, str]:
-            replacement = replacement_for(text, old, new)
-            _check_unique(path, text, replacement[0])
-            return replacement
+            _check_unique(path, searched_text(text, old), old)
+            return replacement_for(text, old, new)
 
         change = yield from self._editor.replace(path, choose)
         # The snippet's line numbers are those of the model's own version, which a later insertion refers to.

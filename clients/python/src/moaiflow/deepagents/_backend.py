@@ -22,6 +22,7 @@ from .._files.paths import Root
 from .._files.tree import DEFAULT_READ_BYTES, Tree
 from .._steps import Runner, Steps
 from . import _operations, _searches
+from ._archives import is_archive
 from ._readers import Readers, is_write_file_call
 
 if TYPE_CHECKING:
@@ -36,13 +37,16 @@ class SwarmBackend(BackendProtocol):
     A read counts from the model's next turn, and only for the lines that its messages contain.
 
     The backend remembers reads in up to about `read_bytes` of memory. An agent must repeat a read that was forgotten.
+
+    The conversation histories and large tool results that deepagents saves can be larger than the swarm's limit for a
+    value. They are then stored in several keys.
     """
 
     def __init__(
         self, member: Member | AsyncMember, prefix: str = "files", *, read_bytes: int = DEFAULT_READ_BYTES
     ) -> None:
         self._runner = Runner(member)
-        self._tree = Tree(member, Root(prefix), read_bytes)
+        self._tree = Tree(member, Root(prefix), read_bytes, is_archive)
         self._readers = Readers(self._tree.seen, read_bytes)
 
     def ls(self, path: str) -> LsResult:

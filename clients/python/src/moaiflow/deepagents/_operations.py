@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import hashlib
 
 from deepagents.backends.protocol import (
     FILE_NOT_FOUND,
@@ -21,26 +22,27 @@ from deepagents.backends.utils import _get_backend_read_file_type, perform_strin
 from .._files.contents import as_bytes, from_bytes
 from .._files.editing import Editor
 from .._files.errors import FileError, InvalidPath, IsFolder, NotFound
-from .._files.line_endings import replacement_for, with_line_endings_of
+from .._files.line_endings import replacement_for, searched_text, with_line_endings_of
 from .._files.moving import Mover
 from .._steps import Steps
+from ._archives import is_archive, is_tool_result, report_failure
 
 _CODES: dict[type[FileError], str] = {NotFound: FILE_NOT_FOUND, IsFolder: IS_DIRECTORY, InvalidPath: INVALID_PATH}
 
 
-class _WriteResultWithNotice(WriteResult):
+class _WriteResultWithSuffix(WriteResult):
     """`write_file` responds with "Updated file PATH", so the path is the only way to add text to a success.
 
-    The notice is appended when the path is read, because `CompositeBackend` assigns a new path.
+    The suffix is appended when the path is read, because `CompositeBackend` assigns a new path.
     """
 
-    def __init__(self, path: str, notice: str) -> None:
-        self._notice = notice
+    def __init__(self, path: str, suffix: str) -> None:
+        self._suffix = suffix
         super().__init__(path=path)
 
     @property
     def path(self) -> str | None:
-        return f"{self._path}{self._notice}"
+        return f"{self._path}{self._suffix}"
 
     @path.setter
     def path(self, path: str | None) -> None:
@@ -69,29 +71,47 @@ def read(editor: Editor, path: str, offset: int, limit: int) -> Steps[ReadResult
 
 def write(editor: Editor, path: str, text: str, is_for_model: bool) -> Steps[WriteResult]:
     try:
+        if is_tool_result(path) and not is_for_model:
+            return (yield from _save_tool_result(editor, path, text))
         guesses = yield from editor.write(path, with_line_endings_of(editor.known(path), text))
     except FileError as error:
+        if is_archive(path) and not is_for_model:
+            report_failure(path, error)
         return WriteResult(error=f"Error: {error}")
     if guesses.parts and is_for_model:
-        return _WriteResultWithNotice(path, guesses.notice)
+        return _WriteResultWithSuffix(path, guesses.notice)
     guesses.log(path)
     return WriteResult(path=path)
 
 
+def _save_tool_result(editor: Editor, path: str, text: str) -> Steps[WriteResult]:
+    """The path ends with the call's ID, which models reuse. Another conversation may still need the earlier result."""
+    if (yield from editor.add(path, text)):
+        return WriteResult(path=path)
+    suffix = "-" + hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()[:12]
+    if (yield from editor.add(path + suffix, text)):
+        return _WriteResultWithSuffix(path, suffix)
+    raise FileError(f"{path} and {path}{suffix} already exist with other contents. Delete one of them.")
+
+
 def edit(editor: Editor, path: str, old: str, new: str, replace_all: bool) -> Steps[EditResult]:
-    def choose(text: str) -> tuple[str, str]:
-        replacement = replacement_for(text, old, new)
-        outcome = perform_string_replacement(text, *replacement, replace_all)
+    occurrences = 0
+
+    def choose(file: str) -> tuple[str, str]:
+        nonlocal occurrences
+        text = searched_text(file, old)
+        outcome = perform_string_replacement(text, old, new, replace_all)
         if isinstance(outcome, str):
-            advice = "\nOther agents can change this file. Read it again." if replacement[0] not in text else ""
+            advice = "\nOther agents can change this file. Read it again." if old not in text else ""
             raise FileError(outcome.removeprefix("Error: ") + advice)
-        return replacement
+        occurrences = outcome[1]
+        return replacement_for(file, old, new)
 
     try:
-        change = yield from editor.replace(path, choose)
+        yield from editor.replace(path, choose)
     except FileError as error:
         return EditResult(error=f"Error: {error}")
-    return EditResult(path=path, occurrences=change.count)
+    return EditResult(path=path, occurrences=occurrences)
 
 
 def delete(mover: Mover, path: str) -> Steps[DeleteResult]:

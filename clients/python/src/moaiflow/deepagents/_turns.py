@@ -7,6 +7,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from typing import Any
 
 from .._files.contents import Content
+from .._files.line_endings import with_line_feeds
 from .._files.reader import Read, Turn
 
 # The header of a `read_file` result. The lines below it are the file's, up to where deepagents has cut them.
@@ -52,7 +53,7 @@ class ModelTurn(Turn):
     def has_written(self, words: Content) -> bool:
         """Whether the words are an argument of one of the turn's tool calls."""
         arguments = (value for call in self._calls for value in call["args"].values() if isinstance(value, str))
-        return isinstance(words, str) and _with_line_feeds(words) in map(_with_line_feeds, arguments)
+        return isinstance(words, str) and with_line_feeds(words) in map(with_line_feeds, arguments)
 
     def calls_write_file(self, text: str) -> bool:
         return any(call["name"] == "write_file" and call["args"].get("content") == text for call in self._calls)
@@ -81,13 +82,13 @@ def _kind(message: object) -> str | None:
 
 def _received_length(lines: list[str], first_line: int, result: str) -> int:
     """The number of characters in those of `lines` that a tool's result shows completely."""
-    window = _with_line_feeds("".join(lines))
+    window = with_line_feeds("".join(lines))
     header = _HEADER.search(result)
     if header and int(header[1]) == first_line and window.startswith(result[header.end():].rstrip("\n")):
         remaining = len(result) - header.end()
         length = 0
         for line in lines:
-            remaining -= len(_with_line_feeds(line))
+            remaining -= len(with_line_feeds(line))
             # The last line of a result has no line break.
             if remaining < -line.endswith(("\r", "\n")):
                 break
@@ -96,7 +97,3 @@ def _received_length(lines: list[str], first_line: int, result: str) -> int:
     # A custom tool has a format of its own.
     is_custom = header is None or _HEADER.search(window)
     return sum(map(len, lines)) if is_custom and window.strip() and window.strip() in result else 0
-
-
-def _with_line_feeds(text: str) -> str:
-    return text.replace("\r\n", "\n").replace("\r", "\n")
