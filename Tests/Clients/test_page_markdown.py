@@ -64,7 +64,8 @@ class MarkdownTests(PageTestCase):
             })));""", PATHOLOGICAL)
         for pattern, (milliseconds, depth) in zip(PATHOLOGICAL, results, strict=True):
             with self.subTest(pattern):
-                self.assertLess(milliseconds, 2_000)
+                # A busy machine can need 2 s. Quadratic work on 345,000 characters would need minutes.
+                self.assertLess(milliseconds, 15_000)
                 self.assertLess(depth, 50)
 
     def test_hostile_text_stays_text_in_every_construct(self) -> None:

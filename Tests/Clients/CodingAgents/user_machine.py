@@ -21,6 +21,8 @@ model_provider = "mock"
 check_for_update_on_startup = false
 analytics.enabled = false
 feedback.enabled = false
+# By default, the first model request omits the tools of a server that takes more than a second to start.
+mcp_optional_startup_grace_ms = 30000
 # The sandbox lets commands write below /tmp, where a real project would not be.
 sandbox_workspace_write.exclude_slash_tmp = true
 [model_providers.mock]
