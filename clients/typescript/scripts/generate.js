@@ -14,6 +14,7 @@ const ROUTES = {
   "GET /v1/swarms": "swarms",
   "GET ~": "epoch",
   "PUT ~": "epoch",
+  "PUT ~/policy": "dropped",
   "DELETE ~": "deleted",
   "GET ~/agents": "agents",
   "GET ~/agents/{agent}": "incarnation",

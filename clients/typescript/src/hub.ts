@@ -9,7 +9,7 @@ import {LockReader} from "./locks.js";
 import {Member} from "./member.js";
 import {MemoryReader} from "./memory.js";
 import type {HubOptions, ReadOptions, WriteOptions} from "./options.js";
-import {KeyPolicy, setPolicy} from "./policies.js";
+import {KeyPolicy, setPolicy, SetPolicyOptions} from "./policies.js";
 import {QuestionReader} from "./questions.js";
 import {detectConflicts, Resolution, resolve, StateVersion, Strategy} from "./resolution.js";
 import type {Query, Result} from "./route-types.js";
@@ -148,10 +148,11 @@ export class Swarm {
   }
 
   /**
-   * Adds a key policy, or replaces the one with the same pattern, and keeps all other settings. The policy goes before
-   * any with a broader pattern. This reads and then replaces the settings, so call it from one program at a time.
+   * Adds a key policy, or replaces the one with the same pattern, atomically. The policy goes before any with a broader
+   * pattern. Returns what the replaced policy had and this one lacks, such as a merge rule that a newer program has
+   * added, and passes that to `onWarning`.
    */
-  setPolicy(policy: KeyPolicy, options: ReadOptions = {}): Promise<void> {
+  setPolicy(policy: KeyPolicy, options: SetPolicyOptions = {}): Promise<string[]> {
     return setPolicy(this.api, policy, options);
   }
 

@@ -1,7 +1,7 @@
-import type {Api} from "./api.js";
+import {Api, split} from "./api.js";
 import type {MergeRule} from "./documents/types.js";
 import type {SwarmSettings} from "./generated/requests.js";
-import type {ReadOptions} from "./options.js";
+import type {WriteOptions} from "./options.js";
 
 /** What the keys that match a pattern hold, how they merge, and who may write them. */
 export interface KeyPolicy extends Omit<NonNullable<SwarmSettings["policies"]>[number], "merge"> {
@@ -9,19 +9,18 @@ export interface KeyPolicy extends Omit<NonNullable<SwarmSettings["policies"]>[n
   merge?: Readonly<Record<string, MergeRule>>;
 }
 
-/** @internal */
-export async function setPolicy(api: Api, policy: KeyPolicy, {signal}: ReadOptions): Promise<void> {
-  // A schema's numbers must return to the hub as they came.
-  const {policies, limits, retention, topology} = await api.call("GET ~", {}, {signal, exactFloats: true});
-  const others = policies.filter(each => each.pattern !== policy.pattern);
-  // A key uses its first matching policy.
-  const covering = policies.findIndex(each => covers(each.pattern, policy.pattern));
-  const index = covering < 0 ? others.length : covering;
-  const body = {policies: [...others.slice(0, index), policy, ...others.slice(index)], limits, retention, topology};
-  await api.call("PUT ~", {body: body as SwarmSettings}, {signal});
+export interface SetPolicyOptions extends WriteOptions {
+  /** Rejects with `invalid`, and changes nothing, if the replaced policy has anything that the new one lacks. */
+  refuseDrops?: boolean;
 }
 
-function covers(broad: string, narrow: string): boolean {
-  const literals = broad.split(/\*+/).map(text => text.replace(/[\\^$.+?()[\]{}|]/g, "\\$&"));
-  return new RegExp(`^${literals.join(".*")}$`, "s").test(narrow);
+/** @internal */
+export async function setPolicy(api: Api, policy: KeyPolicy, options: SetPolicyOptions): Promise<string[]> {
+  const [call, {refuseDrops}] = split(options);
+  const {dropped} = await api.call("PUT ~/policy", {body: {policy, refuseDrops}}, call);
+  if (dropped.length > 0) {
+    api.transport.warn(
+        `the new policy for ${policy.pattern} has dropped ${dropped.join(", ")}; to prevent this, pass refuseDrops`);
+  }
+  return dropped;
 }

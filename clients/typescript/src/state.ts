@@ -43,6 +43,16 @@ export interface ReadKeyOptions extends WaitOptions {
   atLeast?: Position;
   /** Reads one part of a document, such as "/steps/id=3". The reading's base holds only for edits within that part. */
   path?: string;
+  /**
+   * Reads one section of a text, with its heading and its subsections. Pass the heading: "Setup", "## Setup" or
+   * "Linux > Setup". The reading's base holds only for edits of that section.
+   */
+  section?: string;
+}
+
+export interface CopyOptions<Value = unknown> extends ReadOptions {
+  /** Creates the key with this value if it is absent. Of several agents that do this at once, exactly one succeeds. */
+  initial?: Value;
 }
 
 export type OperationOptions = Fields<"POST ~/state/{state_key}/ops", "ops">;
@@ -77,19 +87,21 @@ export class StateReader {
     this.api = api;
   }
 
-  /** Returns the value with its revision, author and base, or undefined if the key or the path does not exist. */
+  /** Returns the value with its revision, author and base, or undefined if the key or the part does not exist. */
   async read(key: string, options: ReadKeyOptions = {}): Promise<Reading|undefined> {
-    const {at, atLeast, path, signal} = options;
+    const {at, atLeast, path, section, signal} = options;
+    if (section === "") throw new TypeError("section is empty; pass a heading, or omit it to read the whole text");
     const ask = (waitMs?: number) => this.api.call(
-        "GET ~/state/{state_key}", {path: {stateKey: key}, query: {at, atLeast, path, waitMs}},
+        "GET ~/state/{state_key}", {path: {stateKey: key}, query: {at, atLeast, path, section, waitMs}},
         {signal, waitMs, exactFloats: true});
     const waits = atLeast !== undefined && options.waitMs !== undefined;
     const asked = waits ? this.api.pollPast("not_reached", options, ask) : ask();
     const reading = await unlessMissing("unknown_key", unlessMissing("unknown_path", asked));
-    return reading && this.api.transport.originals.present(reading, path ? undefined : [this.api.swarm, key]);
+    return reading &&
+        this.api.transport.originals.present(reading, path || section ? undefined : [this.api.swarm, key]);
   }
 
-  /** Returns the value, or undefined if the key or the path does not exist. The type `T` is not checked. */
+  /** Returns the value, or undefined if the key or the part does not exist. The type `T` is not checked. */
   async get<T = Json>(key: string, options: ReadKeyOptions = {}): Promise<T|undefined> {
     return (await this.read(key, options))?.value as T | undefined;
   }
@@ -190,15 +202,26 @@ export class State extends StateReader {
    * key reads as {}, 0, [] or null. The call rejects with `type_mismatch` if the key has another type. The type
    * argument is not checked.
    */
-  copy<T = JsonObject>(key: string, type?: "document", options?: ReadOptions): Promise<SynchronizedCopy<T>>;
-  copy(key: string, type: "counter", options?: ReadOptions): Promise<SynchronizedCopy<number>>;
-  copy<T extends number|bigint>(key: string, type: "counter", options?: ReadOptions): Promise<SynchronizedCopy<T>>;
-  copy<Element = Json>(key: string, type: "set", options?: ReadOptions): Promise<SynchronizedCopy<Element[]>>;
-  copy<T extends object = JsonObject>(key: string, type: "map", options?: ReadOptions): Promise<SynchronizedCopy<T>>;
-  copy<T = Json>(key: string, type: "register", options?: ReadOptions): Promise<SynchronizedCopy<T|null>>;
-  copy(key: string, type: CopyKind, options?: ReadOptions): Promise<SynchronizedCopy>;
-  async copy(key: string, type: CopyKind = "document", options: ReadOptions = {}): Promise<unknown> {
+  copy<T = JsonObject>(key: string, type?: "document", options?: CopyOptions<T>): Promise<SynchronizedCopy<T>>;
+  copy(key: string, type: "counter", options?: CopyOptions<number>): Promise<SynchronizedCopy<number>>;
+  copy<T extends number|bigint>(key: string, type: "counter", options?: CopyOptions<T>): Promise<SynchronizedCopy<T>>;
+  copy<Element = Json>(key: string, type: "set", options?: CopyOptions<readonly Element[]>):
+      Promise<SynchronizedCopy<Element[]>>;
+  copy<T extends object = JsonObject>(key: string, type: "map", options?: CopyOptions<T>): Promise<SynchronizedCopy<T>>;
+  copy<T = Json>(key: string, type: "register", options?: CopyOptions<T>): Promise<SynchronizedCopy<T|null>>;
+  copy(key: string, type: CopyKind, options?: CopyOptions): Promise<SynchronizedCopy>;
+  async copy(key: string, type: CopyKind = "document", {initial, ...options}: CopyOptions = {}): Promise<unknown> {
+    if (initial !== undefined) await this.create(key, type, initial, options);
     return new SynchronizedCopy(await openSession(this.api, this.agentId, key, type, options));
+  }
+
+  private async create(key: string, type: CopyKind, initial: unknown, {signal}: ReadOptions): Promise<void> {
+    // Most copies find their key, and an agent may be allowed to read a key that it must not write.
+    if (await this.read(key, {signal})) return;
+    const created: Promise<unknown> = type === "document" ?
+        this.merge(key, initial, {ifRevision: 0, keep: false, signal}) :
+        this.set(key, initial, {ifRevision: 0, crdtType: type, signal});
+    await unlessMissing("condition_failed", created);
   }
 
   /** Writes a whole value. A new key is a register, unless you pass `crdtType`. */

@@ -315,3 +315,10 @@ test("the stateless merge takes a format", async ({hub}) => {
   assert.equal((await hub.merge(versions, {format: "yaml"})).conflicts.length, 1);
   assert.equal((await hub.merge(versions, {rules: {"": {format: "yaml"}}})).conflicts.length, 1);
 });
+
+test("strings that hold numbers can conflict and add up", async ({alice: {state}}) => {
+  const base = await state.merge("bill", {cost: "0.1"});
+  await state.edit("bill", [{op: "increment", path: "/cost", by: "0.2"}]);
+  assert.deepEqual(await state.get("bill"), {cost: "0.3"});
+  await assert.rejects(state.merge("bill", {cost: "0.3"}, {base, sameChange: "numeric_strings"}), MergeConflict);
+});

@@ -23,6 +23,16 @@ test("setPolicy keeps the other settings and the names in rules and schemas", as
   assert.deepEqual([after.limits, after.topology], [before.limits, before.topology]);
 });
 
+test("setPolicy reports or refuses a dropped rule", async ({swarm, warnings}) => {
+  assert.deepEqual(await swarm.setPolicy(POLICY, {refuseDrops: true}), []);
+  const older = {...POLICY, merge: {"/task_list": {key: "taskName"}}};
+  await assert.rejects(swarm.setPolicy(older, {refuseDrops: true}), {code: "invalid", message: /tokenCount/});
+  assert.deepEqual([(await swarm.status()).policies, warnings], [[POLICY], []]);
+  const [dropped] = await swarm.setPolicy(older);
+  assert.match(dropped, /tokenCount/);
+  assert.ok(warnings[0].includes(dropped));
+});
+
 test("an invalid merge is a SchemaViolation, or a rejected edit of a copy", async ({swarm, alice, bob}) => {
   await swarm.setPolicy(POLICY);
   await alice.state.merge("plans/a", {task_list: [{taskName: "a"}]});

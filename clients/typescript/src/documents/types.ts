@@ -22,20 +22,30 @@ export type MergeSide = "stored"|"written";
 /**
  * An operation at a path of a document. A path is a JSON Pointer in which `id=3` selects a list item by its `id`.
  * The default path is the whole value. To set or remove an existing value, pass a base or the expected `old` value.
+ *
+ * With `section`, an edit applies to one section of the text at the path, with its subsections. Name the section by its
+ * heading: "Setup", "## Setup", or "Linux > Setup" if several sections have that heading.
  */
 export type DocumentEdit =
-    /** Sets a field or an item, and creates missing objects on the way. */
-    | {op: "set", path?: string, value: unknown, old?: unknown}
+    /**
+     * Sets a field or an item, and creates missing objects on the way. A section keeps its heading, unless the value
+     * starts with a heading of the same or a higher level.
+     */
+    | {op: "set", path?: string, section?: string, value: unknown, old?: unknown}
     | {op: "remove", path: string, old?: unknown}
+    | {op: "remove", path?: string, section: string, old?: string}
     /** Adds an item to the end of a list, or a string to the end of a text. An absent value becomes a list. */
-    | {op: "append", path?: string, value: unknown}
+    | {op: "append", path?: string, section?: string, value: unknown}
     /** Inserts an item before the item that the path selects. */
     | {op: "insert", path: string, value: unknown}
     | {op: "move", from: string, path: string}
-    /** Adds `by`, or else 1, to a number. An absent value counts as 0. */
-    | {op: "increment", path?: string, by?: number|bigint}
+    /** Moves a section before or after the section with another heading. */
+    | {op: "move", path?: string, section: string, before: string, after?: never}
+    | {op: "move", path?: string, section: string, after: string, before?: never}
+    /** Adds `by`, or else 1, to a number or to a string such as "0.25" or "PT1.5S". An absent value counts as 0. */
+    | {op: "increment", path?: string, by?: number|bigint|string}
     /** Replaces a text that occurs exactly once in the string at the path. */
-    | {op: "replace_text", path?: string, old: string, new: string};
+    | {op: "replace_text", path?: string, section?: string, old: string, new: string};
 // clang-format on
 
 export interface DocumentOptions extends Fields<"POST ~/state/{state_key}/merge", "merge"|"edits"|"base"> {

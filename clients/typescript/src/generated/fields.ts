@@ -8,6 +8,7 @@ export const MARKERS = {
   "GET /v1/swarms": "swarms",
   "GET ~": "epoch",
   "PUT ~": "epoch",
+  "PUT ~/policy": "dropped",
   "DELETE ~": "deleted",
   "GET ~/agents": "agents",
   "GET ~/agents/{agent}": "incarnation",

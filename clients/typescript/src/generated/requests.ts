@@ -52,7 +52,7 @@ export type Write = {
   ops?: ReadonlyArray<Operation>;
   prefer?: "stored" | "written";
   replace?: boolean;
-  sameChange?: "standard" | "accept" | "refuse";
+  sameChange?: "standard" | "accept" | "refuse" | "numeric_strings";
   share?: number | bigint;
   stateKey: string;
   strategy?: "lww" | "vector";
@@ -79,19 +79,25 @@ export type Operation = {
   | {value: unknown; op: "assign"});
 
 export type EditFields = {
-  by?: number | bigint;
+  after?: string;
+  before?: string;
+  by?: number | bigint | string;
   from?: string;
   new?: string;
   old?: unknown;
   op: "set" | "remove" | "append" | "insert" | "move" | "increment" | "replace_text";
   path?: string;
+  section?: string;
   value?: unknown;
 } & (
   | {value: unknown; op: "set" | "append" | "insert"}
   | {path: string; op: "remove"}
   | {op: "increment"}
   | {from: string; path: string; op: "move"}
-  | {old: unknown; new: string; op: "replace_text"});
+  | {old: unknown; new: string; op: "replace_text"}
+  | {section: string; op: "remove"}
+  | {section: string; before: string; op: "move"}
+  | {section: string; after: string; op: "move"});
 
 export interface NewTask {
   approval?: string;

@@ -30,7 +30,7 @@ export interface Routes {
       format?: "text" | "markdown" | "yaml" | "toml" | "json" | "code";
       merge?: Record<string, unknown>;
       prefer?: "stored" | "written";
-      sameChange?: "standard" | "accept" | "refuse";
+      sameChange?: "standard" | "accept" | "refuse" | "numeric_strings";
       stored: unknown;
       written: unknown;
     };
@@ -80,6 +80,24 @@ export interface Routes {
     query: {agentId?: string};
     body: Requests.SwarmSettings;
     response: Responses.SwarmStatus;
+  };
+  "PUT ~/policy": {
+    query: {agentId?: string};
+    body: {
+      policy: {
+        crdtType?: "counter" | "set" | "map" | "register";
+        max?: number | bigint;
+        merge?: Record<string, unknown>;
+        min?: number | bigint;
+        pattern: string;
+        retention?: {idleMs?: number};
+        schema?: unknown;
+        strategy?: "lww" | "vector";
+        writers?: ReadonlyArray<string>;
+      };
+      refuseDrops?: boolean;
+    };
+    response: {changed: boolean; dropped: Array<string>};
   };
   "DELETE ~": {query: {agentId?: string}; response: {deleted: boolean}};
   "GET ~/agents": {
@@ -505,6 +523,7 @@ export interface Routes {
       at?: number | string;
       atLeast?: number | string;
       path?: string;
+      section?: string;
       waitMs?: number;
     };
     response: Responses.Reading;
@@ -576,7 +595,7 @@ export interface Routes {
       lease?: string;
       merge?: unknown;
       prefer?: "stored" | "written";
-      sameChange?: "standard" | "accept" | "refuse";
+      sameChange?: "standard" | "accept" | "refuse" | "numeric_strings";
     };
     response: Responses.DocumentWritten;
   };

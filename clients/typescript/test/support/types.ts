@@ -72,6 +72,13 @@ export async function useDocuments(member: Member, job: Job, edits: DocumentEdit
   await member.state.update<Page>("page", async page => ({url: `${page?.url}/`}));
   job.writes.push({stateKey: "page", edits, base: reading?.base});
 
+  await member.state.edit("page", [{op: "remove", section: "Old"}, {op: "move", section: "Usage", after: "Setup"}]);
+  (await member.state.copy("page", "document", {initial: {url: ""}})).edit(draft => draft.value.url = "/");
+
+  // @ts-expect-error: the initial value must have the copy's type
+  await member.state.copy<Page>("page", "document", {initial: {url: 1}});
+  // @ts-expect-error: a section moves before or after another
+  await member.state.edit("page", [{op: "move", section: "Usage"}]);
   // @ts-expect-error: a move needs a source
   await member.state.edit("page", [{op: "move", path: "/url"}]);
   // @ts-expect-error: an append has no old value
