@@ -35,6 +35,7 @@ import contextlib
 import contextvars
 import dataclasses
 import datetime
+import decimal
 import email.utils
 import enum
 import functools
@@ -70,7 +71,7 @@ import urllib.parse
 import uuid
 import weakref
 import zlib
-from collections.abc import Callable, Container, Generator, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Generator, Hashable, Iterable, Iterator, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import KW_ONLY, dataclass, field, replace
 from json.encoder import encode_basestring
@@ -126,7 +127,7 @@ class Write(_WriteBase, total=False):
     ops: list[Operation]
     prefer: Literal["stored", "written"]
     replace: bool
-    same_change: Literal["standard", "accept", "refuse"]
+    same_change: Literal["standard", "accept", "refuse", "numeric_strings"]
     share: int
     strategy: KeyStrategy
     value: Any
@@ -1262,7 +1263,62 @@ class Answer:
             object.__setattr__(self, "has_value", True if is_passed else None)
 
 
+# _numeric_strings.py: Decimals and durations, which JSON holds as strings. They are spelled as pydantic spells them.
+
+_NUMERIC_STRING_TYPES = (decimal.Decimal, datetime.timedelta)
+_DURATION = re.compile(r"(-?)P(?=.)(?:(\d+)Y)?(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?")
+_DAYS_PER_YEAR = 365
+
+
+class _AutomaticOption(str):
+    """The value of an option that the client has chosen by itself, and can leave out for an older hub."""
+
+    __slots__ = ()
+
+
+# The `same_change` under which two equal additions to such a string conflict, instead of counting once.
+_NUMERIC_STRINGS = _AutomaticOption("numeric_strings")
+
+
+def _format_duration(duration: datetime.timedelta) -> str:
+    length = abs(duration)
+    years, days = divmod(length.days, _DAYS_PER_YEAR)
+    minutes, seconds = divmod(length.seconds, 60)
+    hours, minutes = divmod(minutes, 60)
+    date = "".join(f"{count}{unit}" for count, unit in [(years, "Y"), (days, "D")] if count)
+    time = "".join(f"{count}{unit}" for count, unit in [(hours, "H"), (minutes, "M")] if count)
+    if seconds or length.microseconds or not length:
+        time += f"{seconds}.{length.microseconds:06}".rstrip("0").rstrip(".") + "S"
+    return f"{'-' if duration.days < 0 else ''}P{date}{'T' if time else ''}{time}"
+
+
+def _parse_duration(text: str) -> datetime.timedelta:
+    if not (match := _DURATION.fullmatch(text)):
+        raise ValueError(f"{text!r} is not an ISO 8601 duration")
+    years, days, hours, minutes = (int(count or 0) for count in match.groups()[1:5])
+    sign = -1 if match[1] else 1
+    try:
+        return sign * datetime.timedelta(
+            days=years * _DAYS_PER_YEAR + days, hours=hours, minutes=minutes,
+            microseconds=round(decimal.Decimal(match[6] or 0) * 1_000_000))
+    except OverflowError:
+        raise ValueError(f"the duration {text!r} is too long") from None
+
+
+def _parse_decimal(text: str) -> decimal.Decimal:
+    try:
+        number = decimal.Decimal(text)
+    except decimal.InvalidOperation:
+        raise ValueError(f"{text!r} is not a decimal number") from None
+    if not number.is_finite():
+        raise ValueError(f"{text!r} is not a finite number")
+    return number
+
+
 # _values.py: Converts common Python types to values that JSON has.
+
+_CONVERTED_KEYS = (datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, uuid.UUID, enum.Enum)
+
 
 def _to_json(value: Any) -> JSON:
     """Converts one object that the JSON encoder does not know. The encoder then visits the result."""
@@ -1270,8 +1326,10 @@ def _to_json(value: Any) -> JSON:
         raise TypeError(f"the datetime {value} has no time zone; add one, as datetime.now(timezone.utc) does")
     if isinstance(value, (datetime.date, datetime.time)):
         return value.isoformat()
-    if isinstance(value, uuid.UUID):
+    if isinstance(value, uuid.UUID) or (isinstance(value, decimal.Decimal) and value.is_finite()):
         return str(value)
+    if isinstance(value, datetime.timedelta):
+        return _format_duration(value)
     if isinstance(value, enum.Enum):
         return _with_json_keys(value.value)
     if dataclasses.is_dataclass(type(value)):
@@ -1292,7 +1350,7 @@ def _with_json_keys(value: Any) -> Any:
         return value
     converted = {}
     for key, item in value.items():
-        name = _to_json(key) if isinstance(key, (datetime.date, datetime.time, uuid.UUID, enum.Enum)) else key
+        name = _to_json(key) if isinstance(key, _CONVERTED_KEYS) else key
         if name in converted:
             raise ValueError(f"two keys of a dict both become {name!r} in JSON; remove one")
         converted[name] = _with_json_keys(item)
@@ -1401,261 +1459,82 @@ def _with_timestamps(task: Mapping[str, Any]) -> dict[str, JSON]:
     return dict(task) | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}
 
 
-# _documents.py: The edits, bases and results of document writes. The hub does all merging.
+# _core_schemas.py: Reads pydantic's core schemas, which say how a type is validated and serialized. It does not import
+# pydantic.
 
-_Side = Literal["stored", "written"]
-_SameChange = Literal["standard", "accept", "refuse"]
-_DocumentType = Literal["map", "register"]
-_Format = Literal["text", "markdown", "yaml", "toml", "json", "code"]
+_CoreSchema = dict[str, Any]
 
-
-@dataclass(frozen=True)
-class Merged:
-    """The result of a document write. Pass it as the `base` of your next write, unless you read the key again."""
-
-    key: str
-    revision: int
-    version: int
-    cursor: str
-    # Names the value that you sent, not the stored value. None after edits without a base.
-    base: str | None
-    # Whether the stored value changed.
-    changed: bool
-    # Whether the stored value has changes that you have not seen.
-    merged: bool
-    # Up to 20 of your changes that the value already had.
-    duplicates: list[Duplicate] = field(hash=False)
-    # Up to 20 of the conflicts that `prefer` decided, and the number of all of them.
-    dropped: list[Conflict] = field(hash=False)
-    dropped_count: int
-    # Up to 20 parts of the stored value at which the merge had to guess, and the number of all of them. Read them.
-    combined: list[CombinedChange] = field(default_factory=list, hash=False)
-    combined_count: int = 0
-
-    @staticmethod
-    def _from_json(body: dict[str, JSON]) -> Merged:
-        return Merged(
-            body["state_key"], body["revision"], body["version"], body["cursor"], body.get("base"), body["changed"],
-            body["merged"], body.get("duplicates", []), body.get("dropped", []), body.get("dropped_count", 0),
-            body.get("combined", []), body.get("combined_count", 0))
+_SCHEMA_COLLECTIONS = ("choices", "definitions", "fields", "steps")
 
 
-# The result of a read or document write of the key, or its `base` field.
-_Base = str | int | Reading | Merged | KeyOutcome
+def _is_pydantic_type(model: object) -> bool:
+    """Whether it is a model or a dataclass of pydantic 2."""
+    return hasattr(model, "__pydantic_validator__")
 
 
-class Edit:
-    """Builds the operations for `State.edit`, which are plain dicts.
-
-    A path is a JSON Pointer such as "/todos/0/title", or "" for the whole value. In a list, "id=3" selects the item
-    whose `id` is 3, and "-" is the end.
-    """
-
-    @staticmethod
-    def set(path: str, value: JSON, *, old: JSON = _OMITTED) -> dict[str, JSON]:
-        """Sets a field or item, and creates missing objects. Replacing a value needs `old` or the write's `base`."""
-        return {"op": "set", "path": path, "value": value} | _unless_omitted(old=old)
-
-    @staticmethod
-    def remove(path: str, *, old: JSON = _OMITTED) -> dict[str, JSON]:
-        """Removes a field or item. It needs `old` or the write's `base`."""
-        return {"op": "remove", "path": path} | _unless_omitted(old=old)
-
-    @staticmethod
-    def append(path: str, value: JSON) -> dict[str, JSON]:
-        """Adds an item to the end of a list, or a string to the end of a text. An absent value becomes a list."""
-        return {"op": "append", "path": path, "value": value}
-
-    @staticmethod
-    def insert(path: str, value: JSON) -> dict[str, JSON]:
-        """Inserts an item before the item that `path` selects."""
-        return {"op": "insert", "path": path, "value": value}
-
-    @staticmethod
-    def move(source: str, path: str) -> dict[str, JSON]:
-        """Removes the part at `source`, and then inserts it into a list or adds it as a new field."""
-        return {"op": "move", "from": source, "path": path}
-
-    @staticmethod
-    def increment(path: str, by: float = 1) -> dict[str, JSON]:
-        """Adds to a number. An absent value counts as 0."""
-        return {"op": "increment", "path": path, "by": by}
-
-    @staticmethod
-    def replace_text(path: str, old: str, new: str) -> dict[str, JSON]:
-        """Replaces a text that occurs exactly once in the string at `path`."""
-        return {"op": "replace_text", "path": path, "old": old, "new": new}
-
-    @staticmethod
-    def path(*segments: str | int) -> str:
-        """Joins segments into a path, and escapes their `/` and `~`: `Edit.path("files", "src/main.py")`."""
-        return "".join("/" + str(segment).replace("~", "~0").replace("/", "~1") for segment in segments)
+@functools.lru_cache(maxsize=1000)
+def _adapter_for(model: Any) -> Any:
+    return sys.modules["pydantic"].TypeAdapter(model)
 
 
-class DocumentWrite:
-    """Builds document writes for `State.batch` and for the `writes` of a task's completion. They are plain dicts."""
-
-    @staticmethod
-    def merge(
-        key: str, value: JSON, *, base: _Base | None = None, base_value: JSON = _OMITTED, prefer: _Side | None = None,
-        same_change: _SameChange | None = None, keep: bool = True, if_revision: str | int | None = None,
-        type: _DocumentType | None = None,
-    ) -> Write:
-        """A whole value, as in `State.merge`."""
-        return _document_write(
-            key, {"merge": value}, base, base_value, keep, prefer=prefer, same_change=same_change,
-            if_revision=if_revision, crdt_type=type)
-
-    @staticmethod
-    def edit(
-        key: str, *edits: Mapping[str, JSON], base: _Base | None = None, base_value: JSON = _OMITTED,
-        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
-        if_revision: str | int | None = None, type: _DocumentType | None = None,
-    ) -> Write:
-        """Operations at paths, as in `State.edit`."""
-        for edit in edits:
-            if not isinstance(edit, Mapping):
-                raise TypeError(
-                    f"an edit must be a dict such as Edit.set(…), not {edit.__class__.__name__}; "
-                    "pass a list of edits as *edits")
-        return _document_write(
-            key, {"edits": list(map(dict, edits))}, base, base_value, keep, prefer=prefer, same_change=same_change,
-            if_revision=if_revision, crdt_type=type)
+def _core_schema(model: Any) -> _CoreSchema:
+    # Reading the placeholder of a model with `defer_build` builds the schema.
+    return dict(_adapter_for(model).core_schema)
 
 
-def _document_write(
-    key: str, content: dict[str, JSON], base: _Base | None, base_value: JSON, keep: bool, **options: JSON
-) -> Write:
-    fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
-    return cast(Write, fields | content | _unless_omitted(base_value=base_value))
+def _inner_schemas(schema: _CoreSchema) -> Iterator[_CoreSchema]:
+    for name, part in schema.items():
+        if name in _SCHEMA_COLLECTIONS or name.endswith("schema"):
+            is_named = name in _SCHEMA_COLLECTIONS and isinstance(part, dict)
+            for each in part.values() if is_named else part if isinstance(part, list) else [part]:
+                # The member of a union can have a label.
+                inner = each[0] if isinstance(each, tuple) else each
+                if isinstance(inner, dict):
+                    yield inner
 
 
-def _unless_omitted(**fields: JSON) -> dict[str, JSON]:
-    return {name: value for name, value in fields.items() if value is not _OMITTED}
+def _all_schemas(schema: _CoreSchema, config: _CoreSchema | None = None) -> Iterator[tuple[_CoreSchema, _CoreSchema]]:
+    """Yields the schema and all that it contains, each with the config that applies to it."""
+    config = schema.get("config", config) or {}
+    yield schema, config
+    for inner in _inner_schemas(schema):
+        yield from _all_schemas(inner, config)
 
 
-def _base_reference(base: _Base | None, key: str) -> str | int | None:
-    """Converts the `base` argument of a write to `key` into the field of the request."""
-    if base is None or isinstance(base, (str, int)):
-        return base
-    reference: str | int | None
-    if isinstance(base, Reading):
-        owner = base.key
-        reference = base.base or base.cursor
-    elif isinstance(base, Merged):
-        owner = base.key
-        reference = base.base
-    elif isinstance(base, Mapping) and {"state_key", "changed", "merged"} <= base.keys():
-        owner = base["state_key"]
-        reference = base.get("base")
-    elif isinstance(base, Written) or (isinstance(base, Mapping) and {"state_key", "changed"} <= base.keys()):
-        # The position of a plain write includes other agents' changes, which its author may never have seen.
-        raise TypeError(
-            f"the result of a plain write, such as set, cannot be the base of a document write; read {key!r}, and "
-            "pass that reading")
-    else:
-        raise TypeError(
-            "base must be the result of a read or document write, or its base field, not "
-            f"{type(base).__name__}; to send the value that you started from, pass base_value")
-    # The hub cannot detect this mistake, because a cursor is valid for every key.
-    if owner != key:
-        raise ValueError(f"the base is from the key {owner!r}, but the write is to {key!r}; read {key!r} first")
-    if reference is None:
-        # The write's cursor would claim that the author has seen the whole stored value.
-        raise ValueError(
-            f"this write to {key!r} returned no base, as happens after edits without one; read the key to get a base")
-    return reference
+def _has_own_serializer(schema: _CoreSchema) -> bool:
+    """Whether the program chooses the JSON. pydantic's serializers for paths, URLs and the like write what it reads."""
+    serializer = schema.get("serialization", {})
+    return serializer.get("type") == "format" or _is_programs_function(serializer.get("function"))
 
 
-def _is_document_write(write: object) -> bool:
-    return isinstance(write, Mapping) and ("merge" in write or "edits" in write)
+def _has_own_validator(schema: _CoreSchema) -> bool:
+    function = schema.get("function")
+    validator = function.get("function") if isinstance(function, dict) else None
+    # pydantic builds some containers by calling their class.
+    return _is_programs_function(validator) and getattr(validator, "__module__", None) != "collections"
 
 
-def _with_base_references(writes: Sequence[JSON] | None) -> list[JSON] | None:
-    """Converts the bases of the document writes among `writes`, which can be the results of reads and writes."""
-    if writes is None:
-        return None
-    return [
-        {**write, "base": _base_reference(write["base"], write["state_key"])}
-        if _is_document_write(write) and "base" in write and "state_key" in write else write
-        for write in writes]
+def _is_programs_function(function: object) -> bool:
+    while isinstance(function, functools.partial):
+        function = function.func
+    module = getattr(function, "__module__", None) or ""
+    return function is not None and module.partition(".")[0] != "pydantic"
 
 
-# _endpoint.py: Validates the addresses of hubs and access tokens.
-
-_DEFAULT_URL = "http://127.0.0.1:8420"
-# Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
-# drop it after a few minutes without any notice.
-_MAX_IDLE = 60.0
-# With several hubs: the seconds of silence after which a hub is probed, and the seconds that it has to respond.
-_PROBE_AFTER = 1.5
-_PROBE_TIMEOUT = 2.0
+@functools.lru_cache(maxsize=1000)
+def _can_hold_numeric_strings(model: Any) -> bool:
+    """Whether a pydantic type declares a quantity that it can store as a string."""
+    return any(
+        schema["type"] in ("decimal", "timedelta")
+        or (_has_own_serializer(schema) and _unwrapped_schema(schema)["type"] in ("int", "float"))
+        for schema, _ in _all_schemas(_core_schema(model)) if "type" in schema)
 
 
-class _Endpoint:
-    """The address of one hub. A URL with parts that the client would ignore is rejected."""
-
-    def __init__(self, url: str, hub_id: str | None = None) -> None:
-        # For a folder's hub, the id that makes any other hub at this address reject the request.
-        self.hub_id = hub_id
-        url = url.strip()
-        # Error messages must not reveal a password or token.
-        redacted, has_user = re.subn(r"^(\w+://)?[^/]*@", r"\1…@", url)
-        redacted, has_query = re.subn(r"[?#].*", "?…", redacted, flags=re.DOTALL)
-        try:
-            parts = urllib.parse.urlsplit(url)
-            port = parts.port
-        except ValueError:
-            parts, port = urllib.parse.urlsplit(""), 0
-        if has_user:
-            raise ValueError(f"{redacted!r} cannot have a user or password; pass a token instead: Hub(url, token=…)")
-        if has_query:
-            raise ValueError(f"{redacted!r} cannot have a query or fragment; remove everything after the path")
-        if parts.scheme not in ("http", "https") or not parts.hostname or port == 0:
-            raise ValueError(f"{redacted!r} is not the URL of a hub; it must have the form http://127.0.0.1:8420")
-        self.url = url.rstrip("/")
-        self.scheme = parts.scheme
-        self.host = parts.hostname
-        self.port = port or (443 if parts.scheme == "https" else 80)
-        self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
-        self._ready_at = -math.inf
-
-    @functools.cached_property
-    def authority(self) -> str:
-        """The value of the Host header."""
-        host = f"[{self.host.partition('%')[0]}]" if ":" in self.host else self.host.encode("idna").decode()
-        return host if self.port == (443 if self.scheme == "https" else 80) else f"{host}:{self.port}"
-
-    @property
-    def was_just_ready(self) -> bool:
-        """Whether the hub passed a probe so recently that another is not needed."""
-        return time.monotonic() - self._ready_at < _PROBE_AFTER / 3
-
-    def record_probe(self, status: int) -> bool:
-        """Returns whether a status from /readyz means ready. A proxy that does not forward the path counts as ready."""
-        if 502 <= status <= 504:
-            return False
-        self._ready_at = time.monotonic()
-        return True
-
-
-def _parse_endpoints(urls: str) -> list[_Endpoint]:
-    return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
-
-
-def _default_endpoints() -> list[_Endpoint]:
-    try:
-        return _parse_endpoints(os.environ.get("MOAI_FLOW_HUB", "").strip() or _DEFAULT_URL)
-    except ValueError as error:
-        raise ValueError(f"MOAI_FLOW_HUB is invalid: {error}") from None
-
-
-def _clean_token(token: str | None) -> str | None:
-    """Strips the line break and byte-order mark that a token has when it is read from a file."""
-    token = (token or "").strip("\ufeff \t\r\n")
-    if not (token.isascii() and token.isprintable()) or " " in token:
-        raise ValueError("the token contains invalid characters; use the output of 'moai-flow token create'")
-    return token or None
+def _unwrapped_schema(schema: _CoreSchema) -> _CoreSchema:
+    """The schema without its default, its validators and its None."""
+    while schema["type"] in ("default", "nullable", "function-before", "function-after", "function-wrap"):
+        schema = schema["schema"]
+    return schema
 
 
 # _printable.py: Escapes the characters with which another agent's text could control a terminal or forge a line of a
@@ -1889,6 +1768,1104 @@ def _failure_reason(error: BaseException) -> str:
     return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")
 
 
+# _patterns.py: Translates pydantic's regular expressions for the hub, whose `\w`, `\d`, `\s` and `.` are those of
+# JavaScript.
+
+# The members of each class in Rust, which pydantic uses by default, and in Python.
+_RUST_CLASSES = {"d": r"\p{Nd}", "s": r"\p{White_Space}", "w": r"\p{Alphabetic}\p{M}\p{Nd}\p{Pc}\u200c\u200d"}
+_PYTHON_CLASSES = {"d": r"\p{Nd}", "s": r"\p{White_Space}\x1c-\x1f", "w": r"\p{L}\p{N}_"}
+_ASCII_CLASSES = {"d": "0-9", "s": r"\t-\r ", "w": "0-9A-Za-z_"}
+_HUB_PROPERTY = re.compile(
+    r"L[ultmo]?|M[nce]?|N[dlo]?|P[cdseifo]?|S[mcko]?|Z[slp]?|C[cfson]?|Alphabetic|White_Space|Emoji|Emoji_Presentation"
+    r"|ASCII|Letter|(Lower|Upper)case_Letter|Mark|Number|Decimal_Number|Punctuation|Symbol|Separator|Control")
+_PATTERN_TOKEN = re.compile(
+    r"\\[pPxuU]\{[^}]*\}|\\[pP].|\\x..|\\u....|\\U........|\\.|\(\?P?<\w+>|\(\?.|([*+?]|\{[\d,]+\})[?+]?|.", re.DOTALL)
+_CLASS_TOKEN = re.compile(r"\\[pPxuU]\{[^}]*\}|\\[pP].|\\x..|\\u....|\\U........|\\.|&&|--|~~|.", re.DOTALL)
+_LEADING_FLAGS = re.compile(r"\(\?([a-z]+)\)")
+# The hub compiles a copy of a part for each repetition, and has room for 20,000 instructions.
+_MAX_REPETITIONS = 5000
+
+
+class _UntranslatablePattern(Exception):
+    """The message names the syntax that the hub lacks."""
+
+
+class _PatternTranslator:
+    def __init__(self, source: str, python_flags: int | None = None) -> None:
+        """`python_flags` is None if the pattern is for Rust's engine."""
+        self._is_python = python_flags is not None
+        self._flags = {
+            letter for letter, flag in zip("aimsx", (re.A, re.I, re.M, re.S, re.X), strict=True)  # noqa: FURB167
+            if flag & (python_flags or 0)}
+        if leading := _LEADING_FLAGS.match(source):
+            self._flags |= set(leading[1])
+        self._source = source
+        self._position = leading.end() if leading else 0
+        self._classes = _ASCII_CLASSES if "a" in self._flags else _PYTHON_CLASSES if self._is_python else _RUST_CLASSES
+
+    def translate(self) -> str:
+        """Returns a pattern that matches the same texts. Raises _UntranslatablePattern."""
+        if unknown := self._flags - set("asu"):
+            raise _UntranslatablePattern(f"the flag (?{min(unknown)})")
+        parts = []
+        was_quantifier = False
+        while self._position < len(self._source):
+            token = self._take(_PATTERN_TOKEN)
+            is_quantifier = token[0] in "*+?" or (token[0] == "{" and len(token) > 1)
+            if is_quantifier and was_quantifier:
+                raise _UntranslatablePattern("a repeated quantifier")
+            parts.append(self._quantifier(token) if is_quantifier else self._atom(token))
+            was_quantifier = is_quantifier
+        return "".join(parts)
+
+    def _take(self, pattern: re.Pattern[str]) -> str:
+        match = pattern.match(self._source, self._position)
+        if match is None:
+            raise _UntranslatablePattern("an unclosed class")
+        self._position = match.end()
+        return match[0]
+
+    def _quantifier(self, token: str) -> str:
+        is_long = any(int(count) > _MAX_REPETITIONS for count in re.findall(r"\d+", token))
+        if is_long or token[1:].endswith("+"):
+            raise _UntranslatablePattern(f"the quantifier {token}")
+        return token.replace("{,", "{0,")
+
+    def _atom(self, token: str) -> str:
+        if token == "[":
+            return self._bracketed_class()
+        if token == ".":
+            return r"[\s\S]" if "s" in self._flags else r"[^\n]"
+        if token == "$" and self._is_python:
+            return r"(?=\n?$)"
+        if token in (r"\A", r"\z", r"\Z"):
+            return "^" if token == r"\A" else "$"
+        if token.startswith("(?"):
+            if token.endswith(">") and len(token) > len("(?>"):
+                return "("
+            if token[2] not in ":=!":
+                raise _UntranslatablePattern(f"the group {token}")
+        elif members := self._class_members(token):
+            return f"[{'^' if token[1].isupper() else ''}{members}]"
+        return self._character(token)
+
+    def _class_members(self, token: str) -> str | None:
+        return self._classes.get(token[1:].lower()) if token[0] == "\\" else None
+
+    def _character(self, token: str) -> str:
+        if token[0] != "\\":
+            return token
+        letter, name = token[1:2], token[2:].strip("{}")
+        if letter in ("p", "P") and _HUB_PROPERTY.fullmatch(name):
+            return f"\\{letter}{{{name}}}"
+        if letter in ("x", "u", "U"):
+            return token if letter != "U" and "{" not in token else f"\\u{{{name}}}"
+        if letter == "a":
+            return r"\x07"
+        is_boundary = letter in ("<", ">") and not self._is_python
+        if is_boundary or (letter.isalnum() and letter not in "tnvfr"):
+            raise _UntranslatablePattern(token)
+        return token
+
+    def _bracketed_class(self) -> str:
+        is_negated = self._take(re.compile(r"\^?")) == "^"
+        members = r"\]" if self._take(re.compile(r"\]?")) else ""
+        # The hub has no nested classes, so each of \W, \D and \S becomes a class of its own.
+        complements = []
+        while (token := self._take(_CLASS_TOKEN)) != "]":
+            if not self._is_python and token in ("[", "&&", "--", "~~"):
+                raise _UntranslatablePattern(f"{token} in a class")
+            if not (named := self._class_members(token)):
+                members += r"\[" if token == "[" else self._character(token)
+                continue
+            # A hyphen after a class is literal, but must not start a range from the class's last member.
+            hyphen = self._take(re.compile(r"(-(?!-))?")) and r"\-"
+            complements += [named] if token[1].isupper() else []
+            members += hyphen if token[1].isupper() else named + hyphen
+        members = re.sub(r"^\^", r"\\^", members)
+        if not complements:
+            return f"[{'^' if is_negated else ''}{members}]"
+        choices = "|".join([*([f"[{members}]"] if members else []), *(f"[^{each}]" for each in complements)])
+        return rf"(?:(?!{choices})[\s\S])" if is_negated else f"(?:{choices})"
+
+
+# _policy_schemas.py: Generates the JSON Schema of a policy: what a model reads, together with what it writes, in the
+# hub's dialect.
+
+# These keywords carry facts through pydantic's schema generation, which resolves aliases, generics and nested types.
+# They are a field's merge rule, the schemas of other forms that the model writes, and a mark on a string that adds up.
+_RULE_KEYWORD = "x-moaiflow-merge"
+_WRITTEN_KEYWORD = "x-moaiflow-written"
+_QUANTITY_KEYWORD = "x-moaiflow-quantity"
+
+_NAMED_SCHEMAS = ("$defs", "definitions", "properties")
+_NESTED_SCHEMAS = (
+    "anyOf", "oneOf", "allOf", "not", "items", "prefixItems", "additionalProperties", "propertyNames", "contentSchema")
+# The other keywords that the hub knows. It rejects a schema with an unknown keyword, unless that starts with "x-".
+_PLAIN_KEYWORDS = frozenset([
+    "$comment", "$id", "$ref", "$schema", "const", "contentEncoding", "contentMediaType", "default", "deprecated",
+    "description", "discriminator", "enum", "example", "examples", "exclusiveMaximum", "exclusiveMinimum", "format",
+    "id", "maxItems", "maxLength", "maxProperties", "maximum", "minItems", "minLength", "minProperties", "minimum",
+    "multipleOf", "readOnly", "required", "title", "type", "uniqueItems", "writeOnly"])
+_UNCHECKED_KEYWORDS = frozenset([
+    "contains", "dependentRequired", "dependentSchemas", "if", "unevaluatedItems", "unevaluatedProperties"])
+# pydantic emits its own names for the constraints of a union, and for those that follow a validator.
+_CONSTRAINT_KEYWORDS = {
+    "ge": "minimum", "gt": "exclusiveMinimum", "le": "maximum", "lt": "exclusiveMaximum", "multiple_of": "multipleOf"}
+_BOUND_KEYWORDS = frozenset(_CONSTRAINT_KEYWORDS.values())
+_DECIMAL_PATTERN = r"^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([Ee][+-]?[0-9]+)?$"
+_EXPONENT_PATTERN = r"^-?[0-9]+\.?[0-9]*[Ee][+-]?[0-9]+$"
+
+
+class _PolicySchemas:
+    """A mixin for pydantic's schema generator, whose validation schema refuses some values that the model writes."""
+
+    @property
+    def mode(self) -> str:
+        # Fields with defaults may be absent, even if the model's config asks for its serialization schema.
+        return "validation"
+
+    def generate_inner(self, schema: _CoreSchema) -> dict[str, JSON]:
+        generator = cast(Any, super())
+        try:
+            generated: dict[str, JSON] = generator.generate_inner(schema)
+        except sys.modules["pydantic_core"].PydanticOmit:
+            # SkipJsonSchema hides a field or a member of a union, which the model still writes.
+            if not schema.get("metadata"):
+                raise
+            generated = generator.generate_inner({**schema, "metadata": {}})
+        if (written := self._written_form(schema, generated)) is None:
+            return generated
+        # A definition is generated once, for all the places that refer to it.
+        target = generator.resolve_ref_schema(generated) if "ref" in schema else generated
+        target[_WRITTEN_KEYWORD] = [*target.get(_WRITTEN_KEYWORD, []), written]
+        return generated
+
+    def _written_form(self, schema: _CoreSchema, generated: dict[str, JSON]) -> JSON:
+        """Returns None if the model writes only what the validation schema describes, and {} for an unknown form."""
+        kind = schema["type"]
+        if _has_own_serializer(schema):
+            returned = schema["serialization"].get("return_schema")
+            return self.generate_inner(returned) if returned else {}
+        if kind.startswith("function-") and "json_schema_input_schema" in schema:
+            return self.generate_inner(schema["schema"]) if "schema" in schema else {}
+        if kind == "enum" and issubclass(schema["cls"], enum.Flag):
+            return {"type": "integer"}
+        hooks = schema.get("metadata", {}).get("pydantic_js_annotation_functions", ())
+        if any(isinstance(getattr(hook, "__self__", None), sys.modules["pydantic"].WithJsonSchema) for hook in hooks):
+            # A replaced schema can be stricter on purpose, but it does not change the type of the JSON.
+            actual = self.generate_inner({**schema, "metadata": {}})
+            if "type" in actual and "type" in generated and actual["type"] != generated["type"]:
+                return actual
+        config = cast(Any, self)._config.config_dict
+        is_number = config.get("ser_json_temporal", "iso8601") != "iso8601" or (
+            kind == "timedelta" and config.get("ser_json_timedelta") == "float")
+        return {"type": "number"} if is_number and kind in ("date", "datetime", "time", "timedelta") else None
+
+    def _get_alias_name(self, field: _CoreSchema, name: str) -> str:
+        # Some versions of pydantic use the alias even if the model does not read it.
+        reads_aliases = cast(Any, self)._config.config_dict.get("validate_by_alias", True)
+        return cast(Any, super())._get_alias_name(field, name) if reads_aliases else name
+
+    def handle_invalid_for_json_schema(self, schema: _CoreSchema, error_info: str) -> dict[str, JSON]:
+        return {}
+
+    def tagged_union_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        generated: dict[str, JSON] = cast(Any, super()).tagged_union_schema(schema)
+        # If a function selects the member, a value can fit the schemas of several members.
+        if callable(schema["discriminator"]) and "oneOf" in generated:
+            generated["anyOf"] = generated.pop("oneOf")
+        return generated
+
+    def decimal_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        generated: dict[str, JSON] = cast(Any, super()).decimal_schema(schema)
+        for choice in generated.get("anyOf", ()):
+            if choice.get("type") == "string":
+                choice[_QUANTITY_KEYWORD] = True
+                # Some versions of pydantic have a pattern that counts digits, but lacks the exponents that they write.
+                own = choice.pop("pattern", None)
+                if not schema.get("allow_inf_nan"):
+                    choice["pattern"] = f"{own}|{_EXPONENT_PATTERN}" if own else _DECIMAL_PATTERN
+        return generated
+
+    def timedelta_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        return {"type": "string", "format": "duration", _QUANTITY_KEYWORD: True}
+
+    def bytes_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        # The bounds count bytes, but the hub would count characters.
+        generated: dict[str, JSON] = cast(Any, super()).bytes_schema(schema)
+        return {name: part for name, part in generated.items() if name not in ("minLength", "maxLength")}
+
+
+class _SchemaStandardizer:
+    """Removes the private keywords, and corrects the parts of pydantic's output that the hub would read differently."""
+
+    def __init__(self, root: dict[str, JSON], core: _CoreSchema) -> None:
+        self._root = root
+        self._python_flags = {
+            getattr(pattern, "pattern", pattern): getattr(pattern, "flags", 0) for schema, config in _all_schemas(core)
+            if (pattern := schema.get("pattern"))
+            and (isinstance(pattern, re.Pattern) or (config | schema).get("regex_engine") == "python-re")}
+        self._has_written_forms = _has_keyword(root, _WRITTEN_KEYWORD)
+
+    def standardize(self, schema: JSON, place: str) -> JSON:
+        """`place` names the class or the field, for warnings."""
+        if not isinstance(schema, dict):
+            return [self.standardize(each, place) for each in schema] if isinstance(schema, list) else schema
+        standard: dict[str, JSON] = {}
+        for name, part in schema.items():
+            standard |= self._keyword(name, part, schema, place)
+        if _WRITTEN_KEYWORD not in schema:
+            return standard
+        # References start at the root, and tools show the notes of a field.
+        outer = {name: standard.pop(name) for name in ("$defs", "title", "description", "default") if name in standard}
+        written = [each for each in self.standardize(schema[_WRITTEN_KEYWORD], place) if each != standard]
+        return outer | ({"anyOf": [standard, *written]} if written else standard)
+
+    def _keyword(self, name: str, part: JSON, schema: dict[str, JSON], place: str) -> dict[str, JSON]:
+        if name in (_RULE_KEYWORD, _WRITTEN_KEYWORD, _QUANTITY_KEYWORD):
+            return {}
+        if name in ("default", "examples", *_BOUND_KEYWORDS, *_CONSTRAINT_KEYWORDS) and not _is_finite(part):
+            return {}
+        # The model checks the decoded text.
+        if name in ("minLength", "maxLength", "pattern") and schema.get("format") in ("base64", "base64url"):
+            return {f"x-{name}": part}
+        if name in _NAMED_SCHEMAS:
+            owner = f"{place}." if name == "properties" else ""
+            return {name: {label: self.standardize(each, owner + label) for label, each in part.items()}}
+        if name == "propertyNames":
+            return self._names(part, place)
+        if name in _NESTED_SCHEMAS:
+            # The written form of one member can fit another member too.
+            is_loose = name == "oneOf" and self._has_written_forms and "anyOf" not in schema
+            return {"anyOf" if is_loose else name: self.standardize(part, place)}
+        if name == "pattern":
+            pattern = self._pattern(part, place)
+            return {"x-pattern": getattr(part, "pattern", part)} if pattern is None else {name: pattern}
+        if name == "patternProperties":
+            return {name: {self._pattern(each, place) or "": self.standardize(x, place) for each, x in part.items()}}
+        # JSON Schema has no bounds for dates, so only the model checks them.
+        keyword = _CONSTRAINT_KEYWORDS.get(name, name)
+        if keyword in _BOUND_KEYWORDS:
+            is_expressible = isinstance(part, (int, float)) and (keyword == name or keyword not in schema)
+            return {keyword if is_expressible else f"x-{name}": part}
+        if name in _UNCHECKED_KEYWORDS:
+            _log.warning("the policy does not check the keyword %s of %s, because the hub lacks it", name, place)
+        return {name if name in _PLAIN_KEYWORDS or name.startswith("x-") else f"x-{name}": part}
+
+    def _names(self, schema: JSON, place: str) -> dict[str, JSON]:
+        """The names in an object are strings, whatever the type of a dict's keys."""
+        target = schema
+        if "$ref" in schema:
+            target = self._root.get("$defs", {}).get(schema["$ref"].removeprefix("#/$defs/"), {})
+        if _has_keyword([schema, target], _WRITTEN_KEYWORD):
+            return {}
+        if target.get("type", "string" if target is schema else None) == "string":
+            return {"propertyNames": self.standardize(schema, place)}
+        if target.get("type") == "integer" and "enum" in target:
+            return {"propertyNames": {"enum": list(map(str, target["enum"]))}}
+        return {}
+
+    def _pattern(self, pattern: str | re.Pattern[str], place: str) -> str | None:
+        source = pattern if isinstance(pattern, str) else pattern.pattern
+        flags = self._python_flags.get(source) if isinstance(pattern, str) else pattern.flags
+        try:
+            return _PatternTranslator(source, flags).translate()
+        except _UntranslatablePattern as error:
+            _log.warning(
+                "the policy does not check the pattern of %s, because the hub cannot match %s as the model does; "
+                "only the model checks it", place, error)
+            return None
+
+
+def _has_keyword(value: JSON, keyword: str) -> bool:
+    if isinstance(value, dict):
+        return keyword in value or _has_keyword(list(value.values()), keyword)
+    return isinstance(value, list) and any(_has_keyword(each, keyword) for each in value)
+
+
+def _is_finite(value: JSON) -> bool:
+    if isinstance(value, (dict, list)):
+        return all(map(_is_finite, value.values() if isinstance(value, dict) else value))
+    return not isinstance(value, float) or math.isfinite(value)
+
+
+# _merge_rules.py: The annotation that gives a field of a model a merge rule.
+
+_RuleName = Literal["last", "sum", "set", "whole", "lines", "text"]
+_Format = Literal["text", "markdown", "yaml", "toml", "json", "code"]
+
+
+@dataclass(frozen=True)
+class MergeRule:
+    """Says how concurrent edits of a field merge, as in `tokens: Annotated[int, MergeRule("sum")]`. See `policy_for`.
+
+    With "last", the later write wins. With "sum", the changes of an int, float, Decimal or timedelta add up. With
+    "set", a list is unordered and unique. With "whole", the parts of a value do not merge. `MergeRule(key="name")`
+    matches a list's items by a field. With "text", a string merges by characters when copies edit it, so that several
+    authors can type into it.
+
+    With "lines", a merge that would have to guess is a conflict, in this field and in all its parts.
+    `MergeRule(format="yaml")` names the format of a text, and `MergeRule("lines", format="yaml")` does both.
+    """
+
+    name: _RuleName | None = None
+    _: KW_ONLY
+    # The field's name in the stored value, which is its alias if it has one.
+    key: str | None = None
+    format: _Format | None = None
+
+    def __post_init__(self) -> None:
+        if self.format is not None:
+            if self.format not in get_args(_Format):
+                raise ValueError(f"a format is one of {', '.join(get_args(_Format))}, not {self.format!r}")
+            is_valid = self.name in (None, "lines") and self.key is None
+        elif self.key is not None:
+            is_valid = self.name is None and isinstance(self.key, str)
+        else:
+            is_valid = self.name in get_args(_RuleName)
+        if not is_valid:
+            raise ValueError(
+                'a merge rule is "last", "sum", "set", "whole", "lines", "text", key="FIELD" or format="NAME", '
+                f"not {self!r}")
+
+    def _to_json(self) -> JSON:
+        if self.format is None:
+            return self.name or {"key": self.key}
+        return {"format": self.format, "lines": True} if self.name else {"format": self.format}
+
+    def __get_pydantic_core_schema__(self, source: Any, handler: Any) -> dict[str, Any]:
+        # pydantic adds the rule to this schema's metadata, which a recursive model shares with all its other uses.
+        schema = handler(source)
+        metadata = schema.get("metadata", {})
+        return {**schema, "metadata": {name: list(x) if isinstance(x, list) else x for name, x in metadata.items()}}
+
+    def __get_pydantic_json_schema__(self, schema: Any, handler: Any) -> dict[str, JSON]:
+        generated: dict[str, JSON] = handler(schema)
+        # The model's other schemas, such as the one in a tool's definition, stay as they are.
+        if not isinstance(handler.generate_json_schema, _PolicySchemas):
+            return generated
+        rule = self._to_json()
+        earlier = generated.get(_RULE_KEYWORD, rule)
+        # A later rule replaces an earlier one, but "lines" looks as if it added to it.
+        if earlier != rule and "lines" in (earlier, rule):
+            raise TypeError(
+                f"a field cannot have both the merge rules {earlier!r} and {rule!r}; give the rule lines to an "
+                'enclosing field, or use MergeRule("lines", format="NAME")')
+        return generated | {_RULE_KEYWORD: rule}
+
+
+# _model_fields.py: Describes the fields of pydantic models and dataclasses in the same way.
+
+@dataclass(frozen=True)
+class _ModelField:
+    attribute: str
+    # The field's name in a dump, and the names under which the model reads it, in order of preference.
+    dumped_name: str
+    stored_names: tuple[str, ...]
+    default: Any
+    default_factory: Any
+    # The field that identifies the items, if this field is a list.
+    item_key: str
+    # Whether it can be read from a nested place, to which a copy cannot write.
+    has_alias_path: bool = False
+
+    def has_default(self, instance: object) -> bool:
+        """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
+        value = getattr(instance, self.attribute, None)
+        kind: object = type(value)
+        if self.default_factory is not kind:
+            return kind is type(self.default) and bool(value == self.default)
+        fields = _model_fields(kind)
+        if fields is None:
+            return isinstance(value, (list, dict, set, frozenset, tuple)) and not value
+        return all(each.has_default(value) for each in fields)
+
+
+@functools.lru_cache(maxsize=1000)
+def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
+    """Returns None for any other class."""
+    if hasattr(model, "__pydantic_validator__"):
+        fields = getattr(model, "__pydantic_fields__", None) or getattr(model, "model_fields", {})
+        return tuple(_pydantic_field(model, name, info) for name, info in fields.items())
+    if not dataclasses.is_dataclass(model):
+        return None
+    try:
+        hints = typing.get_type_hints(model, include_extras=True)
+    except NameError:
+        hints = {}
+    return tuple(
+        _ModelField(
+            each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]))
+        for each in dataclasses.fields(model))
+
+
+def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
+    config = getattr(model, "model_config", None) or getattr(model, "__pydantic_config__", {})
+    alias = (info.validation_alias or info.alias) if config.get("validate_by_alias", True) else None
+    paths = [getattr(choice, "path", [choice]) for choice in getattr(alias, "choices", [alias or name])]
+    by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
+    dumped_name = info.serialization_alias or info.alias or name
+    stored_names = (*(path[0] for path in paths if len(path) == 1), *by_name) or (dumped_name,)
+    return _ModelField(
+        name, dumped_name, stored_names, info.default, info.default_factory,
+        _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths))
+
+
+def _with_readable_names(instance: Any, dumped: JSON) -> JSON:
+    """Gives each field in the dump of an instance the name under which its model reads it, as a copy does."""
+    if not isinstance(dumped, (dict, list)):
+        return dumped
+    while getattr(instance, "__pydantic_root_model__", False):
+        instance = instance.root
+    if isinstance(dumped, list):
+        if isinstance(instance, (list, tuple, set, frozenset, collections.deque)) and len(instance) == len(dumped):
+            return list(map(_with_readable_names, instance, dumped))
+        return dumped
+    if isinstance(instance, Mapping) and len(instance) == len(dumped):
+        return dict(zip(dumped, map(_with_readable_names, instance.values(), dumped.values()), strict=True))
+    model: Any = type(instance)
+    fields = {each.dumped_name: each for each in _model_fields(model) or ()}
+    renamed = {}
+    for name, item in dumped.items():
+        if field := fields.get(name):
+            renamed[field.stored_names[0]] = _with_readable_names(getattr(instance, field.attribute, None), item)
+        else:
+            renamed[name] = item
+    return renamed
+
+
+def _item_key(annotations: Iterable[object]) -> str:
+    pending = list(annotations)
+    for each in pending:
+        if isinstance(each, MergeRule) and each.key:
+            return each.key
+        pending += get_args(each)
+    return "id"
+
+
+# _samples.py: Invents values for a core schema of pydantic. Most of them fit, but a constraint or a validator can
+# reject any.
+
+# A recursive type ends at this depth. More samples for each type would slow down the opening of a copy.
+_MAX_SAMPLE_DEPTH = 12
+_MAX_SAMPLES = 12
+_PLAIN_SAMPLES = ["Text é", 3, 1.5]
+# Each has the detail that a careless serializer would drop.
+_SAMPLES: dict[str, list[Any]] = {
+    "any": _PLAIN_SAMPLES, "function-plain": _PLAIN_SAMPLES, "str": ["Text é", "3"], "bytes": [b"text"],
+    "none": [None], "bool": [True], "int": [3, 10], "float": [1.2345678], "complex": [1 + 2j],
+    "uuid": [uuid.UUID(int=3, version=4)],
+    "decimal": [decimal.Decimal("1.1"), decimal.Decimal("1.23456789")],
+    "date": [datetime.date(2026, 1, 31)], "time": [datetime.time(9, 30, 15, 123_456)],
+    "datetime": [datetime.datetime(2026, 1, 31, 9, 30, 15, 123_456, datetime.timezone.utc)],
+    "timedelta": [datetime.timedelta(days=1, seconds=2, microseconds=500_000)]}
+_SAMPLE_CONTAINERS: dict[str, Any] = {"list": list, "set": set, "frozenset": frozenset, "deque": collections.deque}
+
+
+class _Sampler:
+    def __init__(self, definitions: list[_CoreSchema]) -> None:
+        self._definitions = {each["ref"]: each for each in definitions}
+
+    def samples(self, schema: _CoreSchema, depth: int = 0) -> list[Any]:
+        """A nested model has no samples, because its own fields are tried."""
+        schema = self._resolved(schema)
+        # The arguments of a named tuple have no type.
+        kind = schema.get("type")
+        if depth > _MAX_SAMPLE_DEPTH or kind in (None, "model", "dataclass", "typed-dict"):
+            return []
+        if kind in _SAMPLES:
+            return _SAMPLES[kind]
+        if kind in ("literal", "enum"):
+            return list(schema.get("expected") or schema["members"])[:_MAX_SAMPLES]
+
+        def inner(name: str) -> list[Any]:
+            return self.samples(schema.get(name, {"type": "any"}), depth + 1)
+
+        if kind in _SAMPLE_CONTAINERS:
+            with contextlib.suppress(TypeError):
+                return [_SAMPLE_CONTAINERS[kind]([item]) for item in inner("items_schema")]
+            return []
+        if kind in ("dict", "ordered-dict"):
+            names, values = inner("keys_schema"), inner("values_schema")
+            names = names if "keys_schema" in schema and schema["keys_schema"]["type"] != "any" else names[:1]
+            with contextlib.suppress(TypeError):
+                return [dict.fromkeys(names, value) for value in values if names]
+            return []
+        parts = [self.samples(each, depth + 1) for each in _inner_schemas(schema)]
+        if kind == "tuple":
+            count = max(map(len, parts), default=0) if all(parts) else 0
+            return [tuple(part[index % len(part)] for part in parts) for index in range(count)]
+        found = [sample for part in parts for sample in part[:_MAX_SAMPLES]]
+        if kind == "nullable":
+            return [*found, None]
+        return self._lookalikes(schema, depth) + found if kind == "union" else found
+
+    def instances(self, model: _CoreSchema, depth: int = 0) -> list[Any]:
+        """One instance of a model whose required fields have samples, or none."""
+        fields = _unwrapped_schema(model["schema"]).get("fields", {})
+        arguments = {}
+        for name, each in fields.items():
+            alias = each.get("validation_alias")
+            if each["schema"]["type"] != "default" and (found := self.samples(each["schema"], depth + 1)):
+                arguments[alias if isinstance(alias, str) else name] = found[0]
+        with contextlib.suppress(Exception):
+            return [model["cls"].model_validate(arguments)]
+        return []
+
+    def _lookalikes(self, union: _CoreSchema, depth: int) -> list[Any]:
+        """Instances of the models that have the same field names as an earlier member, so that JSON may hide which."""
+        seen = set()
+        found = []
+        for member in map(self._resolved, _inner_schemas(union)):
+            if member["type"] == "model":
+                names = frozenset(_unwrapped_schema(member["schema"]).get("fields", ()))
+                found += self.instances(member, depth) if names in seen else []
+                seen.add(names)
+        return found
+
+    def _resolved(self, schema: _CoreSchema) -> _CoreSchema:
+        return self._definitions.get(schema.get("schema_ref"), schema)
+
+
+# _round_trips.py: Finds the fields that a model does not read back as it wrote them, and warns about them.
+
+_CLASS_SCHEMAS = ("model", "dataclass", "typed-dict")
+
+
+def _warn_of_lossy_fields(model: Any) -> None:
+    """Warns before any value exists. A field that only some values break is left to `_warn_of_changed_fields`."""
+    for place, problem in _lossy_fields(model).items():
+        _log.warning("%s may not be read back as it is written, because %s", place, problem)
+
+
+_warn_once_of_lossy_fields = functools.lru_cache(maxsize=1000)(_warn_of_lossy_fields)
+
+
+def _warn_of_changed_fields(written: object, read: object) -> None:
+    model: Any = type(written)
+    for place in _changed_fields(written, read, model.__name__):
+        _warn_of_field(
+            model, place,
+            "was written, but reads back as another value; check its type, default, serializer and validators")
+
+
+@functools.lru_cache(maxsize=1000)
+def _warn_of_field(_model: type, field: str, problem: str) -> None:
+    """Warns once for each field. The message has no value, which could be a secret."""
+    _log.warning("%s %s", field, problem)
+
+
+def _changed_fields(written: Any, read: Any, field: str) -> Iterator[str]:
+    """`field` is the innermost field that holds the two values."""
+    # The comparison of an arbitrary class can fail.
+    with contextlib.suppress(Exception):
+        if written == read or isinstance(written, Iterator) or (isinstance(written, float) and math.isnan(written)):
+            return
+    kind: Any = type(written)
+    if (fields := _model_fields(kind)) is not None and _generic_origin(written) is _generic_origin(read):
+        for name in [*(each.attribute for each in fields), "model_extra"]:
+            values = (getattr(written, name, None), getattr(read, name, None))
+            yield from _changed_fields(*values, f"{kind.__name__}.{name}")
+    elif isinstance(written, collections.OrderedDict) and isinstance(read, Mapping) and list(written) != list(read):
+        yield field
+    elif isinstance(written, Mapping) and isinstance(read, Mapping) and written.keys() == read.keys():
+        for name, item in written.items():
+            yield from _changed_fields(item, read[name], field)
+    elif isinstance(written, (list, tuple, collections.deque)) and type(read) is kind and len(written) == len(read):
+        for item, other in zip(written, read, strict=True):
+            yield from _changed_fields(item, other, field)
+    else:
+        yield field
+
+
+def _generic_origin(instance: object) -> object:
+    return getattr(instance, "__pydantic_generic_metadata__", {}).get("origin") or type(instance)
+
+
+@functools.lru_cache(maxsize=1000)
+def _lossy_fields(model: Any) -> dict[str, str]:
+    """Returns the problem of each such field, by the names of its class and its attribute."""
+    root = _core_schema(model)
+    probe = _RoundTripProbe(root.get("definitions", []))
+    problems: dict[str, str] = {}
+    classes = {
+        schema.get("cls", id(schema)): (schema, config) for schema, config in _all_schemas(root)
+        if schema.get("type") in _CLASS_SCHEMAS}
+    for schema, config in classes.values():
+        owner = getattr(schema.get("cls"), "__name__", "TypedDict")
+        if schema["type"] == "model" and _has_own_serializer(schema):
+            problems |= {owner: problem} if (problem := probe.model_problem(schema)) else {}
+            continue
+        for name, each in _fields_of_class(schema).items():
+            if problem := _declared_problem(schema, name, each, config) or probe.problem(name, each["schema"], config):
+                problems[f"{owner}.{name}"] = problem
+    return problems
+
+
+def _fields_of_class(schema: _CoreSchema) -> dict[str, _CoreSchema]:
+    if schema.get("root_model"):
+        return {"root": schema}
+    fields = _unwrapped_schema(schema.get("schema", schema)).get("fields", {})
+    return fields if isinstance(fields, dict) else {field["name"]: field for field in fields}
+
+
+def _declared_problem(owner: _CoreSchema, name: str, field: _CoreSchema, config: _CoreSchema) -> str | None:
+    if field.get("serialization_exclude") or field.get("init_only"):
+        return "it is left out of the model's JSON; remove exclude=True, or make it a private attribute"
+    alias = field.get("validation_alias", name) if config.get("validate_by_alias", True) else name
+    choices = [[alias]] if isinstance(alias, str) else alias if isinstance(alias[0], list) else [alias]
+    if any(len(path) > 1 for path in choices):
+        return "it has an AliasPath; use a nested model"
+    # The instances of other classes show their fields' aliases, so those are written under the name that is read.
+    if not hasattr(owner.get("cls"), "__pydantic_validator__"):
+        written = field.get("serialization_alias", name)
+        if [written] not in choices and not (written == name and config.get("validate_by_name")):
+            return f"it is written as {written!r} but read as {choices[0][0]!r}; give it one alias for both"
+    return None
+
+
+class _RoundTripProbe:
+    """Writes and reads sample values with the model's own serializers."""
+
+    def __init__(self, definitions: list[_CoreSchema]) -> None:
+        self._definitions = definitions
+        self._sampler = _Sampler(definitions)
+
+    def model_problem(self, schema: _CoreSchema) -> str | None:
+        model = schema["cls"]
+        for instance in self._sampler.instances(schema):
+            if problem := _round_trip_problem(
+                instance, lambda value: value.model_dump(mode="json", by_alias=True, round_trip=True),
+                model.model_validate_json,
+            ):
+                return f"after its serializer, {problem}"
+        return None
+
+    def problem(self, name: str, schema: _CoreSchema, config: _CoreSchema) -> str | None:
+        parts = list(_schemas_of_field(schema))
+        if any(part["type"] == "generator" for part in parts):
+            return "an Iterable is used up when it is written; make it a list"
+        # A validator can have side effects, so it gets invented values only if it must undo a serializer.
+        if any(map(_has_own_validator, parts)) and not any(map(_has_own_serializer, parts)):
+            return None
+        samples = self._sampler.samples(schema)
+        default = schema.get("default", ...)
+        has_plain_default = type(default) in (type(None), bool, int, str) and not schema.get(
+            "validate_default", config.get("validate_default"))
+        if not (samples or has_plain_default):
+            return None
+        core = sys.modules["pydantic_core"]
+        # A field serializer needs an enclosing object.
+        holder: _CoreSchema = {
+            "type": "typed-dict", "fields": {name: {"type": "typed-dict-field", "schema": schema, "required": False}},
+            "config": config}
+        if any(part["type"] in ("definition-ref", *_CLASS_SCHEMAS) for part in parts):
+            holder = {"type": "definitions", "schema": holder, "definitions": self._definitions}
+        validator, serializer = core.SchemaValidator(holder, config), core.SchemaSerializer(holder, config)
+
+        def write(value: object) -> Any:
+            dumped = serializer.to_python({name: value}, mode="json", by_alias=True, round_trip=True, warnings=False)
+            return dumped[name]
+
+        def read(text: str) -> Any:
+            return validator.validate_json(f"{{{json.dumps(name)}:{text}}}")[name]
+
+        for sample in samples:
+            with contextlib.suppress(Exception):
+                if problem := _round_trip_problem(validator.validate_python({name: sample})[name], write, read):
+                    return f"{problem}; use a type and a serializer that keep the value"
+        if has_plain_default and _round_trip_problem(default, write, read):
+            return f"its default {default!r} does not fit its type; change one of them"
+        return None
+
+
+def _schemas_of_field(schema: _CoreSchema) -> Iterator[_CoreSchema]:
+    """Does not enter nested classes."""
+    if "type" in schema:
+        yield schema
+    if schema.get("type") not in _CLASS_SCHEMAS:
+        for inner in _inner_schemas(schema):
+            yield from _schemas_of_field(inner)
+
+
+def _round_trip_problem(value: object, write: Callable[[Any], Any], read: Callable[[str], Any]) -> str | None:
+    try:
+        # The hub sorts the fields of an object.
+        text = json.dumps(_with_readable_names(value, write(value)), ensure_ascii=False, sort_keys=True)
+    except Exception:  # noqa: BLE001, because a real write raises this error too, or has the other fields that it needs
+        return None
+    try:
+        again = read(text)
+    except ValueError:
+        return f"it cannot read {text:.100}, which it writes for {value!r:.100}"
+    except Exception:  # noqa: BLE001, because a validator can need the other fields
+        return None
+    if any(_changed_fields(value, again, "the value")):
+        return f"{value!r:.100} is written as {text:.100} and read as {again!r:.100}"
+    return None
+
+
+# _stored_values.py: Converts the models in a value for the shared state, so that every kind of write stores what a
+# typed copy reads.
+
+_JSON_SCALARS = frozenset([str, int, float, bool, type(None)])
+
+
+class _StateEncoder:
+    """Leaves other objects, such as times, to the JSON encoder, whose errors show where they are."""
+
+    def __init__(self) -> None:
+        self.has_numeric_strings = False
+
+    def encode(self, value: Any) -> JSON:
+        try:
+            return self._encode(value, is_in_dataclass=False)
+        except RecursionError:
+            raise ValueError("cannot send a value that is circular or nested too deeply as JSON") from None
+
+    def _encode(self, value: Any, is_in_dataclass: bool) -> JSON:
+        kind: Any = type(value)
+        if kind in _JSON_SCALARS:
+            return value
+        if isinstance(value, (dict, list, tuple)):
+            if _JSON_SCALARS.issuperset(map(type, value.values() if isinstance(value, dict) else value)):
+                return value
+            if isinstance(value, dict):
+                return {name: self._encode(item, is_in_dataclass) for name, item in value.items()}
+            return [self._encode(item, is_in_dataclass) for item in value]
+        if _is_pydantic_type(kind):
+            return self._encode_model(value)
+        if dataclasses.is_dataclass(kind):
+            return {each.name: self._encode(getattr(value, each.name), True) for each in dataclasses.fields(value)}
+        # Only a dataclass can say that the list is a set.
+        if is_in_dataclass and isinstance(value, (set, frozenset)):
+            return sorted((self._encode(item, True) for item in value), key=_encode_json)
+        self.has_numeric_strings |= isinstance(value, _NUMERIC_STRING_TYPES)
+        return value
+
+    def _encode_model(self, instance: Any) -> JSON:
+        model: Any = type(instance)
+        adapter = _adapter_for(model)
+        options = {"mode": "json", "by_alias": True, "round_trip": True}
+        # A model can override its method.
+        is_model = hasattr(instance, "model_dump")
+        dumped = instance.model_dump(**options) if is_model else adapter.dump_python(instance, **options)
+        stored = _with_readable_names(instance, dumped)
+        self.has_numeric_strings |= _can_hold_numeric_strings(model) or _holds_numeric_strings(instance)
+        try:
+            # The hub sorts the fields of an object.
+            read = adapter.validate_json(json.dumps(stored, sort_keys=True))
+        except Exception as error:  # noqa: BLE001, because a program need not read what it writes with the same model
+            locations = [each["loc"] for each in error.errors()] if hasattr(error, "errors") else [()]
+            field = ".".join([model.__name__, *(name for name in locations[0] if isinstance(name, str))])
+            _warn_of_field(model, field, "was written, but its model cannot read it; check its type and serializer")
+        else:
+            _warn_of_changed_fields(instance, read)
+        return stored
+
+
+def _stored_value(value: Any) -> JSON:
+    return _StateEncoder().encode(value)
+
+
+def _stored_write(write: Mapping[str, JSON], *, is_merged: bool) -> dict[str, JSON]:
+    """Converts the values in a write. If the hub merges it, decimals and durations then count as numbers."""
+    encoder = _StateEncoder()
+    fields: dict[str, JSON] = encoder.encode(dict(write))
+    if is_merged and encoder.has_numeric_strings and fields.get("same_change") is None:
+        fields["same_change"] = _NUMERIC_STRINGS
+    return fields
+
+
+def _holds_numeric_strings(value: Any) -> bool:
+    """Also finds the decimals and durations in fields of the type Any."""
+    kind: Any = type(value)
+    if kind in _JSON_SCALARS:
+        return False
+    if isinstance(value, (Mapping, list, tuple, set, frozenset, collections.deque)):
+        return any(map(_holds_numeric_strings, value.values() if isinstance(value, Mapping) else value))
+    if (fields := _model_fields(kind)) is not None:
+        names = [*(each.attribute for each in fields), "__pydantic_extra__"]
+        return any(_holds_numeric_strings(getattr(value, name, None)) for name in names)
+    return isinstance(value, _NUMERIC_STRING_TYPES)
+
+
+# _documents.py: The edits, bases and results of document writes. The hub does all merging.
+
+_Side = Literal["stored", "written"]
+_SameChange = Literal["standard", "numeric_strings", "accept", "refuse"]
+_DocumentType = Literal["map", "register"]
+
+
+@dataclass(frozen=True)
+class Merged:
+    """The result of a document write. Pass it as the `base` of your next write, unless you read the key again."""
+
+    key: str
+    revision: int
+    version: int
+    cursor: str
+    # Names the value that you sent, not the stored value. None after edits without a base.
+    base: str | None
+    # Whether the stored value changed.
+    changed: bool
+    # Whether the stored value has changes that you have not seen.
+    merged: bool
+    # Up to 20 of your changes that the value already had.
+    duplicates: list[Duplicate] = field(hash=False)
+    # Up to 20 of the conflicts that `prefer` decided, and the number of all of them.
+    dropped: list[Conflict] = field(hash=False)
+    dropped_count: int
+    # Up to 20 parts of the stored value at which the merge had to guess, and the number of all of them. Read them.
+    combined: list[CombinedChange] = field(default_factory=list, hash=False)
+    combined_count: int = 0
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> Merged:
+        return Merged(
+            body["state_key"], body["revision"], body["version"], body["cursor"], body.get("base"), body["changed"],
+            body["merged"], body.get("duplicates", []), body.get("dropped", []), body.get("dropped_count", 0),
+            body.get("combined", []), body.get("combined_count", 0))
+
+
+# The result of a read or document write of the key, or its `base` field.
+_Base = str | int | Reading | Merged | KeyOutcome
+
+
+class Edit:
+    """Builds the operations for `State.edit`, which are plain dicts.
+
+    A path is a JSON Pointer such as "/todos/0/title", or "" for the whole value. In a list, "id=3" selects the item
+    whose `id` is 3, and "-" is the end.
+
+    With `section`, an edit applies to one section of the text at `path`, with its subsections. Name the section by its
+    heading: "Setup", "## Setup", or "Linux > Setup" if several sections have that heading.
+    """
+
+    @staticmethod
+    def set(path: str, value: JSON, *, old: JSON = _OMITTED, section: str | None = None) -> dict[str, JSON]:
+        """Sets a field or item, and creates missing objects. Replacing a value needs `old` or the write's `base`.
+
+        A section keeps its heading, unless the value starts with a heading of the same or a higher level.
+        """
+        return {"op": "set", "path": path, "value": value} | _unless_omitted(old=old) | _without_none(section=section)
+
+    @staticmethod
+    def remove(path: str, *, old: JSON = _OMITTED, section: str | None = None) -> dict[str, JSON]:
+        """Removes a field, item or section. It needs `old` or the write's `base`."""
+        return {"op": "remove", "path": path} | _unless_omitted(old=old) | _without_none(section=section)
+
+    @staticmethod
+    def append(path: str, value: JSON, *, section: str | None = None) -> dict[str, JSON]:
+        """Adds an item to the end of a list, or a string to the end of a text. An absent value becomes a list."""
+        return {"op": "append", "path": path, "value": value} | _without_none(section=section)
+
+    @staticmethod
+    def insert(path: str, value: JSON) -> dict[str, JSON]:
+        """Inserts an item before the item that `path` selects."""
+        return {"op": "insert", "path": path, "value": value}
+
+    @staticmethod
+    def move(source: str, path: str) -> dict[str, JSON]:
+        """Removes the part at `source`, and then inserts it into a list or adds it as a new field."""
+        return {"op": "move", "from": source, "path": path}
+
+    @staticmethod
+    def move_section(
+        path: str, section: str, *, before: str | None = None, after: str | None = None
+    ) -> dict[str, JSON]:
+        """Moves a section of the text at `path` before or after another section."""
+        if (before is None) == (after is None):
+            raise TypeError("move_section needs either before or after, with the heading of another section")
+        return _without_none(op="move", path=path, section=section, before=before, after=after)
+
+    @staticmethod
+    def increment(path: str, by: float | decimal.Decimal | datetime.timedelta | str = 1) -> dict[str, JSON]:
+        """Adds to a number, or to a string that holds a decimal or a duration. An absent value counts as 0."""
+        return {"op": "increment", "path": path, "by": by}
+
+    @staticmethod
+    def replace_text(path: str, old: str, new: str, *, section: str | None = None) -> dict[str, JSON]:
+        """Replaces a text that occurs exactly once in the string at `path`, or in its `section`."""
+        return {"op": "replace_text", "path": path, "old": old, "new": new} | _without_none(section=section)
+
+    @staticmethod
+    def path(*segments: str | int) -> str:
+        """Joins segments into a path, and escapes their `/` and `~`: `Edit.path("files", "src/main.py")`."""
+        return "".join("/" + str(segment).replace("~", "~0").replace("/", "~1") for segment in segments)
+
+
+class DocumentWrite:
+    """Builds document writes for `State.batch` and for the `writes` of a task's completion. They are plain dicts."""
+
+    @staticmethod
+    def merge(
+        key: str, value: JSON, *, base: _Base | None = None, base_value: JSON = _OMITTED, prefer: _Side | None = None,
+        same_change: _SameChange | None = None, keep: bool = True, if_revision: str | int | None = None,
+        type: _DocumentType | None = None,
+    ) -> Write:
+        """A whole value, as in `State.merge`."""
+        return _document_write(
+            key, {"merge": value}, base, base_value, keep, prefer=prefer, same_change=same_change,
+            if_revision=if_revision, crdt_type=type)
+
+    @staticmethod
+    def edit(
+        key: str, *edits: Mapping[str, JSON], base: _Base | None = None, base_value: JSON = _OMITTED,
+        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
+        if_revision: str | int | None = None, type: _DocumentType | None = None,
+    ) -> Write:
+        """Operations at paths, as in `State.edit`."""
+        for edit in edits:
+            if not isinstance(edit, Mapping):
+                raise TypeError(
+                    f"an edit must be a dict such as Edit.set(…), not {edit.__class__.__name__}; "
+                    "pass a list of edits as *edits")
+        return _document_write(
+            key, {"edits": list(map(dict, edits))}, base, base_value, keep, prefer=prefer, same_change=same_change,
+            if_revision=if_revision, crdt_type=type)
+
+
+def _document_write(
+    key: str, content: dict[str, JSON], base: _Base | None, base_value: JSON, keep: bool, **options: JSON
+) -> Write:
+    fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
+    return cast(Write, _stored_write(fields | content | _unless_omitted(base_value=base_value), is_merged=True))
+
+
+def _unless_omitted(**fields: JSON) -> dict[str, JSON]:
+    return {name: value for name, value in fields.items() if value is not _OMITTED}
+
+
+def _base_reference(base: _Base | None, key: str) -> str | int | None:
+    """Converts the `base` argument of a write to `key` into the field of the request."""
+    if base is None or isinstance(base, (str, int)):
+        return base
+    reference: str | int | None
+    if isinstance(base, Reading):
+        owner = base.key
+        reference = base.base or base.cursor
+    elif isinstance(base, Merged):
+        owner = base.key
+        reference = base.base
+    elif isinstance(base, Mapping) and {"state_key", "changed", "merged"} <= base.keys():
+        owner = base["state_key"]
+        reference = base.get("base")
+    elif isinstance(base, Written) or (isinstance(base, Mapping) and {"state_key", "changed"} <= base.keys()):
+        # The position of a plain write includes other agents' changes, which its author may never have seen.
+        raise TypeError(
+            f"the result of a plain write, such as set, cannot be the base of a document write; read {key!r}, and "
+            "pass that reading")
+    else:
+        raise TypeError(
+            "base must be the result of a read or document write, or its base field, not "
+            f"{type(base).__name__}; to send the value that you started from, pass base_value")
+    # The hub cannot detect this mistake, because a cursor is valid for every key.
+    if owner != key:
+        raise ValueError(f"the base is from the key {owner!r}, but the write is to {key!r}; read {key!r} first")
+    if reference is None:
+        # The write's cursor would claim that the author has seen the whole stored value.
+        raise ValueError(
+            f"this write to {key!r} returned no base, as happens after edits without one; read the key to get a base")
+    return reference
+
+
+def _is_document_write(write: object) -> bool:
+    return isinstance(write, Mapping) and ("merge" in write or "edits" in write)
+
+
+def _prepared_writes(writes: Sequence[JSON] | None) -> list[JSON] | None:
+    """Converts the models in `writes`, and the bases of document writes, which can be results of reads and writes."""
+    return None if writes is None else list(map(_prepared_write, writes))
+
+
+def _prepared_write(write: JSON) -> JSON:
+    if not isinstance(write, Mapping):
+        return write
+    is_merged = _is_document_write(write)
+    if is_merged and "base" in write and "state_key" in write:
+        write = {**write, "base": _base_reference(write["base"], write["state_key"])}
+    return _stored_write(write, is_merged=is_merged)
+
+
+# _endpoint.py: Validates the addresses of hubs and access tokens.
+
+_DEFAULT_URL = "http://127.0.0.1:8420"
+# Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
+# drop it after a few minutes without any notice.
+_MAX_IDLE = 60.0
+# With several hubs: the seconds of silence after which a hub is probed, and the seconds that it has to respond.
+_PROBE_AFTER = 1.5
+_PROBE_TIMEOUT = 2.0
+
+
+class _Endpoint:
+    """The address of one hub. A URL with parts that the client would ignore is rejected."""
+
+    def __init__(self, url: str, hub_id: str | None = None) -> None:
+        # For a folder's hub, the id that makes any other hub at this address reject the request.
+        self.hub_id = hub_id
+        url = url.strip()
+        # Error messages must not reveal a password or token.
+        redacted, has_user = re.subn(r"^(\w+://)?[^/]*@", r"\1…@", url)
+        redacted, has_query = re.subn(r"[?#].*", "?…", redacted, flags=re.DOTALL)
+        try:
+            parts = urllib.parse.urlsplit(url)
+            port = parts.port
+        except ValueError:
+            parts, port = urllib.parse.urlsplit(""), 0
+        if has_user:
+            raise ValueError(f"{redacted!r} cannot have a user or password; pass a token instead: Hub(url, token=…)")
+        if has_query:
+            raise ValueError(f"{redacted!r} cannot have a query or fragment; remove everything after the path")
+        if parts.scheme not in ("http", "https") or not parts.hostname or port == 0:
+            raise ValueError(f"{redacted!r} is not the URL of a hub; it must have the form http://127.0.0.1:8420")
+        self.url = url.rstrip("/")
+        self.scheme = parts.scheme
+        self.host = parts.hostname
+        self.port = port or (443 if parts.scheme == "https" else 80)
+        self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
+        self._ready_at = -math.inf
+
+    @functools.cached_property
+    def authority(self) -> str:
+        """The value of the Host header."""
+        host = f"[{self.host.partition('%')[0]}]" if ":" in self.host else self.host.encode("idna").decode()
+        return host if self.port == (443 if self.scheme == "https" else 80) else f"{host}:{self.port}"
+
+    @property
+    def was_just_ready(self) -> bool:
+        """Whether the hub passed a probe so recently that another is not needed."""
+        return time.monotonic() - self._ready_at < _PROBE_AFTER / 3
+
+    def record_probe(self, status: int) -> bool:
+        """Returns whether a status from /readyz means ready. A proxy that does not forward the path counts as ready."""
+        if 502 <= status <= 504:
+            return False
+        self._ready_at = time.monotonic()
+        return True
+
+
+def _parse_endpoints(urls: str) -> list[_Endpoint]:
+    return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
+
+
+def _default_endpoints() -> list[_Endpoint]:
+    try:
+        return _parse_endpoints(os.environ.get("MOAI_FLOW_HUB", "").strip() or _DEFAULT_URL)
+    except ValueError as error:
+        raise ValueError(f"MOAI_FLOW_HUB is invalid: {error}") from None
+
+
+def _clean_token(token: str | None) -> str | None:
+    """Strips the line break and byte-order mark that a token has when it is read from a file."""
+    token = (token or "").strip("\ufeff \t\r\n")
+    if not (token.isascii() and token.isprintable()) or " " in token:
+        raise ValueError("the token contains invalid characters; use the output of 'moai-flow token create'")
+    return token or None
+
+
 # _folder.py: Finds the `moai-flow` binary, and finds or starts the hub of a data folder.
 
 # Seconds for `moai-flow open`, which itself waits 20 s for a hub to start.
@@ -1971,6 +2948,7 @@ class _FolderHub:
 
 # The consequence of omitting each field.
 _AUTOMATIC_FIELDS = {
+    "same_change": "two equal additions to a Decimal or a timedelta can count once",
     "scope": "locks do not exclude the same agent's other handlers",
     "separate_files": "one worker can run tasks with the same files at once",
     "trace_context": "traces do not reach the handlers",
@@ -1982,6 +2960,12 @@ _DOCUMENT_FIELD = re.compile(r"/(as|path)|.*/writes/\d+/(base_value|edits|keep|m
 def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
     """Returns the body without the field that the hub does not know, or None if the error has another cause."""
     name = (error.field or "").rpartition("/")[2]
+    if name == "same_change":
+        reduced: dict[str, JSON] = _without_automatic_options(body)
+        if reduced == body or "no such field" in error.detail:
+            return None
+        _warn_of_older_hub(name)
+        return reduced
     if name not in _AUTOMATIC_FIELDS or "no such field" not in error.detail:
         return None
     _warn_of_older_hub(name)
@@ -1992,9 +2976,19 @@ def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | 
     return body | {"tasks": list(map(without_field, body["tasks"]))} if "tasks" in body else without_field(body)
 
 
+def _without_automatic_options(fields: JSON) -> JSON:
+    """Also looks into the writes of a batch or a completion."""
+    if not isinstance(fields, dict):
+        return fields
+    return {
+        name: list(map(_without_automatic_options, value)) if name in ("completions", "writes") else value
+        for name, value in fields.items() if not isinstance(value, _AutomaticOption)}
+
+
 @functools.cache
 def _warn_of_older_hub(name: str) -> None:
-    _log.warning("the hub does not know the field %s, so %s; upgrade the hub", name, _AUTOMATIC_FIELDS[name])
+    unknown = "numeric_strings in the field same_change" if name == "same_change" else f"the field {name}"
+    _log.warning("the hub does not know %s, so %s; upgrade the hub", unknown, _AUTOMATIC_FIELDS[name])
 
 
 @contextlib.contextmanager
@@ -2023,6 +3017,17 @@ def _needing_copies() -> Iterator[None]:
         if not (_is_unknown_route(error) or (error.field in ("/all", "/version") and "no such " in error.detail)):
             raise
         detail = "the hub is too old for this client's synchronized copies; upgrade the hub"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+@contextlib.contextmanager
+def _needing_policy_route() -> Iterator[None]:
+    try:
+        yield
+    except HubError as error:
+        if not _is_unknown_route(error):
+            raise
+        detail = "the hub is too old to change one policy; upgrade the hub, or pass all policies to create_swarm"
         raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
 
 
@@ -3820,6 +4825,7 @@ class _PendingEdit:
     paths: frozenset[_HeldPath] = frozenset()
     # The patch as it applies after the confirmed value and the earlier previews.
     preview: list[_Step] | None = None
+    has_numeric_strings: bool = False
     continues_run: bool = False
     is_contested: bool = False
     follows_rejected: bool = False
@@ -4416,6 +5422,8 @@ class _CopyState:
             fields["follows_rejected"] = True
         if self._kind != "document":
             fields["overwrites"] = True
+        elif edit.has_numeric_strings:
+            fields["same_change"] = "numeric_strings"
         return fields
 
     def receive_response(self, request: _EditRequest, response: dict[str, JSON]) -> None:
@@ -5690,83 +6698,15 @@ def _close_copies(copies: Sequence[SynchronizedCopy[Any]]) -> None:
         raise errors[0]
 
 
-# _policies.py: Turns a model and the merge rules in its annotations into a key policy, and adds a policy to a swarm's
-# list.
-
-_RuleName = Literal["last", "sum", "set", "whole", "lines", "text"]
-# Carries a rule through pydantic's schema generation, which resolves aliases, generics and nested types.
-_RULE_KEYWORD = "x-moaiflow-merge"
-_NAMED_SCHEMAS = ("$defs", "properties", "patternProperties")
-_NESTED_SCHEMAS = (
-    "anyOf", "oneOf", "allOf", "not", "items", "prefixItems", "additionalProperties", "propertyNames", "contentSchema")
-# pydantic emits its own names for the constraints of a union, and for those that follow a validator.
-_CONSTRAINT_KEYWORDS = {
-    "ge": "minimum", "gt": "exclusiveMinimum", "le": "maximum", "lt": "exclusiveMaximum", "multiple_of": "multipleOf",
-    "max_digits": "x-max_digits", "decimal_places": "x-decimal_places"}
-
-
-@dataclass(frozen=True)
-class MergeRule:
-    """Says how concurrent edits of a field merge, as in `tokens: Annotated[int, MergeRule("sum")]`. See `policy_for`.
-
-    With "last", the later write wins. With "sum", the changes of a number add up. With "set", a list is unordered and
-    unique. With "whole", the parts of a value do not merge. `MergeRule(key="name")` matches a list's items by a field.
-    With "text", a string merges by characters when copies edit it, so that several authors can type into it.
-
-    With "lines", a merge that would have to guess is a conflict, in this field and in all its parts.
-    `MergeRule(format="yaml")` names the format of a text, and `MergeRule("lines", format="yaml")` does both.
-    """
-
-    name: _RuleName | None = None
-    _: KW_ONLY
-    # The field's name in the stored value, which is its alias if it has one.
-    key: str | None = None
-    format: _Format | None = None
-
-    def __post_init__(self) -> None:
-        if self.format is not None:
-            if self.format not in get_args(_Format):
-                raise ValueError(f"a format is one of {', '.join(get_args(_Format))}, not {self.format!r}")
-            is_valid = self.name in (None, "lines") and self.key is None
-        elif self.key is not None:
-            is_valid = self.name is None and isinstance(self.key, str)
-        else:
-            is_valid = self.name in get_args(_RuleName)
-        if not is_valid:
-            raise ValueError(
-                'a merge rule is "last", "sum", "set", "whole", "lines", "text", key="FIELD" or format="NAME", '
-                f"not {self!r}")
-
-    def _to_json(self) -> JSON:
-        if self.format is None:
-            return self.name or {"key": self.key}
-        return {"format": self.format, "lines": True} if self.name else {"format": self.format}
-
-    def __get_pydantic_core_schema__(self, source: Any, handler: Any) -> dict[str, Any]:
-        # pydantic adds the rule to this schema's metadata, which a recursive model shares with all its other uses.
-        schema = handler(source)
-        metadata = schema.get("metadata", {})
-        return {**schema, "metadata": {name: list(x) if isinstance(x, list) else x for name, x in metadata.items()}}
-
-    def __get_pydantic_json_schema__(self, schema: Any, handler: Any) -> dict[str, JSON]:
-        generated: dict[str, JSON] = handler(schema)
-        # The model's other schemas, such as the one in a tool's definition, stay as they are.
-        if not isinstance(handler.generate_json_schema, _PolicySchemas):
-            return generated
-        rule = self._to_json()
-        earlier = generated.get(_RULE_KEYWORD, rule)
-        # A later rule replaces an earlier one, but "lines" looks as if it added to it.
-        if earlier != rule and "lines" in (earlier, rule):
-            raise TypeError(
-                f"a field cannot have both the merge rules {earlier!r} and {rule!r}; give the rule lines to an "
-                'enclosing field, or use MergeRule("lines", format="NAME")')
-        return generated | {_RULE_KEYWORD: rule}
-
+# _policies.py: Turns a model and the merge rules in its annotations into a key policy.
 
 def policy_for(pattern: str, model: type[Any]) -> Policy:
     """Returns the policy that gives keys the schema and the `MergeRule` annotations of a model. It needs pydantic 2.
 
     `model` is a pydantic model or a dataclass. A `set` field merges as a set. Pass the result to `Swarm.set_policy`.
+
+    The schema accepts what the model reads and what it writes. A warning names each field that the model may not read
+    back as it wrote it, and each pattern that the hub cannot check.
 
     Raises:
         TypeError: A rule does not fit its field, or a policy cannot express it.
@@ -5780,18 +6720,16 @@ def policy_for(pattern: str, model: type[Any]) -> Policy:
     schema = pydantic.TypeAdapter(model).json_schema(
         mode="validation", schema_generator=type("Generator", (_PolicySchemas, generator), {}))
     rules = _RuleFinder(model.__name__, schema).rules()
-    return cast(Policy, {"pattern": pattern, "merge": rules, "schema": _standard_schema(schema)})
+    _warn_of_lossy_fields(model)
+    standard = _SchemaStandardizer(schema, _core_schema(model)).standardize(schema, model.__name__)
+    return cast(Policy, {"pattern": pattern, "merge": rules, "schema": standard})
 
 
-class _PolicySchemas:
-    """A mixin for pydantic's schema generator, where the usual schema would refuse values that the model reads."""
-
-    def tagged_union_schema(self, schema: Any) -> dict[str, JSON]:
-        generated: dict[str, JSON] = cast(Any, super()).tagged_union_schema(schema)
-        # If a function selects the member, a value can fit the schemas of several members.
-        if callable(schema["discriminator"]) and "oneOf" in generated:
-            generated["anyOf"] = generated.pop("oneOf")
-        return generated
+def _warn_of_drops(policy: Policy, dropped: list[str]) -> None:
+    if dropped:
+        _log.warning(
+            "the new policy for %s has dropped %s; to prevent this, pass refuse_drops=True", policy["pattern"],
+            ", ".join(dropped))
 
 
 class _RuleFinder:
@@ -5884,18 +6822,23 @@ class _RuleFinder:
         found: dict[str, JSON] = {}
         for choice in choices:
             for path, rule in choice.items():
-                if found.setdefault(path, rule) != rule:
+                if found.setdefault(path, rule) == rule:
+                    continue
+                if path in self._annotated:
                     raise self._error(
                         path, "the members of a union merge it differently",
                         'give it one rule in all of them, or give the union MergeRule("whole")')
+                # Only one member has a set here, and the rule would also apply to the other's list.
+                found[path] = None
         return found
 
     def _check(self, rule: JSON, schema: dict[str, JSON], path: str) -> None:
         variants = self._variants(schema)
         kinds = {variant.get("type") for variant in variants}
-        if rule == "sum" and not kinds <= {"integer", "number"}:
-            raise self._error(path, "only numbers add up", "make it an int or a float")
-        if rule == "sum" and schema.get("default"):
+        adds_up = all(each.get("type") in ("integer", "number") or _QUANTITY_KEYWORD in each for each in variants)
+        if rule == "sum" and not adds_up:
+            raise self._error(path, "only numbers add up", "make it an int, a float, a Decimal or a timedelta")
+        if rule == "sum" and not _is_zero(schema.get("default")):
             raise self._error(path, "each agent's first edit would add the default again", "make the default 0")
         if isinstance(rule, dict) and "format" in rule and kinds != {"string"}:
             raise self._error(path, "only texts have a format", "make it a str, or remove the rule")
@@ -5933,43 +6876,11 @@ def _schema_choices(schema: dict[str, JSON]) -> list[JSON]:
     return [choice for keyword in ("anyOf", "oneOf", "allOf") for choice in schema.get(keyword, [])]
 
 
-def _standard_schema(schema: JSON) -> JSON:
-    """Removes the merge rules, and corrects the parts of pydantic's output that are not JSON Schema."""
-    if not isinstance(schema, dict):
-        return list(map(_standard_schema, schema)) if isinstance(schema, list) else schema
-    standard = {}
-    for name, part in schema.items():
-        if name in _NAMED_SCHEMAS:
-            standard[name] = {field: _standard_schema(each) for field, each in part.items()}
-        elif name in _NESTED_SCHEMAS:
-            standard[name] = _standard_schema(part)
-        elif name in _CONSTRAINT_KEYWORDS:
-            keyword = _CONSTRAINT_KEYWORDS[name]
-            # JSON Schema has no bounds for dates or digits, so only the model checks them.
-            is_expressible = keyword not in schema and isinstance(part, (int, float))
-            standard[keyword if is_expressible else f"x-{name}"] = part
-        elif name != _RULE_KEYWORD and (name != "default" or _is_finite(part)):
-            standard[name] = part
-    return standard
-
-
-def _is_finite(value: JSON) -> bool:
-    if isinstance(value, (dict, list)):
-        return all(map(_is_finite, value.values() if isinstance(value, dict) else value))
-    return not isinstance(value, float) or math.isfinite(value)
-
-
-def _with_policy(policies: list[Policy], policy: Policy) -> list[Policy]:
-    """A key uses its first matching policy, so the policy must come before any whose pattern covers its own."""
-    pattern = policy["pattern"]
-    others = [each for each in policies if each["pattern"] != pattern]
-    covering = (index for index, each in enumerate(policies) if _covers_pattern(each["pattern"], pattern))
-    index = next(covering, len(others))
-    return [*others[:index], policy, *others[index:]]
-
-
-def _covers_pattern(broad: str, narrow: str) -> bool:
-    return re.fullmatch(".*".join(map(re.escape, re.split(r"\*+", broad))), narrow, re.DOTALL) is not None
+def _is_zero(default: JSON) -> bool:
+    for parse in (_parse_decimal, _parse_duration) if isinstance(default, str) else ():
+        with contextlib.suppress(ValueError):
+            return not parse(default)
+    return not default
 
 
 # _task_retries.py: Decides when a task is retried after its handler has failed.
@@ -6719,12 +7630,12 @@ class _Replicas(_Agent):
 
 
 def _answer_fields(answer: Answer) -> dict[str, JSON]:
-    fields = _without_none(base=answer.base, ops=answer.ops)
+    fields = _without_none(base=answer.base, ops=_stored_value(answer.ops))
     if answer.ops is not None:
         # Operations without a base count from the key's creation.
         fields.setdefault("base", 0)
     elif answer.has_value:
-        fields["value"] = answer.value
+        fields["value"] = _stored_value(answer.value)
     return fields
 
 
@@ -6945,6 +7856,10 @@ class Draft(Generic[_Value]):
     def _edited(self) -> JSON:
         return self._value
 
+    def _has_numeric_strings(self) -> bool:
+        """Whether the edited value had decimals or durations before `_edited` converted it."""
+        return False
+
     def _close(self, frozen: _Value) -> None:
         self._value = frozen
         self._is_open = False
@@ -6958,6 +7873,11 @@ class _Sealer:
 
     def __init__(self) -> None:
         self._thawed: list[JSON] = []
+        self._encoder = _StateEncoder()
+
+    @property
+    def has_numeric_strings(self) -> bool:
+        return self._encoder.has_numeric_strings
 
     def seal(self, value: object) -> JSON:
         """Raises TypeError or ValueError if the value is not JSON."""
@@ -6989,7 +7909,7 @@ class _Sealer:
         return self._seal_converted(value)
 
     def _seal_converted(self, value: object) -> JSON:
-        return self._seal(json.loads(_encode_json(value)))
+        return self._seal(json.loads(_encode_json(self._encoder.encode(value))))
 
     def _seal_fields(self, edited: dict[str, JSON], origin: dict[str, JSON] | None) -> JSON:
         old = origin or {}
@@ -7023,6 +7943,97 @@ class _Sealer:
         return _FrozenList(items)
 
 
+# _model_parts.py: A snapshot of a model instance, which links each of its objects to that object's JSON.
+
+class _Shape(enum.Enum):
+    SCALAR = enum.auto()
+    # A model or a dataclass, whose stored form can have fields that it does not know.
+    MODEL = enum.auto()
+    DICT = enum.auto()
+    LIST = enum.auto()
+    SET = enum.auto()
+
+
+class _Part:
+    """One value in an instance. Where a custom serializer hides the objects, `instance` is None."""
+
+    __slots__ = (
+        "_defaults", "children", "content", "dumped", "fields", "instance", "item_key", "place", "shape", "stored")
+
+    def __init__(self, instance: Any, dumped: JSON, item_key: str = "id") -> None:
+        while getattr(instance, "__pydantic_root_model__", False):
+            instance = instance.root
+        if hasattr(instance, "get_secret_value") and dumped != instance.get_secret_value():
+            raise TypeError(f"a copy would store a {type(instance).__name__} as asterisks; use a str")
+        self.instance = instance
+        self.dumped = dumped
+        self.item_key = item_key
+        # By their names or indexes in `dumped`.
+        self.children: dict[Any, _Part] = {}
+        self.fields: dict[str, _ModelField] = {}
+        self._defaults: Container[str] = ()
+        # The part of the stored value that this was read from, and its name or index there.
+        self.stored = _ABSENT
+        self.place: Any = None
+        # It is equal for equal values, whatever the order of a set or the spelling of a number.
+        self.content: Hashable
+        self.shape: _Shape
+        if isinstance(dumped, dict):
+            self._add_fields()
+            self.content = frozenset((name, child.content) for name, child in self.children.items())
+        elif isinstance(dumped, list):
+            self._add_items()
+            contents = tuple(child.content for child in self.children.values())
+            self.content = ("set", frozenset(contents)) if self.shape is _Shape.SET else ("list", contents)
+        else:
+            self.shape = _Shape.SCALAR
+            self.content = (isinstance(dumped, bool), dumped)
+
+    @property
+    def is_container(self) -> bool:
+        """Whether the identity of its instance shows where the program has moved it."""
+        return self.shape is _Shape.MODEL or isinstance(self.instance, (dict, list, set))
+
+    def stored_name(self, name: str, stored: Mapping[str, JSON]) -> str:
+        """The name under which the model reads a child from `stored`."""
+        names = self.fields[name].stored_names if name in self.fields else (name,)
+        return next((each for each in names if each in stored), names[0])
+
+    def has_default(self, name: str) -> bool:
+        return name in self._defaults
+
+    def descendants(self) -> Iterator[_Part]:
+        yield self
+        for child in self.children.values():
+            yield from child.descendants()
+
+    def _add_fields(self) -> None:
+        model: Any = type(self.instance)
+        fields = _model_fields(model)
+        self.shape = _Shape.DICT if fields is None else _Shape.MODEL
+        self.fields = {each.dumped_name: each for each in fields or ()}
+        for each in (each for each in self.fields.values() if each.has_alias_path):
+            raise TypeError(
+                f"a copy cannot write {model.__name__}.{each.attribute}, because it has an AliasPath; "
+                "use a nested model")
+        self._defaults = {name for name, each in self.fields.items() if each.has_default(self.instance)}
+        objects = {name: getattr(self.instance, each.attribute, None) for name, each in self.fields.items()}
+        if isinstance(self.instance, Mapping) and len(self.instance) == len(self.dumped):
+            objects = dict(zip(self.dumped, self.instance.values(), strict=True))
+        for name, item in self.dumped.items():
+            item_key = self.fields[name].item_key if name in self.fields else self.item_key
+            self.children[name] = _Part(objects.get(name), item, item_key)
+
+    def _add_items(self) -> None:
+        self.shape = _Shape.SET if isinstance(self.instance, (set, frozenset)) else _Shape.LIST
+        is_sequence = self.shape is _Shape.SET or isinstance(self.instance, (list, tuple, collections.deque))
+        objects = self.instance if is_sequence and len(self.instance) == len(self.dumped) else [None] * len(self.dumped)
+        items = [_Part(each, item, self.item_key) for each, item in zip(objects, self.dumped, strict=True)]
+        if self.shape is _Shape.SET:
+            items.sort(key=lambda item: json.dumps(item.dumped, sort_keys=True))
+        self.children = dict(enumerate(items))
+
+
 # _dataclass_loading.py: Builds dataclasses from JSON and checks their types, with only the standard library.
 
 # Takes a value and its path, and raises ValueError if the value does not fit.
@@ -7033,6 +8044,8 @@ _TEXT_PARSERS: dict[object, Callable[[str], object]] = {
     datetime.datetime: lambda text: datetime.datetime.fromisoformat(text.replace("Z", "+00:00")),
     datetime.time: lambda text: datetime.time.fromisoformat(text.replace("Z", "+00:00")),
     datetime.date: datetime.date.fromisoformat,
+    datetime.timedelta: _parse_duration,
+    decimal.Decimal: _parse_decimal,
     uuid.UUID: uuid.UUID,
 }
 
@@ -7099,6 +8112,8 @@ def _load_scalar(kind: type, value: JSON, path: str) -> object:
         return value
     if (kind is float and type(value) is int) or (kind is int and type(value) is float and value.is_integer()):
         return kind(value)
+    if kind is decimal.Decimal and type(value) in (int, float):
+        return decimal.Decimal(str(value))
     if kind in _TEXT_PARSERS and isinstance(value, str):
         with contextlib.suppress(ValueError):
             return _TEXT_PARSERS[kind](value)
@@ -7179,237 +8194,6 @@ def _dict_loader(name_loader: _Loader, item: _Loader) -> _Loader:
 
 def _misfit(value: JSON, path: str, expected: str) -> ValueError:
     return ValueError(f"{path or 'the value'}: expected {expected}, but found {value!r:.60}")
-
-
-# _model_types.py: Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass.
-
-_ModelClass = type[Any]
-_SHOWN_PROBLEMS = 5
-
-
-class _ModelType:
-    """Does not import pydantic. A program that has a model has imported it already."""
-
-    def __init__(self, key: str, model: _ModelClass) -> None:
-        self._key = key
-        self.model = model
-        self._adapter = None
-        if hasattr(model, "__pydantic_validator__"):
-            self._adapter = sys.modules["pydantic"].TypeAdapter(model)
-        elif dataclasses.is_dataclass(model):
-            self._load_dataclass = _DataclassLoaders().loader(model)
-        else:
-            raise TypeError(f"the type of a copy must be a pydantic 2 model or a dataclass, not {model.__name__}")
-
-    def read(self, stored: JSON) -> Any:
-        """Returns a new instance, or raises InvalidDocument."""
-        try:
-            return self.load(stored)
-        except (TypeError, ValueError) as error:
-            message = (
-                f"the value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)}); "
-                "assign a valid one to draft.value in an edit, or correct the key")
-            raise InvalidDocument(message, self._key, stored) from _printable_cause(error)
-
-    def refusal(self, error: Exception, stored: JSON) -> InvalidDocument:
-        message = (
-            f"the edit of {self._key} was discarded, because it is not a valid {self.model.__name__} "
-            f"({_describe_invalid(error)})")
-        return InvalidDocument(message, self._key, stored)
-
-    def load(self, value: JSON) -> Any:
-        if self._adapter is None:
-            return self._load_dataclass(value, "")
-        # A strict model accepts a string for a datetime only from JSON.
-        return self._adapter.validate_json(_encode_json(value))
-
-    def dump(self, instance: Any, *, checks_types: bool) -> JSON:
-        """`load` checks the rest, but pydantic's would convert a field of the wrong type instead of refusing it."""
-        if not isinstance(instance, self.model):
-            raise TypeError(f"draft.value is a {type(instance).__name__}")
-        if self._adapter is None:
-            return _dump_dataclass(instance)
-        return self._adapter.dump_python(
-            instance, mode="json", by_alias=True, round_trip=True, warnings="error" if checks_types else False)
-
-
-def _dump_dataclass(value: Any) -> JSON:
-    if isinstance(value, enum.Enum):
-        return _dump_dataclass(value.value)
-    if value is None or isinstance(value, (str, int, float)):
-        return value
-    if isinstance(value, datetime.datetime):
-        return value.isoformat()
-    if isinstance(value, (list, tuple, set, frozenset)):
-        return list(map(_dump_dataclass, value))
-    if isinstance(value, Mapping):
-        names = [name if isinstance(name, str) else json.dumps(name) for name in map(_dump_dataclass, value)]
-        return dict(zip(names, map(_dump_dataclass, value.values()), strict=True))
-    if dataclasses.is_dataclass(type(value)):
-        return {each.name: _dump_dataclass(getattr(value, each.name)) for each in dataclasses.fields(value)}
-    return _to_json(value)
-
-
-def _describe_invalid(error: Exception) -> str:
-    if not isinstance(error, getattr(sys.modules.get("pydantic_core"), "ValidationError", ())):
-        return " ".join(str(error).split())
-    invalid: Any = error
-    problems = [
-        ("".join(f"/{_escape_segment(str(name))}" for name in each["loc"]) or "the value") + f": {each['msg']}"
-        for each in invalid.errors()]
-    rest = len(problems) - _SHOWN_PROBLEMS
-    return "; ".join(problems[:_SHOWN_PROBLEMS]) + (f"; and {rest} more" if rest > 0 else "")
-
-
-# _model_fields.py: Describes the fields of pydantic models and dataclasses in the same way.
-
-@dataclass(frozen=True)
-class _ModelField:
-    attribute: str
-    # The field's name in a dump, and the names under which the model reads it, in order of preference.
-    dumped_name: str
-    stored_names: tuple[str, ...]
-    default: Any
-    default_factory: Any
-    # The field that identifies the items, if this field is a list.
-    item_key: str
-
-    def has_default(self, instance: object) -> bool:
-        """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
-        value = getattr(instance, self.attribute, None)
-        kind: object = type(value)
-        if self.default_factory is not kind:
-            return kind is type(self.default) and bool(value == self.default)
-        fields = _model_fields(kind)
-        if fields is None:
-            return isinstance(value, (list, dict, set, frozenset, tuple)) and not value
-        return all(each.has_default(value) for each in fields)
-
-
-@functools.lru_cache(maxsize=1000)
-def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
-    """Returns None for any other class."""
-    if hasattr(model, "__pydantic_validator__"):
-        fields = getattr(model, "__pydantic_fields__", None) or getattr(model, "model_fields", {})
-        return tuple(_pydantic_field(model, name, info) for name, info in fields.items())
-    if not dataclasses.is_dataclass(model):
-        return None
-    try:
-        hints = typing.get_type_hints(model, include_extras=True)
-    except NameError:
-        hints = {}
-    return tuple(
-        _ModelField(
-            each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]))
-        for each in dataclasses.fields(model))
-
-
-def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
-    config = getattr(model, "model_config", None) or getattr(model, "__pydantic_config__", {})
-    alias = (info.validation_alias or info.alias) if config.get("validate_by_alias", True) else None
-    paths = [getattr(choice, "path", [choice]) for choice in getattr(alias, "choices", [alias or name])]
-    if any(len(path) > 1 for path in paths):
-        raise TypeError(f"a copy cannot write {model.__name__}.{name}, because it has an AliasPath; use a nested model")
-    by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
-    return _ModelField(
-        name, info.serialization_alias or info.alias or name, (*(path[0] for path in paths), *by_name), info.default,
-        info.default_factory, _item_key([*info.metadata, info.annotation]))
-
-
-def _item_key(annotations: Iterable[object]) -> str:
-    pending = list(annotations)
-    for each in pending:
-        if isinstance(each, MergeRule) and each.key:
-            return each.key
-        pending += get_args(each)
-    return "id"
-
-
-# _model_parts.py: A snapshot of a model instance, which links each of its objects to that object's JSON.
-
-class _Shape(enum.Enum):
-    SCALAR = enum.auto()
-    # A model or a dataclass, whose stored form can have fields that it does not know.
-    MODEL = enum.auto()
-    DICT = enum.auto()
-    LIST = enum.auto()
-    SET = enum.auto()
-
-
-class _Part:
-    """One value in an instance. Where a custom serializer hides the objects, `instance` is None."""
-
-    __slots__ = (
-        "_defaults", "children", "content", "dumped", "fields", "instance", "item_key", "place", "shape", "stored")
-
-    def __init__(self, instance: Any, dumped: JSON, item_key: str = "id") -> None:
-        while getattr(instance, "__pydantic_root_model__", False):
-            instance = instance.root
-        if hasattr(instance, "get_secret_value") and dumped != instance.get_secret_value():
-            raise TypeError(f"a copy would store a {type(instance).__name__} as asterisks; use a str")
-        self.instance = instance
-        self.dumped = dumped
-        self.item_key = item_key
-        # By their names or indexes in `dumped`.
-        self.children: dict[Any, _Part] = {}
-        self.fields: dict[str, _ModelField] = {}
-        self._defaults: Container[str] = ()
-        # The part of the stored value that this was read from, and its name or index there.
-        self.stored = _ABSENT
-        self.place: Any = None
-        # It is equal for equal values, whatever the order of a set or the spelling of a number.
-        self.content: Hashable
-        self.shape: _Shape
-        if isinstance(dumped, dict):
-            self._add_fields()
-            self.content = frozenset((name, child.content) for name, child in self.children.items())
-        elif isinstance(dumped, list):
-            self._add_items()
-            contents = tuple(child.content for child in self.children.values())
-            self.content = ("set", frozenset(contents)) if self.shape is _Shape.SET else ("list", contents)
-        else:
-            self.shape = _Shape.SCALAR
-            self.content = (isinstance(dumped, bool), dumped)
-
-    @property
-    def is_container(self) -> bool:
-        """Whether the identity of its instance shows where the program has moved it."""
-        return self.shape is _Shape.MODEL or isinstance(self.instance, (dict, list, set))
-
-    def stored_name(self, name: str, stored: Mapping[str, JSON]) -> str:
-        """The name under which the model reads a child from `stored`."""
-        names = self.fields[name].stored_names if name in self.fields else (name,)
-        return next((each for each in names if each in stored), names[0])
-
-    def has_default(self, name: str) -> bool:
-        return name in self._defaults
-
-    def descendants(self) -> Iterator[_Part]:
-        yield self
-        for child in self.children.values():
-            yield from child.descendants()
-
-    def _add_fields(self) -> None:
-        model: Any = type(self.instance)
-        fields = _model_fields(model)
-        self.shape = _Shape.DICT if fields is None else _Shape.MODEL
-        self.fields = {each.dumped_name: each for each in fields or ()}
-        self._defaults = {name for name, each in self.fields.items() if each.has_default(self.instance)}
-        objects = {name: getattr(self.instance, each.attribute, None) for name, each in self.fields.items()}
-        if isinstance(self.instance, Mapping) and len(self.instance) == len(self.dumped):
-            objects = dict(zip(self.dumped, self.instance.values(), strict=True))
-        for name, item in self.dumped.items():
-            item_key = self.fields[name].item_key if name in self.fields else self.item_key
-            self.children[name] = _Part(objects.get(name), item, item_key)
-
-    def _add_items(self) -> None:
-        self.shape = _Shape.SET if isinstance(self.instance, (set, frozenset)) else _Shape.LIST
-        is_sequence = self.shape is _Shape.SET or isinstance(self.instance, (list, tuple, collections.deque))
-        objects = self.instance if is_sequence and len(self.instance) == len(self.dumped) else [None] * len(self.dumped)
-        items = [_Part(each, item, self.item_key) for each, item in zip(objects, self.dumped, strict=True)]
-        if self.shape is _Shape.SET:
-            items.sort(key=lambda item: json.dumps(item.dumped, sort_keys=True))
-        self.children = dict(enumerate(items))
 
 
 # _model_sources.py: Finds the part of a stored value that each part of a model instance was read from.
@@ -7503,6 +8287,93 @@ def _pair_by_traits(firsts: Sequence[set[Hashable]], seconds: Sequence[set[Hasha
     return pairs
 
 
+# _model_types.py: Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass.
+
+_ModelClass = type[Any]
+_SHOWN_PROBLEMS = 5
+
+
+class _ModelType:
+    """Does not import pydantic. A program that has a model has imported it already."""
+
+    def __init__(self, key: str, model: Any) -> None:
+        self._key = key
+        self.model: _ModelClass = model
+        self._adapter = None
+        self.declares_numeric_strings = False
+        if _is_pydantic_type(model):
+            self._adapter = _adapter_for(model)
+            self.declares_numeric_strings = _can_hold_numeric_strings(model)
+            _warn_once_of_lossy_fields(model)
+        elif dataclasses.is_dataclass(model):
+            self._load_dataclass = _DataclassLoaders().loader(model)
+        else:
+            raise TypeError(f"the type of a copy must be a pydantic 2 model or a dataclass, not {model.__name__}")
+
+    def read(self, stored: JSON) -> Any:
+        """Returns a new instance, or raises InvalidDocument."""
+        try:
+            return self.load(stored)
+        except (TypeError, ValueError) as error:
+            message = (
+                f"the value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)}); "
+                "assign a valid one to draft.value in an edit, or correct the key")
+            raise InvalidDocument(message, self._key, stored) from _printable_cause(error)
+
+    def refusal(self, error: Exception, stored: JSON) -> InvalidDocument:
+        message = (
+            f"the edit of {self._key} was discarded, because it is not a valid {self.model.__name__} "
+            f"({_describe_invalid(error)})")
+        return InvalidDocument(message, self._key, stored)
+
+    def invalid_initial(self, error: Exception) -> InvalidDocument:
+        message = f"the initial value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)})"
+        return InvalidDocument(message, self._key, None)
+
+    def load(self, value: JSON) -> Any:
+        if self._adapter is None:
+            return self._load_dataclass(value, "")
+        # A strict model accepts a string for a datetime only from JSON.
+        return self._adapter.validate_json(_encode_json(value))
+
+    def dump(self, instance: Any, *, checks_types: bool) -> JSON:
+        """`load` checks the rest, but pydantic's would convert a field of the wrong type instead of refusing it."""
+        if not isinstance(instance, self.model):
+            raise TypeError(f"draft.value is a {type(instance).__name__}")
+        if self._adapter is None:
+            return _dump_dataclass(instance)
+        return self._adapter.dump_python(
+            instance, mode="json", by_alias=True, round_trip=True, warnings="error" if checks_types else False)
+
+
+def _dump_dataclass(value: Any) -> JSON:
+    if isinstance(value, enum.Enum):
+        return _dump_dataclass(value.value)
+    if value is None or isinstance(value, (str, int, float)):
+        return value
+    if isinstance(value, datetime.datetime):
+        return value.isoformat()
+    if isinstance(value, (list, tuple, set, frozenset)):
+        return list(map(_dump_dataclass, value))
+    if isinstance(value, Mapping):
+        names = [name if isinstance(name, str) else json.dumps(name) for name in map(_dump_dataclass, value)]
+        return dict(zip(names, map(_dump_dataclass, value.values()), strict=True))
+    if dataclasses.is_dataclass(type(value)):
+        return {each.name: _dump_dataclass(getattr(value, each.name)) for each in dataclasses.fields(value)}
+    return _to_json(value)
+
+
+def _describe_invalid(error: Exception) -> str:
+    if not isinstance(error, getattr(sys.modules.get("pydantic_core"), "ValidationError", ())):
+        return " ".join(str(error).split())
+    invalid: Any = error
+    problems = [
+        ("".join(f"/{_escape_segment(str(name))}" for name in each["loc"]) or "the value") + f": {each['msg']}"
+        for each in invalid.errors()]
+    rest = len(problems) - _SHOWN_PROBLEMS
+    return "; ".join(problems[:_SHOWN_PROBLEMS]) + (f"; and {rest} more" if rest > 0 else "")
+
+
 # _model_edits.py: The draft of a typed copy. It repeats in the stored value what the program has changed in an
 # instance.
 
@@ -7557,13 +8428,17 @@ class _TypedDraft(Draft[_Value]):
             with contextlib.suppress(TypeError, ValueError):
                 loaded = self._type.load(value)
                 if not rewriter.has_omitted or _model_classes(self._snapshot(loaded)) == _model_classes(after):
+                    _warn_of_changed_fields(self._instance, loaded)
                     return value
             # A union can need defaults to select its member, and a repair can need unknown fields to go.
             value = _Sealer().seal(_Rewriter(before, after, omits_defaults=False).write(after, self._before))
-            self._type.load(value)
+            _warn_of_changed_fields(self._instance, self._type.load(value))
             return value
         except (TypeError, ValueError, RecursionError) as error:
             raise self._type.refusal(error, self._value) from _printable_cause(error)
+
+    def _has_numeric_strings(self) -> bool:
+        return self._type.declares_numeric_strings or _holds_numeric_strings(self._instance)
 
     def _snapshot(self, instance: object) -> _Part:
         return _Part(instance, self._type.dump(instance, checks_types=self._checks_types))
@@ -7572,6 +8447,20 @@ class _TypedDraft(Draft[_Value]):
         super()._close(frozen)
         self._instance = _ABSENT
         self._before = None
+
+
+def _initial_document(model: _ModelType, initial: object) -> JSON:
+    """Has all fields, so that defaults are a shared starting point. Raises TypeError or InvalidDocument."""
+    if not isinstance(initial, model.model):
+        raise TypeError(f"the initial value must be a {model.model.__name__}, not a {type(initial).__name__}")
+    try:
+        # A default can have another type than its field, so only loading checks the types.
+        part = _Part(initial, model.dump(initial, checks_types=False))
+        value = _Sealer().seal(_Rewriter(_Part(None, None), part, omits_defaults=False).write(part, None))
+        _warn_of_changed_fields(initial, model.load(value))
+    except (TypeError, ValueError, RecursionError) as error:
+        raise model.invalid_initial(error) from _printable_cause(error)
+    return value
 
 
 class _Rewriter:
@@ -7833,7 +8722,9 @@ class SynchronizedCopy(Generic[_Value]):
                 if self.type == "set" and isinstance(edited, (set, frozenset)):
                     edited = list(edited)
                 sealer = _Sealer()
-                draft._outcome = self._record(opened, sealer.seal(edited))
+                after = sealer.seal(edited)
+                has_numeric_strings = sealer.has_numeric_strings or draft._has_numeric_strings()
+                draft._outcome = self._record(opened, after, has_numeric_strings=has_numeric_strings)
                 # Released programs may reuse parts of the other kinds' drafts.
                 if self.type == "document":
                     sealer.close_containers()
@@ -7882,12 +8773,15 @@ class SynchronizedCopy(Generic[_Value]):
             self._draft_lock.release()
             raise
 
-    def _record(self, opened: _OpenDraft, after: JSON, step: _Step | None = None) -> EditOutcome:
+    def _record(
+        self, opened: _OpenDraft, after: JSON, step: _Step | None = None, *, has_numeric_strings: bool = False
+    ) -> EditOutcome:
         self._check_process()
         with self._lock:
             if edit := self._edits.make_edit(opened, after, time.monotonic(), step):
                 if self._is_closing or self._live.error is not None:
                     self._check_open()
+                edit.has_numeric_strings = has_numeric_strings
                 self._edits.add(edit, opened, after)
                 self._link.schedule(self._live)
         return EditOutcome(self, edit)
@@ -8160,7 +9054,9 @@ class _DocumentWriter:
             base_value: The value that you started from, instead of `base`. It works even if history was trimmed.
             prefer: The side that wins each conflict, "stored" or "written". The result lists what was `dropped`.
             same_change: What happens if both sides made the same change. By default it counts once, but is a conflict
-                for a number. With "accept" it always counts once, and with "refuse" it is always a conflict.
+                for a number. With "accept" it always counts once, and with "refuse" it is always a conflict. With
+                "numeric_strings", a string that holds a decimal or a duration counts as a number. That is the default
+                for a value or a model with a `Decimal` or a `timedelta`.
             keep: Whether the hub keeps the write after a conflict, so that you can `settle` it.
             if_revision: As in `set`.
             type: The type of a new key. By default, an object becomes a map and any other value a register.
@@ -8256,8 +9152,7 @@ class _DocumentWriter:
         path = f"/state/{_quote(key)}/merge"
         del body["state_key"]
         with _needing_documents():
-            return Merged._from_json(
-                self._swarm._call("POST", path, body, key=_idempotency_key(id), has="merged"))
+            return Merged._from_json(self._swarm._post_writes(path, body, id, has="merged"))
 
 
 def _conflict_path(conflict: int | MergeConflict) -> str:
@@ -8288,18 +9183,23 @@ class StateReader(_ConflictReader):
 
     def read(
         self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None,
-        path: str | None = None,
+        path: str | None = None, section: str | None = None,
     ) -> Reading | None:
         """Returns a key's value and metadata, now or `at` a revision. Returns None if the key is absent.
 
         With `at_least`, it first waits up to `wait_ms` for the swarm to reach that revision.
 
         With `path`, the value is only that part of a document, and the result is None if the part is absent.
+
+        With `section`, the value is only the section of a text that has this heading, such as "Setup", "## Setup" or
+        "Linux > Setup". It includes the heading and the subsections. The result is None if there is no such section.
         """
+        if section == "":
+            raise ValueError("section is empty; pass a heading, or None to read the whole text")
         poll = self._swarm.hub._long_poll(wait_ms or 0)
         while True:
             wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
-            query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path}
+            query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path, "section": section}
             try:
                 with _needing_documents() if path else contextlib.nullcontext():
                     return Reading._from_json(self._swarm._call(
@@ -8310,9 +9210,11 @@ class StateReader(_ConflictReader):
                 if error.code != "not_reached" or poll.is_over:
                     raise
 
-    def value(self, key: str, default: JSON = None, *, path: str | None = None) -> JSON:
-        """Returns a key's value or its part at `path`, or `default` if that is absent."""
-        reading = self.read(key, path=path)
+    def value(
+        self, key: str, default: JSON = None, *, path: str | None = None, section: str | None = None
+    ) -> JSON:
+        """Returns a key's value, its part at `path` or a `section` of its text, or `default` if that is absent."""
+        reading = self.read(key, path=path, section=section)
         return default if reading is None else reading.value
 
     def keys(self, prefix: str = "") -> Generator[str, None, None]:
@@ -8408,31 +9310,32 @@ class StateReader(_ConflictReader):
 
     @overload
     def copy(
-        self, key: str, type: Literal["counter"], *, read_only: bool = ...
+        self, key: str, type: Literal["counter"], *, initial: int = ..., read_only: bool = ...
     ) -> SynchronizedCopy[int]: ...
 
     @overload
     def copy(
-        self, key: str, type: Literal["set"], *, read_only: bool = ...
+        self, key: str, type: Literal["set"], *, initial: Collection[JSON] = ..., read_only: bool = ...
     ) -> SynchronizedCopy[list[JSON]]: ...
 
     @overload
     def copy(
-        self, key: str, type: Literal["map"], *, read_only: bool = ...
+        self, key: str, type: Literal["map"], *, initial: dict[str, JSON] = ..., read_only: bool = ...
     ) -> SynchronizedCopy[dict[str, JSON]]: ...
 
     @overload
     def copy(
-        self, key: str, type: Literal["document", "register"] = ..., *, read_only: bool = ...
+        self, key: str, type: Literal["document", "register"] = ..., *, initial: JSON = ..., read_only: bool = ...
     ) -> SynchronizedCopy[JSON]: ...
 
     @overload
     def copy(
-        self, key: str, type: type[_Value], *, read_only: bool = ...
+        self, key: str, type: type[_Value], *, initial: _Value = ..., read_only: bool = ...
     ) -> SynchronizedCopy[_Value]: ...
 
     def copy(
-        self, key: str, type: _CopyKind | _ModelClass = "document", *, read_only: bool = False
+        self, key: str, type: _CopyKind | _ModelClass = "document", *, initial: JSON = _OMITTED,
+        read_only: bool = False,
     ) -> SynchronizedCopy[JSON]:
         """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
 
@@ -8443,11 +9346,18 @@ class StateReader(_ConflictReader):
         Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
         sends only what you changed, and keeps the stored fields that the type does not know.
 
+        With `initial`, an absent key is first created with that value. If several agents do this at once, exactly one
+        of their values is stored. An existing key stays as it is.
+
         A copy with `read_only` needs only the right to read, and takes no part in full syncs. The copies of
         `Swarm.state` are always read-only, because they have no agent.
         """
         swarm = self._swarm
         agent = self.agent if isinstance(self, State) else None
+        if initial is not _OMITTED:
+            if read_only or not isinstance(self, State):
+                raise ValueError(f"a read-only copy cannot create {key}; pass initial to member.state.copy() instead")
+            self._create(key, type, initial)
         copy: SynchronizedCopy[JSON] = SynchronizedCopy(
             swarm.hub, swarm.name, "" if agent is None else agent, key, type, read_only=read_only or agent is None)
         copy._open()
@@ -8497,7 +9407,8 @@ class State(StateReader, _DocumentWriter):
         if_revision: str | int | None = None, lease: str | None = None, id: str | None = None,
     ) -> Written:
         """Applies several operations to one key atomically. `if_revision` works as in `set`."""
-        body = _without_none(agent_id=self.agent, ops=ops, base=base, if_revision=if_revision, lease=lease)
+        body = _without_none(
+            agent_id=self.agent, ops=_stored_value(ops), base=base, if_revision=if_revision, lease=lease)
         return Written._from_json(self._swarm._call(
             "POST", f"/state/{_quote(key)}/ops", body, key=_idempotency_key(id), has="overwrote"))
 
@@ -8516,7 +9427,7 @@ class State(StateReader, _DocumentWriter):
         """
         body = _without_none(
             agent_id=self.agent, crdt_type=type, strategy=strategy, base=base, if_revision=if_revision, lease=lease)
-        body["value"] = value
+        body["value"] = _stored_value(value)
         if replace:
             body["replace"] = True
         return Written._from_json(self._swarm._call(
@@ -8546,9 +9457,27 @@ class State(StateReader, _DocumentWriter):
         self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
     ) -> BatchOutcome:
         """Applies several writes atomically. Build document writes with `DocumentWrite`."""
-        body = _without_none(agent_id=self.agent, writes=_with_base_references(writes), lease=lease)
+        body = _without_none(agent_id=self.agent, writes=_prepared_writes(writes), lease=lease)
         with _needing_documents(writes):
-            return self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
+            return self._swarm._post_writes("/batch", body, id, has="keys")
+
+    def _create(self, key: str, kind: _CopyKind | _ModelClass, initial: JSON) -> None:
+        """Stores the initial value of a copy, unless the key exists."""
+        if inspect.isclass(kind):
+            initial, kind = _initial_document(_ModelType(key, kind), initial), "document"
+        elif kind == "set" and isinstance(initial, (set, frozenset)):
+            initial = list(initial)
+        # Most copies find their key, and an agent may be allowed to read a key that it must not write.
+        if self.read(key) is not None:
+            return
+        try:
+            if kind == "document":
+                self.merge(key, initial, if_revision=0, keep=False)
+            else:
+                self.set(key, initial, type=cast(CRDTType, kind), if_revision=0)
+        except HubError as error:
+            if error.code != "condition_failed":
+                raise
 
     def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
@@ -8739,7 +9668,7 @@ class _Tasks(_Agent):
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
         `MergeConflict`, you still hold the task.
         """
-        fields = _without_none(result=result, writes=_with_base_references(writes), messages=messages)
+        fields = _without_none(result=result, writes=_prepared_writes(writes), messages=messages)
         with _needing_documents(writes or ()):
             return self._lease_command(token, "complete", fields, id)
 
@@ -8754,7 +9683,7 @@ class _Tasks(_Agent):
         if not completions:
             return []
         items = [
-            _without_none(**{**completion, "writes": _with_base_references(completion.get("writes"))})
+            _without_none(**{**completion, "writes": _prepared_writes(completion.get("writes"))})
             for completion in completions]
         with _needing_documents(write for item in items for write in item.get("writes", ())):
             response = self._post("/tasks/complete", {"completions": items}, has="results")
@@ -8867,8 +9796,8 @@ class _Votes(_Agent):
         """
         fields = _without_none(
             algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
-            timeout_ms=timeout_ms, about=about, on_approval=on_approval, fallback=fallback, options=options,
-            late_voters=late_voters or None)
+            timeout_ms=timeout_ms, about=about, on_approval=_stored_value(on_approval), fallback=fallback,
+            options=options, late_voters=late_voters or None)
         return self._post("/proposals", fields | {"body": body}, id, has="decision")
 
     def vote(
@@ -10011,16 +10940,21 @@ class Swarm:
         """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
         self._change_settings(self.status(), topology=_without_none(kind=kind, center=center, width=width))
 
-    def set_policy(self, policy: Policy) -> None:
-        """Adds a key policy, or replaces the one with the same pattern, and keeps all other settings.
+    def set_policy(self, policy: Policy, *, refuse_drops: bool = False, id: str | None = None) -> list[str]:
+        """Adds a key policy, or replaces the one with the same pattern, atomically. Needs the admin role.
 
-        The policy goes before any with a broader pattern. Needs the admin role. This reads and then replaces the
-        settings, so it can undo a change that another program makes to them at the same moment.
+        The policy goes before any with a broader pattern. Returns what the replaced policy had and this one lacks, such
+        as a merge rule that a newer program has added, and logs that as a warning.
+
+        Raises:
+            HubError: With `refuse_drops`, the code is `invalid` if anything would be dropped. Nothing was changed.
         """
-        status = self.status()
-        policies = _with_policy(status["policies"], policy)
-        if policies != status["policies"]:
-            self._change_settings(status, policies=policies)
+        body = _without_none(policy=policy, refuse_drops=refuse_drops or None)
+        with _needing_policy_route():
+            response = self._call("PUT", "/policy", body, key=_idempotency_key(id), has="dropped")
+        dropped: list[str] = response["dropped"]
+        _warn_of_drops(policy, dropped)
+        return dropped
 
     def path(self, sender: str, recipient: str) -> list[str] | None:
         """Returns the route from one agent to another along the topology's links, or None if there is no route."""
@@ -10031,6 +10965,15 @@ class Swarm:
     def _change_settings(self, status: SwarmStatus, **changes: JSON) -> None:
         settings = {name: value for name, value in status.items() if name in _SETTINGS}
         self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
+
+    def _post_writes(self, path: str, body: dict[str, JSON], id: str | None, *, has: str) -> JSON:
+        key = _idempotency_key(id)
+        try:
+            return self._call("POST", path, body, key=key, has=has)
+        except HubError as error:
+            if (reduced := _for_older_hub(body, error)) is None:
+                raise
+        return self._call("POST", path, reduced, key=key, has=has)
 
     def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
         return self.hub._call(method, self._path + path, body, **options)
@@ -10227,8 +11170,14 @@ class Hub(_StreamingClient):
         body = _unless_omitted(base=base, stored=stored, written=written)
         body |= _without_none(
             prefer=prefer, same_change=same_change, merge=None if rules is None else dict(rules), format=format)
+        body = _stored_write(body, is_merged=True)
         with _needing_documents():
-            return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
+            try:
+                return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
+            except HubError as error:
+                if (reduced := _for_older_hub(body, error)) is None:
+                    raise
+            return self._call("POST", "/v1/merge", reduced, is_read_only=True, has="conflicts")
 
     def conflicts(
         self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None

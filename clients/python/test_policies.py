@@ -13,7 +13,7 @@ import uuid
 from typing import Annotated, Generic, Literal, TypeVar
 
 import pytest
-from moaiflow import AsyncHub, EditRejected, MergeConflict, MergeRule, SchemaViolation, policy_for
+from moaiflow import AsyncHub, EditRejected, HubError, MergeConflict, MergeRule, SchemaViolation, policy_for
 from pydantic import (
     BaseModel,
     BeforeValidator,
@@ -27,7 +27,7 @@ from pydantic import (
     create_model,
 )
 from pydantic.alias_generators import to_camel
-from real_hub import SharedHubTests
+from real_hub import SharedHubTests, together
 
 T = TypeVar("T")
 Sum = Annotated[int, MergeRule("sum")]
@@ -115,7 +115,8 @@ def test_a_recursive_model_can_have_rules_outside_its_cycle():
     (model_with(list[Task]), r"at /a/\*/seenAt, because the hub cannot tell the items"),
     (model_with(tuple[str, Sum]), "at /a/1, because the hub cannot tell the items"),
     (model_with(Annotated[str, MergeRule("sum")]), "only numbers"),
-    (model_with(Annotated[decimal.Decimal, MergeRule("sum")]), "only numbers"),
+    (model_with(Annotated[decimal.Decimal, MergeRule("sum")], decimal.Decimal("0.5")), "make the default 0"),
+    (model_with(Annotated[datetime.timedelta, MergeRule("sum")], datetime.timedelta(1)), "make the default 0"),
     (model_with(Sum, 100), "make the default 0"),
     (model_with(Annotated[dict[str, int], MergeRule("set")]), "is for lists"),
     (model_with(Annotated[list[Task], MergeRule(key="task_name")]), "no field task_name; use one of taskName, seenAt"),
@@ -125,6 +126,10 @@ def test_a_recursive_model_can_have_rules_outside_its_cycle():
 def test_a_rule_that_cannot_work_is_refused(model, message):
     with pytest.raises(TypeError, match=message):
         policy_for("k", model)
+
+
+def test_a_set_in_only_one_member_of_a_union_gets_no_rule():
+    assert policy_for("k", model_with(Box[set[int]] | Box[list[str]]))["merge"] == {}
 
 
 def test_a_rule_has_a_known_name_or_a_key():
@@ -153,6 +158,23 @@ class PolicyTests(SharedHubTests):
         revision = self.swarm.status()["revision"]
         self.swarm.set_policy(policy_for("reports/*", Report))
         self.assertEqual(self.swarm.status()["revision"], revision)
+
+    def test_dropping_a_rule_is_reported_or_refused(self):
+        newer = {"pattern": "bill", "merge": {"/cost": "sum", "/time": "last"}}
+        older = {"pattern": "bill", "merge": {"/time": "last"}}
+        with self.assertNoLogs("moaiflow"):
+            self.assertEqual([self.swarm.set_policy(each, refuse_drops=True) for each in (older, newer)], [[], []])
+        with self.assertRaisesRegex(HubError, "/cost"):
+            self.swarm.set_policy(older, refuse_drops=True)
+        self.assertEqual(self.swarm.status()["policies"], [newer])
+        with self.assertLogs("moaiflow", "WARNING") as logs:
+            (dropped,) = self.swarm.set_policy(older)
+        self.assertIn("/cost", dropped)
+        self.assertIn(dropped, logs.output[0])
+
+    def test_policies_that_are_set_at_once_all_stay(self):
+        together(*(lambda name=name: self.swarm.set_policy({"pattern": name}) for name in "abcdefgh"))
+        self.assertCountEqual([each["pattern"] for each in self.swarm.status()["policies"]], "abcdefgh")
 
     def test_typed_copies_merge_by_the_rules_from_their_first_edit(self):
         self.swarm.set_policy(policy_for("reports/*", Report))

@@ -58,6 +58,7 @@ METHODS = {
     "post proposals": Member.propose,
     "get proposals/*": Swarm.proposal,
     "post proposals/*/votes": Member.vote,
+    "put policy": Swarm.set_policy,
     "post prune": Member.prune,
     "get questions": Swarm.questions,
     "post questions": Member.ask_person,

@@ -49,9 +49,10 @@ from ._errors import (
     Unreachable,
     WaitEnded,
 )
+from ._merge_rules import MergeRule
 from ._models import JSON as JSON
 from ._models import Answer, Batch, Change, Lease, Reading, Written
-from ._policies import MergeRule, policy_for
+from ._policies import policy_for
 from ._release import __version__ as __version__
 from ._sync.copies import SynchronizedCopy
 from ._sync.hub import Hub

@@ -211,6 +211,8 @@ class _CopyState:
             fields["follows_rejected"] = True
         if self._kind != "document":
             fields["overwrites"] = True
+        elif edit.has_numeric_strings:
+            fields["same_change"] = "numeric_strings"
         return fields
 
     def receive_response(self, request: _EditRequest, response: dict[str, JSON]) -> None:

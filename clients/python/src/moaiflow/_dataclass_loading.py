@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import datetime
+import decimal
 import enum
 import json
 import typing
@@ -15,6 +16,7 @@ from types import UnionType
 from typing import Any, Literal, get_args
 
 from ._models import JSON
+from ._numeric_strings import _parse_decimal, _parse_duration
 from ._patches import _escape_segment, _is_same
 
 # Takes a value and its path, and raises ValueError if the value does not fit.
@@ -25,6 +27,8 @@ _TEXT_PARSERS: dict[object, Callable[[str], object]] = {
     datetime.datetime: lambda text: datetime.datetime.fromisoformat(text.replace("Z", "+00:00")),
     datetime.time: lambda text: datetime.time.fromisoformat(text.replace("Z", "+00:00")),
     datetime.date: datetime.date.fromisoformat,
+    datetime.timedelta: _parse_duration,
+    decimal.Decimal: _parse_decimal,
     uuid.UUID: uuid.UUID,
 }
 
@@ -91,6 +95,8 @@ def _load_scalar(kind: type, value: JSON, path: str) -> object:
         return value
     if (kind is float and type(value) is int) or (kind is int and type(value) is float and value.is_integer()):
         return kind(value)
+    if kind is decimal.Decimal and type(value) in (int, float):
+        return decimal.Decimal(str(value))
     if kind in _TEXT_PARSERS and isinstance(value, str):
         with contextlib.suppress(ValueError):
             return _TEXT_PARSERS[kind](value)

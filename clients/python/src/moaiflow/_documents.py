@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import datetime
+import decimal
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, cast
 
 from ._encoding import _without_none
 from ._models import _OMITTED, JSON, Reading, Written
+from ._stored_values import _stored_write
 from .types import CombinedChange, Conflict, Duplicate, KeyOutcome, Write
 
 _Side = Literal["stored", "written"]
-_SameChange = Literal["standard", "accept", "refuse"]
+_SameChange = Literal["standard", "numeric_strings", "accept", "refuse"]
 _DocumentType = Literal["map", "register"]
-_Format = Literal["text", "markdown", "yaml", "toml", "json", "code"]
 
 
 @dataclass(frozen=True)
@@ -56,22 +58,28 @@ class Edit:
 
     A path is a JSON Pointer such as "/todos/0/title", or "" for the whole value. In a list, "id=3" selects the item
     whose `id` is 3, and "-" is the end.
+
+    With `section`, an edit applies to one section of the text at `path`, with its subsections. Name the section by its
+    heading: "Setup", "## Setup", or "Linux > Setup" if several sections have that heading.
     """
 
     @staticmethod
-    def set(path: str, value: JSON, *, old: JSON = _OMITTED) -> dict[str, JSON]:
-        """Sets a field or item, and creates missing objects. Replacing a value needs `old` or the write's `base`."""
-        return {"op": "set", "path": path, "value": value} | _unless_omitted(old=old)
+    def set(path: str, value: JSON, *, old: JSON = _OMITTED, section: str | None = None) -> dict[str, JSON]:
+        """Sets a field or item, and creates missing objects. Replacing a value needs `old` or the write's `base`.
+
+        A section keeps its heading, unless the value starts with a heading of the same or a higher level.
+        """
+        return {"op": "set", "path": path, "value": value} | _unless_omitted(old=old) | _without_none(section=section)
 
     @staticmethod
-    def remove(path: str, *, old: JSON = _OMITTED) -> dict[str, JSON]:
-        """Removes a field or item. It needs `old` or the write's `base`."""
-        return {"op": "remove", "path": path} | _unless_omitted(old=old)
+    def remove(path: str, *, old: JSON = _OMITTED, section: str | None = None) -> dict[str, JSON]:
+        """Removes a field, item or section. It needs `old` or the write's `base`."""
+        return {"op": "remove", "path": path} | _unless_omitted(old=old) | _without_none(section=section)
 
     @staticmethod
-    def append(path: str, value: JSON) -> dict[str, JSON]:
+    def append(path: str, value: JSON, *, section: str | None = None) -> dict[str, JSON]:
         """Adds an item to the end of a list, or a string to the end of a text. An absent value becomes a list."""
-        return {"op": "append", "path": path, "value": value}
+        return {"op": "append", "path": path, "value": value} | _without_none(section=section)
 
     @staticmethod
     def insert(path: str, value: JSON) -> dict[str, JSON]:
@@ -84,14 +92,23 @@ class Edit:
         return {"op": "move", "from": source, "path": path}
 
     @staticmethod
-    def increment(path: str, by: float = 1) -> dict[str, JSON]:
-        """Adds to a number. An absent value counts as 0."""
+    def move_section(
+        path: str, section: str, *, before: str | None = None, after: str | None = None
+    ) -> dict[str, JSON]:
+        """Moves a section of the text at `path` before or after another section."""
+        if (before is None) == (after is None):
+            raise TypeError("move_section needs either before or after, with the heading of another section")
+        return _without_none(op="move", path=path, section=section, before=before, after=after)
+
+    @staticmethod
+    def increment(path: str, by: float | decimal.Decimal | datetime.timedelta | str = 1) -> dict[str, JSON]:
+        """Adds to a number, or to a string that holds a decimal or a duration. An absent value counts as 0."""
         return {"op": "increment", "path": path, "by": by}
 
     @staticmethod
-    def replace_text(path: str, old: str, new: str) -> dict[str, JSON]:
-        """Replaces a text that occurs exactly once in the string at `path`."""
-        return {"op": "replace_text", "path": path, "old": old, "new": new}
+    def replace_text(path: str, old: str, new: str, *, section: str | None = None) -> dict[str, JSON]:
+        """Replaces a text that occurs exactly once in the string at `path`, or in its `section`."""
+        return {"op": "replace_text", "path": path, "old": old, "new": new} | _without_none(section=section)
 
     @staticmethod
     def path(*segments: str | int) -> str:
@@ -134,7 +151,7 @@ def _document_write(
     key: str, content: dict[str, JSON], base: _Base | None, base_value: JSON, keep: bool, **options: JSON
 ) -> Write:
     fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
-    return cast(Write, fields | content | _unless_omitted(base_value=base_value))
+    return cast(Write, _stored_write(fields | content | _unless_omitted(base_value=base_value), is_merged=True))
 
 
 def _unless_omitted(**fields: JSON) -> dict[str, JSON]:
@@ -178,11 +195,15 @@ def _is_document_write(write: object) -> bool:
     return isinstance(write, Mapping) and ("merge" in write or "edits" in write)
 
 
-def _with_base_references(writes: Sequence[JSON] | None) -> list[JSON] | None:
-    """Converts the bases of the document writes among `writes`, which can be the results of reads and writes."""
-    if writes is None:
-        return None
-    return [
-        {**write, "base": _base_reference(write["base"], write["state_key"])}
-        if _is_document_write(write) and "base" in write and "state_key" in write else write
-        for write in writes]
+def _prepared_writes(writes: Sequence[JSON] | None) -> list[JSON] | None:
+    """Converts the models in `writes`, and the bases of document writes, which can be results of reads and writes."""
+    return None if writes is None else list(map(_prepared_write, writes))
+
+
+def _prepared_write(write: JSON) -> JSON:
+    if not isinstance(write, Mapping):
+        return write
+    is_merged = _is_document_write(write)
+    if is_merged and "base" in write and "state_key" in write:
+        write = {**write, "base": _base_reference(write["base"], write["state_key"])}
+    return _stored_write(write, is_merged=is_merged)

@@ -13,6 +13,7 @@ from ._frozen import _ABSENT, _READ_ONLY, _FrozenDict, _FrozenList, _sort_fields
 from ._models import JSON
 from ._operations import _int64
 from ._patches import _changed_names, _distinct_indexes
+from ._stored_values import _StateEncoder
 from ._thawed import _close_thawed, _thaw, _ThawedDict, _ThawedList
 
 _Value = TypeVar("_Value")
@@ -52,6 +53,10 @@ class Draft(Generic[_Value]):
     def _edited(self) -> JSON:
         return self._value
 
+    def _has_numeric_strings(self) -> bool:
+        """Whether the edited value had decimals or durations before `_edited` converted it."""
+        return False
+
     def _close(self, frozen: _Value) -> None:
         self._value = frozen
         self._is_open = False
@@ -65,6 +70,11 @@ class _Sealer:
 
     def __init__(self) -> None:
         self._thawed: list[JSON] = []
+        self._encoder = _StateEncoder()
+
+    @property
+    def has_numeric_strings(self) -> bool:
+        return self._encoder.has_numeric_strings
 
     def seal(self, value: object) -> JSON:
         """Raises TypeError or ValueError if the value is not JSON."""
@@ -96,7 +106,7 @@ class _Sealer:
         return self._seal_converted(value)
 
     def _seal_converted(self, value: object) -> JSON:
-        return self._seal(json.loads(_encode_json(value)))
+        return self._seal(json.loads(_encode_json(self._encoder.encode(value))))
 
     def _seal_fields(self, edited: dict[str, JSON], origin: dict[str, JSON] | None) -> JSON:
         old = origin or {}

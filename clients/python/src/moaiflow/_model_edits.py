@@ -15,6 +15,8 @@ from ._model_sources import _bind_stored, _pair_by_traits
 from ._model_types import _ModelType
 from ._models import JSON
 from ._printable import _printable_cause
+from ._round_trips import _warn_of_changed_fields
+from ._stored_values import _holds_numeric_strings
 
 
 class _TypedDraft(Draft[_Value]):
@@ -68,13 +70,17 @@ class _TypedDraft(Draft[_Value]):
             with contextlib.suppress(TypeError, ValueError):
                 loaded = self._type.load(value)
                 if not rewriter.has_omitted or _model_classes(self._snapshot(loaded)) == _model_classes(after):
+                    _warn_of_changed_fields(self._instance, loaded)
                     return value
             # A union can need defaults to select its member, and a repair can need unknown fields to go.
             value = _Sealer().seal(_Rewriter(before, after, omits_defaults=False).write(after, self._before))
-            self._type.load(value)
+            _warn_of_changed_fields(self._instance, self._type.load(value))
             return value
         except (TypeError, ValueError, RecursionError) as error:
             raise self._type.refusal(error, self._value) from _printable_cause(error)
+
+    def _has_numeric_strings(self) -> bool:
+        return self._type.declares_numeric_strings or _holds_numeric_strings(self._instance)
 
     def _snapshot(self, instance: object) -> _Part:
         return _Part(instance, self._type.dump(instance, checks_types=self._checks_types))
@@ -83,6 +89,20 @@ class _TypedDraft(Draft[_Value]):
         super()._close(frozen)
         self._instance = _ABSENT
         self._before = None
+
+
+def _initial_document(model: _ModelType, initial: object) -> JSON:
+    """Has all fields, so that defaults are a shared starting point. Raises TypeError or InvalidDocument."""
+    if not isinstance(initial, model.model):
+        raise TypeError(f"the initial value must be a {model.model.__name__}, not a {type(initial).__name__}")
+    try:
+        # A default can have another type than its field, so only loading checks the types.
+        part = _Part(initial, model.dump(initial, checks_types=False))
+        value = _Sealer().seal(_Rewriter(_Part(None, None), part, omits_defaults=False).write(part, None))
+        _warn_of_changed_fields(initial, model.load(value))
+    except (TypeError, ValueError, RecursionError) as error:
+        raise model.invalid_initial(error) from _printable_cause(error)
+    return value
 
 
 class _Rewriter:

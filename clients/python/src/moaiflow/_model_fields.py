@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import collections
 import dataclasses
 import functools
 import typing
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, get_args
 
-from ._policies import MergeRule
+from ._merge_rules import MergeRule
+from ._models import JSON
 
 
 @dataclass(frozen=True)
@@ -22,6 +24,8 @@ class _ModelField:
     default_factory: Any
     # The field that identifies the items, if this field is a list.
     item_key: str
+    # Whether it can be read from a nested place, to which a copy cannot write.
+    has_alias_path: bool = False
 
     def has_default(self, instance: object) -> bool:
         """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
@@ -57,12 +61,35 @@ def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
     config = getattr(model, "model_config", None) or getattr(model, "__pydantic_config__", {})
     alias = (info.validation_alias or info.alias) if config.get("validate_by_alias", True) else None
     paths = [getattr(choice, "path", [choice]) for choice in getattr(alias, "choices", [alias or name])]
-    if any(len(path) > 1 for path in paths):
-        raise TypeError(f"a copy cannot write {model.__name__}.{name}, because it has an AliasPath; use a nested model")
     by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
+    dumped_name = info.serialization_alias or info.alias or name
+    stored_names = (*(path[0] for path in paths if len(path) == 1), *by_name) or (dumped_name,)
     return _ModelField(
-        name, info.serialization_alias or info.alias or name, (*(path[0] for path in paths), *by_name), info.default,
-        info.default_factory, _item_key([*info.metadata, info.annotation]))
+        name, dumped_name, stored_names, info.default, info.default_factory,
+        _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths))
+
+
+def _with_readable_names(instance: Any, dumped: JSON) -> JSON:
+    """Gives each field in the dump of an instance the name under which its model reads it, as a copy does."""
+    if not isinstance(dumped, (dict, list)):
+        return dumped
+    while getattr(instance, "__pydantic_root_model__", False):
+        instance = instance.root
+    if isinstance(dumped, list):
+        if isinstance(instance, (list, tuple, set, frozenset, collections.deque)) and len(instance) == len(dumped):
+            return list(map(_with_readable_names, instance, dumped))
+        return dumped
+    if isinstance(instance, Mapping) and len(instance) == len(dumped):
+        return dict(zip(dumped, map(_with_readable_names, instance.values(), dumped.values()), strict=True))
+    model: Any = type(instance)
+    fields = {each.dumped_name: each for each in _model_fields(model) or ()}
+    renamed = {}
+    for name, item in dumped.items():
+        if field := fields.get(name):
+            renamed[field.stored_names[0]] = _with_readable_names(getattr(instance, field.attribute, None), item)
+        else:
+            renamed[name] = item
+    return renamed
 
 
 def _item_key(annotations: Iterable[object]) -> str:

@@ -80,6 +80,10 @@ class _Part:
         fields = _model_fields(model)
         self.shape = _Shape.DICT if fields is None else _Shape.MODEL
         self.fields = {each.dumped_name: each for each in fields or ()}
+        for each in (each for each in self.fields.values() if each.has_alias_path):
+            raise TypeError(
+                f"a copy cannot write {model.__name__}.{each.attribute}, because it has an AliasPath; "
+                "use a nested model")
         self._defaults = {name for name, each in self.fields.items() if each.has_default(self.instance)}
         objects = {name: getattr(self.instance, each.attribute, None) for name, each in self.fields.items()}
         if isinstance(self.instance, Mapping) and len(self.instance) == len(self.dumped):

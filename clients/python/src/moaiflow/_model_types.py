@@ -10,12 +10,14 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
+from ._core_schemas import _adapter_for, _can_hold_numeric_strings, _is_pydantic_type
 from ._dataclass_loading import _DataclassLoaders
 from ._encoding import _encode_json
 from ._errors import InvalidDocument
 from ._models import JSON
 from ._patches import _escape_segment
 from ._printable import _printable_cause
+from ._round_trips import _warn_once_of_lossy_fields
 from ._values import _to_json
 
 _ModelClass = type[Any]
@@ -25,12 +27,15 @@ _SHOWN_PROBLEMS = 5
 class _ModelType:
     """Does not import pydantic. A program that has a model has imported it already."""
 
-    def __init__(self, key: str, model: _ModelClass) -> None:
+    def __init__(self, key: str, model: Any) -> None:
         self._key = key
-        self.model = model
+        self.model: _ModelClass = model
         self._adapter = None
-        if hasattr(model, "__pydantic_validator__"):
-            self._adapter = sys.modules["pydantic"].TypeAdapter(model)
+        self.declares_numeric_strings = False
+        if _is_pydantic_type(model):
+            self._adapter = _adapter_for(model)
+            self.declares_numeric_strings = _can_hold_numeric_strings(model)
+            _warn_once_of_lossy_fields(model)
         elif dataclasses.is_dataclass(model):
             self._load_dataclass = _DataclassLoaders().loader(model)
         else:
@@ -51,6 +56,10 @@ class _ModelType:
             f"the edit of {self._key} was discarded, because it is not a valid {self.model.__name__} "
             f"({_describe_invalid(error)})")
         return InvalidDocument(message, self._key, stored)
+
+    def invalid_initial(self, error: Exception) -> InvalidDocument:
+        message = f"the initial value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)})"
+        return InvalidDocument(message, self._key, None)
 
     def load(self, value: JSON) -> Any:
         if self._adapter is None:

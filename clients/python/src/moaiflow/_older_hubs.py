@@ -10,9 +10,11 @@ from collections.abc import Iterable, Iterator
 from ._documents import _is_document_write
 from ._errors import HubError, _log
 from ._models import JSON
+from ._numeric_strings import _AutomaticOption
 
 # The consequence of omitting each field.
 _AUTOMATIC_FIELDS = {
+    "same_change": "two equal additions to a Decimal or a timedelta can count once",
     "scope": "locks do not exclude the same agent's other handlers",
     "separate_files": "one worker can run tasks with the same files at once",
     "trace_context": "traces do not reach the handlers",
@@ -24,6 +26,12 @@ _DOCUMENT_FIELD = re.compile(r"/(as|path)|.*/writes/\d+/(base_value|edits|keep|m
 def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
     """Returns the body without the field that the hub does not know, or None if the error has another cause."""
     name = (error.field or "").rpartition("/")[2]
+    if name == "same_change":
+        reduced: dict[str, JSON] = _without_automatic_options(body)
+        if reduced == body or "no such field" in error.detail:
+            return None
+        _warn_of_older_hub(name)
+        return reduced
     if name not in _AUTOMATIC_FIELDS or "no such field" not in error.detail:
         return None
     _warn_of_older_hub(name)
@@ -34,9 +42,19 @@ def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | 
     return body | {"tasks": list(map(without_field, body["tasks"]))} if "tasks" in body else without_field(body)
 
 
+def _without_automatic_options(fields: JSON) -> JSON:
+    """Also looks into the writes of a batch or a completion."""
+    if not isinstance(fields, dict):
+        return fields
+    return {
+        name: list(map(_without_automatic_options, value)) if name in ("completions", "writes") else value
+        for name, value in fields.items() if not isinstance(value, _AutomaticOption)}
+
+
 @functools.cache
 def _warn_of_older_hub(name: str) -> None:
-    _log.warning("the hub does not know the field %s, so %s; upgrade the hub", name, _AUTOMATIC_FIELDS[name])
+    unknown = "numeric_strings in the field same_change" if name == "same_change" else f"the field {name}"
+    _log.warning("the hub does not know %s, so %s; upgrade the hub", unknown, _AUTOMATIC_FIELDS[name])
 
 
 @contextlib.contextmanager
@@ -65,6 +83,17 @@ def _needing_copies() -> Iterator[None]:
         if not (_is_unknown_route(error) or (error.field in ("/all", "/version") and "no such " in error.detail)):
             raise
         detail = "the hub is too old for this client's synchronized copies; upgrade the hub"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+@contextlib.contextmanager
+def _needing_policy_route() -> Iterator[None]:
+    try:
+        yield
+    except HubError as error:
+        if not _is_unknown_route(error):
+            raise
+        detail = "the hub is too old to change one policy; upgrade the hub, or pass all policies to create_swarm"
         raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
 
 

@@ -59,6 +59,7 @@ class _PendingEdit:
     paths: frozenset[_HeldPath] = frozenset()
     # The patch as it applies after the confirmed value and the earlier previews.
     preview: list[_Step] | None = None
+    has_numeric_strings: bool = False
     continues_run: bool = False
     is_contested: bool = False
     follows_rejected: bool = False

@@ -1,92 +1,28 @@
-"""Turns a model and the merge rules in its annotations into a key policy, and adds a policy to a swarm's list."""
+"""Turns a model and the merge rules in its annotations into a key policy."""
 
 from __future__ import annotations
 
+import contextlib
 import importlib
-import math
-import re
-from dataclasses import KW_ONLY, dataclass
-from typing import Any, Literal, cast, get_args
+from typing import Any, cast
 
-from ._documents import _Format
+from ._core_schemas import _core_schema
+from ._errors import _log
 from ._models import JSON
+from ._numeric_strings import _parse_decimal, _parse_duration
 from ._patches import _escape_segment
+from ._policy_schemas import _QUANTITY_KEYWORD, _RULE_KEYWORD, _PolicySchemas, _SchemaStandardizer
+from ._round_trips import _warn_of_lossy_fields
 from .types import Policy
-
-_RuleName = Literal["last", "sum", "set", "whole", "lines", "text"]
-# Carries a rule through pydantic's schema generation, which resolves aliases, generics and nested types.
-_RULE_KEYWORD = "x-moaiflow-merge"
-_NAMED_SCHEMAS = ("$defs", "properties", "patternProperties")
-_NESTED_SCHEMAS = (
-    "anyOf", "oneOf", "allOf", "not", "items", "prefixItems", "additionalProperties", "propertyNames", "contentSchema")
-# pydantic emits its own names for the constraints of a union, and for those that follow a validator.
-_CONSTRAINT_KEYWORDS = {
-    "ge": "minimum", "gt": "exclusiveMinimum", "le": "maximum", "lt": "exclusiveMaximum", "multiple_of": "multipleOf",
-    "max_digits": "x-max_digits", "decimal_places": "x-decimal_places"}
-
-
-@dataclass(frozen=True)
-class MergeRule:
-    """Says how concurrent edits of a field merge, as in `tokens: Annotated[int, MergeRule("sum")]`. See `policy_for`.
-
-    With "last", the later write wins. With "sum", the changes of a number add up. With "set", a list is unordered and
-    unique. With "whole", the parts of a value do not merge. `MergeRule(key="name")` matches a list's items by a field.
-    With "text", a string merges by characters when copies edit it, so that several authors can type into it.
-
-    With "lines", a merge that would have to guess is a conflict, in this field and in all its parts.
-    `MergeRule(format="yaml")` names the format of a text, and `MergeRule("lines", format="yaml")` does both.
-    """
-
-    name: _RuleName | None = None
-    _: KW_ONLY
-    # The field's name in the stored value, which is its alias if it has one.
-    key: str | None = None
-    format: _Format | None = None
-
-    def __post_init__(self) -> None:
-        if self.format is not None:
-            if self.format not in get_args(_Format):
-                raise ValueError(f"a format is one of {', '.join(get_args(_Format))}, not {self.format!r}")
-            is_valid = self.name in (None, "lines") and self.key is None
-        elif self.key is not None:
-            is_valid = self.name is None and isinstance(self.key, str)
-        else:
-            is_valid = self.name in get_args(_RuleName)
-        if not is_valid:
-            raise ValueError(
-                'a merge rule is "last", "sum", "set", "whole", "lines", "text", key="FIELD" or format="NAME", '
-                f"not {self!r}")
-
-    def _to_json(self) -> JSON:
-        if self.format is None:
-            return self.name or {"key": self.key}
-        return {"format": self.format, "lines": True} if self.name else {"format": self.format}
-
-    def __get_pydantic_core_schema__(self, source: Any, handler: Any) -> dict[str, Any]:
-        # pydantic adds the rule to this schema's metadata, which a recursive model shares with all its other uses.
-        schema = handler(source)
-        metadata = schema.get("metadata", {})
-        return {**schema, "metadata": {name: list(x) if isinstance(x, list) else x for name, x in metadata.items()}}
-
-    def __get_pydantic_json_schema__(self, schema: Any, handler: Any) -> dict[str, JSON]:
-        generated: dict[str, JSON] = handler(schema)
-        # The model's other schemas, such as the one in a tool's definition, stay as they are.
-        if not isinstance(handler.generate_json_schema, _PolicySchemas):
-            return generated
-        rule = self._to_json()
-        earlier = generated.get(_RULE_KEYWORD, rule)
-        # A later rule replaces an earlier one, but "lines" looks as if it added to it.
-        if earlier != rule and "lines" in (earlier, rule):
-            raise TypeError(
-                f"a field cannot have both the merge rules {earlier!r} and {rule!r}; give the rule lines to an "
-                'enclosing field, or use MergeRule("lines", format="NAME")')
-        return generated | {_RULE_KEYWORD: rule}
 
 
 def policy_for(pattern: str, model: type[Any]) -> Policy:
     """Returns the policy that gives keys the schema and the `MergeRule` annotations of a model. It needs pydantic 2.
 
     `model` is a pydantic model or a dataclass. A `set` field merges as a set. Pass the result to `Swarm.set_policy`.
+
+    The schema accepts what the model reads and what it writes. A warning names each field that the model may not read
+    back as it wrote it, and each pattern that the hub cannot check.
 
     Raises:
         TypeError: A rule does not fit its field, or a policy cannot express it.
@@ -100,18 +36,16 @@ def policy_for(pattern: str, model: type[Any]) -> Policy:
     schema = pydantic.TypeAdapter(model).json_schema(
         mode="validation", schema_generator=type("Generator", (_PolicySchemas, generator), {}))
     rules = _RuleFinder(model.__name__, schema).rules()
-    return cast(Policy, {"pattern": pattern, "merge": rules, "schema": _standard_schema(schema)})
+    _warn_of_lossy_fields(model)
+    standard = _SchemaStandardizer(schema, _core_schema(model)).standardize(schema, model.__name__)
+    return cast(Policy, {"pattern": pattern, "merge": rules, "schema": standard})
 
 
-class _PolicySchemas:
-    """A mixin for pydantic's schema generator, where the usual schema would refuse values that the model reads."""
-
-    def tagged_union_schema(self, schema: Any) -> dict[str, JSON]:
-        generated: dict[str, JSON] = cast(Any, super()).tagged_union_schema(schema)
-        # If a function selects the member, a value can fit the schemas of several members.
-        if callable(schema["discriminator"]) and "oneOf" in generated:
-            generated["anyOf"] = generated.pop("oneOf")
-        return generated
+def _warn_of_drops(policy: Policy, dropped: list[str]) -> None:
+    if dropped:
+        _log.warning(
+            "the new policy for %s has dropped %s; to prevent this, pass refuse_drops=True", policy["pattern"],
+            ", ".join(dropped))
 
 
 class _RuleFinder:
@@ -204,18 +138,23 @@ class _RuleFinder:
         found: dict[str, JSON] = {}
         for choice in choices:
             for path, rule in choice.items():
-                if found.setdefault(path, rule) != rule:
+                if found.setdefault(path, rule) == rule:
+                    continue
+                if path in self._annotated:
                     raise self._error(
                         path, "the members of a union merge it differently",
                         'give it one rule in all of them, or give the union MergeRule("whole")')
+                # Only one member has a set here, and the rule would also apply to the other's list.
+                found[path] = None
         return found
 
     def _check(self, rule: JSON, schema: dict[str, JSON], path: str) -> None:
         variants = self._variants(schema)
         kinds = {variant.get("type") for variant in variants}
-        if rule == "sum" and not kinds <= {"integer", "number"}:
-            raise self._error(path, "only numbers add up", "make it an int or a float")
-        if rule == "sum" and schema.get("default"):
+        adds_up = all(each.get("type") in ("integer", "number") or _QUANTITY_KEYWORD in each for each in variants)
+        if rule == "sum" and not adds_up:
+            raise self._error(path, "only numbers add up", "make it an int, a float, a Decimal or a timedelta")
+        if rule == "sum" and not _is_zero(schema.get("default")):
             raise self._error(path, "each agent's first edit would add the default again", "make the default 0")
         if isinstance(rule, dict) and "format" in rule and kinds != {"string"}:
             raise self._error(path, "only texts have a format", "make it a str, or remove the rule")
@@ -253,40 +192,8 @@ def _schema_choices(schema: dict[str, JSON]) -> list[JSON]:
     return [choice for keyword in ("anyOf", "oneOf", "allOf") for choice in schema.get(keyword, [])]
 
 
-def _standard_schema(schema: JSON) -> JSON:
-    """Removes the merge rules, and corrects the parts of pydantic's output that are not JSON Schema."""
-    if not isinstance(schema, dict):
-        return list(map(_standard_schema, schema)) if isinstance(schema, list) else schema
-    standard = {}
-    for name, part in schema.items():
-        if name in _NAMED_SCHEMAS:
-            standard[name] = {field: _standard_schema(each) for field, each in part.items()}
-        elif name in _NESTED_SCHEMAS:
-            standard[name] = _standard_schema(part)
-        elif name in _CONSTRAINT_KEYWORDS:
-            keyword = _CONSTRAINT_KEYWORDS[name]
-            # JSON Schema has no bounds for dates or digits, so only the model checks them.
-            is_expressible = keyword not in schema and isinstance(part, (int, float))
-            standard[keyword if is_expressible else f"x-{name}"] = part
-        elif name != _RULE_KEYWORD and (name != "default" or _is_finite(part)):
-            standard[name] = part
-    return standard
-
-
-def _is_finite(value: JSON) -> bool:
-    if isinstance(value, (dict, list)):
-        return all(map(_is_finite, value.values() if isinstance(value, dict) else value))
-    return not isinstance(value, float) or math.isfinite(value)
-
-
-def _with_policy(policies: list[Policy], policy: Policy) -> list[Policy]:
-    """A key uses its first matching policy, so the policy must come before any whose pattern covers its own."""
-    pattern = policy["pattern"]
-    others = [each for each in policies if each["pattern"] != pattern]
-    covering = (index for index, each in enumerate(policies) if _covers_pattern(each["pattern"], pattern))
-    index = next(covering, len(others))
-    return [*others[:index], policy, *others[index:]]
-
-
-def _covers_pattern(broad: str, narrow: str) -> bool:
-    return re.fullmatch(".*".join(map(re.escape, re.split(r"\*+", broad))), narrow, re.DOTALL) is not None
+def _is_zero(default: JSON) -> bool:
+    for parse in (_parse_decimal, _parse_duration) if isinstance(default, str) else ():
+        with contextlib.suppress(ValueError):
+            return not parse(default)
+    return not default

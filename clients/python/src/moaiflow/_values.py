@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import datetime
+import decimal
 import enum
 import json
 import sys
@@ -11,6 +12,9 @@ import uuid
 from typing import Any
 
 from ._models import JSON
+from ._numeric_strings import _format_duration
+
+_CONVERTED_KEYS = (datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, uuid.UUID, enum.Enum)
 
 
 def _to_json(value: Any) -> JSON:
@@ -19,8 +23,10 @@ def _to_json(value: Any) -> JSON:
         raise TypeError(f"the datetime {value} has no time zone; add one, as datetime.now(timezone.utc) does")
     if isinstance(value, (datetime.date, datetime.time)):
         return value.isoformat()
-    if isinstance(value, uuid.UUID):
+    if isinstance(value, uuid.UUID) or (isinstance(value, decimal.Decimal) and value.is_finite()):
         return str(value)
+    if isinstance(value, datetime.timedelta):
+        return _format_duration(value)
     if isinstance(value, enum.Enum):
         return _with_json_keys(value.value)
     if dataclasses.is_dataclass(type(value)):
@@ -41,7 +47,7 @@ def _with_json_keys(value: Any) -> Any:
         return value
     converted = {}
     for key, item in value.items():
-        name = _to_json(key) if isinstance(key, (datetime.date, datetime.time, uuid.UUID, enum.Enum)) else key
+        name = _to_json(key) if isinstance(key, _CONVERTED_KEYS) else key
         if name in converted:
             raise ValueError(f"two keys of a dict both become {name!r} in JSON; remove one")
         converted[name] = _with_json_keys(item)

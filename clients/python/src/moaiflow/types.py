@@ -42,7 +42,7 @@ class Write(_WriteBase, total=False):
     ops: list[Operation]
     prefer: Literal["stored", "written"]
     replace: bool
-    same_change: Literal["standard", "accept", "refuse"]
+    same_change: Literal["standard", "accept", "refuse", "numeric_strings"]
     share: int
     strategy: KeyStrategy
     value: Any

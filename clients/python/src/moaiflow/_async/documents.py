@@ -73,7 +73,9 @@ class _AsyncDocumentWriter:
             base_value: The value that you started from, instead of `base`. It works even if history was trimmed.
             prefer: The side that wins each conflict, "stored" or "written". The result lists what was `dropped`.
             same_change: What happens if both sides made the same change. By default it counts once, but is a conflict
-                for a number. With "accept" it always counts once, and with "refuse" it is always a conflict.
+                for a number. With "accept" it always counts once, and with "refuse" it is always a conflict. With
+                "numeric_strings", a string that holds a decimal or a duration counts as a number. That is the default
+                for a value or a model with a `Decimal` or a `timedelta`.
             keep: Whether the hub keeps the write after a conflict, so that you can `settle` it.
             if_revision: As in `set`.
             type: The type of a new key. By default, an object becomes a map and any other value a register.
@@ -169,8 +171,7 @@ class _AsyncDocumentWriter:
         path = f"/state/{_quote(key)}/merge"
         del body["state_key"]
         with _needing_documents():
-            return Merged._from_json(
-                await self._swarm._call("POST", path, body, key=_idempotency_key(id), has="merged"))
+            return Merged._from_json(await self._swarm._post_writes(path, body, id, has="merged"))
 
 
 def _conflict_path(conflict: int | MergeConflict) -> str:

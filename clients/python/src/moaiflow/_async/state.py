@@ -4,17 +4,20 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncGenerator, Sequence
+import inspect
+from collections.abc import AsyncGenerator, Collection, Sequence
 from typing import TYPE_CHECKING, Literal, cast, overload
 
-from .._documents import _with_base_references
+from .._documents import _prepared_writes
 from .._drafts import _Value
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
-from .._model_types import _ModelClass
-from .._models import JSON, Batch, Change, Reading, Written
+from .._model_edits import _initial_document
+from .._model_types import _ModelClass, _ModelType
+from .._models import _OMITTED, JSON, Batch, Change, Reading, Written
 from .._older_hubs import _needing_copies, _needing_documents
 from .._operations import _CopyKind
+from .._stored_values import _stored_value
 from ..types import (
     BatchOutcome,
     CRDTType,
@@ -42,18 +45,23 @@ class AsyncStateReader(_AsyncConflictReader):
 
     async def read(
         self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None,
-        path: str | None = None,
+        path: str | None = None, section: str | None = None,
     ) -> Reading | None:
         """Returns a key's value and metadata, now or `at` a revision. Returns None if the key is absent.
 
         With `at_least`, it first waits up to `wait_ms` for the swarm to reach that revision.
 
         With `path`, the value is only that part of a document, and the result is None if the part is absent.
+
+        With `section`, the value is only the section of a text that has this heading, such as "Setup", "## Setup" or
+        "Linux > Setup". It includes the heading and the subsections. The result is None if there is no such section.
         """
+        if section == "":
+            raise ValueError("section is empty; pass a heading, or None to read the whole text")
         poll = self._swarm.hub._long_poll(wait_ms or 0)
         while True:
             wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
-            query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path}
+            query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path, "section": section}
             try:
                 with _needing_documents() if path else contextlib.nullcontext():
                     return Reading._from_json(await self._swarm._call(
@@ -64,9 +72,11 @@ class AsyncStateReader(_AsyncConflictReader):
                 if error.code != "not_reached" or poll.is_over:
                     raise
 
-    async def value(self, key: str, default: JSON = None, *, path: str | None = None) -> JSON:
-        """Returns a key's value or its part at `path`, or `default` if that is absent."""
-        reading = await self.read(key, path=path)
+    async def value(
+        self, key: str, default: JSON = None, *, path: str | None = None, section: str | None = None
+    ) -> JSON:
+        """Returns a key's value, its part at `path` or a `section` of its text, or `default` if that is absent."""
+        reading = await self.read(key, path=path, section=section)
         return default if reading is None else reading.value
 
     async def keys(self, prefix: str = "") -> AsyncGenerator[str, None]:
@@ -162,31 +172,32 @@ class AsyncStateReader(_AsyncConflictReader):
 
     @overload
     async def copy(
-        self, key: str, type: Literal["counter"], *, read_only: bool = ...
+        self, key: str, type: Literal["counter"], *, initial: int = ..., read_only: bool = ...
     ) -> AsyncSynchronizedCopy[int]: ...
 
     @overload
     async def copy(
-        self, key: str, type: Literal["set"], *, read_only: bool = ...
+        self, key: str, type: Literal["set"], *, initial: Collection[JSON] = ..., read_only: bool = ...
     ) -> AsyncSynchronizedCopy[list[JSON]]: ...
 
     @overload
     async def copy(
-        self, key: str, type: Literal["map"], *, read_only: bool = ...
+        self, key: str, type: Literal["map"], *, initial: dict[str, JSON] = ..., read_only: bool = ...
     ) -> AsyncSynchronizedCopy[dict[str, JSON]]: ...
 
     @overload
     async def copy(
-        self, key: str, type: Literal["document", "register"] = ..., *, read_only: bool = ...
+        self, key: str, type: Literal["document", "register"] = ..., *, initial: JSON = ..., read_only: bool = ...
     ) -> AsyncSynchronizedCopy[JSON]: ...
 
     @overload
     async def copy(
-        self, key: str, type: type[_Value], *, read_only: bool = ...
+        self, key: str, type: type[_Value], *, initial: _Value = ..., read_only: bool = ...
     ) -> AsyncSynchronizedCopy[_Value]: ...
 
     async def copy(
-        self, key: str, type: _CopyKind | _ModelClass = "document", *, read_only: bool = False
+        self, key: str, type: _CopyKind | _ModelClass = "document", *, initial: JSON = _OMITTED,
+        read_only: bool = False,
     ) -> AsyncSynchronizedCopy[JSON]:
         """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
 
@@ -197,11 +208,18 @@ class AsyncStateReader(_AsyncConflictReader):
         Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
         sends only what you changed, and keeps the stored fields that the type does not know.
 
+        With `initial`, an absent key is first created with that value. If several agents do this at once, exactly one
+        of their values is stored. An existing key stays as it is.
+
         A copy with `read_only` needs only the right to read, and takes no part in full syncs. The copies of
         `AsyncSwarm.state` are always read-only, because they have no agent.
         """
         swarm = self._swarm
         agent = self.agent if isinstance(self, AsyncState) else None
+        if initial is not _OMITTED:
+            if read_only or not isinstance(self, AsyncState):
+                raise ValueError(f"a read-only copy cannot create {key}; pass initial to member.state.copy() instead")
+            await self._create(key, type, initial)
         copy: AsyncSynchronizedCopy[JSON] = AsyncSynchronizedCopy(
             swarm.hub, swarm.name, "" if agent is None else agent, key, type, read_only=read_only or agent is None)
         await copy._open()
@@ -251,7 +269,8 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
         if_revision: str | int | None = None, lease: str | None = None, id: str | None = None,
     ) -> Written:
         """Applies several operations to one key atomically. `if_revision` works as in `set`."""
-        body = _without_none(agent_id=self.agent, ops=ops, base=base, if_revision=if_revision, lease=lease)
+        body = _without_none(
+            agent_id=self.agent, ops=_stored_value(ops), base=base, if_revision=if_revision, lease=lease)
         return Written._from_json(await self._swarm._call(
             "POST", f"/state/{_quote(key)}/ops", body, key=_idempotency_key(id), has="overwrote"))
 
@@ -270,7 +289,7 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
         """
         body = _without_none(
             agent_id=self.agent, crdt_type=type, strategy=strategy, base=base, if_revision=if_revision, lease=lease)
-        body["value"] = value
+        body["value"] = _stored_value(value)
         if replace:
             body["replace"] = True
         return Written._from_json(await self._swarm._call(
@@ -300,9 +319,27 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
         self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
     ) -> BatchOutcome:
         """Applies several writes atomically. Build document writes with `DocumentWrite`."""
-        body = _without_none(agent_id=self.agent, writes=_with_base_references(writes), lease=lease)
+        body = _without_none(agent_id=self.agent, writes=_prepared_writes(writes), lease=lease)
         with _needing_documents(writes):
-            return await self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
+            return await self._swarm._post_writes("/batch", body, id, has="keys")
+
+    async def _create(self, key: str, kind: _CopyKind | _ModelClass, initial: JSON) -> None:
+        """Stores the initial value of a copy, unless the key exists."""
+        if inspect.isclass(kind):
+            initial, kind = _initial_document(_ModelType(key, kind), initial), "document"
+        elif kind == "set" and isinstance(initial, (set, frozenset)):
+            initial = list(initial)
+        # Most copies find their key, and an agent may be allowed to read a key that it must not write.
+        if await self.read(key) is not None:
+            return
+        try:
+            if kind == "document":
+                await self.merge(key, initial, if_revision=0, keep=False)
+            else:
+                await self.set(key, initial, type=cast(CRDTType, kind), if_revision=0)
+        except HubError as error:
+            if error.code != "condition_failed":
+                raise
 
     async def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,

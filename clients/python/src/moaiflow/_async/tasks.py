@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._documents import _with_base_references
+from .._documents import _prepared_writes
 from .._encoding import _idempotency_key, _task_path, _timestamp, _with_timestamps, _without_none
 from .._errors import LeaseLost
 from .._models import JSON, Lease, _clocks, _TaskRef
@@ -157,7 +157,7 @@ class _AsyncTasks(_AsyncAgent):
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
         `MergeConflict`, you still hold the task.
         """
-        fields = _without_none(result=result, writes=_with_base_references(writes), messages=messages)
+        fields = _without_none(result=result, writes=_prepared_writes(writes), messages=messages)
         with _needing_documents(writes or ()):
             return await self._lease_command(token, "complete", fields, id)
 
@@ -172,7 +172,7 @@ class _AsyncTasks(_AsyncAgent):
         if not completions:
             return []
         items = [
-            _without_none(**{**completion, "writes": _with_base_references(completion.get("writes"))})
+            _without_none(**{**completion, "writes": _prepared_writes(completion.get("writes"))})
             for completion in completions]
         with _needing_documents(write for item in items for write in item.get("writes", ())):
             response = await self._post("/tasks/complete", {"completions": items}, has="results")

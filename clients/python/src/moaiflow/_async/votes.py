@@ -9,6 +9,7 @@ from typing import Literal
 
 from .._encoding import _quote, _without_none, ballot
 from .._models import JSON
+from .._stored_values import _stored_value
 from ..types import Proposal, ProposalSubject, Strategy, Tally, Vote, Write
 from .agent import _AsyncAgent
 
@@ -43,8 +44,8 @@ class _AsyncVotes(_AsyncAgent):
         """
         fields = _without_none(
             algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
-            timeout_ms=timeout_ms, about=about, on_approval=on_approval, fallback=fallback, options=options,
-            late_voters=late_voters or None)
+            timeout_ms=timeout_ms, about=about, on_approval=_stored_value(on_approval), fallback=fallback,
+            options=options, late_voters=late_voters or None)
         return await self._post("/proposals", fields | {"body": body}, id, has="decision")
 
     async def vote(

@@ -130,7 +130,9 @@ class SynchronizedCopy(Generic[_Value]):
                 if self.type == "set" and isinstance(edited, (set, frozenset)):
                     edited = list(edited)
                 sealer = _Sealer()
-                draft._outcome = self._record(opened, sealer.seal(edited))
+                after = sealer.seal(edited)
+                has_numeric_strings = sealer.has_numeric_strings or draft._has_numeric_strings()
+                draft._outcome = self._record(opened, after, has_numeric_strings=has_numeric_strings)
                 # Released programs may reuse parts of the other kinds' drafts.
                 if self.type == "document":
                     sealer.close_containers()
@@ -179,12 +181,15 @@ class SynchronizedCopy(Generic[_Value]):
             self._draft_lock.release()
             raise
 
-    def _record(self, opened: _OpenDraft, after: JSON, step: _Step | None = None) -> EditOutcome:
+    def _record(
+        self, opened: _OpenDraft, after: JSON, step: _Step | None = None, *, has_numeric_strings: bool = False
+    ) -> EditOutcome:
         self._check_process()
         with self._lock:
             if edit := self._edits.make_edit(opened, after, time.monotonic(), step):
                 if self._is_closing or self._live.error is not None:
                     self._check_open()
+                edit.has_numeric_strings = has_numeric_strings
                 self._edits.add(edit, opened, after)
                 self._link.schedule(self._live)
         return EditOutcome(self, edit)

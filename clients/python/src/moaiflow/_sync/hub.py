@@ -9,13 +9,15 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import IO, overload
 
-from .._documents import _Format, _SameChange, _Side, _unless_omitted
+from .._documents import _SameChange, _Side, _unless_omitted
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._endpoint import _clean_token
 from .._errors import HubError
 from .._folder import _FolderHub
+from .._merge_rules import _Format
 from .._models import _OMITTED, JSON
-from .._older_hubs import _needing_documents
+from .._older_hubs import _for_older_hub, _needing_documents
+from .._stored_values import _stored_write
 from .._versions import Resolution, StateVersion, _version_fields
 from ..types import CreatedToken, MergeOutcome, ResolvedVersion, Role, Settings, Strategy, SwarmStatus, Token
 from .concurrency import _Runtime
@@ -174,8 +176,14 @@ class Hub(_StreamingClient):
         body = _unless_omitted(base=base, stored=stored, written=written)
         body |= _without_none(
             prefer=prefer, same_change=same_change, merge=None if rules is None else dict(rules), format=format)
+        body = _stored_write(body, is_merged=True)
         with _needing_documents():
-            return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
+            try:
+                return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
+            except HubError as error:
+                if (reduced := _for_older_hub(body, error)) is None:
+                    raise
+            return self._call("POST", "/v1/merge", reduced, is_read_only=True, has="conflicts")
 
     def conflicts(
         self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError, Unreachable, _log
 from .._models import JSON, Answer
+from .._stored_values import _stored_value
 from .agent import _Agent
 from .concurrency import _Executor
 
@@ -76,10 +77,10 @@ class _Replicas(_Agent):
 
 
 def _answer_fields(answer: Answer) -> dict[str, JSON]:
-    fields = _without_none(base=answer.base, ops=answer.ops)
+    fields = _without_none(base=answer.base, ops=_stored_value(answer.ops))
     if answer.ops is not None:
         # Operations without a base count from the key's creation.
         fields.setdefault("base", 0)
     elif answer.has_value:
-        fields["value"] = answer.value
+        fields["value"] = _stored_value(answer.value)
     return fields

@@ -5,17 +5,20 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Generator, Sequence
+import inspect
+from collections.abc import Generator, Collection, Sequence
 from typing import TYPE_CHECKING, Literal, cast, overload
 
-from .._documents import _with_base_references
+from .._documents import _prepared_writes
 from .._drafts import _Value
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
-from .._model_types import _ModelClass
-from .._models import JSON, Batch, Change, Reading, Written
+from .._model_edits import _initial_document
+from .._model_types import _ModelClass, _ModelType
+from .._models import _OMITTED, JSON, Batch, Change, Reading, Written
 from .._older_hubs import _needing_copies, _needing_documents
 from .._operations import _CopyKind
+from .._stored_values import _stored_value
 from ..types import (
     BatchOutcome,
     CRDTType,
@@ -43,18 +46,23 @@ class StateReader(_ConflictReader):
 
     def read(
         self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None,
-        path: str | None = None,
+        path: str | None = None, section: str | None = None,
     ) -> Reading | None:
         """Returns a key's value and metadata, now or `at` a revision. Returns None if the key is absent.
 
         With `at_least`, it first waits up to `wait_ms` for the swarm to reach that revision.
 
         With `path`, the value is only that part of a document, and the result is None if the part is absent.
+
+        With `section`, the value is only the section of a text that has this heading, such as "Setup", "## Setup" or
+        "Linux > Setup". It includes the heading and the subsections. The result is None if there is no such section.
         """
+        if section == "":
+            raise ValueError("section is empty; pass a heading, or None to read the whole text")
         poll = self._swarm.hub._long_poll(wait_ms or 0)
         while True:
             wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
-            query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path}
+            query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path, "section": section}
             try:
                 with _needing_documents() if path else contextlib.nullcontext():
                     return Reading._from_json(self._swarm._call(
@@ -65,9 +73,11 @@ class StateReader(_ConflictReader):
                 if error.code != "not_reached" or poll.is_over:
                     raise
 
-    def value(self, key: str, default: JSON = None, *, path: str | None = None) -> JSON:
-        """Returns a key's value or its part at `path`, or `default` if that is absent."""
-        reading = self.read(key, path=path)
+    def value(
+        self, key: str, default: JSON = None, *, path: str | None = None, section: str | None = None
+    ) -> JSON:
+        """Returns a key's value, its part at `path` or a `section` of its text, or `default` if that is absent."""
+        reading = self.read(key, path=path, section=section)
         return default if reading is None else reading.value
 
     def keys(self, prefix: str = "") -> Generator[str, None, None]:
@@ -163,31 +173,32 @@ class StateReader(_ConflictReader):
 
     @overload
     def copy(
-        self, key: str, type: Literal["counter"], *, read_only: bool = ...
+        self, key: str, type: Literal["counter"], *, initial: int = ..., read_only: bool = ...
     ) -> SynchronizedCopy[int]: ...
 
     @overload
     def copy(
-        self, key: str, type: Literal["set"], *, read_only: bool = ...
+        self, key: str, type: Literal["set"], *, initial: Collection[JSON] = ..., read_only: bool = ...
     ) -> SynchronizedCopy[list[JSON]]: ...
 
     @overload
     def copy(
-        self, key: str, type: Literal["map"], *, read_only: bool = ...
+        self, key: str, type: Literal["map"], *, initial: dict[str, JSON] = ..., read_only: bool = ...
     ) -> SynchronizedCopy[dict[str, JSON]]: ...
 
     @overload
     def copy(
-        self, key: str, type: Literal["document", "register"] = ..., *, read_only: bool = ...
+        self, key: str, type: Literal["document", "register"] = ..., *, initial: JSON = ..., read_only: bool = ...
     ) -> SynchronizedCopy[JSON]: ...
 
     @overload
     def copy(
-        self, key: str, type: type[_Value], *, read_only: bool = ...
+        self, key: str, type: type[_Value], *, initial: _Value = ..., read_only: bool = ...
     ) -> SynchronizedCopy[_Value]: ...
 
     def copy(
-        self, key: str, type: _CopyKind | _ModelClass = "document", *, read_only: bool = False
+        self, key: str, type: _CopyKind | _ModelClass = "document", *, initial: JSON = _OMITTED,
+        read_only: bool = False,
     ) -> SynchronizedCopy[JSON]:
         """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
 
@@ -198,11 +209,18 @@ class StateReader(_ConflictReader):
         Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
         sends only what you changed, and keeps the stored fields that the type does not know.
 
+        With `initial`, an absent key is first created with that value. If several agents do this at once, exactly one
+        of their values is stored. An existing key stays as it is.
+
         A copy with `read_only` needs only the right to read, and takes no part in full syncs. The copies of
         `Swarm.state` are always read-only, because they have no agent.
         """
         swarm = self._swarm
         agent = self.agent if isinstance(self, State) else None
+        if initial is not _OMITTED:
+            if read_only or not isinstance(self, State):
+                raise ValueError(f"a read-only copy cannot create {key}; pass initial to member.state.copy() instead")
+            self._create(key, type, initial)
         copy: SynchronizedCopy[JSON] = SynchronizedCopy(
             swarm.hub, swarm.name, "" if agent is None else agent, key, type, read_only=read_only or agent is None)
         copy._open()
@@ -252,7 +270,8 @@ class State(StateReader, _DocumentWriter):
         if_revision: str | int | None = None, lease: str | None = None, id: str | None = None,
     ) -> Written:
         """Applies several operations to one key atomically. `if_revision` works as in `set`."""
-        body = _without_none(agent_id=self.agent, ops=ops, base=base, if_revision=if_revision, lease=lease)
+        body = _without_none(
+            agent_id=self.agent, ops=_stored_value(ops), base=base, if_revision=if_revision, lease=lease)
         return Written._from_json(self._swarm._call(
             "POST", f"/state/{_quote(key)}/ops", body, key=_idempotency_key(id), has="overwrote"))
 
@@ -271,7 +290,7 @@ class State(StateReader, _DocumentWriter):
         """
         body = _without_none(
             agent_id=self.agent, crdt_type=type, strategy=strategy, base=base, if_revision=if_revision, lease=lease)
-        body["value"] = value
+        body["value"] = _stored_value(value)
         if replace:
             body["replace"] = True
         return Written._from_json(self._swarm._call(
@@ -301,9 +320,27 @@ class State(StateReader, _DocumentWriter):
         self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
     ) -> BatchOutcome:
         """Applies several writes atomically. Build document writes with `DocumentWrite`."""
-        body = _without_none(agent_id=self.agent, writes=_with_base_references(writes), lease=lease)
+        body = _without_none(agent_id=self.agent, writes=_prepared_writes(writes), lease=lease)
         with _needing_documents(writes):
-            return self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
+            return self._swarm._post_writes("/batch", body, id, has="keys")
+
+    def _create(self, key: str, kind: _CopyKind | _ModelClass, initial: JSON) -> None:
+        """Stores the initial value of a copy, unless the key exists."""
+        if inspect.isclass(kind):
+            initial, kind = _initial_document(_ModelType(key, kind), initial), "document"
+        elif kind == "set" and isinstance(initial, (set, frozenset)):
+            initial = list(initial)
+        # Most copies find their key, and an agent may be allowed to read a key that it must not write.
+        if self.read(key) is not None:
+            return
+        try:
+            if kind == "document":
+                self.merge(key, initial, if_revision=0, keep=False)
+            else:
+                self.set(key, initial, type=cast(CRDTType, kind), if_revision=0)
+        except HubError as error:
+            if error.code != "condition_failed":
+                raise
 
     def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any, Literal, cast
 from .._encoding import _idempotency_key, _query_flag, _quote, _task_path, _timestamp, _without_none
 from .._errors import HubError, TaskExpired, TaskNotCompleted, _log
 from .._models import JSON, _TaskRef
-from .._policies import _with_policy
+from .._older_hubs import _for_older_hub, _needing_policy_route
+from .._policies import _warn_of_drops
 from ..types import (
     AgentHistory,
     AgentStatus,
@@ -240,16 +241,21 @@ class Swarm:
         """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
         self._change_settings(self.status(), topology=_without_none(kind=kind, center=center, width=width))
 
-    def set_policy(self, policy: Policy) -> None:
-        """Adds a key policy, or replaces the one with the same pattern, and keeps all other settings.
+    def set_policy(self, policy: Policy, *, refuse_drops: bool = False, id: str | None = None) -> list[str]:
+        """Adds a key policy, or replaces the one with the same pattern, atomically. Needs the admin role.
 
-        The policy goes before any with a broader pattern. Needs the admin role. This reads and then replaces the
-        settings, so it can undo a change that another program makes to them at the same moment.
+        The policy goes before any with a broader pattern. Returns what the replaced policy had and this one lacks, such
+        as a merge rule that a newer program has added, and logs that as a warning.
+
+        Raises:
+            HubError: With `refuse_drops`, the code is `invalid` if anything would be dropped. Nothing was changed.
         """
-        status = self.status()
-        policies = _with_policy(status["policies"], policy)
-        if policies != status["policies"]:
-            self._change_settings(status, policies=policies)
+        body = _without_none(policy=policy, refuse_drops=refuse_drops or None)
+        with _needing_policy_route():
+            response = self._call("PUT", "/policy", body, key=_idempotency_key(id), has="dropped")
+        dropped: list[str] = response["dropped"]
+        _warn_of_drops(policy, dropped)
+        return dropped
 
     def path(self, sender: str, recipient: str) -> list[str] | None:
         """Returns the route from one agent to another along the topology's links, or None if there is no route."""
@@ -260,6 +266,15 @@ class Swarm:
     def _change_settings(self, status: SwarmStatus, **changes: JSON) -> None:
         settings = {name: value for name, value in status.items() if name in _SETTINGS}
         self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
+
+    def _post_writes(self, path: str, body: dict[str, JSON], id: str | None, *, has: str) -> JSON:
+        key = _idempotency_key(id)
+        try:
+            return self._call("POST", path, body, key=key, has=has)
+        except HubError as error:
+            if (reduced := _for_older_hub(body, error)) is None:
+                raise
+        return self._call("POST", path, reduced, key=key, has=has)
 
     def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
         return self.hub._call(method, self._path + path, body, **options)

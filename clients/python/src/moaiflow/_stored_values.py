@@ -1,0 +1,97 @@
+"""Converts the models in a value for the shared state, so that every kind of write stores what a typed copy reads."""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+import json
+from collections.abc import Mapping
+from typing import Any
+
+from ._core_schemas import _adapter_for, _can_hold_numeric_strings, _is_pydantic_type
+from ._encoding import _encode_json
+from ._model_fields import _model_fields, _with_readable_names
+from ._models import JSON
+from ._numeric_strings import _NUMERIC_STRING_TYPES, _NUMERIC_STRINGS
+from ._round_trips import _warn_of_changed_fields, _warn_of_field
+
+_JSON_SCALARS = frozenset([str, int, float, bool, type(None)])
+
+
+class _StateEncoder:
+    """Leaves other objects, such as times, to the JSON encoder, whose errors show where they are."""
+
+    def __init__(self) -> None:
+        self.has_numeric_strings = False
+
+    def encode(self, value: Any) -> JSON:
+        try:
+            return self._encode(value, is_in_dataclass=False)
+        except RecursionError:
+            raise ValueError("cannot send a value that is circular or nested too deeply as JSON") from None
+
+    def _encode(self, value: Any, is_in_dataclass: bool) -> JSON:
+        kind: Any = type(value)
+        if kind in _JSON_SCALARS:
+            return value
+        if isinstance(value, (dict, list, tuple)):
+            if _JSON_SCALARS.issuperset(map(type, value.values() if isinstance(value, dict) else value)):
+                return value
+            if isinstance(value, dict):
+                return {name: self._encode(item, is_in_dataclass) for name, item in value.items()}
+            return [self._encode(item, is_in_dataclass) for item in value]
+        if _is_pydantic_type(kind):
+            return self._encode_model(value)
+        if dataclasses.is_dataclass(kind):
+            return {each.name: self._encode(getattr(value, each.name), True) for each in dataclasses.fields(value)}
+        # Only a dataclass can say that the list is a set.
+        if is_in_dataclass and isinstance(value, (set, frozenset)):
+            return sorted((self._encode(item, True) for item in value), key=_encode_json)
+        self.has_numeric_strings |= isinstance(value, _NUMERIC_STRING_TYPES)
+        return value
+
+    def _encode_model(self, instance: Any) -> JSON:
+        model: Any = type(instance)
+        adapter = _adapter_for(model)
+        options = {"mode": "json", "by_alias": True, "round_trip": True}
+        # A model can override its method.
+        is_model = hasattr(instance, "model_dump")
+        dumped = instance.model_dump(**options) if is_model else adapter.dump_python(instance, **options)
+        stored = _with_readable_names(instance, dumped)
+        self.has_numeric_strings |= _can_hold_numeric_strings(model) or _holds_numeric_strings(instance)
+        try:
+            # The hub sorts the fields of an object.
+            read = adapter.validate_json(json.dumps(stored, sort_keys=True))
+        except Exception as error:  # noqa: BLE001, because a program need not read what it writes with the same model
+            locations = [each["loc"] for each in error.errors()] if hasattr(error, "errors") else [()]
+            field = ".".join([model.__name__, *(name for name in locations[0] if isinstance(name, str))])
+            _warn_of_field(model, field, "was written, but its model cannot read it; check its type and serializer")
+        else:
+            _warn_of_changed_fields(instance, read)
+        return stored
+
+
+def _stored_value(value: Any) -> JSON:
+    return _StateEncoder().encode(value)
+
+
+def _stored_write(write: Mapping[str, JSON], *, is_merged: bool) -> dict[str, JSON]:
+    """Converts the values in a write. If the hub merges it, decimals and durations then count as numbers."""
+    encoder = _StateEncoder()
+    fields: dict[str, JSON] = encoder.encode(dict(write))
+    if is_merged and encoder.has_numeric_strings and fields.get("same_change") is None:
+        fields["same_change"] = _NUMERIC_STRINGS
+    return fields
+
+
+def _holds_numeric_strings(value: Any) -> bool:
+    """Also finds the decimals and durations in fields of the type Any."""
+    kind: Any = type(value)
+    if kind in _JSON_SCALARS:
+        return False
+    if isinstance(value, (Mapping, list, tuple, set, frozenset, collections.deque)):
+        return any(map(_holds_numeric_strings, value.values() if isinstance(value, Mapping) else value))
+    if (fields := _model_fields(kind)) is not None:
+        names = [*(each.attribute for each in fields), "__pydantic_extra__"]
+        return any(_holds_numeric_strings(getattr(value, name, None)) for name in names)
+    return isinstance(value, _NUMERIC_STRING_TYPES)
