@@ -1537,6 +1537,172 @@ def _unwrapped_schema(schema: _CoreSchema) -> _CoreSchema:
     return schema
 
 
+# _field_names.py: Lets a model read a field with a one-way alias under the name that a write of the whole model gives
+# it. Such a field has two names in stored values, because a copy adds it under the name that the model reads. If both
+# are stored, the name that the model reads wins.
+
+_FIELD_LISTS = ("model-fields", "dataclass-args", "typed-dict")
+_WRAPPED_SCHEMAS = ("schema", "json_schema", "lax_schema", "arguments_schema")
+
+
+@dataclass(frozen=True)
+class _FieldNames:
+    attribute: str
+    schema: _CoreSchema
+    # In order of preference. An AliasPath has only its first name here.
+    read: tuple[str, ...]
+    # The names in a write of the whole model, and those of them that another field reads.
+    written: tuple[str, ...]
+    taken: tuple[str, ...]
+
+    @property
+    def others(self) -> tuple[str, ...]:
+        """The names that also mean this field, beside the one that a copy adds."""
+        return tuple(name for name in self.written if name != self.read[0] and name not in self.taken)
+
+
+def _field_names(fields: Mapping[str, _CoreSchema], config: Mapping[str, Any]) -> list[_FieldNames]:
+    paths = {name: _read_paths(name, field, config) for name, field in fields.items()}
+    readable = {path[0] for each in paths.values() for path in each}
+    found = []
+    for name, declared in fields.items():
+        read = tuple(path[0] for path in paths[name])
+        written = [declared.get("serialization_alias", name)]
+        # Outside a model, a dataclass is written without its aliases.
+        if declared.get("type") == "dataclass-field" and name not in written:
+            written.append(name)
+        if declared.get("serialization_exclude") or any(len(path) > 1 for path in paths[name]):
+            written = []
+        taken = tuple(each for each in written if each in readable and each not in read)
+        found.append(_FieldNames(name, declared.get("schema", {}), read, tuple(written), taken))
+    return found
+
+
+def _read_paths(name: str, field: _CoreSchema, config: Mapping[str, Any]) -> list[list[Any]]:
+    alias = field.get("validation_alias", name) if config.get("validate_by_alias") is not False else name
+    paths = [[alias]] if isinstance(alias, str) else alias if isinstance(alias[0], list) else [alias]
+    return [*paths, [name]] if config.get("validate_by_name") or config.get("populate_by_name") else paths
+
+
+def _named_fields(schema: _CoreSchema) -> dict[str, _CoreSchema]:
+    fields = schema.get("fields", {})
+    return fields if isinstance(fields, dict) else {field["name"]: field for field in fields}
+
+
+@dataclass(frozen=True)
+class _Readable:
+    value: JSON
+    # How well the stored value fits the schema, which selects the member of a union.
+    fit: float = 0
+    # The fields whose names have different values: each field, the name that is read and the name that is ignored.
+    hidden: tuple[tuple[str, str, str], ...] = ()
+
+
+_Results = dict[tuple[int, int], _Readable]
+
+
+class _NameReader:
+    def __init__(self, root: _CoreSchema) -> None:
+        self._root = root
+        self._definitions = {each["ref"]: each for each, _ in _all_schemas(root) if "ref" in each}
+        self._classes = {
+            id(each): (_field_names(_named_fields(each), config), config) for each, config in _all_schemas(root)
+            if each.get("type") in _FIELD_LISTS}
+        self.has_other_names = any(field.others for fields, _ in self._classes.values() for field in fields)
+
+    def readable(self, stored: JSON) -> _Readable:
+        """Gives each field the name that its model reads, at any depth. Does not change `stored`."""
+        return self._convert(stored, self._root, {}) if self.has_other_names else _Readable(stored)
+
+    def _convert(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
+        if not isinstance(value, (dict, list)):
+            return _Readable(value)
+        # Without this cache, a recursive union would take exponential time.
+        key = (id(value), id(schema))
+        if key not in results:
+            results[key] = self._convert_container(value, schema, results)
+        return results[key]
+
+    def _convert_container(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
+        kind = schema.get("type")
+        if kind == "definition-ref":
+            return self._convert(value, self._definitions[schema["schema_ref"]], results)
+        if kind in ("union", "tagged-union"):
+            members = (self._convert(value, member, results) for member in _inner_schemas(schema))
+            return max(members, key=lambda member: member.fit)
+        if kind == "chain":
+            return self._convert(value, schema["steps"][0], results)
+        for name in _WRAPPED_SCHEMAS:
+            if isinstance(schema.get(name), dict):
+                return self._convert(value, schema[name], results)
+        if isinstance(value, dict) and kind in _FIELD_LISTS:
+            return self._convert_fields(value, schema, results)
+        if isinstance(value, dict) and (kind in ("any", "dict") or "values_schema" in schema):
+            inner = schema.get("values_schema")
+            parts = [self._convert(item, inner, results) if inner else _Readable(item) for item in value.values()]
+            return _joined({name: part.value for name, part in zip(value, parts, strict=True)}, parts, len(value))
+        if isinstance(value, list) and kind not in _FIELD_LISTS and (schemas := _item_schemas(schema)):
+            parts = [
+                self._convert(item, schemas[min(index, len(schemas) - 1)], results) for index, item in enumerate(value)]
+            return _joined([part.value for part in parts], parts, 0)
+        return _Readable(value, 0 if kind in ("any", "list", "function-plain") else -math.inf)
+
+    def _convert_fields(self, stored: dict[str, JSON], schema: _CoreSchema, results: _Results) -> _Readable:
+        fields, config = self._classes[id(schema)]
+        ignores_extras = (schema.get("extra_behavior") or config.get("extra_fields_behavior") or "ignore") == "ignore"
+        value = dict(stored)
+        parts = []
+        for each in fields:
+            names = [name for name in (*each.read, *each.others) if name in stored]
+            if not names:
+                is_required = each.schema.get("type") != "default" and schema["type"] != "typed-dict"
+                parts.append(_Readable(None, -math.inf if is_required else 0))
+                continue
+            name, item = names[0], stored[names[0]]
+            part = self._convert(item, each.schema, results)
+            is_read = name in each.read
+            # Where it does no harm, the written name stays, because a program's own validator may look for it.
+            for other in () if ignores_extras else set(each.others) - {name if is_read else None}:
+                value.pop(other, None)
+            value[name if is_read else each.read[0]] = part.value
+            place = f"{config.get('title', 'TypedDict')}.{each.attribute}"
+            hidden = tuple(
+                (place, name, other) for other in each.written
+                if other in names and other not in each.taken and stored[other] != item)
+            # A member that reads the name itself is preferred.
+            fit = (1 if is_read else 0.99) if _fits_literal(item, each.schema) else -math.inf
+            parts += [part, _Readable(None, fit, hidden)]
+        if extras := schema.get("extras_schema"):
+            for name in value.keys() - {name for each in fields for name in each.read}:
+                parts.append(self._convert(stored[name], extras, results))
+                value[name] = parts[-1].value
+        return _joined(value, parts, 0)
+
+
+@functools.lru_cache(maxsize=1000)
+def _name_reader(model: Any) -> _NameReader:
+    return _NameReader(_core_schema(model))
+
+
+def _joined(value: JSON, parts: Iterable[_Readable], fit: float) -> _Readable:
+    hidden: dict[tuple[str, str, str], None] = {}
+    for part in parts:
+        fit += part.fit
+        hidden |= dict.fromkeys(part.hidden)
+    return _Readable(value, fit, tuple(hidden))
+
+
+def _item_schemas(schema: _CoreSchema) -> list[_CoreSchema]:
+    """The last schema also applies to all further items. A named tuple has arguments or fields."""
+    items = schema.get("items_schema") or schema.get("arguments_schema") or schema.get("fields") or []
+    return items if isinstance(items, list) else [items]
+
+
+def _fits_literal(value: JSON, schema: _CoreSchema) -> bool:
+    expected = _unwrapped_schema(schema).get("expected")
+    return expected is None or value is None or value in [getattr(each, "value", each) for each in expected]
+
+
 # _printable.py: Escapes the characters with which another agent's text could control a terminal or forge a line of a
 # log.
 
@@ -1897,6 +2063,9 @@ class _PatternTranslator:
 _RULE_KEYWORD = "x-moaiflow-merge"
 _WRITTEN_KEYWORD = "x-moaiflow-written"
 _QUANTITY_KEYWORD = "x-moaiflow-quantity"
+# These mark the second name of a field with a one-way alias, and list the names of each such field that is required.
+_OTHER_NAME_KEYWORD = "x-moaiflow-other-name"
+_EITHER_KEYWORD = "x-moaiflow-either"
 
 _NAMED_SCHEMAS = ("$defs", "definitions", "properties")
 _NESTED_SCHEMAS = (
@@ -1962,6 +2131,21 @@ class _PolicySchemas:
             kind == "timedelta" and config.get("ser_json_timedelta") == "float")
         return {"type": "number"} if is_number and kind in ("date", "datetime", "time", "timedelta") else None
 
+    def _named_required_fields_schema(self, fields: list[tuple[str, bool, _CoreSchema]]) -> dict[str, JSON]:
+        generated: dict[str, JSON] = cast(Any, super())._named_required_fields_schema(fields)
+        properties = generated["properties"]
+        declared = {name: field for name, _, field in fields}
+        for each in _field_names(declared, cast(Any, self)._config.config_dict):
+            name = each.read[0]
+            if not each.others or name not in properties:
+                continue
+            for other in each.others:
+                properties.setdefault(other, deepcopy(properties[name]) | {_OTHER_NAME_KEYWORD: True})
+            if name in generated.get("required", ()):
+                generated["required"].remove(name)
+                generated.setdefault(_EITHER_KEYWORD, []).append([name, *each.others])
+        return generated
+
     def _get_alias_name(self, field: _CoreSchema, name: str) -> str:
         # Some versions of pydantic use the alias even if the model does not read it.
         reads_aliases = cast(Any, self)._config.config_dict.get("validate_by_alias", True)
@@ -2015,6 +2199,8 @@ class _SchemaStandardizer:
         standard: dict[str, JSON] = {}
         for name, part in schema.items():
             standard |= self._keyword(name, part, schema, place)
+        for names in schema.get(_EITHER_KEYWORD, ()):
+            standard.setdefault("allOf", []).append({"anyOf": [{"required": [name]} for name in names]})
         if _WRITTEN_KEYWORD not in schema:
             return standard
         # References start at the root, and tools show the notes of a field.
@@ -2023,7 +2209,7 @@ class _SchemaStandardizer:
         return outer | ({"anyOf": [standard, *written]} if written else standard)
 
     def _keyword(self, name: str, part: JSON, schema: dict[str, JSON], place: str) -> dict[str, JSON]:
-        if name in (_RULE_KEYWORD, _WRITTEN_KEYWORD, _QUANTITY_KEYWORD):
+        if name in (_RULE_KEYWORD, _WRITTEN_KEYWORD, _QUANTITY_KEYWORD, _OTHER_NAME_KEYWORD, _EITHER_KEYWORD):
             return {}
         if name in ("default", "examples", *_BOUND_KEYWORDS, *_CONSTRAINT_KEYWORDS) and not _is_finite(part):
             return {}
@@ -2169,6 +2355,8 @@ class _ModelField:
     item_key: str
     # Whether it can be read from a nested place, to which a copy cannot write.
     has_alias_path: bool = False
+    # Its names in a write of the whole model, unless another field reads them. A copy also finds it under these.
+    written_names: tuple[str, ...] = ()
 
     def has_default(self, instance: object) -> bool:
         """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
@@ -2187,7 +2375,12 @@ def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
     """Returns None for any other class."""
     if hasattr(model, "__pydantic_validator__"):
         fields = getattr(model, "__pydantic_fields__", None) or getattr(model, "model_fields", {})
-        return tuple(_pydantic_field(model, name, info) for name, info in fields.items())
+        found = [_pydantic_field(model, name, info) for name, info in fields.items()]
+        readable = {name for each in found for name in each.stored_names}
+        return tuple(
+            dataclasses.replace(each, written_names=tuple(
+                name for name in each.written_names if name in each.stored_names or name not in readable))
+            for each in found)
     if not dataclasses.is_dataclass(model):
         return None
     try:
@@ -2209,30 +2402,8 @@ def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
     stored_names = (*(path[0] for path in paths if len(path) == 1), *by_name) or (dumped_name,)
     return _ModelField(
         name, dumped_name, stored_names, info.default, info.default_factory,
-        _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths))
-
-
-def _with_readable_names(instance: Any, dumped: JSON) -> JSON:
-    """Gives each field in the dump of an instance the name under which its model reads it, as a copy does."""
-    if not isinstance(dumped, (dict, list)):
-        return dumped
-    while getattr(instance, "__pydantic_root_model__", False):
-        instance = instance.root
-    if isinstance(dumped, list):
-        if isinstance(instance, (list, tuple, set, frozenset, collections.deque)) and len(instance) == len(dumped):
-            return list(map(_with_readable_names, instance, dumped))
-        return dumped
-    if isinstance(instance, Mapping) and len(instance) == len(dumped):
-        return dict(zip(dumped, map(_with_readable_names, instance.values(), dumped.values()), strict=True))
-    model: Any = type(instance)
-    fields = {each.dumped_name: each for each in _model_fields(model) or ()}
-    renamed = {}
-    for name, item in dumped.items():
-        if field := fields.get(name):
-            renamed[field.stored_names[0]] = _with_readable_names(getattr(instance, field.attribute, None), item)
-        else:
-            renamed[name] = item
-    return renamed
+        _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths),
+        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,))
 
 
 def _item_key(annotations: Iterable[object]) -> str:
@@ -2392,13 +2563,19 @@ def _lossy_fields(model: Any) -> dict[str, str]:
     classes = {
         schema.get("cls", id(schema)): (schema, config) for schema, config in _all_schemas(root)
         if schema.get("type") in _CLASS_SCHEMAS}
+    keys = {rule.key for rule in _merge_rules_in(root)}
     for schema, config in classes.values():
         owner = getattr(schema.get("cls"), "__name__", "TypedDict")
         if schema["type"] == "model" and _has_own_serializer(schema):
             problems |= {owner: problem} if (problem := probe.model_problem(schema)) else {}
             continue
-        for name, each in _fields_of_class(schema).items():
-            if problem := _declared_problem(schema, name, each, config) or probe.problem(name, each["schema"], config):
+        fields = _fields_of_class(schema)
+        for names in _field_names(fields, config):
+            name, each = names.attribute, fields[names.attribute]
+            if problem := (
+                _declared_problem(name, each, config) or _alias_problem(schema, names, keys)
+                or probe.problem(name, each["schema"], config)
+            ):
                 problems[f"{owner}.{name}"] = problem
     return problems
 
@@ -2406,23 +2583,38 @@ def _lossy_fields(model: Any) -> dict[str, str]:
 def _fields_of_class(schema: _CoreSchema) -> dict[str, _CoreSchema]:
     if schema.get("root_model"):
         return {"root": schema}
-    fields = _unwrapped_schema(schema.get("schema", schema)).get("fields", {})
-    return fields if isinstance(fields, dict) else {field["name"]: field for field in fields}
+    return _named_fields(_unwrapped_schema(schema.get("schema", schema)))
 
 
-def _declared_problem(owner: _CoreSchema, name: str, field: _CoreSchema, config: _CoreSchema) -> str | None:
+def _declared_problem(name: str, field: _CoreSchema, config: _CoreSchema) -> str | None:
     if field.get("serialization_exclude") or field.get("init_only"):
         return "it is left out of the model's JSON; remove exclude=True, or make it a private attribute"
-    alias = field.get("validation_alias", name) if config.get("validate_by_alias", True) else name
-    choices = [[alias]] if isinstance(alias, str) else alias if isinstance(alias[0], list) else [alias]
-    if any(len(path) > 1 for path in choices):
+    if any(len(path) > 1 for path in _read_paths(name, field, config)):
         return "it has an AliasPath; use a nested model"
-    # The instances of other classes show their fields' aliases, so those are written under the name that is read.
-    if not hasattr(owner.get("cls"), "__pydantic_validator__"):
-        written = field.get("serialization_alias", name)
-        if [written] not in choices and not (written == name and config.get("validate_by_name")):
-            return f"it is written as {written!r} but read as {choices[0][0]!r}; give it one alias for both"
     return None
+
+
+def _alias_problem(owner: _CoreSchema, names: _FieldNames, keys: set[str | None]) -> str | None:
+    """`keys` are the fields by which merge rules match the items of lists."""
+    advice = "give it one alias for both"
+    if names.taken:
+        return f"it is written as {names.taken[0]!r}, which another field reads; give it another alias"
+    if not names.others:
+        return None
+    problem = f"it is written as {names.others[0]!r} but read as {names.read[0]!r}"
+    if any(_merge_rules_in(names.schema)) or keys & {*names.read, *names.others}:
+        return f"{problem}, and a merge rule cannot combine changes under different names; {advice}"
+    # The instances of other classes do not show their fields' aliases, so a copy cannot follow the stored name.
+    if not hasattr(owner.get("cls"), "__pydantic_validator__") and names.written[0] not in names.read:
+        return f"{problem}; {advice}"
+    return None
+
+
+def _merge_rules_in(root: _CoreSchema) -> Iterator[MergeRule]:
+    for schema, _ in _all_schemas(root):
+        for hook in (schema.get("metadata") or {}).get("pydantic_js_annotation_functions", ()):
+            if isinstance(rule := getattr(hook, "__self__", None), MergeRule):
+                yield rule
 
 
 class _RoundTripProbe:
@@ -2437,7 +2629,8 @@ class _RoundTripProbe:
         for instance in self._sampler.instances(schema):
             if problem := _round_trip_problem(
                 instance, lambda value: value.model_dump(mode="json", by_alias=True, round_trip=True),
-                model.model_validate_json,
+                lambda text: model.model_validate_json(
+                    json.dumps(_name_reader(model).readable(json.loads(text)).value)),
             ):
                 return f"after its serializer, {problem}"
         return None
@@ -2463,13 +2656,14 @@ class _RoundTripProbe:
         if any(part["type"] in ("definition-ref", *_CLASS_SCHEMAS) for part in parts):
             holder = {"type": "definitions", "schema": holder, "definitions": self._definitions}
         validator, serializer = core.SchemaValidator(holder, config), core.SchemaSerializer(holder, config)
+        names = _NameReader(holder)
 
         def write(value: object) -> Any:
             dumped = serializer.to_python({name: value}, mode="json", by_alias=True, round_trip=True, warnings=False)
             return dumped[name]
 
         def read(text: str) -> Any:
-            return validator.validate_json(f"{{{json.dumps(name)}:{text}}}")[name]
+            return validator.validate_json(json.dumps(names.readable({name: json.loads(text)}).value))[name]
 
         for sample in samples:
             with contextlib.suppress(Exception):
@@ -2492,7 +2686,7 @@ def _schemas_of_field(schema: _CoreSchema) -> Iterator[_CoreSchema]:
 def _round_trip_problem(value: object, write: Callable[[Any], Any], read: Callable[[str], Any]) -> str | None:
     try:
         # The hub sorts the fields of an object.
-        text = json.dumps(_with_readable_names(value, write(value)), ensure_ascii=False, sort_keys=True)
+        text = json.dumps(write(value), ensure_ascii=False, sort_keys=True)
     except Exception:  # noqa: BLE001, because a real write raises this error too, or has the other fields that it needs
         return None
     try:
@@ -2506,8 +2700,8 @@ def _round_trip_problem(value: object, write: Callable[[Any], Any], read: Callab
     return None
 
 
-# _stored_values.py: Converts the models in a value for the shared state, so that every kind of write stores what a
-# typed copy reads.
+# _stored_values.py: Converts the models in a value for the shared state, and warns if a typed copy would read another
+# value.
 
 _JSON_SCALARS = frozenset([str, int, float, bool, type(None)])
 
@@ -2534,28 +2728,39 @@ class _StateEncoder:
             if isinstance(value, dict):
                 return {name: self._encode(item, is_in_dataclass) for name, item in value.items()}
             return [self._encode(item, is_in_dataclass) for item in value]
+        if isinstance(value, (enum.Enum, str, int, float)):
+            return value
         if _is_pydantic_type(kind):
             return self._encode_model(value)
         if dataclasses.is_dataclass(kind):
-            return {each.name: self._encode(getattr(value, each.name), True) for each in dataclasses.fields(value)}
+            return self._encode_dataclass(value)
         # Only a dataclass can say that the list is a set.
         if is_in_dataclass and isinstance(value, (set, frozenset)):
             return sorted((self._encode(item, True) for item in value), key=_encode_json)
         self.has_numeric_strings |= isinstance(value, _NUMERIC_STRING_TYPES)
         return value
 
+    def _encode_dataclass(self, instance: Any) -> JSON:
+        return {each.name: self._encode(getattr(instance, each.name), True) for each in dataclasses.fields(instance)}
+
+    def _dump_model(self, instance: Any) -> JSON:
+        model: Any = type(instance)
+        if not dataclasses.is_dataclass(type(instance)):
+            return _to_json(instance)
+        try:
+            # Released programs expect the JSON of a plain dataclass, without pydantic's aliases and serializers.
+            return json.loads(_encode_json(self._encode_dataclass(instance)))
+        except TypeError:
+            return _adapter_for(model).dump_python(instance, mode="json", by_alias=True, round_trip=True)
+
     def _encode_model(self, instance: Any) -> JSON:
         model: Any = type(instance)
-        adapter = _adapter_for(model)
-        options = {"mode": "json", "by_alias": True, "round_trip": True}
-        # A model can override its method.
-        is_model = hasattr(instance, "model_dump")
-        dumped = instance.model_dump(**options) if is_model else adapter.dump_python(instance, **options)
-        stored = _with_readable_names(instance, dumped)
+        stored = self._dump_model(instance)
         self.has_numeric_strings |= _can_hold_numeric_strings(model) or _holds_numeric_strings(instance)
         try:
             # The hub sorts the fields of an object.
-            read = adapter.validate_json(json.dumps(stored, sort_keys=True))
+            read = _adapter_for(model).validate_json(
+                json.dumps(_name_reader(model).readable(stored).value, sort_keys=True))
         except Exception as error:  # noqa: BLE001, because a program need not read what it writes with the same model
             locations = [each["loc"] for each in error.errors()] if hasattr(error, "errors") else [()]
             field = ".".join([model.__name__, *(name for name in locations[0] if isinstance(name, str))])
@@ -2578,17 +2783,25 @@ def _stored_write(write: Mapping[str, JSON], *, is_merged: bool) -> dict[str, JS
     return fields
 
 
-def _holds_numeric_strings(value: Any) -> bool:
+def _holds_numeric_strings(root: Any) -> bool:
     """Also finds the decimals and durations in fields of the type Any."""
-    kind: Any = type(value)
-    if kind in _JSON_SCALARS:
-        return False
-    if isinstance(value, (Mapping, list, tuple, set, frozenset, collections.deque)):
-        return any(map(_holds_numeric_strings, value.values() if isinstance(value, Mapping) else value))
-    if (fields := _model_fields(kind)) is not None:
-        names = [*(each.attribute for each in fields), "__pydantic_extra__"]
-        return any(_holds_numeric_strings(getattr(value, name, None)) for name in names)
-    return isinstance(value, _NUMERIC_STRING_TYPES)
+    pending = [root]
+    # A field that is not written can refer back to its owner. The values keep the ids in use.
+    seen: dict[int, object] = {}
+    while pending:
+        value = pending.pop()
+        kind: Any = type(value)
+        if kind in _JSON_SCALARS or id(value) in seen:
+            continue
+        seen[id(value)] = value
+        if isinstance(value, _NUMERIC_STRING_TYPES):
+            return True
+        if isinstance(value, (Mapping, list, tuple, set, frozenset, collections.deque)):
+            pending += value.values() if isinstance(value, Mapping) else value
+        elif (fields := _model_fields(kind)) is not None:
+            names = [*(each.attribute for each in fields), "__pydantic_extra__"]
+            pending += (getattr(value, name, None) for name in names)
+    return False
 
 
 # _documents.py: The edits, bases and results of document writes. The hub does all merging.
@@ -6706,7 +6919,8 @@ def policy_for(pattern: str, model: type[Any]) -> Policy:
     `model` is a pydantic model or a dataclass. A `set` field merges as a set. Pass the result to `Swarm.set_policy`.
 
     The schema accepts what the model reads and what it writes. A warning names each field that the model may not read
-    back as it wrote it, and each pattern that the hub cannot check.
+    back as it wrote it, and each pattern that the hub cannot check. A field with a one-way alias has its schema and
+    its rule under both names.
 
     Raises:
         TypeError: A rule does not fit its field, or a policy cannot express it.
@@ -6741,6 +6955,8 @@ class _RuleFinder:
         self._recursive: set[str] = set()
         self._annotated: list[str] = []
         self._keyed: set[str] = set()
+        # The paths that end in the second name of a field, each with a final slash.
+        self._other_names: list[str] = []
 
     def rules(self) -> dict[str, JSON]:
         return {path: rule for path, rule in self._find(self._root, "").items() if rule is not None}
@@ -6796,7 +7012,10 @@ class _RuleFinder:
         if named and any(found.values()):
             raise self._error(path, "its rules for extra fields would also apply to its named fields", "use a dict")
         for name, part in named:
-            inner = self._find(part, f"{path}/{_escape_segment(str(name))}")
+            inner_path = f"{path}/{_escape_segment(str(name))}"
+            if isinstance(part, dict) and _OTHER_NAME_KEYWORD in part:
+                self._other_names.append(f"{inner_path}/")
+            inner = self._find(part, inner_path)
             if name == "*" and any(inner.values()):
                 raise self._error(path, "a rule for its field * would apply to all fields", "rename the field")
             found |= inner
@@ -6824,7 +7043,7 @@ class _RuleFinder:
             for path, rule in choice.items():
                 if found.setdefault(path, rule) == rule:
                     continue
-                if path in self._annotated:
+                if path in self._annotated and not f"{path}/".startswith(tuple(self._other_names)):
                     raise self._error(
                         path, "the members of a union merge it differently",
                         'give it one rule in all of them, or give the union MergeRule("whole")')
@@ -7997,7 +8216,11 @@ class _Part:
     def stored_name(self, name: str, stored: Mapping[str, JSON]) -> str:
         """The name under which the model reads a child from `stored`."""
         names = self.fields[name].stored_names if name in self.fields else (name,)
-        return next((each for each in names if each in stored), names[0])
+        return next((each for each in (*names, *self.written_names(name)) if each in stored), names[0])
+
+    def written_names(self, name: str) -> tuple[str, ...]:
+        """The names under which a write of the whole model stores a child."""
+        return self.fields[name].written_names if name in self.fields else ()
 
     def has_default(self, name: str) -> bool:
         return name in self._defaults
@@ -8256,7 +8479,9 @@ def _agrees_with_stored(item: _Part, stored: JSON) -> bool:
 def _loaded_traits(item: _Part) -> set[Hashable]:
     if isinstance(item.dumped, dict):
         names = (name for name in item.children if not item.has_default(name))
-        return {(item.stored_name(name, {}), item.children[name].content) for name in names}
+        return {
+            (place, item.children[name].content) for name in names
+            for place in (item.stored_name(name, {}), *item.written_names(name))}
     return {item.instance if type(item.instance) in _TEXT_PARSERS else item.content}
 
 
@@ -8301,9 +8526,12 @@ class _ModelType:
         self.model: _ModelClass = model
         self._adapter = None
         self.declares_numeric_strings = False
+        self.has_other_names = False
         if _is_pydantic_type(model):
             self._adapter = _adapter_for(model)
             self.declares_numeric_strings = _can_hold_numeric_strings(model)
+            self._names = _name_reader(model)
+            self.has_other_names = self._names.has_other_names
             _warn_once_of_lossy_fields(model)
         elif dataclasses.is_dataclass(model):
             self._load_dataclass = _DataclassLoaders().loader(model)
@@ -8333,8 +8561,15 @@ class _ModelType:
     def load(self, value: JSON) -> Any:
         if self._adapter is None:
             return self._load_dataclass(value, "")
+        model: Any = self.model
+        readable = self._names.readable(value)
+        for place, used, ignored in readable.hidden:
+            _warn_of_field(
+                model, place,
+                f"has different values under {used!r} and {ignored!r} in {self._key}, and the copy ignores "
+                f"{ignored!r}; assign the correct value in an edit, and give the field one alias for both")
         # A strict model accepts a string for a datetime only from JSON.
-        return self._adapter.validate_json(_encode_json(value))
+        return self._adapter.validate_json(_encode_json(readable.value))
 
     def dump(self, instance: Any, *, checks_types: bool) -> JSON:
         """`load` checks the rest, but pydantic's would convert a field of the wrong type instead of refusing it."""
@@ -8457,7 +8692,13 @@ def _initial_document(model: _ModelType, initial: object) -> JSON:
         # A default can have another type than its field, so only loading checks the types.
         part = _Part(initial, model.dump(initial, checks_types=False))
         value = _Sealer().seal(_Rewriter(_Part(None, None), part, omits_defaults=False).write(part, None))
-        _warn_of_changed_fields(initial, model.load(value))
+        loaded = model.load(value)
+        # With the names of a write of the whole model, later writes and copies change the same fields.
+        with contextlib.suppress(TypeError, ValueError):
+            whole = _Sealer().seal(initial) if model.has_other_names else value
+            if whole is not value and model.load(whole) == loaded:
+                value = whole
+        _warn_of_changed_fields(initial, loaded)
     except (TypeError, ValueError, RecursionError) as error:
         raise model.invalid_initial(error) from _printable_cause(error)
     return value
@@ -8507,7 +8748,8 @@ class _Rewriter:
         # Without an instance, the old part is raw JSON, so a name that the model lacks is an unknown field.
         is_raw = old is not None and old.shape is not new.shape
         for name in () if is_raw else olds.keys() - new.children.keys():
-            fields.pop(olds[name].place, None)
+            for each in (olds[name].place, *(old.written_names(name) if old else ())):
+                fields.pop(each, None)
         for name, child in new.children.items():
             place = new.stored_name(name, stored)
             before = olds.get(place if is_raw else name)
@@ -8519,7 +8761,11 @@ class _Rewriter:
                     self.has_omitted = True
                     continue
                 value = self.write(child, None) if value is _ABSENT else value
-            fields[before.place if before and before.place is not None else place] = value
+            place = before.place if before and before.place is not None else place
+            fields[place] = value
+            if value is not stored.get(place, _ABSENT):
+                # A merge can have stored the field under two names, and each name can have readers.
+                fields.update({each: value for each in new.written_names(name) if each in stored})
         is_same = is_stored and len(fields) == len(stored) and all(
             stored.get(name, _ABSENT) is value for name, value in fields.items())
         return stored if is_same else fields

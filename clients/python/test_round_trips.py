@@ -13,7 +13,7 @@ from typing import Annotated, Any
 import pydantic
 import pytest
 from generated_models import NOON, ModelGenerator
-from moaiflow import DocumentWrite, Edit, InvalidDocument, SchemaViolation, policy_for
+from moaiflow import DocumentWrite, Edit, InvalidDocument, MergeRule, SchemaViolation, policy_for
 from moaiflow._policy_schemas import _PLAIN_KEYWORDS
 from pydantic import AfterValidator, AliasPath, BaseModel, ConfigDict, Field, PlainSerializer, SecretStr, create_model
 from real_hub import SharedHubTests, together
@@ -128,7 +128,7 @@ class WarningTests(RoundTripCase):
 
 
 class AliasTests(RoundTripCase):
-    def test_every_write_of_state_uses_the_name_that_the_model_reads(self):
+    def test_every_write_of_state_uses_the_name_that_the_model_dumps(self):
         person, state = Person(full_name="Ann"), self.alice.state
         state.put("put", "a", person)
         state.batch([{"state_key": "plain", "value": {"a": person}}, DocumentWrite.merge("merge", {"a": person})])
@@ -137,9 +137,73 @@ class AliasTests(RoundTripCase):
         self.alice.add_task(person)
         (lease,) = self.alice.claim()
         self.alice.complete(lease.token, writes=[{"state_key": "completion", "merge": {"a": person}}])
-        self.assertEqual([value for _, value in self.swarm.state.items()], [{"a": {"full_name": "Ann"}}] * 5)
-        # Released programs read their payloads by these names.
+        self.assertEqual([value for _, value in self.swarm.state.items()], [{"a": {"fullName": "Ann"}}] * 5)
         self.assertEqual(lease.payload, {"fullName": "Ann"})
+
+    def test_a_pydantic_dataclass_is_stored_like_a_plain_one(self):
+        @pydantic.dataclasses.dataclass
+        class Checked:
+            time: datetime.datetime
+            full_name: str = Field(alias="name")
+
+        value = Checked(time=NOON, name="a")
+        self.swarm.set_policy(policy_for("k", Checked))
+        self.alice.state.set("k", value)
+        self.assertEqual(self.swarm.state.value("k"), {"time": "2026-01-31T12:00:00+00:00", "full_name": "a"})
+        with self.alice.state.copy("k", Checked) as copy:
+            self.assertEqual(copy.value, value)
+
+    def test_a_copy_reads_and_changes_a_field_under_its_stored_name(self):
+        team = create_model("Team", teams=(dict[str, list[Cat | Person]], Field(serialization_alias="all")))
+        self.swarm.set_policy(policy_for("k", team))
+        self.alice.state.merge("k", {"all": {"a": [{"fullName": "Ann"}, {"full_name": "Bo"}, {"name": "Tom"}]}})
+        with self.alice.state.copy("k", team) as copy, copy.edit() as draft:
+            for person in draft.value.teams["a"][:2]:
+                person.full_name += "!"
+        self.assertEqual(
+            self.swarm.state.value("k"), {"all": {"a": [{"fullName": "Ann!"}, {"full_name": "Bo!"}, {"name": "Tom"}]}})
+        self.assertEqual(self.warnings, [])
+        for invalid in ({}, {"all": 1}):
+            with self.assertRaises(SchemaViolation):
+                self.alice.state.set("k", invalid, replace=True)
+
+    def test_two_names_that_meet_in_a_merge_are_reported_and_an_edit_sets_both(self):
+        state = self.alice.state
+        base = state.merge("k", {})
+        with state.copy("k", Person) as copy:
+            with copy.edit() as draft:
+                draft.value.full_name = "Ann"
+            copy.flush()
+            state.merge("k", Person(full_name="Bo"), base=base)
+            copy.flush()
+            self.assertEqual(copy.value.full_name, "Ann")
+            (warning,) = self.warnings
+            self.assertRegex(warning, "^Person.full_name has different values under 'full_name' and 'fullName' in k")
+            with copy.edit() as draft:
+                draft.value.full_name = "Cy"
+        self.assertEqual(state.value("k"), {"fullName": "Cy", "full_name": "Cy"})
+
+    def test_a_name_that_another_field_reads_stays_with_that_field(self):
+        model = create_model("Model", a=(int, Field(0, serialization_alias="b")), c=(int, Field(0, alias="b")))
+        self.alice.state.merge("k", {"b": 1})
+        with self.alice.state.copy("k", model) as copy:
+            self.assertEqual((copy.value.a, copy.value.c), (0, 1))
+        self.assertRegex(self.warnings[0], "^Model.a .* which another field reads")
+
+    def test_a_merge_rule_covers_both_names_and_is_reported(self):
+        model = create_model("Model", a=(Annotated[int, MergeRule("sum")], Field(0, serialization_alias="b")))
+        self.assertEqual(policy_for("k", model)["merge"], {"/a": "sum", "/b": "sum"})
+        self.alice.state.copy("k", model, initial=model()).close()
+        self.assertEqual(self.swarm.state.value("k"), {"b": 0})
+        self.assertEqual(len(self.warnings), 2)
+        for warning in self.warnings:
+            self.assertRegex(warning, "^Model.a .* a merge rule cannot combine")
+
+    def test_an_excluded_field_can_refer_to_its_owner(self):
+        value = create_model("Model", a=(int, 1), owner=(Any, Field(None, exclude=True)))()
+        value.owner = value
+        self.alice.state.set("k", value)
+        self.assertEqual(self.swarm.state.value("k"), {"a": 1})
 
     def test_dataclasses_are_merged_as_their_copies_write_them(self):
         @dataclasses.dataclass

@@ -99,7 +99,13 @@ def _initial_document(model: _ModelType, initial: object) -> JSON:
         # A default can have another type than its field, so only loading checks the types.
         part = _Part(initial, model.dump(initial, checks_types=False))
         value = _Sealer().seal(_Rewriter(_Part(None, None), part, omits_defaults=False).write(part, None))
-        _warn_of_changed_fields(initial, model.load(value))
+        loaded = model.load(value)
+        # With the names of a write of the whole model, later writes and copies change the same fields.
+        with contextlib.suppress(TypeError, ValueError):
+            whole = _Sealer().seal(initial) if model.has_other_names else value
+            if whole is not value and model.load(whole) == loaded:
+                value = whole
+        _warn_of_changed_fields(initial, loaded)
     except (TypeError, ValueError, RecursionError) as error:
         raise model.invalid_initial(error) from _printable_cause(error)
     return value
@@ -149,7 +155,8 @@ class _Rewriter:
         # Without an instance, the old part is raw JSON, so a name that the model lacks is an unknown field.
         is_raw = old is not None and old.shape is not new.shape
         for name in () if is_raw else olds.keys() - new.children.keys():
-            fields.pop(olds[name].place, None)
+            for each in (olds[name].place, *(old.written_names(name) if old else ())):
+                fields.pop(each, None)
         for name, child in new.children.items():
             place = new.stored_name(name, stored)
             before = olds.get(place if is_raw else name)
@@ -161,7 +168,11 @@ class _Rewriter:
                     self.has_omitted = True
                     continue
                 value = self.write(child, None) if value is _ABSENT else value
-            fields[before.place if before and before.place is not None else place] = value
+            place = before.place if before and before.place is not None else place
+            fields[place] = value
+            if value is not stored.get(place, _ABSENT):
+                # A merge can have stored the field under two names, and each name can have readers.
+                fields.update({each: value for each in new.written_names(name) if each in stored})
         is_same = is_stored and len(fields) == len(stored) and all(
             stored.get(name, _ABSENT) is value for name, value in fields.items())
         return stored if is_same else fields

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import collections
 import dataclasses
 import functools
 import typing
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, get_args
 
 from ._merge_rules import MergeRule
-from ._models import JSON
 
 
 @dataclass(frozen=True)
@@ -26,6 +24,8 @@ class _ModelField:
     item_key: str
     # Whether it can be read from a nested place, to which a copy cannot write.
     has_alias_path: bool = False
+    # Its names in a write of the whole model, unless another field reads them. A copy also finds it under these.
+    written_names: tuple[str, ...] = ()
 
     def has_default(self, instance: object) -> bool:
         """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
@@ -44,7 +44,12 @@ def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
     """Returns None for any other class."""
     if hasattr(model, "__pydantic_validator__"):
         fields = getattr(model, "__pydantic_fields__", None) or getattr(model, "model_fields", {})
-        return tuple(_pydantic_field(model, name, info) for name, info in fields.items())
+        found = [_pydantic_field(model, name, info) for name, info in fields.items()]
+        readable = {name for each in found for name in each.stored_names}
+        return tuple(
+            dataclasses.replace(each, written_names=tuple(
+                name for name in each.written_names if name in each.stored_names or name not in readable))
+            for each in found)
     if not dataclasses.is_dataclass(model):
         return None
     try:
@@ -66,30 +71,8 @@ def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
     stored_names = (*(path[0] for path in paths if len(path) == 1), *by_name) or (dumped_name,)
     return _ModelField(
         name, dumped_name, stored_names, info.default, info.default_factory,
-        _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths))
-
-
-def _with_readable_names(instance: Any, dumped: JSON) -> JSON:
-    """Gives each field in the dump of an instance the name under which its model reads it, as a copy does."""
-    if not isinstance(dumped, (dict, list)):
-        return dumped
-    while getattr(instance, "__pydantic_root_model__", False):
-        instance = instance.root
-    if isinstance(dumped, list):
-        if isinstance(instance, (list, tuple, set, frozenset, collections.deque)) and len(instance) == len(dumped):
-            return list(map(_with_readable_names, instance, dumped))
-        return dumped
-    if isinstance(instance, Mapping) and len(instance) == len(dumped):
-        return dict(zip(dumped, map(_with_readable_names, instance.values(), dumped.values()), strict=True))
-    model: Any = type(instance)
-    fields = {each.dumped_name: each for each in _model_fields(model) or ()}
-    renamed = {}
-    for name, item in dumped.items():
-        if field := fields.get(name):
-            renamed[field.stored_names[0]] = _with_readable_names(getattr(instance, field.attribute, None), item)
-        else:
-            renamed[name] = item
-    return renamed
+        _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths),
+        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,))
 
 
 def _item_key(annotations: Iterable[object]) -> str:

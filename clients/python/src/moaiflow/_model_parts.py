@@ -65,7 +65,11 @@ class _Part:
     def stored_name(self, name: str, stored: Mapping[str, JSON]) -> str:
         """The name under which the model reads a child from `stored`."""
         names = self.fields[name].stored_names if name in self.fields else (name,)
-        return next((each for each in names if each in stored), names[0])
+        return next((each for each in (*names, *self.written_names(name)) if each in stored), names[0])
+
+    def written_names(self, name: str) -> tuple[str, ...]:
+        """The names under which a write of the whole model stores a child."""
+        return self.fields[name].written_names if name in self.fields else ()
 
     def has_default(self, name: str) -> bool:
         return name in self._defaults

@@ -68,7 +68,9 @@ def _agrees_with_stored(item: _Part, stored: JSON) -> bool:
 def _loaded_traits(item: _Part) -> set[Hashable]:
     if isinstance(item.dumped, dict):
         names = (name for name in item.children if not item.has_default(name))
-        return {(item.stored_name(name, {}), item.children[name].content) for name in names}
+        return {
+            (place, item.children[name].content) for name in names
+            for place in (item.stored_name(name, {}), *item.written_names(name))}
     return {item.instance if type(item.instance) in _TEXT_PARSERS else item.content}
 
 

@@ -14,10 +14,11 @@ from ._core_schemas import _adapter_for, _can_hold_numeric_strings, _is_pydantic
 from ._dataclass_loading import _DataclassLoaders
 from ._encoding import _encode_json
 from ._errors import InvalidDocument
+from ._field_names import _name_reader
 from ._models import JSON
 from ._patches import _escape_segment
 from ._printable import _printable_cause
-from ._round_trips import _warn_once_of_lossy_fields
+from ._round_trips import _warn_of_field, _warn_once_of_lossy_fields
 from ._values import _to_json
 
 _ModelClass = type[Any]
@@ -32,9 +33,12 @@ class _ModelType:
         self.model: _ModelClass = model
         self._adapter = None
         self.declares_numeric_strings = False
+        self.has_other_names = False
         if _is_pydantic_type(model):
             self._adapter = _adapter_for(model)
             self.declares_numeric_strings = _can_hold_numeric_strings(model)
+            self._names = _name_reader(model)
+            self.has_other_names = self._names.has_other_names
             _warn_once_of_lossy_fields(model)
         elif dataclasses.is_dataclass(model):
             self._load_dataclass = _DataclassLoaders().loader(model)
@@ -64,8 +68,15 @@ class _ModelType:
     def load(self, value: JSON) -> Any:
         if self._adapter is None:
             return self._load_dataclass(value, "")
+        model: Any = self.model
+        readable = self._names.readable(value)
+        for place, used, ignored in readable.hidden:
+            _warn_of_field(
+                model, place,
+                f"has different values under {used!r} and {ignored!r} in {self._key}, and the copy ignores "
+                f"{ignored!r}; assign the correct value in an edit, and give the field one alias for both")
         # A strict model accepts a string for a datetime only from JSON.
-        return self._adapter.validate_json(_encode_json(value))
+        return self._adapter.validate_json(_encode_json(readable.value))
 
     def dump(self, instance: Any, *, checks_types: bool) -> JSON:
         """`load` checks the rest, but pydantic's would convert a field of the wrong type instead of refusing it."""

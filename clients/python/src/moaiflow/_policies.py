@@ -11,7 +11,7 @@ from ._errors import _log
 from ._models import JSON
 from ._numeric_strings import _parse_decimal, _parse_duration
 from ._patches import _escape_segment
-from ._policy_schemas import _QUANTITY_KEYWORD, _RULE_KEYWORD, _PolicySchemas, _SchemaStandardizer
+from ._policy_schemas import _OTHER_NAME_KEYWORD, _QUANTITY_KEYWORD, _RULE_KEYWORD, _PolicySchemas, _SchemaStandardizer
 from ._round_trips import _warn_of_lossy_fields
 from .types import Policy
 
@@ -22,7 +22,8 @@ def policy_for(pattern: str, model: type[Any]) -> Policy:
     `model` is a pydantic model or a dataclass. A `set` field merges as a set. Pass the result to `Swarm.set_policy`.
 
     The schema accepts what the model reads and what it writes. A warning names each field that the model may not read
-    back as it wrote it, and each pattern that the hub cannot check.
+    back as it wrote it, and each pattern that the hub cannot check. A field with a one-way alias has its schema and
+    its rule under both names.
 
     Raises:
         TypeError: A rule does not fit its field, or a policy cannot express it.
@@ -57,6 +58,8 @@ class _RuleFinder:
         self._recursive: set[str] = set()
         self._annotated: list[str] = []
         self._keyed: set[str] = set()
+        # The paths that end in the second name of a field, each with a final slash.
+        self._other_names: list[str] = []
 
     def rules(self) -> dict[str, JSON]:
         return {path: rule for path, rule in self._find(self._root, "").items() if rule is not None}
@@ -112,7 +115,10 @@ class _RuleFinder:
         if named and any(found.values()):
             raise self._error(path, "its rules for extra fields would also apply to its named fields", "use a dict")
         for name, part in named:
-            inner = self._find(part, f"{path}/{_escape_segment(str(name))}")
+            inner_path = f"{path}/{_escape_segment(str(name))}"
+            if isinstance(part, dict) and _OTHER_NAME_KEYWORD in part:
+                self._other_names.append(f"{inner_path}/")
+            inner = self._find(part, inner_path)
             if name == "*" and any(inner.values()):
                 raise self._error(path, "a rule for its field * would apply to all fields", "rename the field")
             found |= inner
@@ -140,7 +146,7 @@ class _RuleFinder:
             for path, rule in choice.items():
                 if found.setdefault(path, rule) == rule:
                     continue
-                if path in self._annotated:
+                if path in self._annotated and not f"{path}/".startswith(tuple(self._other_names)):
                     raise self._error(
                         path, "the members of a union merge it differently",
                         'give it one rule in all of them, or give the union MergeRule("whole")')

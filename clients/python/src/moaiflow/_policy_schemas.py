@@ -6,10 +6,12 @@ import enum
 import math
 import re
 import sys
+from copy import deepcopy
 from typing import Any, cast
 
 from ._core_schemas import _all_schemas, _CoreSchema, _has_own_serializer
 from ._errors import _log
+from ._field_names import _field_names
 from ._models import JSON
 from ._patterns import _PatternTranslator, _UntranslatablePattern
 
@@ -18,6 +20,9 @@ from ._patterns import _PatternTranslator, _UntranslatablePattern
 _RULE_KEYWORD = "x-moaiflow-merge"
 _WRITTEN_KEYWORD = "x-moaiflow-written"
 _QUANTITY_KEYWORD = "x-moaiflow-quantity"
+# These mark the second name of a field with a one-way alias, and list the names of each such field that is required.
+_OTHER_NAME_KEYWORD = "x-moaiflow-other-name"
+_EITHER_KEYWORD = "x-moaiflow-either"
 
 _NAMED_SCHEMAS = ("$defs", "definitions", "properties")
 _NESTED_SCHEMAS = (
@@ -83,6 +88,21 @@ class _PolicySchemas:
             kind == "timedelta" and config.get("ser_json_timedelta") == "float")
         return {"type": "number"} if is_number and kind in ("date", "datetime", "time", "timedelta") else None
 
+    def _named_required_fields_schema(self, fields: list[tuple[str, bool, _CoreSchema]]) -> dict[str, JSON]:
+        generated: dict[str, JSON] = cast(Any, super())._named_required_fields_schema(fields)
+        properties = generated["properties"]
+        declared = {name: field for name, _, field in fields}
+        for each in _field_names(declared, cast(Any, self)._config.config_dict):
+            name = each.read[0]
+            if not each.others or name not in properties:
+                continue
+            for other in each.others:
+                properties.setdefault(other, deepcopy(properties[name]) | {_OTHER_NAME_KEYWORD: True})
+            if name in generated.get("required", ()):
+                generated["required"].remove(name)
+                generated.setdefault(_EITHER_KEYWORD, []).append([name, *each.others])
+        return generated
+
     def _get_alias_name(self, field: _CoreSchema, name: str) -> str:
         # Some versions of pydantic use the alias even if the model does not read it.
         reads_aliases = cast(Any, self)._config.config_dict.get("validate_by_alias", True)
@@ -136,6 +156,8 @@ class _SchemaStandardizer:
         standard: dict[str, JSON] = {}
         for name, part in schema.items():
             standard |= self._keyword(name, part, schema, place)
+        for names in schema.get(_EITHER_KEYWORD, ()):
+            standard.setdefault("allOf", []).append({"anyOf": [{"required": [name]} for name in names]})
         if _WRITTEN_KEYWORD not in schema:
             return standard
         # References start at the root, and tools show the notes of a field.
@@ -144,7 +166,7 @@ class _SchemaStandardizer:
         return outer | ({"anyOf": [standard, *written]} if written else standard)
 
     def _keyword(self, name: str, part: JSON, schema: dict[str, JSON], place: str) -> dict[str, JSON]:
-        if name in (_RULE_KEYWORD, _WRITTEN_KEYWORD, _QUANTITY_KEYWORD):
+        if name in (_RULE_KEYWORD, _WRITTEN_KEYWORD, _QUANTITY_KEYWORD, _OTHER_NAME_KEYWORD, _EITHER_KEYWORD):
             return {}
         if name in ("default", "examples", *_BOUND_KEYWORDS, *_CONSTRAINT_KEYWORDS) and not _is_finite(part):
             return {}

@@ -21,7 +21,9 @@ from ._core_schemas import (
     _unwrapped_schema,
 )
 from ._errors import _log
-from ._model_fields import _model_fields, _with_readable_names
+from ._field_names import _field_names, _FieldNames, _name_reader, _named_fields, _NameReader, _read_paths
+from ._merge_rules import MergeRule
+from ._model_fields import _model_fields
 from ._samples import _Sampler
 
 _CLASS_SCHEMAS = ("model", "dataclass", "typed-dict")
@@ -86,13 +88,19 @@ def _lossy_fields(model: Any) -> dict[str, str]:
     classes = {
         schema.get("cls", id(schema)): (schema, config) for schema, config in _all_schemas(root)
         if schema.get("type") in _CLASS_SCHEMAS}
+    keys = {rule.key for rule in _merge_rules_in(root)}
     for schema, config in classes.values():
         owner = getattr(schema.get("cls"), "__name__", "TypedDict")
         if schema["type"] == "model" and _has_own_serializer(schema):
             problems |= {owner: problem} if (problem := probe.model_problem(schema)) else {}
             continue
-        for name, each in _fields_of_class(schema).items():
-            if problem := _declared_problem(schema, name, each, config) or probe.problem(name, each["schema"], config):
+        fields = _fields_of_class(schema)
+        for names in _field_names(fields, config):
+            name, each = names.attribute, fields[names.attribute]
+            if problem := (
+                _declared_problem(name, each, config) or _alias_problem(schema, names, keys)
+                or probe.problem(name, each["schema"], config)
+            ):
                 problems[f"{owner}.{name}"] = problem
     return problems
 
@@ -100,23 +108,38 @@ def _lossy_fields(model: Any) -> dict[str, str]:
 def _fields_of_class(schema: _CoreSchema) -> dict[str, _CoreSchema]:
     if schema.get("root_model"):
         return {"root": schema}
-    fields = _unwrapped_schema(schema.get("schema", schema)).get("fields", {})
-    return fields if isinstance(fields, dict) else {field["name"]: field for field in fields}
+    return _named_fields(_unwrapped_schema(schema.get("schema", schema)))
 
 
-def _declared_problem(owner: _CoreSchema, name: str, field: _CoreSchema, config: _CoreSchema) -> str | None:
+def _declared_problem(name: str, field: _CoreSchema, config: _CoreSchema) -> str | None:
     if field.get("serialization_exclude") or field.get("init_only"):
         return "it is left out of the model's JSON; remove exclude=True, or make it a private attribute"
-    alias = field.get("validation_alias", name) if config.get("validate_by_alias", True) else name
-    choices = [[alias]] if isinstance(alias, str) else alias if isinstance(alias[0], list) else [alias]
-    if any(len(path) > 1 for path in choices):
+    if any(len(path) > 1 for path in _read_paths(name, field, config)):
         return "it has an AliasPath; use a nested model"
-    # The instances of other classes show their fields' aliases, so those are written under the name that is read.
-    if not hasattr(owner.get("cls"), "__pydantic_validator__"):
-        written = field.get("serialization_alias", name)
-        if [written] not in choices and not (written == name and config.get("validate_by_name")):
-            return f"it is written as {written!r} but read as {choices[0][0]!r}; give it one alias for both"
     return None
+
+
+def _alias_problem(owner: _CoreSchema, names: _FieldNames, keys: set[str | None]) -> str | None:
+    """`keys` are the fields by which merge rules match the items of lists."""
+    advice = "give it one alias for both"
+    if names.taken:
+        return f"it is written as {names.taken[0]!r}, which another field reads; give it another alias"
+    if not names.others:
+        return None
+    problem = f"it is written as {names.others[0]!r} but read as {names.read[0]!r}"
+    if any(_merge_rules_in(names.schema)) or keys & {*names.read, *names.others}:
+        return f"{problem}, and a merge rule cannot combine changes under different names; {advice}"
+    # The instances of other classes do not show their fields' aliases, so a copy cannot follow the stored name.
+    if not hasattr(owner.get("cls"), "__pydantic_validator__") and names.written[0] not in names.read:
+        return f"{problem}; {advice}"
+    return None
+
+
+def _merge_rules_in(root: _CoreSchema) -> Iterator[MergeRule]:
+    for schema, _ in _all_schemas(root):
+        for hook in (schema.get("metadata") or {}).get("pydantic_js_annotation_functions", ()):
+            if isinstance(rule := getattr(hook, "__self__", None), MergeRule):
+                yield rule
 
 
 class _RoundTripProbe:
@@ -131,7 +154,8 @@ class _RoundTripProbe:
         for instance in self._sampler.instances(schema):
             if problem := _round_trip_problem(
                 instance, lambda value: value.model_dump(mode="json", by_alias=True, round_trip=True),
-                model.model_validate_json,
+                lambda text: model.model_validate_json(
+                    json.dumps(_name_reader(model).readable(json.loads(text)).value)),
             ):
                 return f"after its serializer, {problem}"
         return None
@@ -157,13 +181,14 @@ class _RoundTripProbe:
         if any(part["type"] in ("definition-ref", *_CLASS_SCHEMAS) for part in parts):
             holder = {"type": "definitions", "schema": holder, "definitions": self._definitions}
         validator, serializer = core.SchemaValidator(holder, config), core.SchemaSerializer(holder, config)
+        names = _NameReader(holder)
 
         def write(value: object) -> Any:
             dumped = serializer.to_python({name: value}, mode="json", by_alias=True, round_trip=True, warnings=False)
             return dumped[name]
 
         def read(text: str) -> Any:
-            return validator.validate_json(f"{{{json.dumps(name)}:{text}}}")[name]
+            return validator.validate_json(json.dumps(names.readable({name: json.loads(text)}).value))[name]
 
         for sample in samples:
             with contextlib.suppress(Exception):
@@ -186,7 +211,7 @@ def _schemas_of_field(schema: _CoreSchema) -> Iterator[_CoreSchema]:
 def _round_trip_problem(value: object, write: Callable[[Any], Any], read: Callable[[str], Any]) -> str | None:
     try:
         # The hub sorts the fields of an object.
-        text = json.dumps(_with_readable_names(value, write(value)), ensure_ascii=False, sort_keys=True)
+        text = json.dumps(write(value), ensure_ascii=False, sort_keys=True)
     except Exception:  # noqa: BLE001, because a real write raises this error too, or has the other fields that it needs
         return None
     try:

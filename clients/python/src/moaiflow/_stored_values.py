@@ -1,19 +1,22 @@
-"""Converts the models in a value for the shared state, so that every kind of write stores what a typed copy reads."""
+"""Converts the models in a value for the shared state, and warns if a typed copy would read another value."""
 
 from __future__ import annotations
 
 import collections
 import dataclasses
+import enum
 import json
 from collections.abc import Mapping
 from typing import Any
 
 from ._core_schemas import _adapter_for, _can_hold_numeric_strings, _is_pydantic_type
 from ._encoding import _encode_json
-from ._model_fields import _model_fields, _with_readable_names
+from ._field_names import _name_reader
+from ._model_fields import _model_fields
 from ._models import JSON
 from ._numeric_strings import _NUMERIC_STRING_TYPES, _NUMERIC_STRINGS
 from ._round_trips import _warn_of_changed_fields, _warn_of_field
+from ._values import _to_json
 
 _JSON_SCALARS = frozenset([str, int, float, bool, type(None)])
 
@@ -40,28 +43,39 @@ class _StateEncoder:
             if isinstance(value, dict):
                 return {name: self._encode(item, is_in_dataclass) for name, item in value.items()}
             return [self._encode(item, is_in_dataclass) for item in value]
+        if isinstance(value, (enum.Enum, str, int, float)):
+            return value
         if _is_pydantic_type(kind):
             return self._encode_model(value)
         if dataclasses.is_dataclass(kind):
-            return {each.name: self._encode(getattr(value, each.name), True) for each in dataclasses.fields(value)}
+            return self._encode_dataclass(value)
         # Only a dataclass can say that the list is a set.
         if is_in_dataclass and isinstance(value, (set, frozenset)):
             return sorted((self._encode(item, True) for item in value), key=_encode_json)
         self.has_numeric_strings |= isinstance(value, _NUMERIC_STRING_TYPES)
         return value
 
+    def _encode_dataclass(self, instance: Any) -> JSON:
+        return {each.name: self._encode(getattr(instance, each.name), True) for each in dataclasses.fields(instance)}
+
+    def _dump_model(self, instance: Any) -> JSON:
+        model: Any = type(instance)
+        if not dataclasses.is_dataclass(type(instance)):
+            return _to_json(instance)
+        try:
+            # Released programs expect the JSON of a plain dataclass, without pydantic's aliases and serializers.
+            return json.loads(_encode_json(self._encode_dataclass(instance)))
+        except TypeError:
+            return _adapter_for(model).dump_python(instance, mode="json", by_alias=True, round_trip=True)
+
     def _encode_model(self, instance: Any) -> JSON:
         model: Any = type(instance)
-        adapter = _adapter_for(model)
-        options = {"mode": "json", "by_alias": True, "round_trip": True}
-        # A model can override its method.
-        is_model = hasattr(instance, "model_dump")
-        dumped = instance.model_dump(**options) if is_model else adapter.dump_python(instance, **options)
-        stored = _with_readable_names(instance, dumped)
+        stored = self._dump_model(instance)
         self.has_numeric_strings |= _can_hold_numeric_strings(model) or _holds_numeric_strings(instance)
         try:
             # The hub sorts the fields of an object.
-            read = adapter.validate_json(json.dumps(stored, sort_keys=True))
+            read = _adapter_for(model).validate_json(
+                json.dumps(_name_reader(model).readable(stored).value, sort_keys=True))
         except Exception as error:  # noqa: BLE001, because a program need not read what it writes with the same model
             locations = [each["loc"] for each in error.errors()] if hasattr(error, "errors") else [()]
             field = ".".join([model.__name__, *(name for name in locations[0] if isinstance(name, str))])
@@ -84,14 +98,22 @@ def _stored_write(write: Mapping[str, JSON], *, is_merged: bool) -> dict[str, JS
     return fields
 
 
-def _holds_numeric_strings(value: Any) -> bool:
+def _holds_numeric_strings(root: Any) -> bool:
     """Also finds the decimals and durations in fields of the type Any."""
-    kind: Any = type(value)
-    if kind in _JSON_SCALARS:
-        return False
-    if isinstance(value, (Mapping, list, tuple, set, frozenset, collections.deque)):
-        return any(map(_holds_numeric_strings, value.values() if isinstance(value, Mapping) else value))
-    if (fields := _model_fields(kind)) is not None:
-        names = [*(each.attribute for each in fields), "__pydantic_extra__"]
-        return any(_holds_numeric_strings(getattr(value, name, None)) for name in names)
-    return isinstance(value, _NUMERIC_STRING_TYPES)
+    pending = [root]
+    # A field that is not written can refer back to its owner. The values keep the ids in use.
+    seen: dict[int, object] = {}
+    while pending:
+        value = pending.pop()
+        kind: Any = type(value)
+        if kind in _JSON_SCALARS or id(value) in seen:
+            continue
+        seen[id(value)] = value
+        if isinstance(value, _NUMERIC_STRING_TYPES):
+            return True
+        if isinstance(value, (Mapping, list, tuple, set, frozenset, collections.deque)):
+            pending += value.values() if isinstance(value, Mapping) else value
+        elif (fields := _model_fields(kind)) is not None:
+            names = [*(each.attribute for each in fields), "__pydantic_extra__"]
+            pending += (getattr(value, name, None) for name in names)
+    return False
