@@ -41,12 +41,11 @@ private struct PatchBuilder {
   /// The change of a long list that only grew at its end, or in which one item with an ID changed. It hashes no item.
   private mutating func oneChange(_ old: [StateValue], _ new: [StateValue]) -> [DocumentPatch.ItemChange]? {
     guard old.count >= PatchBuilder.longListCount, new.count >= old.count else { return nil }
-    guard let index = old.indices.first(where: { old[$0] != new[$0] }) else {
-      return [.splice(at: old.count, old: [], new: Array(new[old.count...]))]
-    }
-    guard let id = old[index]["id"], id == new[index]["id"], old[(index + 1)...] == new[(index + 1)...] else {
-      return nil
-    }
+    let index = old.firstDifference(from: new)
+    guard index < old.count else { return [.splice(at: old.count, old: [], new: Array(new[old.count...]))] }
+    guard let id = old[index]["id"], id == new[index]["id"], old.count == new.count,
+      old.firstDifference(from: new, startingAt: index + 1) == old.count
+    else { return nil }
     return patch(from: old[index], to: new[index]).map { [.edit(at: index, $0)] }
   }
 

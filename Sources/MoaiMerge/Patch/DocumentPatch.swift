@@ -189,6 +189,22 @@ extension DocumentPatch {
     }
   }
 
+  /// The depth of the parts that it writes, counted from the root. No other part becomes deeper.
+  package var writtenDepth: Int {
+    switch self {
+    case .replace(_, let new): new?.depth ?? 0
+    case .fields(let changes): changes.reduce(0) { max($0, 1 + $1.patch.writtenDepth) }
+    case .lines, .text: 0
+    case .items(let changes):
+      changes.reduce(0) { depth, change in
+        switch change {
+        case .splice(_, _, let new): max(depth, StateValue.array(new).depth)
+        case .edit(_, let patch): max(depth, 1 + patch.writtenDepth)
+        }
+      }
+    }
+  }
+
   /// The top-level fields that it changes in an object.
   package var fieldNames: [UTF8String] {
     switch self {

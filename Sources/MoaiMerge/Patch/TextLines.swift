@@ -83,7 +83,7 @@ extension Bytes {
     var breaks = 0
     var offset = 0
     while offset + 8 <= count {
-      breaks += word(at: offset).marks(of: UTF8String.lineFeed).nonzeroBitCount
+      breaks += word(at: offset).marks(of: UTF8String.lineFeed).markCount
       offset += 8
     }
     return breaks + self[offset...].count { $0 == UTF8String.lineFeed }
@@ -99,6 +99,10 @@ extension Bytes {
 extension UInt64 {
   /// The lowest bit of each byte.
   static var lowBits: UInt64 { 0x0101_0101_0101_0101 }
+
+  /// The number of bytes that ``marks(of:)`` has marked. Baseline x86-64 has no instruction for `nonzeroBitCount`.
+  @inline(__always)
+  var markCount: Int { Int(truncatingIfNeeded: ((self >> 7) &* .lowBits) >> 56) }
 
   /// The highest bit of each of its bytes that has this value.
   @inline(__always)

@@ -73,7 +73,8 @@ extension StateValue {
     case .int(let value): decimalDigits(value.magnitude) + (value < 0 ? 1 : 0)
     case .double(let value): canonicalText(of: value).utf8.count
     case .string(let text): JSONEscape.quotedSize(text)
-    case .array(let values): values.reduce(max(2, values.count + 1)) { $0 + $1.encodedSize }
+    case .array(let values):
+      values.reduceMeasures(max(2, values.count + 1), known: { $0 + $1.size }, unknown: { $0 + $1.encodedSize })
     case .object(let object) where object.measure.isKnown: object.measure.size
     case .object(let object):
       object.fields.reduce(max(2, object.count + 1)) {
@@ -86,7 +87,7 @@ extension StateValue {
   public var depth: Int {
     switch self {
     case .null, .bool, .int, .double, .string: 0
-    case .array(let values): 1 + (values.lazy.map(\.depth).max() ?? 0)
+    case .array(let values): 1 + values.reduceMeasures(0, known: { max($0, $1.depth) }, unknown: { max($0, $1.depth) })
     case .object(let object) where object.measure.isKnown: object.measure.depth
     case .object(let object): 1 + (object.fields.lazy.map(\.value.depth).max() ?? 0)
     }

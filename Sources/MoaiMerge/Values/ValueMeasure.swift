@@ -26,18 +26,19 @@ extension StateValue {
   /// Stores the measure of each object that has none. The value stays equal. Its numbers must be finite.
   package mutating func measure() {
     guard lacksMeasure else { return }
-    switch exchange(&self, with: .null) {
-    case .object(var object):
+    // Clearing `self` leaves one reference to the container, so that it changes in place.
+    if var object = objectValue {
+      self = .null
       for index in object.fields.indices where object.fields[index].value.lacksMeasure {
         object.fields[index].value.measure()
       }
       let whole = StateValue.object(object)
       object.measure = ValueMeasure(size: whole.encodedSize, depth: whole.depth, digest: object.digest)
       self = .object(object)
-    case .array(var items):
+    } else if var items = arrayValue {
+      self = .null
       for index in items.indices where items[index].lacksMeasure { items[index].measure() }
       self = .array(items)
-    case let other: self = other
     }
   }
 
@@ -65,8 +66,50 @@ extension StateValue {
       text.withBytes { hash.combine(bytes: UnsafeRawBufferPointer($0)) }
     case .array(let items):
       hash.combine(UInt64(items.count) << 8 | 6)
-      for item in items { item.digest(into: &hash) }
+      items.reduceMeasures(
+        (), known: { hash.combine(UInt64($1.digest) << 8 | 7) }, unknown: { $1.digest(into: &hash) })
     case .object(let object): hash.combine(UInt64(object.digest) << 8 | 7)
+    }
+  }
+}
+
+extension [StateValue] {
+  /// Combines the items in order, through their measures where they have one.
+  ///
+  /// Reading only a measure avoids retaining the item, which would take ten times as long.
+  @inline(__always)
+  func reduceMeasures<Result>(
+    _ initial: Result, known: (Result, ValueMeasure) -> Result, unknown: (Result, StateValue) -> Result
+  ) -> Result {
+    withUnsafeBufferPointer { items in
+      var result = initial
+      var index = 0
+      while index < items.count {
+        let measure = if case .object(let object) = items[index] { object.measure } else { ValueMeasure.unknown }
+        result = measure.isKnown ? known(result, measure) : unknown(result, items[index])
+        index += 1
+      }
+      return result
+    }
+  }
+
+  /// The first index from `start` on at which two lists differ, or else the count of the shorter one.
+  func firstDifference(from other: [StateValue], startingAt start: Int = 0) -> Int {
+    let end = Swift.min(count, other.count)
+    return withUnsafeBytes { own in
+      other.withUnsafeBytes { others in
+        var index = start
+        while index < end {
+          // Versions of a list share most items, which then have equal bytes.
+          let bytes =
+            index * MemoryLayout<StateValue>.stride..<index * MemoryLayout<StateValue>.stride
+            + MemoryLayout<StateValue>.size
+          let isShared = compareBytes(.init(rebasing: own[bytes]), .init(rebasing: others[bytes])) == 0
+          guard isShared || self[index] == other[index] else { break }
+          index += 1
+        }
+        return index
+      }
     }
   }
 }

@@ -123,11 +123,11 @@ struct DocumentPlanner: Sendable {
     guard type != .map || isObject || evaluation.value == nil else {
       throw .invalid(field: "\(field)/merge", "the key holds a map, so the value must be an object")
     }
-    let depth = evaluation.value?.depth ?? 0
+    var patch = PatchWrite(type: type, patch: DocumentPatch(from: stored, to: evaluation.value).compacted(on: stored))
+    let depth = patch.patch.writtenDepth
     guard depth <= ValueLimits.default.depth || depth <= stored?.depth ?? 0 else {
       throw .invalid(field: field, "\(ValueError.depth(limit: ValueLimits.default.depth))")
     }
-    var patch = PatchWrite(type: type, patch: DocumentPatch(from: stored, to: evaluation.value).compacted(on: stored))
     guard patch.operationCount <= StatePlanner.operationLimit else {
       throw .invalid(
         field: field, "one write can change at most \(StatePlanner.operationLimit) top-level fields; split it")

@@ -33,10 +33,12 @@ package enum JSONEscape {
     var size = 0
     var offset = 0
     while offset < bytes.count {
-      // Most bytes need no escape, so it skips eight at a time.
+      // Eight bytes count at once, unless they have another control character than a line feed.
       if offset + 8 <= bytes.count {
         let word = bytes.word(at: offset)
-        if (word & 0xE0E0_E0E0_E0E0_E0E0).marks(of: 0) | word.marks(of: 0x22) | word.marks(of: backslash) == 0 {
+        let lineFeeds = word.marks(of: UTF8String.lineFeed)
+        if (word & 0xE0E0_E0E0_E0E0_E0E0).marks(of: 0) == lineFeeds {
+          size += (lineFeeds | word.marks(of: 0x22) | word.marks(of: backslash)).markCount
           offset += 8
           continue
         }
