@@ -6,6 +6,8 @@ public enum MergeRule: Sendable, Hashable {
   /// The later write wins. Use it for a timestamp.
   case last
   /// Each side's difference from the base counts. An absent or null number is 0.
+  ///
+  /// It also adds strings that hold a decimal number or an ISO 8601 duration.
   case sum
   /// A list keeps both sides' additions and removals, and has each item once.
   case set

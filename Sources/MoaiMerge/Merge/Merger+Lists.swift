@@ -77,7 +77,7 @@ extension Merger {
       lists, stored: hunks[0], written: hunks[1],
       options: .init(
         areLines: false, sameChange: sameChange, countsRepeats: countsRepeats, isRewind: isRewind,
-        isDistinctive: { _ in true }, changesNumber: { $0.changesNumber(to: $1) }))
+        isDistinctive: { _ in true }, changesNumber: { [sameChange] in $0.changesNumber(to: $1, under: sameChange) }))
   }
 
   /// Reads a change position by position if its diff may rest on a coincidence.
@@ -113,7 +113,9 @@ extension Merger {
     var guesses: [Int: CombinedChange.Reason] = [:]
     for (identity, item) in identities.items.enumerated() {
       let isSameChange = item.base != nil && item.stored != item.base && item.stored == item.written
-      if isSameChange, countsRepeats || item.base?.changesNumber(to: item.stored ?? .null) == true { return nil }
+      if isSameChange, countsRepeats || item.base?.changesNumber(to: item.stored ?? .null, under: sameChange) == true {
+        return nil
+      }
       guard item.diverge else {
         items.append(item.changed)
         continue
@@ -169,13 +171,13 @@ extension StateValue {
   var isRecognizable: Bool { text != nil || isContainer }
 
   /// Whether the new value has a different number in a place where this one has a number.
-  fileprivate func changesNumber(to new: StateValue) -> Bool {
+  fileprivate func changesNumber(to new: StateValue, under rule: DocumentMerge.SameChange) -> Bool {
     switch (self, new) {
     case (.object(let old), .object(let new)):
-      old.fields.contains { field in new[field.name].map(field.value.changesNumber) ?? false }
+      old.fields.contains { field in new[field.name].map { field.value.changesNumber(to: $0, under: rule) } ?? false }
     case (.array(let old), .array(let new)):
-      old.count == new.count && zip(old, new).contains { $0.changesNumber(to: $1) }
-    default: isNumber && new.isNumber && self != new
+      old.count == new.count && zip(old, new).contains { $0.changesNumber(to: $1, under: rule) }
+    default: self != new && rule.countsAsNumber(self) && rule.countsAsNumber(new)
     }
   }
 }

@@ -30,13 +30,13 @@ extension Merger {
 }
 
 extension StateValue {
-  /// Nil unless all three are numbers and the result fits. Integers stay exact.
+  /// Nil unless all three are numeric and the result fits. Integers and numeric strings stay exact.
   fileprivate func adding(_ new: StateValue, minus old: StateValue) -> StateValue? {
     if let own = intValue, let new = new.intValue, let old = old.intValue {
       return Int64(exactly: Int128(own) + Int128(new) - Int128(old)).map(StateValue.int)
     }
     guard let own = approximateNumber, let new = new.approximateNumber, let old = old.approximateNumber else {
-      return .none
+      return NumericString.sum(self, adding: new, minus: old)
     }
     return StateValue(finite: own + (new - old))
   }

@@ -117,8 +117,9 @@ package struct Merger {
       return conflict(reason, base, stored, written) == .stored ? stored : written
     }
     if stored == .none { hasSharedRemoval = true }
-    let isNumber = base?.isNumber == true && stored?.isNumber == true
-    if sameChange == .refuse || isNumber && sameChange == .standard || countsRepeats && stored?.isNumber == true {
+    let storesNumber = sameChange.countsAsNumber(stored)
+    let isNumber = storesNumber && sameChange.countsAsNumber(base)
+    if sameChange == .refuse || isNumber && sameChange.refusesNumbers || countsRepeats && storesNumber {
       _ = conflict(.sameChange, base, stored, written)
     } else {
       noteDuplicate(isNumber: isNumber)

@@ -109,7 +109,7 @@ struct SequenceMerge<Element: Hashable> {
     if options.countsRepeats, parts.base.isEmpty, region.obstacle == nil { return keepBoth() }
     if parts.stored == parts.written {
       let isNumber = isAligned && zip(parts.base, parts.stored).contains(where: options.changesNumber)
-      if options.refusesSameChange || isNumber && options.sameChange == .standard { return refuse(.sameChange) }
+      if options.refusesSameChange || isNumber && options.sameChange.refusesNumbers { return refuse(.sameChange) }
       return countOnce(parts.stored, isNumber: isNumber)
     }
     if let obstacle = region.obstacle { return refuse(obstacle) }

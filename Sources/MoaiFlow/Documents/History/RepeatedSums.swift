@@ -120,9 +120,10 @@ private struct SumChanges {
       for item in items where !known.contains(item) { add(from: .none, to: item, at: path + [nil]) }
     default:
       // An absent number counts as 0.
-      guard let number = new?.approximateNumber, number != old?.approximateNumber ?? 0, rules.maySum(at: path) else {
-        return
-      }
+      let isChanged =
+        new?.approximateNumber.map { $0 != old?.approximateNumber ?? 0 }
+        ?? NumericString(new).map { old?.text == nil ? !$0.isZero : old != new }
+      guard isChanged == true, rules.maySum(at: path) else { return }
       changes[path] = (old, new)
     }
   }

@@ -38,6 +38,8 @@ package struct CopyEdit: Sendable, Hashable {
     var followsRejected = false
     /// Whether the edit wins its conflicts.
     var overwrites = false
+    /// Whether numeric strings count as numbers. See ``DocumentMerge/SameChange/numericStrings``.
+    var hasNumericStrings = false
   }
 
   package let number: UInt64
@@ -71,7 +73,7 @@ extension CopyEdit {
   private static let steps = JSONForm.list(DocumentChange.stepForm.form)
 
   private static let names: Set<UTF8String> = [
-    "n", "ops", "base", "age_ms", "patch", "from", "follows_rejected", "overwrites",
+    "n", "ops", "base", "age_ms", "patch", "from", "follows_rejected", "overwrites", "same_change",
   ]
 
   var json: StateValue {
@@ -87,6 +89,7 @@ extension CopyEdit {
       if !patch.from.isEmpty { fields.add("from", CopyEdit.steps.write(patch.from)) }
       if patch.followsRejected { fields.add("follows_rejected", true) }
       if patch.overwrites { fields.add("overwrites", true) }
+      if patch.hasNumericStrings { fields.add("same_change", text: DocumentMerge.SameChange.numericStrings.rawValue) }
     }
     return fields.json
   }
@@ -105,6 +108,11 @@ extension CopyEdit {
       if let from = fields.optional("from") { patch.from = try CopyEdit.steps.read(from, place.appending("from")) }
       patch.followsRejected = try fields.flag("follows_rejected")
       patch.overwrites = try fields.flag("overwrites")
+      switch try fields.choice("same_change", of: DocumentMerge.SameChange.self) {
+      case nil, .standard?: break
+      case .numericStrings?: patch.hasNumericStrings = true
+      default: throw WireError(place.appending("same_change"), "must be standard or numeric_strings for a copy")
+      }
       content = .patch(patch)
     default: throw WireError(place, "must have exactly one of the fields ops and patch")
     }

@@ -18,7 +18,8 @@ private struct EditRun {
     guard steps.count == 1, !patch.overwrites else { return }
     for edit in edits.dropFirst() {
       guard case .patch(let next) = edit.content, next.from.isEmpty, next.steps.count == 1, !next.overwrites,
-        next.followsRejected == patch.followsRejected, steps[0].new?.text?.count ?? 0 < EditRun.sizeLimit,
+        next.followsRejected == patch.followsRejected, next.hasNumericStrings == patch.hasNumericStrings,
+        steps[0].new?.text?.count ?? 0 < EditRun.sizeLimit,
         let combined = steps[0].followed(by: next.steps[0])
       else { break }
       steps = [combined]
@@ -98,7 +99,9 @@ extension CopyRequestHandler {
     do throws(SwarmError) {
       guard let written else { throw .invalid(field: "", "an edit cannot remove the key; delete it instead") }
       if !run.firstEdit.from.isEmpty { try seen?.checkAsDocument(field: "") }
-      let merge = DocumentMerge(prefer: run.firstEdit.overwrites ? .written : nil)
+      let merge = DocumentMerge(
+        prefer: run.firstEdit.overwrites ? .written : nil,
+        sameChange: run.firstEdit.hasNumericStrings ? .numericStrings : .standard)
       var job = DocumentJob(
         writes: [WriteRequest(record.key, document: DocumentWrite(.value(written), merge: merge))], command: nil)
       var sight = DocumentSight(
