@@ -84,6 +84,12 @@ class ClusterDocuments(unittest.TestCase):
         together(*(functools.partial(count, writer) for writer in self.writers(2)))
         self.assertEqual(self.stored(), {"n": 30})
 
+    def test_policies_that_are_set_at_all_hubs_at_once_all_stay(self) -> None:
+        writers = self.writers(3)
+        together(*(functools.partial(writer.swarm.set_policy, {"pattern": writer.agent}) for writer in writers))
+        swarm = self.join("reader", self.hubs[0], consistency="linearizable").swarm
+        self.assertEqual(len(swarm.status()["policies"]), len(writers))
+
     def test_a_base_from_one_hub_works_at_another(self) -> None:
         """The clients share no session, so only the base tells a hub that it may be behind."""
         anns = [self.join("ann", hub) for hub in self.hubs]

@@ -15,6 +15,8 @@ extension Entry {
     indirect case conflict(RecordedConflict)
     /// A command about copies (rule §5.9). Only the rejection of an edit has a stamp.
     indirect case copies(CopyCommand, CopyEditStamp?)
+    /// A settings command that applies only if the current settings have this fingerprint.
+    indirect case settingsChange(Command, replacing: UInt64)
     /// Claims a notification by using up its command ID, so that only one process delivers it.
     case notificationClaim
     /// Removes the records and names of agents that left long ago (rule §7.8).
@@ -42,7 +44,7 @@ extension Entry.Action {
   /// The closest released command. The journal stores it, and ``Entry/command`` shows it.
   var releasedCommand: Command {
     switch self {
-    case .command(let command), .write(let command, _): command
+    case .command(let command), .write(let command, _), .settingsChange(let command, _): command
     case .conflict(let conflict): .state(.write(conflict.checks))
     case .copies, .notificationClaim, .agentSweep: .journal(.tick)
     }
@@ -54,7 +56,7 @@ extension Entry.Action {
     case .write(_, let terms): terms.copyEdit
     case .conflict(let conflict): conflict.copyEdit
     case .copies(_, let edit): edit
-    case .command, .notificationClaim, .agentSweep: nil
+    case .command, .settingsChange, .notificationClaim, .agentSweep: nil
     }
   }
 
@@ -63,7 +65,7 @@ extension Entry.Action {
     switch self {
     case .write(_, let terms): terms.settles
     case .conflict(let conflict): conflict.replaces
-    case .command, .copies, .notificationClaim, .agentSweep: nil
+    case .command, .copies, .settingsChange, .notificationClaim, .agentSweep: nil
     }
   }
 }

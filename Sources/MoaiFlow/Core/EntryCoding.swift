@@ -22,6 +22,8 @@ extension Entry {
   package static let liveDocumentsVersion: UInt64 = 9
   /// The version that marks an entry with ``startsLargeSwarm``. The entry's own version follows it.
   private static let largeSwarmVersion: UInt64 = 10
+  /// The version of a settings change that names the settings that it replaces. It has the rules of version 9.
+  static let settingsChangeVersion: UInt64 = 11
 
   /// The most bytes that an entry has beside its command.
   static let frameBytes = 336
@@ -41,6 +43,7 @@ extension Entry {
     writer.fixed64(id.high)
     writer.fixed64(id.low)
     writer.fixed64(requestHash)
+    if case .settingsChange(_, let replaced) = action { writer.fixed64(replaced) }
     let command = command
     command.encode(into: &writer)
     if let failureCause { writer.byte(failureCause.rawValue) }
@@ -59,11 +62,14 @@ extension Entry {
     }
     let startsLargeSwarm = version == Entry.largeSwarmVersion
     if startsLargeSwarm { version = try reader.varint("entry.version") }
-    guard version <= Entry.liveDocumentsVersion else { throw reader.failure(.unknownVersion(version), "entry.version") }
+    guard version <= Entry.liveDocumentsVersion || version == Entry.settingsChangeVersion else {
+      throw reader.failure(.unknownVersion(version), "entry.version")
+    }
     let author = try reader.agent("entry.author")
     let via = try reader.bool("entry.via") ? try reader.agent("entry.via") : nil
     let id = CommandID(high: try reader.fixed64("entry.id"), low: try reader.fixed64("entry.id"))
     let hash = try reader.fixed64("entry.request_hash")
+    let replaced = version == Entry.settingsChangeVersion ? try reader.fixed64("entry.replaced_settings") : nil
     let command = try Command(from: &reader)
     var failureCause: FailureCause?
     if case .agent(.fail) = command, version == Entry.sessionRulesVersion, !reader.isAtEnd {
@@ -71,9 +77,13 @@ extension Entry {
     }
     let hasTerms = version >= Entry.documentRulesVersion && command.canHaveTerms
     let action =
-      hasTerms
-      ? try Action(command, by: author, version: version, termsFrom: &reader)
-      : Action(command, by: author, version: version)
+      if let replaced {
+        Action.settingsChange(command, replacing: replaced)
+      } else if hasTerms {
+        try Action(command, by: author, version: version, termsFrom: &reader)
+      } else {
+        Action(command, by: author, version: version)
+      }
     try reader.finish("entry")
     guard action.allows(version, as: command) else {
       throw reader.failure(.notCanonical("such an entry cannot have version \(version)"), "entry.version")
@@ -108,6 +118,7 @@ extension Entry.Action {
       return max(command.version, needsCopyRules ? Entry.copyRulesVersion : Entry.documentRulesVersion)
     case .conflict(let conflict): return conflict.copyEdit == nil ? Entry.documentRulesVersion : Entry.copyRulesVersion
     case .copies, .agentSweep: return Entry.copyRulesVersion
+    case .settingsChange: return Entry.settingsChangeVersion
     case .notificationClaim: return 0
     }
   }
@@ -116,6 +127,7 @@ extension Entry.Action {
 
   /// - Parameter command: the action's released command.
   fileprivate func allows(_ version: UInt64, as command: Command) -> Bool {
+    if case .settingsChange = self { return !command.canHaveTerms }
     guard version == Entry.liveDocumentsVersion else { return !command.needsLiveVersion && command.allows(version) }
     return coversRun || command.needsLiveVersion || command.allowsLargeValues
   }
@@ -128,7 +140,7 @@ extension Entry.Action {
     case .write(_, let terms): verdicts = terms.verdicts
     case .conflict(let recorded): conflict = recorded
     case .copies(let command, _): copyCommand = command
-    case .command, .notificationClaim, .agentSweep: break
+    case .command, .settingsChange, .notificationClaim, .agentSweep: break
     }
     writer.optionalRevision(settles)
     writer.maybe(conflict) { conflict, writer in

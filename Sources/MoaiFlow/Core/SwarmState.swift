@@ -191,6 +191,9 @@ package struct SwarmState: Sendable {
         let (result, changes) = try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
         if let id = terms.settles, !result.isRefusal { conflicts.remove(id) }
         return (result, changes)
+      case .settingsChange(let command, let replaced):
+        guard settings.settings.fingerprint == replaced else { throw SettingsRefusal.changedMeanwhile }
+        return try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
       case .conflict(let conflict): throw try record(conflict, by: entry.author, in: &transaction)
       case .copies(let command, _): try apply(command, by: entry.author)
       case .agentSweep: apply(agentSweep(at: time))

@@ -152,6 +152,7 @@ extension SwarmMachine {
     switch request.stage {
     case .planned(let terms): return .new(entry.planned(as: Entry.Action(command, terms: terms)))
     case .conflicted(let conflict): return .new(entry.planned(as: .conflict(conflict)))
+    case .replacingSettings(let old): return .new(entry.planned(as: .settingsChange(command, replacing: old)))
     case .submitted: break
     }
     if let key = core.settings.settings.firstWithSchema(of: command.keysWithNewValues) {

@@ -30,13 +30,15 @@ public struct Request: Sendable, Hashable {
   package var isWorkedOut = false
   var stage = Stage.submitted
 
-  /// How far the swarm has prepared a request with documents, schemas or a copy's edit.
+  /// How far the swarm has prepared a request with documents, schemas, a copy's edit or one policy.
   enum Stage: Sendable, Hashable {
     case submitted
     /// Its document writes are patches now.
     indirect case planned(WriteTerms)
     /// Its merge had a conflict, which the entry records instead of the body.
     indirect case conflicted(RecordedConflict)
+    /// Its settings were derived from those with this fingerprint, and replace only those.
+    case replacingSettings(UInt64)
   }
 
   public init(author: AgentID, via: AgentID? = nil, id: CommandID? = nil, form: String? = nil, body: Body) {

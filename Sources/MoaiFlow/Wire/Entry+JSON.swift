@@ -25,7 +25,7 @@ extension Entry {
     switch action {
     case .copies(let command, _): fields.add("copies", command.json)
     // Released programs read these as their released commands.
-    case .command, .write, .conflict, .notificationClaim, .agentSweep:
+    case .command, .write, .conflict, .settingsChange, .notificationClaim, .agentSweep:
       fields.add(command.facet.name, command.facet.json)
     }
     fields.add("copy_id", action.copyEdit.map { StateValue($0.copy.description) })
@@ -40,7 +40,7 @@ extension Entry {
   var summary: String {
     switch action {
     case .write(.replica(.delta(let delta)), _): delta.writes.map(\.summary).joined(separator: "; ")
-    case .command, .write, .conflict: command.summary
+    case .command, .write, .conflict, .settingsChange: command.summary
     case .copies(let command, _): command.summary
     case .notificationClaim: "claim a notification"
     case .agentSweep: "forget departed agents"

@@ -80,6 +80,9 @@ extension SwarmSettings {
 }
 
 extension KeyPolicy {
+  package static let asked = JSONSchema.Field(
+    name: "policy", schema: JSONSchema.closed(described(as: JSONSchema.closed)))
+
   fileprivate static func described(as object: ([JSONSchema.Field]) -> StateValue) -> [JSONSchema.Field] {
     [
       .text("pattern").required, .crdtType, .strategy, .texts("writers"), .number("min"), .number("max"),
@@ -109,7 +112,7 @@ extension KeyPolicy {
     return fields.json
   }
 
-  init(json: StateValue, at place: JSONPointer) throws(WireError) {
+  package init(json: StateValue, at place: JSONPointer) throws(WireError) {
     let fields = try WireObject(
       json, at: place,
       allowing: ["pattern", "crdt_type", "strategy", "writers", "min", "max", "retention", "merge", "schema"])

@@ -59,6 +59,18 @@ extension Route {
       }
     },
     Route(
+      .put, "\(swarm)/policy", "Add or replace one key policy, and keep all other settings", needs: .administer,
+      query: ["agent_id"], takes: [KeyPolicy.asked.required, .flag("refuse_drops")],
+      answers: ResponseSchema(fields: PolicyChange.form.answered)
+    ) { request, hub in
+      let body = try request.object()
+      let policy = try KeyPolicy(json: try body.required("policy"), at: JSONPointer("policy"))
+      let author = try request.authorOrOperator()
+      let change = try await hub.swarm(of: request).setPolicy(
+        policy, refusingDrops: try body.flag("refuse_drops"), by: author.agent, via: author.via)
+      return .json(PolicyChange.form.json(of: change))
+    },
+    Route(
       .get, swarm, "Read the state of a swarm, and its settings", needs: .read, query: HubRequest.freshness,
       answers: ResponseSchema(fields: status)
     ) {

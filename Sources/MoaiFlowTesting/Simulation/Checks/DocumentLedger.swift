@@ -59,7 +59,7 @@ extension Entry {
   var isAboutDocuments: Bool {
     switch action {
     case .write, .conflict: true
-    case .command, .copies, .notificationClaim, .agentSweep: false
+    case .command, .copies, .settingsChange, .notificationClaim, .agentSweep: false
     }
   }
 }

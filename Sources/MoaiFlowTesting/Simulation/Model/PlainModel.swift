@@ -234,7 +234,8 @@ struct PlainModel {
   private mutating func decideAction(of entry: Entry) -> PlainVerdict {
     if let id = entry.action.settles, !keptWrites.contains(id) { return .refused(.document) }
     switch entry.action {
-    case .command: return decide(entry)
+    // Simulated agents send no conditional settings.
+    case .command, .settingsChange: return decide(entry)
     case .write(_, let terms):
       let verdict = decide(entry)
       if verdict.isEffective, let id = terms.settles { keptWrites.remove(id) }
