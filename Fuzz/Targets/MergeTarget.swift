@@ -59,6 +59,12 @@ package enum MergeTarget: FuzzTarget {
         {"op": "move", "from": "/l/0", "path": "/m/x"}, {"op": "replace_text", "path": "/t", "old": "b", "new": "B"},
         {"op": "set", "path": "/t", "old": "a b\n", "value": "z\n"}, {"op": "append", "path": "/l", "value": 4}]}]
       """#
-    return (versions + [edits]).map { Array($0.utf8) }
+    let sections = ###"""
+      [{"t": "# A\n\na\n\n## S\n- y\n\nB\n===\nb", "c": "0.25"}, {"t": "# A\n\na\n\n## S\n- y\n\nB\n===\nb", "c": "PT1S"},
+       {"state_key": "k", "same_change": "numeric_strings", "edits": [{"op": "increment", "path": "/c", "by": "P1DT0.5S"},
+        {"op": "append", "path": "/t", "section": "A > S", "value": "- z"}, {"op": "set", "path": "/t", "section": "# B", "value": "c"},
+        {"op": "move", "path": "/t", "section": "B", "before": "A"}, {"op": "remove", "path": "/t", "section": "S", "old": "- y"}]}]
+      """###
+    return (versions + [edits, sections]).map { Array($0.utf8) }
   }
 }

@@ -89,6 +89,24 @@ extension StateReading {
   package func part(at path: DocumentPath) -> DocumentPart? {
     value[path: path].map { DocumentPart(value: $0, base: base(of: path), revision: revision) }
   }
+
+  /// The section of the text at a path, with a base that covers only that section.
+  package func section(_ name: String, at path: DocumentPath) throws(TextSections.LookupFailure) -> DocumentPart {
+    let text = TextSections(value[path: path]?.text ?? "")
+    let section = try text.section(named: name)
+    return DocumentPart(
+      value: .string(text.text(of: section)), base: base(of: path.scope(of: section)), revision: revision)
+  }
+}
+
+extension TextSections.LookupFailure {
+  /// The problem, and the names to choose from.
+  package func problem(with name: String) -> String {
+    let list = StateValue.array(names.map { StateValue($0) })
+    return isAmbiguous
+      ? "several sections are named \(StateValue(name)); use one of \(list)"
+      : "there is no section \(StateValue(name)); the text has \(list)"
+  }
 }
 
 extension StateAccess {
@@ -99,6 +117,29 @@ extension StateAccess {
     let operation = SwarmOperation<DocumentPart?>(
       runLocally: { swarm throws(SwarmError) in try await swarm.reading(of: name, at: nil)?.part(at: place) },
       request: { .get("state", key, query: [("path", path)]) },
+      decode: { .init(value: try DocumentPart.form.read($0)) }, timeout: .zero, isCancellable: false)
+    return try await connection.run(operation.nilIfNotFound())
+  }
+
+  /// Reads one section of a Markdown text, with its heading and subsections. Returns nil if it is absent.
+  ///
+  /// - Parameters:
+  ///   - key: the document's key.
+  ///   - section: a heading, such as "Setup", "## Setup" or "Install > Setup".
+  ///   - path: the text's place in the document.
+  /// - Throws: `.invalid` if several sections have that name.
+  public func read(_ key: String, section: String, path: String = "") async throws(SwarmError) -> DocumentPart? {
+    let name = try StateKey(checking: key)
+    let place = try DocumentPath(checking: path)
+    let operation = SwarmOperation<DocumentPart?>(
+      runLocally: { swarm throws(SwarmError) in
+        guard let reading = try await swarm.reading(of: name, at: nil) else { return nil }
+        do throws(TextSections.LookupFailure) { return try reading.section(section, at: place) } catch {
+          guard error.isAmbiguous else { return nil }
+          throw .invalid(field: "/section", error.problem(with: section))
+        }
+      },
+      request: { .get("state", key, query: [("path", path), ("section", section)]) },
       decode: { .init(value: try DocumentPart.form.read($0)) }, timeout: .zero, isCancellable: false)
     return try await connection.run(operation.nilIfNotFound())
   }

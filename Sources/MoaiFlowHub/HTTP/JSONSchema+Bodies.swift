@@ -23,13 +23,16 @@ extension JSONSchema {
   static let edit: StateValue = closed(
     [
       .text("op", of: DocumentEdit.names).required, .text("path"), .anything("value"), .anything("old"), .text("new"),
-      .text("from"), .init(name: "by", schema: ["type": "number"]),
-    ], forms: editForms)
+      .text("from"), .init(name: "by", schema: ["type": ["number", "string"]]),
+    ] + sectionFields, forms: editForms)
+
+  private static let sectionFields: [Field] = [.text("section"), .text("before"), .text("after")]
 
   private static let editForms = [
     form("op", ["set", "append", "insert"], needs: ["value"]), form("op", ["remove"], needs: ["path"]),
     form("op", ["increment"], needs: ["op"]), form("op", ["move"], needs: ["from", "path"]),
-    form("op", ["replace_text"], needs: ["old", "new"]),
+    form("op", ["replace_text"], needs: ["old", "new"]), form("op", ["remove"], needs: ["section"]),
+    form("op", ["move"], needs: ["section", "before"]), form("op", ["move"], needs: ["section", "after"]),
   ]
 
   /// An element of an MCP tool's `ops`, which is an operation or an edit.
@@ -37,7 +40,7 @@ extension JSONSchema {
     [
       .text("op").required, .number("by"), .anything("element"), .text("field"), .anything("value"), .text("path"),
       .anything("old"), .text("new"), .text("from"),
-    ], forms: (operation[forms]?.arrayValue ?? []) + editForms)
+    ] + sectionFields, forms: (operation[forms]?.arrayValue ?? []) + editForms)
 
   /// The fields that only a document write has.
   static let documentFields: [Field] =

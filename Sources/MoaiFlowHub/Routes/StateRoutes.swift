@@ -21,14 +21,16 @@ extension Route {
       return .json(page.json)
     },
     Route(
-      .get, "\(swarm)/state/{state_key}", "Read a key or one path of it, now or at a revision", needs: .read,
-      query: HubRequest.freshness.union(["at", "path"]),
+      .get, "\(swarm)/state/{state_key}", "Read a key, or one path or section of it, now or at a revision",
+      needs: .read,
+      query: HubRequest.freshness.union(["at", "path", "section"]),
       answers: ResponseSchema(
         statuses: [200, 304], fields: StateReading.answered + [.text("base"), .text("path")], isTagged: true)
     ) { request, hub in
       let key = try request.stateKey()
       let at = try request.query.reference("at")
-      let path = try request.query["path"].map { try DocumentPath(checking: $0) }
+      let section = request.query["section"]
+      let path = try request.query["path"].map { try DocumentPath(checking: $0) } ?? section.map { _ in .root }
       let swarm = try await hub.swarm(of: request)
       guard case .value(let reading) = try await hub.answer(.value(key, at: at), of: swarm, to: request) else {
         throw Problem.mismatch
@@ -38,7 +40,7 @@ extension Route {
       }
       // A past value never changes, so it needs no tag.
       return .json(
-        try reading.response(at: path),
+        try await reading.response(at: path, section: section),
         entityTag: at == nil ? EntityTag.text(reading.revision, reading.cursor.epoch) : nil)
     },
     Route(
@@ -289,9 +291,23 @@ extension Problem {
 }
 
 extension StateReading {
-  fileprivate func response(at path: DocumentPath?) throws(Problem) -> StateValue {
+  fileprivate func response(at path: DocumentPath?, section: String?) async throws(Problem) -> StateValue {
     guard let path else { return jsonWithBase }
     guard let part = part(at: path) else { throw Problem(.document(.unknownPath(key, path))) }
-    return json(of: part, at: path)
+    guard let section else { return json(of: part, at: path) }
+    guard let text = part.value.text else {
+      throw .invalid("/section", "applies to a text, not to \(part.value.kindName); give the text's path")
+    }
+    do {
+      let found = try await MergeLane.run(bytes: text.count) { () throws(TextSections.LookupFailure) in
+        try self.section(section, at: path)
+      }
+      return json(of: found, at: path)
+    } catch {
+      if error.isAmbiguous { throw .invalid("/section", error.problem(with: section)) }
+      var problem = Problem(.document(.unknownPath(key, path)))
+      problem.detail = "\(key): \(error.problem(with: section))"
+      throw problem
+    }
   }
 }

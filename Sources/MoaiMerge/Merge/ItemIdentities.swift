@@ -88,7 +88,7 @@ extension StateValue {
     return StateObject(ascending: own)
   }
 
-  var isContainer: Bool { objectValue != nil || arrayValue != nil }
+  package var isContainer: Bool { objectValue != nil || arrayValue != nil }
 }
 
 extension Likeness {

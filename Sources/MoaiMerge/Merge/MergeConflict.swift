@@ -105,6 +105,10 @@ extension MergeConflict: CustomStringConvertible {
     let other = agent?.description ?? "the other side"
     let problem =
       switch reason {
+      case .notFound where section != nil: "there is no section \(section ?? .null); the text has \(stored ?? [])"
+      case .notUnique where section != nil: "several sections are named \(section ?? .null); use one of \(stored ?? [])"
+      case .wrongType where section != nil:
+        "the section cannot move beside \(section ?? .null), which is inside it or has a deeper level"
       case .changed: base == nil ? "\(other) added a different value, which your base lacks" : "\(other) changed it too"
       case .sameChange: "\(other) made the same change, which would count only once"
       case .removed: isRemovedByStored ? "\(other) removed it" : "\(other) changed what this write removes"
@@ -122,6 +126,9 @@ extension MergeConflict: CustomStringConvertible {
       }
     return "\(place): \(problem)"
   }
+
+  /// The heading that an edit named, if that was its mistake. The stored value is then a list of other headings.
+  private var section: StateValue? { base?["section"] }
 
   private var isRemovedByStored: Bool { (stored?.encodedSize ?? 0) < (written?.encodedSize ?? 0) }
 }

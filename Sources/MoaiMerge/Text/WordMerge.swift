@@ -1,3 +1,5 @@
+package import MoaiCRDT
+
 /// Merges a line, or the lines of a paragraph, by words. Changes collide if they overlap or touch.
 struct WordMerge {
   enum Piece {
@@ -74,7 +76,7 @@ struct WordMerge {
   ///
   /// Chinese and Japanese have no spaces, so their clauses and punctuation marks count as words. So does the
   /// inside of a checkbox, because a tick is not part of the text after it.
-  private static func wordStarts(_ text: [UInt8]) -> [Int] {
+  fileprivate static func wordStarts(_ text: [UInt8]) -> [Int] {
     var starts = [0]
     func isInBox(_ index: Int) -> Bool {
       index > 0 && index + 1 < text.count && text[index - 1] == UInt8(ascii: "[")
@@ -96,5 +98,14 @@ struct WordMerge {
 
   private static func endsSentence(_ word: ArraySlice<UInt8>) -> Bool {
     word.last { !$0.isSpace }.map(".!?".utf8.contains) == true || wideMarks.contains { word.starts(with: $0) }
+  }
+}
+
+extension UTF8String {
+  /// The words as the merge counts them, each with the white space that follows it.
+  package var words: [UTF8String] {
+    let bytes = Array(string.utf8)
+    let starts = WordMerge.wordStarts(bytes)
+    return zip(starts, starts.dropFirst()).map { UTF8String(bytes: bytes[$0..<$1]) }
   }
 }

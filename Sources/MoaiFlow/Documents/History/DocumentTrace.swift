@@ -48,7 +48,7 @@ struct DocumentTrace {
 
   /// - Parameter patch: the entry's patch, or nil for a plain write.
   mutating func note(_ new: StateValue?, patch: DocumentPatch?, by author: KeyExplanation.Author) {
-    authorship.apply(patch ?? DocumentPatch(from: value, to: new), as: authors.count)
+    authorship.applyKeepingMovedParts(patch ?? DocumentPatch(from: value, to: new), as: authors.count)
     authors.append(author)
     value = new
   }

@@ -53,6 +53,9 @@ extension DocumentBase {
     /// The scope of a token that edits made from an ambiguous base. It covers all paths, and is as ambiguous as that base.
     static let ambiguousScope: UInt64 = 1
 
+    /// The scope of a `diff_base`. It covers edits at all paths, but no whole value, which could lack the diff.
+    static let diffScope: UInt64 = 0xFFFF_FFFF
+
     var isAmbiguous: Bool { isSent && scope == Token.ambiguousScope }
 
     /// Models must type a token, so its hashes are short.

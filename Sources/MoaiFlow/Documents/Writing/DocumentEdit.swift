@@ -2,8 +2,8 @@ import MoaiCRDT
 
 /// An operation at a path of a document (rule §4.16). See ``DocumentPath`` for the syntax of paths.
 ///
-/// Only ``set(_:to:old:)`` and ``remove(_:old:)`` can replace what another agent wrote, so only they need a base or the
-/// old value. With a base, an index means the item that you saw at that index.
+/// Only setting and removing can replace what another agent wrote, so only they need a base or the old
+/// value. With a base, an index means the item that you saw at that index.
 @nonexhaustive
 public enum DocumentEdit: Sendable, Hashable {
   /// Sets a field or an item, and creates missing objects on the way.
@@ -15,10 +15,12 @@ public enum DocumentEdit: Sendable, Hashable {
   case insert(StateValue, at: String)
   /// Removes a part, and then inserts it into a list or adds it as a new field.
   case move(from: String, to: String)
-  /// Adds to a number. An absent value counts as 0.
+  /// Adds to a number, or to a string with a decimal number or an ISO 8601 duration. An absent value counts as 0.
   case increment(String, by: StateValue = 1)
   /// Replaces a text that occurs exactly once in the string at the path.
   case replaceText(String, with: String, in: String = "")
+  /// Edits a section of the Markdown text at the path. Name it as "Setup", "## Setup" or "Install > Setup".
+  case section(String, SectionEdit, in: String = "")
 
   /// The most edits in one write.
   package static let limit = 1_000
@@ -29,7 +31,7 @@ extension DocumentEdit {
   var path: String {
     switch self {
     case .set(let path, _, _), .remove(let path, _), .append(_, let path), .insert(_, let path), .move(_, let path),
-      .increment(let path, _), .replaceText(_, _, let path):
+      .increment(let path, _), .replaceText(_, _, let path), .section(_, _, let path):
       path
     }
   }
@@ -46,8 +48,10 @@ extension DocumentEdit {
       case .move(let source, _): ["op": "move", "from": StateValue(source)]
       case .increment(_, let amount): ["op": "increment", "by": amount]
       case .replaceText(let old, let new, _): ["op": "replace_text", "old": StateValue(old), "new": StateValue(new)]
+      case .section(_, let edit, _): edit.fields
       }
     var object = WireFields(fields)
+    if case .section(let name, _, _) = self { object.add("section", text: name) }
     object.add("path", text: path)
     return object.json
   }
@@ -59,6 +63,10 @@ extension DocumentEdit {
       try WireObject(json, at: place, allowing: Set(names + ["op", "path"]))
     }
     let path = any.optional("path") == nil ? "" : try any.text("path").string
+    if any.optional("section") != nil {
+      self = .section(try any.text("section").string, try SectionEdit(json: json, at: place), in: path)
+      return
+    }
     switch try any.required("op").stringValue {
     case "set": self = .set(path, to: try fields("value", "old").required("value"), old: any.object["old"])
     case "remove": self = .remove(path, old: try fields("old").object["old"])
@@ -104,10 +112,11 @@ extension DocumentEdit {
         throw .invalid(field: "\(field)/path", "must be a place in the document that is outside the moved part")
       }
     case .increment(_, let amount):
-      guard amount.isNumber else { throw .invalid(field: "\(field)/by", "must be a number, not \(amount.kindName)") }
+      guard amount.isNumeric else { throw .invalid(field: "\(field)/by", "must be a number, not \(amount.kindName)") }
       try amount.checkAsDocument(field: "\(field)/by", bytes: valueBytes)
-    case .replaceText(let old, _, _):
+    case .section(_, .replaceText(let old, _), _), .replaceText(let old, _, _):
       guard !old.isEmpty else { throw .invalid(field: "\(field)/old", "must not be empty; use append to add text") }
+    case .section: break
     }
   }
 }

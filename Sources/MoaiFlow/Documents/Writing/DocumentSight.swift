@@ -84,8 +84,17 @@ extension DocumentWrite {
       case .edits(let edits):
         var runner = EditRunner(stored: stored, seen: sight.value, scope: sight.scope, merger: merger)
         try runner.run(edits, field: field)
+        var whole = merger
         merger = runner.merger
         value = runner.stored
+        // A conflict must not show the write's earlier edits as its base, because the swarm never stored those.
+        if runner.hasSeenAll, edits.count > 1, merger.hasConflictInText(absentFrom: sight.value) {
+          let merged = whole.merge(sight.value, stored, runner.seen)
+          if whole.conflictCount + whole.dropped.count > 0, edits.allSatisfy(\.isRepeatableByMerge) {
+            merger = whole
+            value = merged
+          }
+        }
         sent = runner.seen
         sight.scope = runner.scope
       }
@@ -119,7 +128,27 @@ extension DocumentWrite {
   }
 }
 
+extension DocumentEdit {
+  /// Whether merging its result loses nothing of it. Equal increments or appends would count once.
+  fileprivate var isRepeatableByMerge: Bool {
+    switch self {
+    case .set(_, _, nil), .remove(_, nil), .replaceText: true
+    case .section(_, .append, _): false
+    case .section(_, let edit, _): edit.old == nil
+    default: false
+    }
+  }
+}
+
 extension Merger {
+  /// Whether a conflict's base is a text that the value does not have at that path.
+  fileprivate func hasConflictInText(absentFrom value: StateValue?) -> Bool {
+    (conflicts + dropped).prefix(DocumentResult.conflictLimit).contains { finding in
+      guard let base = finding.item.base?.text, base.count > 0 else { return false }
+      return value?[path: finding.item.path]?.text?.offsets(of: base, limit: 1).isEmpty == true
+    }
+  }
+
   /// Reports what an edit replaces or removes in a value with a rejected edit.
   ///
   /// The merge cannot see this conflict: taking back a rejected `+1` looks like taking back another agent's. Parts
@@ -141,7 +170,7 @@ extension Merger {
   private func survivesRejection(_ change: DocumentChange) -> Bool {
     let segments = change.path.segments
     if (0...segments.count).contains(where: { rules.rule(at: Array(segments[..<$0])) == .last }) { return true }
-    if rules.rule(at: segments) == .sum { return change.new?.isNumber == true }
+    if rules.rule(at: segments) == .sum { return change.new?.isNumeric == true }
     return rules.isTyped(change.path) && change.old?.text != nil && change.new?.text != nil
   }
 

@@ -33,15 +33,26 @@ public struct DocumentWrite: Sendable, Hashable {
     return if case .value(let base)? = base?.kind { max(content, base.encodedSize) } else { content }
   }
 
+  private var replacesWholeValue: Bool {
+    guard case .edits(let edits) = content else { return true }
+    return edits.contains { if case .set("", _, nil) = $0 { true } else { false } }
+  }
+
   /// - Parameter field: where the write is in the request.
   func check(field: String, valueBytes: Int = SwarmLimits.maximumValueBytes) throws(SwarmError) {
     if case .value(let base)? = base?.kind { try base.checkAsDocument(field: "\(field)/base_value", bytes: valueBytes) }
+    if case .token(let token)? = base?.kind, token.scope == DocumentBase.Token.diffScope, replacesWholeValue {
+      throw .invalid(
+        field: "\(field)/base",
+        "is from a diff, which covers only edits of parts; for a whole value, pass the base of the value that you changed"
+      )
+    }
     switch content {
     case .value(let value):
       try value.checkAsDocument(field: "\(field)/merge", bytes: valueBytes)
       if case .token(let token)? = base?.kind, token.scope != nil, !token.isAmbiguous {
         throw .invalid(
-          field: "\(field)/base", "is from a read of one path; read the whole value, or write only at that path")
+          field: "\(field)/base", "is from a read of one path or section; read the whole value, or edit only that part")
       }
     case .edits(let edits):
       guard 1...DocumentEdit.limit ~= edits.count else {

@@ -19,6 +19,8 @@ struct EditRunner {
   private(set) var scope: UInt64?
   /// The value of ``seen`` before the edits that the stored value still lacks.
   private var unmerged: StateValue?
+  /// Whether ``seen`` has every edit so far.
+  private(set) var hasSeenAll = true
   private var work = 0
 
   init(stored: StateValue?, seen: StateValue?, scope: UInt64?, merger: Merger) {
@@ -42,8 +44,9 @@ struct EditRunner {
 
   private mutating func run(_ edit: DocumentEdit) {
     let paths = edit.paths
-    let isSeen = seen != nil && paths.allSatisfy(isInScope)
+    let isSeen = seen != nil && scopes(of: edit).allSatisfy(isInScope)
     let edited = isSeen ? try? apply(edit, to: seen, isChecked: false) : nil
+    hasSeenAll = hasSeenAll && edited != nil
     if isSeen, edit.shiftsItems, paths.contains(where: isItemThatWasRead) { scope = EditRunner.emptyScope }
     if isSeen, case .set(_, let value, nil) = edit, seen?[path: paths[0]] == value {
       return restate(value, at: paths[0])
@@ -75,8 +78,18 @@ struct EditRunner {
     stored = merger.merge(base, stored, seen)
   }
 
+  /// The parts that the author must have read for the edit to apply to ``seen``.
+  private mutating func scopes(of edit: DocumentEdit) -> [DocumentPath] {
+    guard scope != nil, case .section(let name, _, _) = edit, let text = seen?[path: edit.paths[0]]?.text,
+      let section = try? sections(of: text).section(named: name)
+    else { return edit.paths }
+    return [edit.paths[0].scope(of: section)]
+  }
+
   private func isInScope(_ path: DocumentPath) -> Bool {
-    guard let scope, scope != DocumentBase.Token.ambiguousScope else { return true }
+    guard let scope, scope != DocumentBase.Token.ambiguousScope, scope != DocumentBase.Token.diffScope else {
+      return true
+    }
     return (0...path.segments.count).contains { DocumentBase.Token.scope(of: path.prefix($0)) == scope }
   }
 
@@ -159,8 +172,36 @@ struct EditRunner {
       return target.replacing(with: try target.appending(value), in: root)
     case .increment(_, let amount): return target.replacing(with: try target.adding(amount), in: root)
     case .replaceText(let old, let new, _):
-      return target.replacing(with: try target.replacing(UTF8String(old), with: UTF8String(new)), in: root)
+      let text = try target.replacing(UTF8String(old), with: UTF8String(new), in: try target.text())
+      return target.replacing(with: .string(text), in: root)
+    case .section(let name, let edit, _):
+      return target.replacing(with: try apply(edit, toSection: name, of: target, isChecked: isChecked), in: root)
     }
+  }
+
+  /// The whole text after an edit of one section.
+  private mutating func apply(_ edit: SectionEdit, toSection name: String, of target: EditTarget, isChecked: Bool)
+    throws(EditFailure) -> StateValue?
+  {
+    let text = sections(of: try target.text())
+    let section = try target.section(named: name, of: text)
+    let edited = StateValue.string(try edit.applied(to: section, of: text, at: target))
+    guard isChecked, edit.isDestructive, edited != target.value else { return edited }
+    if let old = edit.old {
+      let base = StateValue.string(text.replacing(section, with: UTF8String(old)))
+      work += base.encodedSize
+      return merger.within(target.path, target.steps) { $0.merge(base, target.value, edited) }
+    }
+    let written: StateValue? = if case .set(let new, _) = edit { StateValue(new) } else { .none }
+    let side = merger.within(target.path, target.steps) {
+      $0.conflict(.unseen, .none, .string(text.text(of: section)), written, at: .lines(section.lines))
+    }
+    return side == .stored ? target.value : edited
+  }
+
+  private mutating func sections(of text: UTF8String) -> TextSections {
+    work += text.count / 8
+    return TextSections(text)
   }
 
   private mutating func target(_ path: DocumentPath, in root: StateValue?) throws(EditFailure) -> EditTarget {
@@ -217,36 +258,21 @@ struct EditRunner {
     var old: StateValue?
     var new: StateValue?
     switch edit {
-    case .replaceText(let wanted, let replacement, _):
+    case _ where failure.section != nil:
+      old = failure.section.map { ["section": StateValue($0.name)] }
+      found = failure.section.map { .array($0.alternatives.map { StateValue($0) }) }
+    case .replaceText(let wanted, let replacement, _), .section(_, .replaceText(let wanted, let replacement), _):
       guard let text = found?.text, failure.reason != .wrongType else { break }
       work += text.count
-      let lines = text.lines
-      let range = EditRunner.closestLines(to: UTF8String(wanted), in: lines)
-      found = range.isEmpty ? nil : .string(UTF8String(joining: lines[range]))
-      span = range.isEmpty ? .whole : .lines(range)
+      let passage = ClosestPassage(to: UTF8String(wanted), in: text)
+      found = passage.map { .string($0.text) }
+      span = passage.map { .lines($0.lines) } ?? .whole
       old = StateValue(wanted)
       new = StateValue(replacement)
     case .set(_, let value, _), .append(let value, _), .insert(let value, _), .increment(_, let value): new = value
-    case .remove, .move: break
+    case .remove, .move, .section: break
     }
     merger.within(failure.path, failure.steps) { _ = $0.conflict(failure.reason, old, found, new, at: span) }
-  }
-
-  /// The lines that share the most words with a text, which probably are what another agent made of it.
-  private static func closestLines(to wanted: UTF8String, in lines: [UTF8String]) -> Range<Int> {
-    func words(_ text: UTF8String) -> Set<UTF8String> {
-      Set(text.string.utf8.split { $0 <= 0x20 }.map { UTF8String(bytes: $0) })
-    }
-    let wantedWords = words(wanted)
-    let scores = lines.map { words($0).filter(wantedWords.contains).reduce(0) { $0 + $1.count } }
-    let length = min(wanted.lineCount, lines.count)
-    var score = scores.prefix(length).reduce(0, +)
-    var best = (score: score, start: 0)
-    for end in length..<lines.count {
-      score += scores[end] - scores[end - length]
-      if score > best.score { best = (score, end - length + 1) }
-    }
-    return best.score == 0 ? 0..<0 : best.start..<best.start + length
   }
 }
 
@@ -280,6 +306,7 @@ extension DocumentEdit {
   fileprivate var needsBase: Bool {
     switch self {
     case .set(_, _, let old), .remove(_, let old): old == nil
+    case .section(_, let edit, _): edit.isDestructive && edit.old == nil
     default: false
     }
   }

@@ -6,6 +6,8 @@ struct EditFailure: Error {
   /// The longest part of the path that exists.
   let path: DocumentPath
   let steps: [PathStep]
+  /// Set if a heading is the cause: its name, and the names that the edit could use instead.
+  var section: (name: String, alternatives: [String])?
 }
 
 /// The part that a path selects in a particular value.
@@ -99,6 +101,10 @@ extension EditTarget {
   /// The part after an increment. Integers stay exact, so an overflow is a failure.
   func adding(_ amount: StateValue) throws(EditFailure) -> StateValue {
     let number = value ?? 0
+    if (value ?? amount).text != nil {
+      guard let sum = NumericString.sum(number, adding: amount) else { throw failure(.wrongType) }
+      return sum
+    }
     if case .int(let left) = number, case .int(let right) = amount {
       guard case (let sum, false) = left.addingReportingOverflow(right) else { throw failure(.wrongType) }
       return .int(sum)
@@ -108,14 +114,19 @@ extension EditTarget {
     return sum
   }
 
-  /// The part after a replacement of text.
-  func replacing(_ old: UTF8String, with new: UTF8String) throws(EditFailure) -> StateValue {
+  /// The part as a text.
+  func text() throws(EditFailure) -> UTF8String {
     guard let text = value?.text else { throw failure(value == nil ? .notFound : .wrongType) }
+    return text
+  }
+
+  /// The part's text, or a section of it, after a replacement.
+  func replacing(_ old: UTF8String, with new: UTF8String, in text: UTF8String) throws(EditFailure) -> UTF8String {
     let offsets = text.offsets(of: old, limit: 2)
     guard offsets.count == 1 else { throw failure(offsets.isEmpty ? .notFound : .notUnique) }
     guard let result = [TextSplice(offset: offsets[0], old: old, new: new)].applied(to: text) else {
       throw failure(.notFound)
     }
-    return .string(result)
+    return result
   }
 }
