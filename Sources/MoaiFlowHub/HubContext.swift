@@ -30,6 +30,7 @@ final class HubContext: Sendable {
   let fastPathWorkers = FastPathWorkers()
   let mcpSessions: MCPSessions
   let catchUpHandles = CatchUpHandles()
+  let knownVersions = KnownVersions()
   let logger: Logger
   private let ready = Atomic(false)
   private let readyAt = Mutex(ContinuousClock.now)

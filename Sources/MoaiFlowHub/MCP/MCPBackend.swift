@@ -37,6 +37,7 @@ final class MCPBackend: Sendable {
   }
 
   var catchUpHandles: CatchUpHandles { hub.catchUpHandles }
+  var knownVersions: KnownVersions { hub.knownVersions }
 
   /// The last failure that a retry of the tool call might avoid.
   var transientProblem: Problem? { lastTransient.withLock { $0 } }

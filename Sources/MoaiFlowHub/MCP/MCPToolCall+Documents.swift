@@ -42,7 +42,8 @@ extension MCPToolCall {
 
   private static func isEdit(_ operation: StateValue) -> Bool {
     guard let name = operation["op"]?.stringValue else { return false }
-    return operation["path"] != nil || DocumentEdit.names.contains(name) && name != "increment" && name != "remove"
+    return operation["path"] != nil || operation["section"] != nil
+      || DocumentEdit.names.contains(name) && name != "increment" && name != "remove"
   }
 
   /// The released operations of maps and registers also have a meaning in a document.
@@ -68,8 +69,9 @@ extension MCPToolCall {
       failure.detail = failure.detail.replacing(/^\/edits/, with: "/ops").replacing(/^\/merge/, with: "/value")
       throw failure
     }
+    diffSource = (try? StateKey(key)).map { .write($0, base: document["base"].flatMap { DocumentBase($0.queryText) }) }
     guard includesValue else { return describing(response.removing("repeated")) }
-    noteShown(response, on: .write)
+    await noteShown(response, on: .write)
     return describing(response.setting("overwrote", to: []).removing("value_base"))
   }
 
@@ -97,6 +99,8 @@ extension MCPToolCall {
         "state_key": key, "revision": current?["revision"] ?? 0, "version": current?["version"] ?? 0, "changed": false,
       ]
     }
+    // The settlement can have dropped a part of the write, so the diff includes what it stored.
+    diffSource = key.stringValue.flatMap { try? StateKey($0) }.map { .settlement($0) }
     return describing((result ?? .empty).removing("overwrote").setting("cursor", to: response["cursor"] ?? .null))
   }
 
@@ -136,7 +140,7 @@ extension MCPToolCall {
     } else if let id = failure.notes["conflict_id"] {
       advice = """
         Nothing was written. To apply the rest of your write and keep the stored version of these parts, call \
-        state_update with conflict_id \(id) and settle "stored". To change those parts afterwards, read them first
+        state_update with conflict_id \(id) and settle "stored". To replace them with yours, settle "written"
         """
     }
     // `state_set` was released with this code and with the field `changed`.

@@ -13,14 +13,18 @@ extension MCPToolCall {
     if let name = take("field")?.stringValue { return try await getField(name) }
     let start = try fields.optionalInteger("start", in: 0...Int64(Int32.max)).map(Int.init)
     _ = take("start")
+    let isSection = arguments["section"] != nil
     // A call without these arguments keeps its released form, in which the text is JSON with the value in it.
-    let isPart = arguments["path"] != nil || start != nil
+    let isPart = arguments["path"] != nil || isSection || start != nil
     var reading = try await send()
     let value = reading["value"] ?? .null
     let room = budget.bytes - MCPToolCall.frameBytes
     let fits = value.visible.encodedSize <= room
     if start == nil, fits {
-      if reading["path"] ?? "" == "", arguments["at"] == nil { noteShown(reading, on: .read) }
+      if reading["path"] ?? "" == "", arguments["at"] == nil, !isSection, await noteShown(reading, on: .read) != nil {
+        // The released field `strategy` describes only writes without a base.
+        reading = reading.setting("merges", to: true)
+      }
       if value.stringValue?.utf8.contains(UInt8(ascii: "\n")) == true {
         plainText = isPart ? .only("value") : 2 * value.encodedSize <= room ? .also("value") : nil
       }
@@ -35,6 +39,8 @@ extension MCPToolCall {
     } else if isPart {
       return try page(of: value, from: start, in: reading, room: room)
     } else {
+      let headings = value.text.map { TextSections($0).headings } ?? []
+      if !headings.isEmpty { reading = reading.setting("sections", to: .array(headings.map { StateValue($0) })) }
       budget.whole = #"too large to show. Pass path "" to read it in parts, or a larger max_bytes"#
     }
     return reading

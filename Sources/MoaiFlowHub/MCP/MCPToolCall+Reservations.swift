@@ -33,6 +33,7 @@ extension MCPToolCall {
       arguments = cursor.map { arguments.setting("ack", to: StateValue($0)) } ?? arguments.removing("ack")
       if cursor == nil { warnings.append("the handle in ack has expired, so items that you have seen may repeat") }
     }
+    diffSource = .list("items")
     var response = try await send()
     if let cursor = response["cursor"]?.stringValue {
       response = response.setting("handle", to: StateValue(backend.catchUpHandles.handle(for: cursor, of: agent)))

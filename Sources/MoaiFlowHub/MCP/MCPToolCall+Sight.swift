@@ -5,13 +5,23 @@ import MoaiFlow
 // they show, and check `if_revision` against them.
 extension MCPToolCall {
   /// Notes that a response shows the model the whole value of its key, unless the value will be truncated.
-  func noteShown(_ response: StateObject, on occasion: ShownValues.Occasion) {
-    guard response["value"] != nil, StateValue.object(response).visible.encodedSize <= budget.bytes,
+  ///
+  /// - Returns: the base of that value, if it is a document.
+  @discardableResult
+  func noteShown(_ response: StateObject, on occasion: ShownValues.Occasion) async -> DocumentBase? {
+    guard response["value"] != nil,
       let key = response["state_key"]?.stringValue.flatMap({ try? StateKey($0) }),
       let revision = response["revision"]?.intValue
-    else { return }
+    else { return nil }
     let cursor = response["cursor"]?.stringValue.flatMap { Cursor($0)?.revision } ?? revision
-    backend.swarm.shownValues.note(key, at: revision...max(revision, cursor), to: agent, on: occasion)
+    let fits = StateValue.object(response).visible.encodedSize <= budget.bytes
+    if fits { backend.swarm.shownValues.note(key, at: revision...max(revision, cursor), to: agent, on: occasion) }
+    // A model may ignore the value in a write's response, unless that is the value that it sent.
+    guard occasion == .read ? fits : response["value"] == arguments["value"],
+      let base = await backend.swarm.retainVersion(of: key, at: revision)
+    else { return nil }
+    backend.knownVersions.note(revision, knownTo: reader(of: key))
+    return base
   }
 
   /// Refuses a whole value whose `if_revision` holds, but which lacks changes that the model may not have seen.

@@ -13,8 +13,10 @@ extension MCPToolCall {
     let overwrites = await overwrites(by: [.assign(try fields.required("value"))])
     try await refuseUnseenLosses(of: arguments)
     derive(await protecting(arguments))
-    let response = try await send()
-    noteShown(response, on: .write)
+    var response = try await send()
+    if let base = await noteShown(response, on: .write)?.text {
+      response = response.setting("base", to: StateValue(base))
+    }
     return reporting(overwrites, in: response)
   }
 
@@ -26,7 +28,7 @@ extension MCPToolCall {
     let overwrites = await overwrites(by: parsed)
     await warnOfUnseenLosses { StateValue.applying(parsed, to: $0) ?? $0 }
     let response = try await send()
-    noteShown(response, on: .write)
+    await noteShown(response, on: .write)
     return reporting(overwrites, in: response)
   }
 
@@ -67,8 +69,16 @@ extension MCPToolCall {
     return response.setting("overwrote", to: overwrites.overwrote)
   }
 
+  mutating func listKeys() async throws -> StateObject {
+    diffSource = .values
+    return try await send()
+  }
+
   /// The route's own byte limit does not count the fields around the changes.
   mutating func listChanges() async throws -> StateObject {
+    let isDiff = arguments["as"] == "diff"
+    if isDiff { arguments = arguments.setting("as", to: "delta") }
+    diffSource = .list("changes", since: sinceRevision, replacesValues: isDiff)
     arguments = arguments.setting("max_bytes", to: .int(Int64(budget.bytes - budget.bytes / 8)))
     return try await send()
   }

@@ -63,5 +63,10 @@ extension MCPToolCall {
     return (try? await presence.concerns(since: cursor).kinds.filter(wanted.contains)) ?? []
   }
 
+  mutating func waitForEvents() async throws -> StateObject {
+    diffSource = .list("events", since: sinceRevision)
+    return try await send()
+  }
+
   func ask() async throws -> StateObject { try await sendInterruptibly(awaiting: .answer) { $0["state"] == "open" } }
 }

@@ -16,6 +16,8 @@ struct MCPToolCall: Sendable {
   var warnings: [String] = []
   /// A string field of the response that the model gets as plain text, in a content block of its own.
   var plainText: PlainText?
+  /// Set by a handler whose response can show diffs.
+  var diffSource: DiffSource?
   private var derivedFrom: UInt64?
 
   enum PlainText {
@@ -35,6 +37,7 @@ struct MCPToolCall: Sendable {
   static func run(_ tool: MCPTool, with given: StateValue, on backend: MCPBackend) async -> StateObject {
     var call: MCPToolCall
     do { call = try MCPToolCall(tool, given, backend) } catch { return MCPFailure(invalid: error).result() }
+    call.confirmHandles()
     call.expandHandles()
     let (arguments, bytes) = (call.arguments, call.budget.bytes)
     let textWarning = tool.warning(of: arguments)
@@ -60,23 +63,32 @@ struct MCPToolCall: Sendable {
     let warnings = [response["warning"]?.stringValue, textWarning].compactMap(\.self) + call.warnings
     if !warnings.isEmpty { response = response.setting("warning", to: StateValue(warnings.joined(separator: "; "))) }
     if tool.reportsUnread, let unread = await call.unreadCounts() { response = response.setting("waiting", to: unread) }
-    let (content, text) = call.budget.fitting(response)
+    let content = await call.addingDiffs(to: call.budget.fitting(response).content)
     return StateObject.empty
-      .setting("content", to: .array(call.texts(of: content, json: text).map { ["type": "text", "text": $0] }))
+      .setting("content", to: .array(call.texts(of: content).map { ["type": "text", "text": $0] }))
       .setting("structuredContent", to: .object(content))
       .setting("isError", to: false)
   }
 
   /// The texts of the result's content blocks.
-  private func texts(of content: StateObject, json: String) -> [StateValue] {
+  private func texts(of content: StateObject) -> [StateValue] {
     switch plainText {
     case .only(let name):
       guard let text = content[name] else { break }
-      return [StateValue(JSONWriter.text(.object(content.removing(name)))), text]
-    case .also(let name): return [StateValue(json)] + [content[name]].compactMap(\.self)
+      return [MCPToolCall.json(content.removing(name)), text]
+    case .also(let name): return [MCPToolCall.json(content)] + [content[name]].compactMap(\.self)
     case nil: break
     }
-    return [StateValue(json)]
+    return [MCPToolCall.json(content)]
+  }
+
+  /// The JSON text with the bases first, because a model's next write needs one of them.
+  private static func json(_ content: StateObject) -> StateValue {
+    let names: [UTF8String] = ["base", "diff_base"]
+    let bases = StateObject(ascending: content.fields.filter { names.contains($0.name) })
+    let rest = names.reduce(content) { $0.removing($1) }
+    guard !bases.isEmpty, !rest.isEmpty else { return StateValue(JSONWriter.text(.object(content))) }
+    return StateValue("\(JSONWriter.text(.object(bases)).dropLast()),\(JSONWriter.text(.object(rest)).dropFirst())")
   }
 
   private init(_ tool: MCPTool, _ given: StateValue, _ backend: MCPBackend) throws(WireError) {

@@ -92,7 +92,7 @@ extension DocumentVersions {
 }
 
 extension RevisionReference {
-  var number: Revision {
+  package var number: Revision {
     switch self {
     case .revision(let revision): revision
     case .cursor(let cursor): cursor.revision

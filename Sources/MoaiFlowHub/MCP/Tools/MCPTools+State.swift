@@ -7,12 +7,13 @@ extension MCPTool {
     MCPTool(
       name: "state_get",
       description: """
-        Read a shared value or document, and the base for your next write. Pass path to read one part, such as \
-        "/todos/id=3". For a text, pass path "" to get it only once, as plain text.
+        Read a shared value, and the base for your next write. Pass path ("/todos/id=3") or section (a \
+        heading) to read one part. For a whole text, pass path "". Do not read twice: your later writes and \
+        wait return every change in diff.
         """,
       method: .get, path: "state/{state_key}", effect: .reads,
       arguments: [
-        stateKey, text("path"), number("start", about: "The first line or list item, to read a long one in parts."),
+        stateKey, text("path"), text("section"), number("start", about: "The first line or item to read."),
         text("field"), revision("at", about: "Read the value as it was at this revision."),
         flag("schema", about: "Read the key's JSON Schema instead."),
       ], isCore: true, alwaysReturned: ["state_key"],
@@ -21,13 +22,13 @@ extension MCPTool {
       name: "state_list",
       description: "List the keys of shared values. To get the values too, set include to \"value\".",
       method: .get, path: "state", effect: .reads, arguments: [text("prefix"), text("include", ["value"])] + paging,
-      list: List(field: "keys", rest: .after("state_key"))),
+      list: List(field: "keys", rest: .after("state_key")), handler: { try await $0.listKeys() }),
     MCPTool(
       name: "state_set",
       description: """
-        Create or rewrite a whole shared value. For a small change, use state_update. Pass the base from your last \
-        state_get or write: your edit is then merged with other agents' edits at any depth, or refused with the exact \
-        conflict. Without base, you may overwrite their changes (listed in overwrote).
+        Create a shared value, or send a whole new version with the base of your last state_get or write. It is then \
+        merged with other agents' edits, or refused with the exact conflict. Without base, it replaces them. For a \
+        small change, use state_update.
         """,
       method: .put, path: "state/{state_key}", effect: .destroys,
       arguments: [
@@ -42,15 +43,14 @@ extension MCPTool {
     MCPTool(
       name: "state_update",
       description: """
-        Edit a shared document (JSON or text) without sending all of it. The ops below keep other agents' edits, and \
-        apply together. Others may not: check overwrote. \
-        These need no read: {"op":"replace_text","path":"/notes","old":"text that occurs once","new":"…"}, \
-        {"op":"append","path":"/log","value":…} for a list or text, {"op":"insert","path":"/todos/id=3","value":…} \
-        before an item, {"op":"move","from":"/a/2","path":"/a/0"}, {"op":"increment","path":"/n","by":1}. \
-        {"op":"set","path":"/a/b","value":…} and {"op":"remove","path":…} need "old" (the value you saw) or base, \
-        unless the path is new. Omit path if the whole value is a text. For a counter key: \
-        {"op":"increment","by":1}. For a set key: \
-        {"op":"add","element":"x"}, or "remove".
+        Edit a shared document (JSON or text). Ops apply together, and merge with others' edits. \
+        These need no base: {"op":"replace_text","path":"/notes","old":"occurs once","new":"…"}, \
+        {"op":"append","path":"/log","value":…}, {"op":"insert","path":"/todos/id=3","value":…} before an item, \
+        {"op":"move","from":"/a/2","path":"/a/0"}, {"op":"increment","path":"/n","by":1}. \
+        {"op":"set","path":"/a/b","value":…} and "remove" need base, or "old", unless the path is new. \
+        Omit path for a text key. In Markdown, add "section":"HEADING" to append, set or remove, or use \
+        {"op":"move","section":"A","before":"B"} (or "after"). After reading a diff, \
+        pass diff_base as base. Sets take {"op":"add","element":"x"} or "remove".
         """,
       method: .post, path: "state/{state_key}/ops", effect: .adds,
       arguments: [
@@ -69,14 +69,13 @@ extension MCPTool {
     MCPTool(
       name: "state_changes",
       description: """
-        List the shared keys that have changed since your previous call. If the result has a next field, there are \
-        more pages: call again with that value as since.
+        List the shared keys that changed since your last call. If the result has next, call again with that as since.
         """,
       method: .get, path: "changes", effect: .reads,
       arguments: [
         cursor("since").described(as: "\"0\" at first. Later, the handle field of your previous result.").required,
         text("prefix"),
-        text("as", ["value", "delta"]).described(as: "Return each whole value, or only what changed in it."),
+        text("as", ["value", "delta", "diff"]).described(as: "diff is shortest: only the changes, with authors."),
       ],
       list: List(field: "changes", rest: .taken(nil)), whole: "use state_get to see a value in full",
       handler: { try await $0.listChanges() }),

@@ -1,0 +1,85 @@
+import MoaiCRDT
+import MoaiFlow
+import Synchronization
+
+/// The last version of each document that this hub has shown to an agent in full, directly or through diffs.
+///
+/// A diff starts there. Losing a record only costs a longer diff, or one without a `diff_base`.
+final class KnownVersions: Sendable {
+  struct Reader: Hashable {
+    let epoch: Epoch
+    let agent: AgentID
+    let key: StateKey
+  }
+
+  struct Record {
+    /// The version that the agent has certainly received.
+    var known: Revision?
+    /// The version that it has if its last `wait`, `catch_up` or `state_changes` arrived, and that response's handle.
+    var unconfirmed: (revision: Revision, handle: String)?
+    /// Its last writes whose responses had a complete diff.
+    var writes: [Revision] = []
+  }
+
+  private struct Receipt: Hashable {
+    let epoch: Epoch
+    let agent: AgentID
+    let handle: String
+  }
+
+  private struct Generation {
+    var records: [Reader: Record] = [:]
+    /// The keys that each response has left unconfirmed.
+    var responses: [Receipt: [StateKey]] = [:]
+  }
+
+  /// The entries in each of two generations. When the newer one is full, the older one is dropped.
+  private static let generationLimit = 16_384
+  private static let writeLimit = 4
+
+  private let generations = Mutex((newer: Generation(), older: Generation()))
+
+  subscript(reader: Reader) -> Record {
+    generations.withLock { $0.newer.records[reader] ?? $0.older.records[reader] ?? Record() }
+  }
+
+  func note(_ revision: Revision, knownTo reader: Reader, isWrite: Bool = false) {
+    update(reader) { record in
+      record.known = max(record.known ?? 0, revision)
+      if record.unconfirmed?.revision ?? 0 <= revision { record.unconfirmed = nil }
+      if isWrite { record.writes = record.writes.suffix(KnownVersions.writeLimit - 1) + [revision] }
+    }
+  }
+
+  /// Notes a version that counts as known once the agent passes the handle. Until then, a retry must get it again.
+  func note(_ revision: Revision, sentTo reader: Reader, under handle: String) {
+    update(reader) { $0.unconfirmed = (revision, handle) }
+    let receipt = Receipt(epoch: reader.epoch, agent: reader.agent, handle: handle)
+    generations.withLock { generations in
+      guard generations.newer.responses[receipt]?.contains(reader.key) != true else { return }
+      generations.newer.responses[receipt, default: []].append(reader.key)
+    }
+  }
+
+  /// Notes that the response with this handle has arrived.
+  func confirm(_ handle: String, by agent: AgentID, in epoch: Epoch) {
+    let receipt = Receipt(epoch: epoch, agent: agent, handle: handle)
+    let keys = generations.withLock {
+      ($0.newer.responses.removeValue(forKey: receipt) ?? []) + ($0.older.responses.removeValue(forKey: receipt) ?? [])
+    }
+    for reader in keys.map({ Reader(epoch: epoch, agent: agent, key: $0) }) {
+      if let sent = self[reader].unconfirmed, sent.handle == handle { note(sent.revision, knownTo: reader) }
+    }
+  }
+
+  private func update(_ reader: Reader, _ change: (inout Record) -> Void) {
+    generations.withLock { generations in
+      var record = generations.newer.records[reader] ?? generations.older.records[reader] ?? Record()
+      change(&record)
+      if generations.newer.records.count + generations.newer.responses.count >= KnownVersions.generationLimit {
+        generations.older = exchange(&generations.newer, with: Generation())
+      }
+      generations.newer.records[reader] = record
+    }
+  }
+}

@@ -1,0 +1,182 @@
+"""The tools show what other agents changed, and a `diff_base` never removes what its agent has not seen."""
+
+import contextlib
+import itertools
+import json
+import os
+import random
+
+import pytest
+from mcp_stdio import Server
+from real_hub import RealHub
+
+SWARM_NUMBERS = itertools.count()
+FILLER = "These words stay as they are. " * 40
+TEXT = f"# Runbook\n\n## Deploy\n\n{FILLER}Wait ten minutes. {FILLER}\n\n## Rollback\n\n- Revert.\n"
+DIFF = {"as": "diff"}
+
+
+@pytest.fixture(scope="module")
+def hub():
+    with contextlib.closing(RealHub()) as started:
+        yield started
+
+
+@pytest.fixture
+def team(hub):
+    """The tools of three agents."""
+
+    def tools(server):
+        def call(tool, fails=False, **arguments):
+            result = server.ask("tools/call", name=tool, arguments=arguments)
+            assert fails is None or result["isError"] == fails, (tool, arguments, result)
+            first = json.loads(result["content"][0]["text"])
+            assert "base" not in first or next(iter(first)) == "base"
+            return result.get("structuredContent", first)
+
+        return call
+
+    swarm = f"swarm-{next(SWARM_NUMBERS)}"
+    command = [os.environ["MOAI_FLOW"], "mcp", "--hub", f"http://127.0.0.1:{hub.port}", "--swarm", swarm, "--agent"]
+    with contextlib.closing(hub.client) as client, contextlib.ExitStack() as stack:
+        client.create_swarm(swarm)
+        servers = [Server([*command, name]) for name in ("ann", "bob", "cid")]
+        for server in servers:
+            stack.callback(server.end)
+        yield list(map(tools, servers))
+
+
+def edit(agent, *ops, **arguments):
+    return agent("state_update", state_key="doc", ops=list(ops), **arguments)
+
+
+def test_all_four_tools_show_the_changed_phrase_with_its_author(team):
+    ann, bob, _ = team
+    created = ann("state_set", state_key="doc", value=TEXT)
+    news = ann("catch_up")
+    edit(bob, {"op": "replace_text", "old": "ten", "new": "five"})
+    shown = [
+        ann("state_changes", since=created["cursor"], **DIFF)["changes"][0],
+        ann("state_changes", since=created["cursor"])["changes"][0],
+        ann("wait", since=created["cursor"], key="doc")["events"][0],
+        ann("catch_up", ack=news["handle"])["items"][0],
+        ann("state_set", state_key="doc", value=TEXT + "- Tell the team.\n", base=created["base"]),
+    ]
+    for result in shown:
+        assert result["diff"] == [{
+            "agent_id": "bob", "line": 5, "section": "## Deploy", "was_yours": True,
+            "old": "they are. Wait ten minutes. These words ", "new": "they are. Wait five minutes. These words "}]
+        assert "diff_base" in result
+    assert "delta" not in shown[0] and "delta" in shown[1]
+
+
+def test_changes_to_the_readers_parts_come_first_and_moves_are_short(team):
+    ann, bob, cid = team
+    bob("state_set", state_key="doc", value={"todos": [{"id": 1, "title": "a"}], "text": TEXT})
+    ann("state_get", state_key="doc")
+    edit(ann, {"op": "append", "path": "/todos", "value": {"id": 2, "title": "b"}})
+    edit(bob, {"op": "move", "path": "/text", "section": "Rollback", "before": "Deploy"})
+    edit(cid, {"op": "set", "path": "/todos/id=2/title", "old": "b", "value": "c"})
+    first, *rest = edit(ann, {"op": "increment", "path": "/n"})["diff"]
+    assert first == {"agent_id": "cid", "path": "/todos/id=2/title", "old": "b", "new": "c", "was_yours": True}
+    assert [(change["agent_id"], "moved" in change) for change in rest] == [("bob", True)]
+    assert len(json.dumps(rest)) < 400
+
+
+def test_a_diff_is_repeated_until_its_handle_is_passed(team):
+    ann, bob, _ = team
+    start = ann("state_set", state_key="doc", value={"log": []})["cursor"]
+    edit(bob, {"op": "append", "path": "/log", "value": "one"})
+    for _ in range(2):
+        result = ann("wait", since=start, key="doc")
+        assert [change["new"] for change in result["events"][0]["diff"]] == [["one"]]
+    edit(bob, {"op": "append", "path": "/log", "value": "two"})
+    event = ann("wait", since=result["handle"], key="doc")["events"][0]
+    assert [change["new"] for change in event["diff"]] == [["two"]]
+
+
+def test_a_diff_base_allows_edits_of_parts_but_no_whole_value(team):
+    ann, bob, _ = team
+    base = ann("state_set", state_key="doc", value={"title": "a", "log": []})["base"]
+    edit(bob, {"op": "set", "path": "/title", "old": "a", "value": "b"})
+    merged = edit(ann, {"op": "append", "path": "/log", "value": 1}, base=base)
+    retitle = {"op": "set", "path": "/title", "value": "c"}
+    edit(ann, retitle, base=merged["base"], fails=True)
+    after = edit(ann, retitle, base=merged["diff_base"])
+    for token in (merged["diff_base"], after["base"]):
+        assert "from a diff" in ann("state_set", state_key="doc", value={}, base=token, fails=True)["detail"]
+        edit(ann, {"op": "set", "value": {}}, base=token, fails=True)
+    assert ann("state_get", state_key="doc")["value"] == {"title": "c", "log": [1]}
+
+
+def test_there_is_no_diff_base_for_a_reader_who_lacks_a_part(team):
+    ann, bob, cid = team
+    created = ann("state_set", state_key="doc", value=TEXT)
+    section = cid("state_get", state_key="doc", section="Rollback")
+    assert section["value"] == "## Rollback\n\n- Revert.\n"
+    edit(bob, {"op": "append", "section": "Deploy", "value": "Check the logs."})
+    append = {"op": "append", "section": "Rollback", "value": "- Retry."}
+    for result in (
+        cid("state_changes", since=created["cursor"], **DIFF)["changes"][0], edit(cid, append, base=section["base"])
+    ):
+        assert result["diff"] and "diff_base" not in result
+    edit(bob, {"op": "append", "value": FILLER * 30})
+    result = edit(ann, append)
+    assert result["diff_left_out"] == 1 and "diff_base" not in result and len(json.dumps(result)) < 2_048
+
+
+def test_a_write_without_a_base_is_in_the_diff(team):
+    ann, bob, _ = team
+    start = ann("state_set", state_key="doc", value=TEXT)["cursor"]
+    bob("state_set", state_key="doc", value=TEXT + "- Retry.\n")
+    (change,) = ann("state_changes", since=start, **DIFF)["changes"][0]["diff"]
+    assert (change["agent_id"], change["new"]) == ("bob", "- Retry.\n")
+
+
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 8))])
+def test_agents_that_know_a_list_only_from_diffs_lose_no_item(team, seed):
+    """Each agent replaces the whole list with the items that it has been shown, and loses some responses."""
+    dice = random.Random(seed)
+    start = team[0]("state_set", state_key="doc", value={"items": []})["cursor"]
+    minds = [{"items": [], "base": agent("state_get", state_key="doc")["base"], "since": start} for agent in team]
+    written = set()
+
+    def take_in(mind, result):
+        if "diff_base" in result:
+            parts = [change.get("new", []) for change in result.get("diff", [])]
+            added = [item for part in parts for item in (part if isinstance(part, list) else [part])]
+            mind["items"] += [item for item in dict.fromkeys(added) if item not in mind["items"]]
+        mind["base"] = result.get("diff_base", result.get("base", mind["base"]))
+
+    for step in range(60):
+        agent, mind = dice.choice(list(zip(team, minds, strict=True)))
+        if dice.random() < 0.5:
+            items = [*mind["items"], f"item {step}"]
+            result = edit(agent, {"op": "set", "path": "/items", "value": items}, base=mind["base"], fails=None)
+            if "code" not in result:
+                mind["items"] = items
+                written.add(items[-1])
+                take_in(mind, result)
+        else:
+            page = agent("state_changes", since=mind["since"], **DIFF)
+            if dice.random() < 0.7:
+                mind["since"] = page["handle"]
+                for change in page["changes"]:
+                    take_in(mind, change)
+    assert len(written) > 10
+    assert sorted(team[0]("state_get", state_key="doc")["value"]["items"]) == sorted(written)
+
+
+def test_no_change_is_shown_twice(team):
+    ann, bob, _ = team
+    start = bob("state_set", state_key="doc", value={"log": []})["cursor"]
+    ann("state_list", include="value")
+    edit(bob, {"op": "append", "path": "/log", "value": "one"})
+    waited = ann("wait", since=start, key="doc")
+    assert "diff_base" in waited["events"][0]
+    written = edit(ann, {"op": "increment", "path": "/n"})
+    assert "diff" not in written and "diff_base" not in written
+    ann("wait", since=waited["handle"], key="other", wait_ms=1)
+    edit(bob, {"op": "append", "path": "/log", "value": "two"})
+    written = edit(ann, {"op": "increment", "path": "/n"})
+    assert [change["new"] for change in written["diff"]] == [["two"]] and "diff_base" in written
