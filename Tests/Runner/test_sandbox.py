@@ -273,6 +273,16 @@ class ClientHome(SandboxTest):
         self.assertEqual([json.loads(self.show("seen")), self.stored(".credentials.json")], [self.login("new")] * 2)
 
     @pytest.mark.slow
+    def test_the_users_failed_refresh_does_not_replace_good_tokens(self):
+        runner = self.start_client(f"""touch $T/started; await failed; file=~/.claude/.credentials.json
+            echo '{json.dumps(self.login("new"))}' > $file.draft; mv $file.draft $file; touch done""")
+        self.wait_for("started")
+        self.save(".credentials.json", self.login(""))
+        (self.shared / "failed").touch()
+        self.finish(runner)
+        self.assertEqual(self.stored(".credentials.json"), self.login("new"))
+
+    @pytest.mark.slow
     def test_a_link_in_place_of_the_login_is_not_followed(self):
         self.save("other.json", self.login("other"))
         self.finish(self.start_client(f"touch new; ln -sf {self.folder}/other.json ~/.claude/.credentials.json"))

@@ -29,6 +29,7 @@ struct ClientAgent: AgentDriver {
       let home = ClientHome(for: login, in: sandbox, checkout: turn.folder)
       try home.prepare(&commands.grants, arguments: choice.text, allowedServers: localTurn.allowedServers)
       sharedLogin = home.makeSharedLogin()
+      commands.grants.login = sharedLogin
     }
     defer { do { try sharedLogin?.end() } catch { commands.log?.add(.note, "The login was not saved: \(error)") } }
     var exchange = Exchange(
@@ -36,12 +37,12 @@ struct ClientAgent: AgentDriver {
       stall: settings.stall, log: commands.log, takesMessages: turn.takesMessages)
     var ending: TurnEnding
     do {
-      try sharedLogin?.begin(stop: commands.stop)
+      try sharedLogin?.begin()
       let command = settings.wrapping(exchange.dialogue.command)
       let result = try commands.run(
         command, in: turn.folder, as: "agent", pipes: exchange.pipes.clientEnds, timeout: turn.timeout
       ) {
-        sharedLogin?.step(hasResponse: exchange.dialogue.state.hasResponse)
+        sharedLogin?.step()
         return exchange.step()
       }
       exchange.drain()

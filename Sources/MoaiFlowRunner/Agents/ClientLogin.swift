@@ -12,11 +12,16 @@ struct ClientLogin {
     let folder: String
   }
 
+  private static let googlePrefixes = ["CLOUD_ML_", "CLOUDSDK_", "GCLOUD_", "GOOGLE_", "VERTEX_"]
   private static let clouds = [
     Cloud(name: "Amazon Bedrock", variable: "CLAUDE_CODE_USE_BEDROCK", prefixes: ["AWS_"], folder: ".aws"),
+    Cloud(name: "Amazon Bedrock", variable: "CLAUDE_CODE_USE_MANTLE", prefixes: ["AWS_"], folder: ".aws"),
+    Cloud(name: "AWS", variable: "CLAUDE_CODE_USE_ANTHROPIC_AWS", prefixes: ["AWS_"], folder: ".aws"),
     Cloud(
-      name: "Google Vertex AI", variable: "CLAUDE_CODE_USE_VERTEX",
-      prefixes: ["CLOUD_ML_", "CLOUDSDK_", "GCLOUD_", "GOOGLE_", "VERTEX_"], folder: ".config/gcloud"),
+      name: "Google Vertex AI", variable: "CLAUDE_CODE_USE_VERTEX", prefixes: googlePrefixes, folder: ".config/gcloud"),
+    Cloud(
+      name: "Google Cloud", variable: "CLAUDE_CODE_USE_ANTHROPIC_GOOGLE_CLOUD", prefixes: googlePrefixes,
+      folder: ".config/gcloud"),
     Cloud(name: "Microsoft Foundry", variable: "CLAUDE_CODE_USE_FOUNDRY", prefixes: ["AZURE_"], folder: ".azure"),
   ]
 
@@ -27,7 +32,7 @@ struct ClientLogin {
   private(set) var environment: [String: String]
   private var isClaude: Bool { kind == .claude }
 
-  var format: SharedLogin.Format { isClaude ? .claude : .codex }
+  var format: LoginFormat { isClaude ? .claude : .codex }
   var claudeSettings: StateValue { isClaude ? SmallFile.json("\(folder)/settings.json") ?? .null : .null }
   var claudeStateFile: String { "\(environment["CLAUDE_CONFIG_DIR"] ?? environment["HOME"] ?? "")/.claude.json" }
   var codexSettings: TOMLSettings { TOMLSettings(SmallFile.text("\(folder)/config.toml") ?? "") }

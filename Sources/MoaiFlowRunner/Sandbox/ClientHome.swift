@@ -33,7 +33,9 @@ struct ClientHome {
   }
 
   /// The folder is a mount point, so a command cannot redirect the runner's writes by replacing it with a link.
-  func makeSharedLogin() -> SharedLogin { SharedLogin(login.format, userFolder: login.folder, privateFolder: folder) }
+  func makeSharedLogin() -> SharedLogin {
+    SharedLogin(LoginCopy(login.format, userFolder: login.folder, privateFolder: folder))
+  }
 
   /// Writes the settings, and allows the files and servers that they name.
   ///

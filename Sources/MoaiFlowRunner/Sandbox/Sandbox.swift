@@ -21,6 +21,8 @@ struct Sandbox: Sendable {
     /// Variables that pass the filter.
     var variables: Set<String> = []
     var hub: HubGateway?
+    /// The login whose refreshes the proxy coordinates.
+    var login: SharedLogin?
   }
 
   /// The paths of `moai-flow`, the sockets and the project's git objects inside the sandbox.
@@ -121,7 +123,9 @@ struct Sandbox: Sendable {
     let replaced = Set(grants.proxyVariables.keys.map { $0.lowercased() })
     let proxyVariables = userEnvironment.filter { !replaced.contains($0.key.lowercased()) }
       .merging(grants.proxyVariables) { $1 }
-    let proxy = WebProxy(allowed: endpoints.union(grants.endpoints), environment: proxyVariables, onRefusal: onRefusal)
+    let proxy = WebProxy(
+      allowed: endpoints.union(grants.endpoints), environment: proxyVariables, login: grants.login, onRefusal: onRefusal
+    )
     let network = try SandboxNetwork(in: checkout + ".net", proxy: proxy, hub: grants.hub)
     var variables = AgentEnvironment.filter(environment, for: .command, passing: passed + grants.variables)
       .filter { passed.contains($0.key) || !Sandbox.namesHiddenPlace($0.key) }

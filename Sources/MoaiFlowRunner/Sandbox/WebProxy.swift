@@ -7,11 +7,12 @@ struct WebProxy: Sendable {
   let allowed: Set<Endpoint>
   /// The user's variables, which may name another proxy.
   let environment: [String: String]
+  let login: SharedLogin?
   let onRefusal: @Sendable (String) -> Void
 
   func serve(_ client: Connection) {
-    guard var head = client.readHead(), case let isTunnel = head.method == "CONNECT",
-      let endpoint = isTunnel
+    guard let head = client.readHead(),
+      let endpoint = head.method == "CONNECT"
         ? Endpoint(head.target) : head.target.hasPrefix("http://") ? Endpoint(url: head.target) : nil
     else { return client.respond(400, "Bad Request") }
     let addresses = endpoint.addresses
@@ -24,6 +25,15 @@ struct WebProxy: Sendable {
       onRefusal(text)
       return client.respond(403, text)
     }
+    guard let login else { return forward(head, from: client, to: endpoint, at: addresses) }
+    login.admit(client, to: endpoint) { forward(head, from: client, to: endpoint, at: addresses) }
+  }
+
+  private func forward(
+    _ head: RelayedHead, from client: Connection, to endpoint: Endpoint, at addresses: [SocketAddress]
+  ) {
+    let isTunnel = head.method == "CONNECT"
+    var head = head
     // The client's next request may be for another host, so a connection serves only one.
     head.headers =
       head.headers.filter { !$0.name.hasPrefix("proxy-") && $0.name != "connection" }

@@ -31,7 +31,7 @@ MAIL_TOOL = {
 
 def access_token(lifetime: int) -> str:
     account = {"chatgpt_plan_type": "plus", "chatgpt_account_id": "shop", "chatgpt_user_id": "ann"}
-    claims = {"exp": int(time.time()) + lifetime, "https://api.openai.com/auth": account}
+    claims = {"exp": int(time.time()) + lifetime, "jti": str(time.time_ns()), "https://api.openai.com/auth": account}
     return f"e30.{base64.urlsafe_b64encode(json.dumps(claims).encode()).decode().rstrip('=')}.dummy"
 
 
@@ -49,10 +49,14 @@ class Accounts(ThreadingHTTPServer):
         self.expired_token = access_token(-60)
         self.is_offline = False
         self.is_token_server_down = False
+        # While this is cleared, a successful refresh has spent its token, but gets no response.
+        self.may_respond = threading.Event()
+        self.may_respond.set()
         self.refresh_token = "refresh-0"
         # The refresh tokens that clients have sent, and the methods that they have called on the connected app.
         self.refreshes: list[str] = []
         self.app_calls: list[str] = []
+        self.rejections = 0
         self.authority = machine.root / "authority.pem"
         names = ",".join(f"DNS:{host}" for host in HOSTS)
         create = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
@@ -127,6 +131,7 @@ class Handler(mock_model.Handler):
         if path.endswith("/token"):
             self.refresh(json.loads(body)["refresh_token"])
         elif is_expired:
+            self.server.rejections += 1
             self.send_json(401, {"type": "error", "error": {"type": "authentication_error", "message": "Expired"}})
         elif path.endswith("/mcp"):
             self.serve_app(json.loads(body))
@@ -140,6 +145,7 @@ class Handler(mock_model.Handler):
         if token != self.server.refresh_token:
             return self.send_json(400, {"error": "invalid_grant"})
         self.server.refresh_token = f"refresh-{len(self.server.refreshes)}"
+        self.server.may_respond.wait(60)
         fresh = access_token(7200)
         tokens = {"access_token": fresh, "id_token": fresh, "refresh_token": self.server.refresh_token}
         self.send_json(200, tokens | {"expires_in": 7200, "scope": "user:inference user:profile"})
