@@ -309,6 +309,24 @@ extension ClaudeDialogue {
     #expect(claude.state.ending == .finished)
   }
 
+  @Test(arguments: [("cat x.py", true), ("ls x.py | xargs python3", false)])
+  func aCommandIsJudgedByItsTextAndNotByItsSummary(command: String, isAllowed: Bool) throws {
+    var codex = try startedCodex()
+    try codex.receive(
+      lines:
+        #"{"id": 1, "method": "item/commandExecution/requestApproval", "params": {"command": "\#(command)", "commandActions": [{"type": "read"}]}}"#
+    )
+    #expect(codex.lastSent.contains("accept") == isAllowed)
+    var editing = turn
+    editing.permissions = .edit
+    var agent = ACPDialogue(editing, choice: try AgentChoice("acp:a", option: ""), model: nil, serverEnvironment: [:])
+    try agent.receive(
+      lines:
+        #"{"id": 1, "method": "session/request_permission", "params": {"toolCall": {"kind": "read", "rawInput": {"command": "\#(command)"}}}}"#
+    )
+    #expect(agent.state.entries.contains { $0.kind == .denied } != isAllowed)
+  }
+
   @Test(
     "an ACP agent's requests are answered by the permissions",
     arguments: [

@@ -1,5 +1,6 @@
 import MoaiCRDT
 package import MoaiFlow
+import MoaiFlowWorkspace
 
 /// Drives an agent through version 1 of the Agent Client Protocol, without its file and terminal capabilities.
 package struct ACPDialogue: Dialogue {
@@ -211,14 +212,19 @@ package struct ACPDialogue: Dialogue {
       let path = location.at("path").string
       return !path.split(separator: "/").contains("..") && (!path.hasPrefix("/") || path.hasPrefix(turn.folder + "/"))
     }
+    // The kind and the title are the agent's summary. A command is judged by its text, whatever they say.
+    let command = call.at("rawInput", "command")
+    let script = command.stringValue ?? command.elements.map { ShellWord.quoted($0.string) }.joined(separator: " ")
     return switch call.at("kind").string {
     case _ where turn.permissions == .all: true
+    case "fetch", "switch_mode": false
+    // An editor tool can name its operation in `command`, but it then also names a file.
+    case let kind where kind == "execute" || !command.isNull && call.at("rawInput", "path").isNull:
+      turn.mayRunCommands || ReadingCommand.isReading(script, in: turn.folder)
     case "read", "search", "think": true
     case "edit", "delete", "move": turn.permissions != .read && isInClone
-    case "execute": turn.permissions == .run
-    case "fetch", "switch_mode": false
     // The protocol does not say which server a tool belongs to, but agents put its name into the title.
-    default: turn.permissions == .run || call.at("title").string.contains("swarm")
+    default: turn.permissions == .run || !turn.toolServer.isEmpty && call.at("title").string.contains("swarm")
     }
   }
 

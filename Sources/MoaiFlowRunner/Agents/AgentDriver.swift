@@ -8,6 +8,12 @@ protocol AgentDriver: Sendable {
   func run(_ turn: AgentTurn, with commands: CommandRunner) throws -> TurnResult
 }
 
+extension AgentChoice {
+  func driver(_ settings: AgentSettings) -> any AgentDriver {
+    kind == .command ? ShellAgent(command: text, settings: settings) : ClientAgent(choice: self, settings: settings)
+  }
+}
+
 /// One prompt for an agent, and the conditions under which the agent answers it.
 package struct AgentTurn: Sendable {
   package var prompt: String
@@ -40,12 +46,15 @@ package struct AgentTurn: Sendable {
   /// Whether the agent receives the messages that people send to its run.
   var takesMessages = true
 
+  /// A reviewer may run commands where the runner's sandbox keeps them from writing.
+  var mayRunCommands: Bool { permissions == .run || permissions == .all || permissions == .read && isSandboxed }
+
   package init(prompt: String, folder: String) { (self.prompt, self.folder) = (prompt, folder) }
 }
 
 /// The actions that an agent may take without asking. The runner denies every other request.
 package enum Permissions: String, CaseIterable, Sendable {
-  /// Read files. Reviewers get this.
+  /// Read files. In the runner's sandbox, also run commands on a read-only clone. Reviewers get this.
   case read
   /// Also edit files in the clone.
   case edit

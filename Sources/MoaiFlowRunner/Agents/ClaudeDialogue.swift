@@ -27,7 +27,7 @@ package struct ClaudeDialogue: Dialogue {
     hasRefreshableLogin = turn.hasRefreshableLogin
     // In the names of its tools, Claude Code replaces other characters of a server's name.
     var tools = (["swarm"] + turn.allowedServers).map { "mcp__" + $0.replacing(/[^A-Za-z0-9_-]/, with: "_") }
-    if turn.permissions == .run || turn.permissions == .all { tools.append("Bash") }
+    if turn.mayRunCommands { tools.append("Bash") }
     if turn.permissions == .all { tools += ["WebFetch", "WebSearch"] }
     let isSandboxed = hasSandbox && turn.permissions != .all
     // The project's hooks would register a second agent, and release its tasks when the session ends.
@@ -49,8 +49,8 @@ package struct ClaudeDialogue: Dialogue {
       "--strict-mcp-config", "--mcp-config=\(JSONWriter.text(["mcpServers": servers]))",
     ]
     if let file = turn.serverFile { command.append("--mcp-config=\(file)") }
-    // The user's allow rules would otherwise let a reviewer edit files and run commands.
-    if turn.permissions == .read { command.append("--tools=Read,Grep,Glob") }
+    // The user's allow rules would otherwise give a reviewer further tools.
+    if turn.permissions == .read { command.append("--tools=Read,Grep,Glob" + (turn.mayRunCommands ? ",Bash" : "")) }
     if let id = turn.conversation?.id { command.append("--resume=\(id)") }
     if let text = turn.localInstructions { command.append("--append-system-prompt=\(text)") }
     if let model { command.append("--model=\(model)") }

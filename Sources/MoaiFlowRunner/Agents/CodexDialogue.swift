@@ -151,8 +151,8 @@ package struct CodexDialogue: Dialogue {
     let sandbox: StateValue =
       turn.isSandboxed || turn.permissions == .all
       ? "danger-full-access" : turn.permissions == .read ? "read-only" : "workspace-write"
-    // With "untrusted", Codex asks before each command. The runner's sandbox alone would leave a reviewer the network.
-    let asks = turn.permissions == .edit || turn.permissions == .read && turn.isSandboxed
+    // With "untrusted", Codex asks before each command.
+    let asks = turn.permissions == .edit
     var fields = StateObject.empty.setting("cwd", to: StateValue(turn.folder)).setting("sandbox", to: sandbox)
       .setting("approvalPolicy", to: asks ? "untrusted" : "never")
     if !servers.isEmpty {
@@ -188,10 +188,7 @@ package struct CodexDialogue: Dialogue {
       state.respond(to: id, with: ["decision": "accept"])
     // Codex has no other tool for reading. A reason means that it wants to leave its sandbox.
     case "item/commandExecution/requestApproval"
-    where parameters.at("reason").isNull && !parameters.at("commandActions").elements.isEmpty
-      && parameters.at("commandActions").elements.allSatisfy({
-        ["read", "listFiles", "search"].contains($0.at("type"))
-      }):
+    where parameters.at("reason").isNull && ReadingCommand.isReading(parameters.at("command").string, in: turn.folder):
       state.respond(to: id, with: ["decision": "accept"])
     case "item/commandExecution/requestApproval", "item/fileChange/requestApproval":
       state.add(.denied, parameters.at("command").stringValue ?? "a change outside the clone")

@@ -14,9 +14,7 @@ final class AgentAccount: Sendable {
     var agents = settings.agents
     // A reviewer of another kind would not know the model.
     if !agents.choices.contains(where: { $0.name == choice.name }) { agents.model = nil }
-    driver =
-      choice.kind == .command
-      ? ShellAgent(command: choice.text, settings: agents) : ClientAgent(choice: choice, settings: agents)
+    driver = choice.driver(agents)
     pause = SharedPause(account: choice.accountKey, length: settings.pause, reader: reader)
   }
 
