@@ -1,6 +1,7 @@
 """Editable installs, commit hooks, submodules, Git LFS and partial clones, with and without the sandbox."""
 
 import sys
+from pathlib import Path
 
 import pytest
 from runner import TARGET, WRITE_FILE, RunnerTest
@@ -100,6 +101,29 @@ class OrdinaryProjects(RunnerTest):
         self.work(WRITE_FILE, check=check)
         self.assertEqual(self.git(self.project, "diff", "--name-only", "HEAD", TARGET), "one.txt")
         self.assertIn("outer.txt in the submodule lib", self.work("echo x | tee a.txt lib/outer.txt", status=1))
+
+    @pytest.mark.slow
+    def test_work_in_a_submodule_that_is_not_checked_out_is_kept(self):
+        commit = self.git(self.project, "rev-parse", "HEAD")
+        self.git(self.project, "update-index", "--add", "--cacheinfo", f"160000,{commit},lib")
+        self.git(self.project, "commit", "-qm", "Add a submodule")
+        output = self.work("echo x | tee a.txt lib/new.txt", status=1)
+        self.assertIn("new.txt in the submodule lib", output)
+        self.assertEqual(len(list(self.home.glob(".local/state/moai-flow/runner/*/kept/*/lib/new.txt"))), 1)
+        move = "git update-index --cacheinfo 160000,$(git rev-parse HEAD),lib"
+        self.assertIn("the commit in the submodule lib", self.work(f"{WRITE_FILE}; {move}", status=1))
+        # Files from the setup and a clean checkout are no changes, and the next task does not get them.
+        self.work(WRITE_FILE, "--setup", "touch lib/built")
+        self.work(f"[ ! -e lib/built ] && git clone -q . lib && git -C lib checkout -q {commit} && touch two.txt")
+        self.work('[ -z "$(ls -A lib)" ] && touch three.txt')
+
+    @pytest.mark.slow
+    def test_changes_to_files_that_are_never_committed_are_saved_and_reported(self):
+        write(self.project / ".env", "A=1\n")
+        self.work(f"{WRITE_FILE}; echo B=2 | tee -a .env made", "--copy", ".env", "--setup", "touch made other")
+        (warning,) = self.report()["warnings"]
+        self.assertIn("Changes to .env, made do not land", warning)
+        self.assertEqual((Path(warning.partition(" saved in ")[2]) / ".env").read_text(), "A=1\nB=2\n")
 
     @pytest.mark.slow
     def test_large_files_are_checked_out_stored_and_uploaded(self):

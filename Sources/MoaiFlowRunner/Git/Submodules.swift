@@ -39,7 +39,7 @@ struct Submodules: Sendable {
 
   func contains(_ path: String) -> Bool { uninitialized.contains(path) || all.contains { $0.path == path } }
 
-  private static func links(in tree: String, below outer: String, using git: Git) throws(WorkspaceError) -> [String:
+  static func links(in tree: String, below outer: String, using git: Git) throws(WorkspaceError) -> [String:
     ObjectID]
   {
     let entries = try git.output(["ls-tree", "-r", "-d", "-z", tree]).fields.filter { $0.hasPrefix("160000 commit ") }
@@ -50,7 +50,7 @@ struct Submodules: Sendable {
     ) { $1 }
   }
 
-  private func git(for submodule: Submodule, in checkout: Checkout) -> Git? {
+  func git(for submodule: Submodule, in checkout: Checkout) -> Git? {
     var git = checkout.git
     git.folder = PathName.of(submodule.path, in: checkout.folder)
     git.environment["GIT_WORK_TREE"] = git.folder
@@ -62,7 +62,7 @@ struct Submodules: Sendable {
 
   func populate(_ checkout: Checkout, at tree: ObjectID, cleaning: [String]?, isSandboxed: Bool) throws(WorkspaceError)
   {
-    guard !all.isEmpty else { return }
+    guard !all.isEmpty || cleaning != nil else { return }
     var commits = try Submodules.links(in: tree, below: "", using: checkout.git)
     for submodule in all {
       guard let commit = commits[submodule.path], let git = git(for: submodule, in: checkout),
@@ -85,19 +85,11 @@ struct Submodules: Sendable {
         "\(isSandboxed ? submodule.objectsInSandbox : submodule.objects)\n".utf8, to: own + "/objects/info/alternates")
       try PrivateFiles.write(SmallFile.read(index, limit: .max - 1) ?? [], to: own + "/index")
     }
-  }
-
-  /// A commit of the project cannot hold these changes, so landing the rest would lose them.
-  func requireUnchanged(in checkout: Checkout) throws(WorkspaceError) {
-    for submodule in all {
-      guard let git = git(for: submodule, in: checkout), FileKind(at: git.folder + "/.git") != .none,
-        let path = try git.output([
-          "ls-files", "-z", "--modified", "--others", "--exclude-standard", "--exclude=__pycache__", "--exclude=*.o",
-        ]).fields.first
-      else { continue }
-      throw WorkspaceError(
-        .refused,
-        "the agent changed \(path.harmless) in the submodule \(submodule.path), which needs a run in that repository")
+    // `git clean` leaves the folder of a submodule alone.
+    for path in commits.keys where cleaning != nil && !all.contains(where: { $0.path == path }) {
+      let folder = PathName.of(path, in: checkout.folder)
+      guard PrivateFiles.isInside(folder + "/.git", of: checkout.folder) else { continue }
+      for name in PrivateFiles.names(in: folder) { try PrivateFiles.remove(PathName.of(name, in: folder)) }
     }
   }
 }

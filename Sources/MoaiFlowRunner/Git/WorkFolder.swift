@@ -68,7 +68,7 @@ struct WorkFolder: Sendable {
     do {
       guard var record else { throw WorkspaceError(.system, "\(recordFile) is damaged") }
       record.base = actualBase(insteadOf: record.base)
-      try project.submodules.requireUnchanged(in: checkout)
+      try project.submodules.requireUnchanged(in: checkout, since: record)
       for path in merge?.conflicts ?? [] { stageIfKept(path) }
       let snapshot = WorkSnapshot(folder: self, record: record)
       let tree = try snapshot.writeTree()

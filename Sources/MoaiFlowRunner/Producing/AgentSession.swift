@@ -6,6 +6,8 @@ struct AgentSession: Sendable {
   let folder: WorkFolder
   /// The ``Assignment/instructions`` of the agent's last turn. Nil before its first turn.
   private(set) var instructions: String?
+  /// Names the agent's changes that cannot be a part of its commit.
+  private(set) var leftOutWarning: String?
   private let attempt: Attempt
   private let lease: Lease
   private var call: AgentCall
@@ -57,6 +59,7 @@ struct AgentSession: Sendable {
   }
 
   mutating func save() async throws -> Work {
+    await keepLeftOutFiles()
     guard
       let work = try await onThread({ [folder, merge] in try folder.save(note: "waiting to land", resolving: merge) })
     else {
@@ -65,6 +68,12 @@ struct AgentSession: Sendable {
     }
     if work.unresolved.isEmpty { merge = nil }
     return work
+  }
+
+  /// A failure here must not cost the work itself.
+  mutating func keepLeftOutFiles() async {
+    guard let warning = try? await onThread({ [folder] in try folder.keepLeftOutFiles() }) else { return }
+    leftOutWarning = "\(attempt.title): \(warning)"
   }
 
   mutating func settle() async throws { try await call.settle(stop: attempt.stop) }

@@ -77,6 +77,7 @@ struct Production {
       stored = nil
     case .updating(let merge): try await session.update(to: merge)
     case .closing(let note):
+      await session.keepLeftOutFiles()
       _ = try await onThread { try folder.save(note: note) }
       folder.close()
     case .reporting(let outcome): try await report(outcome)
@@ -178,6 +179,10 @@ struct Production {
       try await task.flush(attempt.log.record.cost, to: attempt.state)
     } catch {
       problem = error
+    }
+    if let warning = session.leftOutWarning {
+      attempt.progress.note(warning, tone: .warning)
+      try? await context.run.update { if $0.warnings.count < RunnerLimits.listLength { $0.warnings.append(warning) } }
     }
     // The task's next attempt starts a new conversation, and reads the notes.
     let isUpToDate = stored?.submission.state == .finished && !attempt.log.hasWaitingMessages

@@ -65,6 +65,11 @@ struct CopiedFiles: Sendable {
     }
   }
 
+  /// The copies in a checkout that differ from the user's files.
+  func changedPaths(in folder: String) -> [String] {
+    files.filter { SmallFile.read(PathName.of($0.path, in: folder), limit: $0.bytes.count) != $0.bytes }.map(\.path)
+  }
+
   func remove(from folder: String) {
     for path in paths.map({ PathName.of($0, in: folder) }) where PrivateFiles.isInside(path, of: folder) {
       unlink(path)

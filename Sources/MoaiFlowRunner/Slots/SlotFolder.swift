@@ -92,11 +92,13 @@ package struct SlotFolder: Sendable {
     return try logs.newLog(named: "\(getpid())")
   }
 
+  func keptPath(named name: String) -> String { PathName.of(name.replacing("/", with: "-"), in: keptFolder) }
+
   /// Moves a folder out of its slot, and returns its new path. The runner never deletes it.
   func keep(_ folder: String, as name: String) throws(WorkspaceError) -> String {
     try PrivateFiles.makeFolder(keptFolder)
     let suffix = String(UInt32.random(in: 0...UInt32.max), radix: 16)
-    let kept = PathName.of("\(name.replacing("/", with: "-"))-\(suffix)", in: keptFolder)
+    let kept = keptPath(named: "\(name)-\(suffix)")
     guard rename(folder, kept) == 0 else { throw WorkspaceError("cannot move \(folder) to \(kept)", code: errno) }
     return kept
   }
