@@ -52,4 +52,10 @@ import Testing
     let replaced = changes(("test_x.py", Self.python, "def test_b():\n    assert 2\n"), ("latest.py", "assert 1", ""))
     #expect(replaced.findings == ["Removed 1 test from test_x.py: test_a"] && !replaced.hasFallen)
   }
+
+  @Test(arguments: [
+    ("a_test.go", "func TestMain(m *testing.M) {}\nfunc testData() {}"), ("a.test.js", "function testData() {}"),
+    ("test_a.py", "@pytest.fixture\ndef test_client(): pass"),
+  ])
+  func aHelperIsNotATest(path: String, source: String) { #expect(TestCensus(source.utf8, path: path).tests.isEmpty) }
 }

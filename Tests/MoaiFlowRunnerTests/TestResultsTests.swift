@@ -113,9 +113,44 @@ import Testing
 
   @Test(arguments: [
     ("3 passed, 1 skipped in 1s", false), ("4 passed in 1s", false), ("2 passed, 1 skipped in 1s", true),
-    ("9 passed, 2 skipped in 1s", true), ("", true), ("[9 bytes omitted]\n1 passed in 1s", false),
+    ("9 passed, 2 skipped in 1s", true), ("", true), ("[9 bytes omitted]\n1 passed in 1s", true),
+    ("3 passed, 1 skipped, 1 deselected in 1s", true), ("ok  \tshop/a\t0.1s", true),
+    ("FAILED a.py::test_new\n1 failed, 3 passed, 1 skipped in 1s", true),
   ])
   func fewerPassesOrMoreSkipsAreWeaker(text: String, isWeaker: Bool) {
-    #expect(read(text).isWeaker(than: read("3 passed, 1 skipped in 1s")) == isWeaker)
+    #expect((read(text).weakness(comparedTo: read("3 passed, 1 skipped in 1s")) != nil) == isWeaker)
+  }
+
+  @Test func addedTestsMustPassToo() {
+    #expect(read("4 passed in 1s").weakness(comparedTo: read("3 passed in 1s"), added: 1) == nil)
+    #expect(read("4 passed in 1s").weakness(comparedTo: read("3 passed in 1s"), added: 2) != nil)
+  }
+
+  @Test func aTestThatAlreadyFailedIsNoFinding() {
+    #expect(read("not ok 1 - a").weakness(comparedTo: read("not ok 1 - a")) == nil)
+  }
+
+  @Test func onlyTheLastAttemptOfARepeatedCTestCounts() {
+    let results = read(
+      """
+      1/3 Test #1: flaky ............................***Failed    0.00 sec
+          Test #1: flaky ............................   Passed    0.00 sec
+          Test #2: late .............................   Passed    0.00 sec
+      2/3 Test #2: late .............................Subprocess aborted***Exception:   0.00 sec
+          Test #3: steady ...........................   Passed    0.00 sec
+      3/3 Test #3: steady ...........................   Passed    0.00 sec
+      """)
+    #expect(results.counts == TestCounts(passed: 2) && results.failures == ["late"])
+  }
+
+  @Test func aCTestThatAnotherReplacesIsNamed() {
+    let before = read("1/1 Test #1: old ....   Passed    0.00 sec")
+    #expect(before.weakness(comparedTo: before, added: 3) == nil)
+    #expect(read("1/1 Test #1: new ....   Passed    0.00 sec").weakness(comparedTo: before)?.hasSuffix("old") == true)
+  }
+
+  @Test(arguments: [".sss.", "a (A.a) ... ok\nb (A.b) ... ok"])
+  func skippedSubtestsDoNotCancelPassedTests(progress: String) {
+    #expect(read("\(progress)\n-----\nRan 3 tests in 0.0s\nOK (skipped=3)").counts == TestCounts(passed: 2, skipped: 3))
   }
 }

@@ -6,7 +6,7 @@ import MoaiFlowWorkspace
 /// A client's summary of a command leaves parts out. For example, Codex calls `ls | xargs python3` a listing.
 package enum ReadingCommand {
   /// No option makes these programs write a file or start another program.
-  private static let programs: Set = ["cat", "grep", "head", "ls", "nl", "pwd", "tail", "wc"]
+  private static let programs: Set = ["cat", "cd", "grep", "head", "ls", "nl", "pwd", "tail", "wc"]
 
   /// - Parameter folder: the clone, whose programs the agent can change.
   package static func isReading(_ script: String, in folder: String) -> Bool {

@@ -26,6 +26,9 @@ final class CheckResults: Sendable {
     set { state.withLock { $0.confirmed = newValue } }
   }
 
+  /// Whether a recent check has printed counts of its tests.
+  var hasCounts: Bool { state.withLock { $0.runs.contains { $0.run.tests.counts != nil } } }
+
   func latestRun(on commit: ObjectID) -> CheckRun? { state.withLock { $0.runs.last { $0.commit == commit }?.run } }
 
   func isRunning(on commit: ObjectID) -> Bool { state.withLock { $0.running.contains(commit) } }

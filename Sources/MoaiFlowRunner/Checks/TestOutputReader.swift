@@ -21,6 +21,13 @@ struct TestOutputReader {
     }
   }
 
+  private struct ProgramResult {
+    enum Outcome { case passed, skipped, failed }
+
+    let name: String
+    let outcome: Outcome
+  }
+
   private static let failureLimit = 1_000
 
   private var counts: TestCounts?
@@ -28,6 +35,11 @@ struct TestOutputReader {
   private var failingTests: [String] = []
   private var failingFiles: [String] = []
   private var firstFailureLine: Int?
+  /// The last result of each test in each run of CTest, which can repeat tests. Nil before its first result.
+  private var programs: [String: ProgramResult]?
+  private var programRun = 0
+  /// The passed tests that unittest has shown one by one since its last summary.
+  private var shownPasses = 0
   private var isInFirstTraceback = false
   private var isTruncated = false
   private var index = 0
@@ -35,6 +47,17 @@ struct TestOutputReader {
 
   var results: TestResults {
     var results = TestResults()
+    var counts = counts
+    var failingTests = failingTests
+    if let programs {
+      func names(_ outcome: ProgramResult.Outcome) -> [String] {
+        programs.values.filter { $0.outcome == outcome }.map(\.name).sorted()
+      }
+      counts = TestCounts(
+        passed: (counts?.passed ?? 0) + names(.passed).count, skipped: (counts?.skipped ?? 0) + names(.skipped).count)
+      failingTests += Set(names(.failed)).sorted().prefix(TestOutputReader.failureLimit)
+      results.passedPrograms = Set(names(.passed))
+    }
     results.counts = isTruncated ? nil : counts ?? passedPackages.map { TestCounts(passed: $0, unit: .package) }
     results.failures = failingTests.isEmpty ? failingFiles : failingTests
     results.firstFailureLine = firstFailureLine
@@ -87,13 +110,15 @@ struct TestOutputReader {
     if ["FAILED", "ERROR"].contains(line[0]), line[1].contains("::") || line[1].hasSuffix(".py") {
       fail(test: line.text(from: 1).components(separatedBy: " - ")[0])
     }
+    // With `-v`, a second attempt shows its result.
+    if line[1] == "PASSED" { failingTests.removeAll { $0 == line[0] } }
     let start = line[0].hasPrefix("=") ? 1 : 0
     guard TestOutputReader.number(line[start]) != nil || line[start] == "no",
       let end = line.words.firstIndex(of: "in"), line[end + 1].first?.isNumber == true,
       line.count("passed", "failed", "skipped", "xfailed", "xpassed", "error", "errors", "deselected") > 0
         || line.text(from: start).hasPrefix("no tests ran")
     else { return }
-    add(passed: line.count("passed", "xpassed"), skipped: line.count("skipped", "xfailed"))
+    add(passed: line.count("passed", "xpassed"), skipped: line.count("skipped", "xfailed", "deselected"))
   }
 
   /// `FAIL: test_b (test_a.Cart.test_b)`, and `OK (skipped=1)` after `Ran 3 tests in 0.001s`.
@@ -109,6 +134,8 @@ struct TestOutputReader {
       // Python 3.11 added the test's name to its class.
       fail(test: place.hasSuffix(line[1]) ? place : place.isEmpty ? line[1] : "\(place).\(line[1])")
     }
+    if line.words.count == 1, line.raw.allSatisfy(".sxuEF".contains) { shownPasses += line.raw.count { $0 == "." } }
+    if line.words.suffix(2) == ["...", "ok"] { shownPasses += 1 }
     guard previous[0] == "Ran", previous[2].hasPrefix("test"), let total = TestOutputReader.number(previous[1]),
       ["OK", "FAILED", "NO"].contains(line[0])
     else { return }
@@ -119,7 +146,9 @@ struct TestOutputReader {
       guard parts.count == 2, let count = TestOutputReader.number(parts[1]) else { continue }
       if ["skipped", "expected failures"].contains(parts[0]) { skipped += count } else { failed += count }
     }
-    add(passed: max(0, total - skipped - failed), skipped: skipped)
+    // Subtests and whole classes count as skipped or failed, but not in the total. The difference is then too small.
+    add(passed: max(total - skipped - failed, min(total, shownPasses)), skipped: skipped)
+    shownPasses = 0
   }
 
   /// `not ok 1 - name` and `# pass 2` in the TAP format, or `✖ name (0.4ms)` and `ℹ pass 2` in the spec format.
@@ -169,7 +198,7 @@ struct TestOutputReader {
   /// `---- cart::adds stdout ----` and `test result: ok. 2 passed; 0 failed; 1 ignored`.
   private mutating func readCargo(_ line: Line) {
     if line[0] == "test", line[1] == "result:" {
-      add(passed: line.count("passed"), skipped: line.count("ignored"))
+      add(passed: line.count("passed"), skipped: line.count("ignored", "filtered"))
     } else if line[0] == "test", line.words.suffix(2) == ["...", "FAILED"] {
       let name = line.words.dropFirst().dropLast(2).joined(separator: " ")
       fail(test: name.components(separatedBy: " - should panic")[0], isExplained: false)
@@ -182,12 +211,15 @@ struct TestOutputReader {
   private mutating func readXCTest(_ line: Line) {
     guard line[0] == "Test", line[1] == "Case", case let parts = line.raw.split(separator: "'"), parts.count == 3
     else { return }
+    let name = parts[1].trimmingCharacters(in: CharacterSet(charactersIn: "-[]"))
     switch parts[2].split(separator: " ").first {
-    case "passed": add(passed: 1)
+    case "passed":
+      add(passed: 1)
+      failingTests.removeAll { $0 == name }
     case "skipped": add(skipped: 1)
     case "failed":
       firstFailureLine = firstFailureLine ?? max(0, index - 1)
-      fail(test: parts[1].trimmingCharacters(in: CharacterSet(charactersIn: "-[]")))
+      fail(test: name)
     default: break
     }
   }
@@ -207,16 +239,20 @@ struct TestOutputReader {
     }
   }
 
-  /// `2/4 Test #2: name ......***Failed    0.00 sec`.
+  /// `2/4 Test #2: name ......***Failed    0.00 sec`. Of a repeated test's lines, only one starts with `2/4`.
   private mutating func readCTest(_ line: Line) {
-    guard line[1] == "Test", line[2].hasPrefix("#"), line.words.last == "sec" else { return }
-    let parts = line.text(from: 3).components(separatedBy: "***")
-    if parts.count == 1 {
-      add(passed: 1)
-    } else if parts[1].hasPrefix("Skipped") || parts[1].contains("(Disabled)") {
-      add(skipped: 1)
-    } else {
-      fail(test: parts[0].trimmingCharacters(in: CharacterSet(charactersIn: ". ")))
-    }
+    if line[0] == "Test", line[1] == "project" { programRun += 1 }
+    let start = line[0] == "Test" ? 0 : 1
+    guard line[start] == "Test", line[start + 1].hasPrefix("#"), line.words.last == "sec" else { return }
+    let text = line.words.dropFirst(start + 2).dropLast(2).joined(separator: " ")
+    // An aborted test has its reason between the dots and the stars.
+    let label = text.components(separatedBy: "***")[0].components(separatedBy: " ..")[0].replacing(
+      /\ Passed$/, with: "")
+    let isSkipped = text.contains("***Skipped") || text.contains("(Disabled)")
+    let outcome: ProgramResult.Outcome = !text.contains("***") ? .passed : isSkipped ? .skipped : .failed
+    if outcome == .failed { firstFailureLine = firstFailureLine ?? index }
+    if programs == nil { programs = [:] }
+    programs?["\(programRun) \(line[start + 1])"] = ProgramResult(
+      name: label.trimmingCharacters(in: CharacterSet(charactersIn: ". ")), outcome: outcome)
   }
 }

@@ -6,7 +6,7 @@ package struct TestCounts: Equatable, Sendable, CustomStringConvertible {
   package enum Unit: String, Sendable { case test, package }
 
   package var passed: Int
-  /// Includes expected failures and tests that are marked as to do.
+  /// Includes expected failures, tests that are marked as to do, and tests that a filter excludes.
   package var skipped: Int
   package var unit: Unit
 
@@ -27,7 +27,9 @@ package struct TestResults: Equatable, Sendable {
 
   /// The sum over all test tools that the check ran.
   package var counts: TestCounts?
-  /// The failing tests. If a tool names none, these are the failing files or packages.
+  /// The names of CTest's passed tests. Each may be a program with many tests of its own. Nil for other tools.
+  package var passedPrograms: Set<String>?
+  /// The tests whose last attempt failed. If a tool names none, these are the failing files or packages.
   package var failures: [String] = []
   /// The index of the line that starts to explain the first failure.
   package var firstFailureLine: Int?
@@ -42,13 +44,29 @@ package struct TestResults: Equatable, Sendable {
     self = reader.results
   }
 
-  /// Whether these results prove less than earlier ones. Results that have disappeared count as zero passed tests.
-  package func isWeaker(than earlier: TestResults) -> Bool {
-    guard let before = earlier.counts, !isTruncated else { return false }
-    guard let counts else { return before.passed > 0 }
-    guard counts.unit == before.unit else { return false }
+  /// Says how the results of a passing check prove less than earlier ones. Nil if they do not.
+  ///
+  /// - Parameter added: how many more tests the source files have now.
+  package func weakness(comparedTo earlier: TestResults, added: Int = 0) -> String? {
+    var new = TestResults()
+    new.failures = failures.filter { !earlier.failures.contains($0) }
+    if !new.failures.isEmpty { return "The check passes, but its output names failing tests: \(new.failureList)" }
+    guard let before = earlier.counts else { return nil }
+    let comparison = "The check proves less with this work (\(summary)) than without it (\(earlier.summary))"
+    guard let counts, counts.unit == before.unit else {
+      return before.passed > 0 && counts?.unit != .test ? comparison : nil
+    }
     // A failing run may have stopped before it reached the skipped tests.
-    return counts.passed < before.passed || counts.skipped > before.skipped && earlier.failures.isEmpty
+    if counts.passed < before.passed || counts.skipped > before.skipped && earlier.failures.isEmpty {
+      return comparison
+    }
+    if let lost = earlier.passedPrograms?.subtracting(passedPrograms ?? []), !lost.isEmpty {
+      return
+        "The check proves less with this work, because it no longer runs \(lost.sorted().map(\.harmless).summarized)"
+    }
+    guard counts.unit == .test, passedPrograms == nil, counts.passed < before.passed + added else { return nil }
+    return
+      "The check proves less than it should: this work adds \(counted(added, "test")) to \(before.passed), but only \(counts.passed) passed"
   }
 
   /// The first names that fit into a short sentence. They are sorted, because parallel tests fail in any order.
@@ -62,7 +80,7 @@ package struct TestResults: Equatable, Sendable {
     return names.joined(separator: ", ") + (rest > 0 ? " and \(rest) more" : "")
   }
 
-  var summary: String { counts?.description ?? "no test results" }
+  var summary: String { counts?.description ?? (isTruncated ? "too much output to count" : "no test results") }
 }
 
 /// One run of the setup command and a check.

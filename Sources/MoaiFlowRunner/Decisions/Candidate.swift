@@ -9,7 +9,7 @@ package struct Candidate: Equatable, Sendable {
   /// The changes that could weaken a check, and need a person's approval.
   package var protectedChanges: [FileChange] = []
   package var tests = TestChanges()
-  /// Says that the check passed fewer tests or skipped more than on the tip. It is set after the check.
+  /// Says how the check proves less than on the tip. It is set after the check.
   package var weakerCheck: String?
 
   /// All findings about weakened tests.

@@ -37,7 +37,7 @@ package enum Verdict: Equatable, Sendable {
   case passed
   /// A check failed, and then passed on the same commit.
   case flaky(CommandFailure)
-  /// The check passed, but with fewer passed tests or more skipped ones than without the work.
+  /// The check passed, but its output shows that it proves less than without the work.
   case weakened(finding: String, needsApproval: Bool)
   case failed(CommandFailure)
   /// The reviewer asks for changes.

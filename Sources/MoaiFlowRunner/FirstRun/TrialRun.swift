@@ -123,7 +123,7 @@ package struct TrialRun: Sendable {
   /// - Parameter output: the untracked files that the first check left behind.
   private func tryReusedClone(expecting fresh: TestResults, and output: [String]) throws {
     let run = try checkGoodCode()
-    guard run.failure != nil || run.tests.isWeaker(than: fresh) else {
+    guard run.failure != nil || run.tests.weakness(comparedTo: fresh) != nil else {
       return report("The check gives the same result in a reused clone.")
     }
     let lost = output.filter { PrivateFiles.status(of: PathName.of($0, in: stage.folder)) == nil }

@@ -17,12 +17,13 @@ struct Checker: Sendable {
   func checkProject(on candidate: Candidate) async throws -> Verdict {
     let verdict = try await checkProject(on: candidate.commit)
     if case .failed = verdict { return verdict }
-    guard !candidate.changes.isEmpty, let after = results.latestRun(on: candidate.commit)?.tests,
-      let before = try await tests(on: candidate.merge.tip, mayRun: after.counts != nil), after.isWeaker(than: before)
+    guard !candidate.changes.isEmpty, let after = results.latestRun(on: candidate.commit)?.tests else { return verdict }
+    // Without any sign of test results, a second check would only cost time.
+    let mayRun = after.counts != nil || !after.failures.isEmpty || results.hasCounts || settings.protectsTests
+    guard let before = try await tests(on: candidate.merge.tip, mayRun: mayRun),
+      let finding = after.weakness(comparedTo: before, added: candidate.tests.growth)
     else { return verdict }
-    return .weakened(
-      finding: "The check proves less with this work (\(after.summary)) than without it (\(before.summary))",
-      needsApproval: settings.protectsTests)
+    return .weakened(finding: finding, needsApproval: settings.protectsTests)
   }
 
   /// - Parameter mayRun: whether to check a tip that this process has not seen, for example because another runner landed it.

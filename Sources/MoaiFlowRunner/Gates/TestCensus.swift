@@ -1,6 +1,6 @@
 /// The tests, assertions and skips in one source file, recognized by the conventions of common test frameworks.
 package struct TestCensus: Equatable, Sendable {
-  private static let sourceExtensions: Set<Substring> = [
+  static let sourceExtensions: Set<Substring> = [
     "py", "js", "jsx", "mjs", "cjs", "ts", "tsx", "mts", "go", "rs", "swift", "java", "kt", "scala", "cs", "rb", "php",
     "c", "cc", "cpp", "m", "ex", "exs", "dart", "lua", "sh", "bash", "bats", "t",
   ]
@@ -45,7 +45,7 @@ package struct TestCensus: Equatable, Sendable {
 
   package static func hasTestName(_ path: String) -> Bool { namesTests(path.split(separator: "/").last ?? "") }
 
-  private static func namesTests(_ text: Substring) -> Bool {
+  static func namesTests(_ text: Substring) -> Bool {
     text.split { !$0.isLetter }.contains { word in
       testWords.contains(word.lowercased()) || ["Test", "Tests", "Spec"].contains(where: word.hasSuffix)
     }
@@ -65,6 +65,7 @@ package struct TestCensus: Equatable, Sendable {
       ![".py", ".go"].contains(where: path.hasSuffix) || name.hasPrefix("test")
       || ["_test", "_tests", "_spec"].contains(where: name.dropLast(3).hasSuffix)
     var isAfterAttribute = false
+    var isAfterFixture = false
     for line in SourceLine.code(in: source, isPython: path.hasSuffix(".py")) {
       let words = line.words
       if path.hasSuffix(".py"), words.first == "class", words.contains(where: { $0.hasPrefix("Test") }) { suites += 1 }
@@ -76,13 +77,14 @@ package struct TestCensus: Equatable, Sendable {
       if isAfterAttribute, let function {
         tests[tests.count - 1] = function
         isAfterAttribute = false
-      } else if let function, function.lowercased().hasPrefix("test"), isCollected, !path.hasSuffix(".rs") {
+      } else if let function, isCollected, !isAfterFixture, TestCensus.isTestFunction(function, in: path) {
         tests.append(function)
       } else if let first = words.first, TestCensus.testCalls.contains(first), line.isCall(of: first),
         !path.hasSuffix(".py")
       {
         tests.append(line.firstString ?? line.text)
       }
+      isAfterFixture = line.isAttribute && words.contains("fixture")
       guard !["import", "from", "use"].contains(words.first) else { continue }
       if TestCensus.isAssertion(line), !path.hasSuffix(".rs") || !tests.isEmpty { assertions += 1 }
       if ["xit", "xtest", "xdescribe", "skip"].contains(where: line.isCall)
@@ -91,6 +93,12 @@ package struct TestCensus: Equatable, Sendable {
         skips.append(String(line.text.prefix { $0 != "(" }))
       }
     }
+  }
+
+  /// Whether its name makes a function a test. A helper must not count, because every added test is expected to pass.
+  private static func isTestFunction(_ name: String, in path: String) -> Bool {
+    if path.hasSuffix(".go") { return name.hasPrefix("Test") && name != "TestMain" }
+    return name.lowercased().hasPrefix("test") && !path.contains(/\.(?:rs|[cm]?[jt]sx?)$/)
   }
 
   private static func isAssertion(_ line: SourceLine) -> Bool {

@@ -21,6 +21,8 @@ package struct TestChanges: Equatable, Sendable {
   /// The files that the findings name.
   package private(set) var weakenedFiles: Set<String> = []
   package private(set) var addedTests = 0
+  /// The added tests minus the removed ones. A renamed test does not count.
+  package private(set) var growth = 0
   /// Whether the total number of tests or of assertions has fallen.
   package private(set) var hasFallen = false
 
@@ -33,7 +35,8 @@ package struct TestChanges: Equatable, Sendable {
       assertions += (file.new?.assertions ?? 0) - (file.old?.assertions ?? 0)
     }
     addedTests = gained.values.filter { $0 > 0 }.reduce(0, +)
-    hasFallen = gained.values.reduce(0, +) < 0 || assertions < 0
+    growth = gained.values.reduce(0, +)
+    hasFallen = growth < 0 || assertions < 0
     let oldVersions = Set(files.compactMap(\.change.old))
     let newVersions = Set(files.filter(\.isTest).compactMap(\.change.new))
     for file in files {

@@ -31,7 +31,8 @@ struct LandingOptions: ParsableArguments {
 
   @Flag(
     inversion: .prefixedNo,
-    help: "Fewer tests, fewer assertions or more skipped tests need a person's approval (default: off).")
+    help:
+      "Fewer tests or assertions, and newly skipped, hidden or failing tests need a person's approval (default: off).")
   var protectTests: Bool?
 
   @Option(
