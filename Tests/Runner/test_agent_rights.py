@@ -45,3 +45,11 @@ class AgentRights(RunnerTest):
         agent = f"git commit --allow-empty -m Mine; git push '{self.project}' HEAD:{TARGET}; touch x"
         self.assertIn("has 1 commit that no runner landed", self.run_tasks(agent))
         self.assertEqual(len(self.landed()), 1)
+
+    @pytest.mark.slow
+    def test_the_runners_own_merges_are_not_reported(self):
+        for day in ("one", "two", "three"):
+            self.commit_files({"a.txt": day})
+            self.add(day)
+            self.assertNotIn("no runner landed", self.run_tasks())
+        self.assertEqual(self.git(self.project, "rev-list", "--count", "--merges", "moai/landed"), "2")

@@ -83,8 +83,10 @@ struct Baseline: Sendable {
   static func foreignCommitWarning(for project: RunnerProject, since start: ObjectID) throws -> String? {
     let git = project.repository.git
     guard let tip = try project.target.currentTip(using: git) else { return nil }
-    let foreign = try git.commits(["--first-parent", tip, "^\(start)", "^\(project.base.commit)", "^HEAD"]).filter(
-      \.trailers.isEmpty)
+    let range = ["--first-parent", tip, "^\(start)", "^\(project.base.commit)", "^HEAD"]
+    let merges = Set(
+      try git.commits(["--merges"] + range).filter { TargetRefresh.isOwnMerge($0, of: project) }.map(\.id))
+    let foreign = try git.commits(range).filter { $0.trailers.isEmpty && !merges.contains($0.id) }
     return foreign.isEmpty
       ? nil
       : "\(project.target.name) has \(counted(foreign.count, "commit")) that no runner landed or checked: \(foreign.map(\.id.abbreviated).summarized)"

@@ -50,6 +50,12 @@ struct TargetRefresh: Sendable {
     return try carryOver(from: tip, search, without: isSameBase ? replaced : [])
   }
 
+  /// Whether a merge commit has the subject that ``merge(into:)`` writes. In git's own, the branch is quoted.
+  static func isOwnMerge(_ commit: LoggedCommit, of project: RunnerProject) -> Bool {
+    let words = commit.subject.split(separator: " ").map(String.init)
+    return words.count == 4 && words == ["Merge", words[1], "into", project.target.name]
+  }
+
   /// Release 0.3.0 recorded no base.
   private var isSameBase: Bool { base.name != nil && base.name == run.baseBranch ?? base.name }
 
