@@ -1,10 +1,11 @@
 """The runner reads the check's results, and a reused clone gives the same results as a fresh one."""
 
+import subprocess
 import sys
 
 import pytest
 from runner import WRITE_FILE, RunnerTest
-from workspace import write
+from workspace import TIMEOUT, write
 
 UNITTEST = f"{sys.executable} -B -m unittest"
 TESTS = """import os, unittest, shop
@@ -50,6 +51,45 @@ class Results(RunnerTest):
         self.assertIn("1 skipped", findings["one"])
         self.assertEqual(findings["two"], "")
         self.assertIn("no test results", findings["three"])
+
+    def test_a_new_test_does_not_cancel_a_hidden_one(self):
+        self.add("one")
+        agent = """printf 'import unittest\\nclass New(unittest.TestCase):\\n def test_new(self): pass\\n' > test_new.py
+            printf 'import unittest\\nunittest.TestLoader.testNamePatterns = ["*fast", "*new"]' >> shop.py"""
+        runner = self.start_runner(agent, "--protect-tests", check=UNITTEST)
+        self.assertIn("adds 1 test to 2, but only 2 passed", self.question()["question"])
+        self.answer(self.question(), "no")
+        self.finish(runner, status=1)
+
+    @pytest.mark.slow
+    def test_a_passing_check_that_names_a_failing_test_is_reported(self):
+        self.add("one")
+        self.run_tasks("echo PRICE = 3 >> shop.py", check=f"{UNITTEST} | cat")
+        self.assertIn("names failing tests: test_shop.Shop.test_price", self.report()["tasks"][0]["test_changes"][0])
+
+    @pytest.mark.slow
+    def test_counts_that_vanish_are_noticed_without_a_baseline(self):
+        self.git(self.project, "branch", "moai/landed")
+        self.commit_files({"shop.py": "import os; os._exit(0)\n"})
+        command = ["moai-flow", "land", "--check", UNITTEST, "--protect-tests"]
+        landing = subprocess.Popen(command, cwd=self.project, env=self.environment, stderr=subprocess.DEVNULL)
+        self.assertIn("no test results", self.question()["question"])
+        self.answer(self.question(), "no")
+        self.assertEqual(landing.wait(TIMEOUT), 1)
+
+    @pytest.mark.slow
+    def test_a_first_run_that_skips_tests_names_the_ignored_files(self):
+        self.commit_files(
+            {".gitignore": "*.mo\n", "shop.py": "import os\nPRICE = 2\nFAST = os.path.exists('po/de.mo')\n"}
+        )
+        self.commit_files({"po/de.po": ""})
+        for name in ("po/de.mo", "draft.txt"):
+            write(self.project / name, "x")
+        advice = "skips 1 test, and the clone lacks your untracked po/de.mo, so pass --copy po/de.mo"
+        self.assertIn(advice, self.run_tasks("true", "--dry-run", check=UNITTEST))
+        self.assertNotIn("skips", self.run_tasks("true", "--dry-run", "--copy", "*.mo", check=UNITTEST))
+        self.add("one")
+        self.assertIn(advice, self.run_tasks(check=UNITTEST))
 
     @pytest.mark.slow
     def test_land_compares_with_a_tip_that_it_has_not_checked(self):

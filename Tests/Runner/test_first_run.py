@@ -49,7 +49,7 @@ class FirstRun(RunnerTest):
         self.assertIn("The check runs in the folder svc.\nSpending is unlimited.", output)
         self.assertFalse(saved.exists())
         self.assertEqual(self.first(*options, "--yes").status, 0)
-        kept = {"check": "cd svc && make -s test", "cache": ["/svc/target"], "protect-tests": True}
+        kept = {"check": "cd svc && make -s test", "cache": ["/svc/target"]}
         self.assertEqual({key: json.loads(saved.read_text())[key] for key in kept}, kept)
 
     def test_each_build_tool_and_the_billed_login_are_detected(self):
@@ -74,15 +74,51 @@ class FirstRun(RunnerTest):
             for name, text in files.items():
                 write(self.project / f"p{number}" / name, text)
             output = self.first(folder=f"p{number}").text
-            for text in (command, "--with claude", "--budget 20", "--sandbox", "--protect-tests", "ANTHROPIC_API_KEY"):
+            for text in (command, "--with claude", "--budget 20", "--sandbox", "ANTHROPIC_API_KEY"):
                 self.assertIn(text, output)
 
+    @pytest.mark.slow
     def test_a_cloud_providers_variables_reach_claude_code_only_if_it_is_used(self):
-        write(self.program.parent / "claude", f"#!/bin/sh\necho $AWS_PROFILE $AZURE_CLIENT_ID > {self.shared}/seen")
+        variables = "$AWS_PROFILE $GOOGLE_CLOUD_PROJECT $AZURE_CLIENT_ID"
+        write(self.program.parent / "claude", f"#!/bin/sh\necho {variables} > {self.shared}/seen")
         (self.program.parent / "claude").chmod(0o755)
-        self.environment |= {"CLAUDE_CODE_USE_BEDROCK": "1", "AWS_PROFILE": "work", "AZURE_CLIENT_ID": "other"}
-        self.assertIn("Amazon Bedrock", self.first("--with", "claude", "--check", "true", "--permissions", "all").text)
-        self.assertEqual(self.lines("seen"), ["work"])
+        self.environment |= {"AWS_PROFILE": "aws", "GOOGLE_CLOUD_PROJECT": "google", "AZURE_CLIENT_ID": "other"}
+        clouds = {"BEDROCK": "aws", "MANTLE": "aws", "ANTHROPIC_AWS": "aws", "ANTHROPIC_GOOGLE_CLOUD": "google"}
+        for cloud, seen in clouds.items():
+            self.environment[f"CLAUDE_CODE_USE_{cloud}"] = "1"
+            self.assertIn("bills your", self.first("--with", "claude", "--check", "true", "--permissions", "all").text)
+            self.assertEqual(self.lines("seen"), [seen])
+            del self.environment[f"CLAUDE_CODE_USE_{cloud}"]
+
+    def test_the_proposal_and_the_report_say_what_the_runner_cannot_see(self):
+        output = self.first(*self.arguments, "--yes").text.partition("Saved the options")[0]
+        self.assertNotIn("protect-tests", output + (self.project / "moai-run.json").read_text())
+        for text in (output, str(self.report()["warnings"])):
+            self.assertRegex(text, "(?s)Tests are not counted.*cannot tell which files are tests")
+
+    @pytest.mark.slow
+    def test_tests_are_protected_if_they_are_counted_or_recognized(self):
+        counted = self.first(*self.arguments, "--dry-run", "--yes", "--check", "make test && echo 1 passed in 1s").text
+        self.assertIn("also proposes --protect-tests", counted)
+        self.assertNotIn("not counted", counted)
+        self.commit_files({"svc/test_shop.py": "def test_a(): pass\n"})
+        recognized = self.first(*self.arguments, "--dry-run").text
+        self.assertIn("  --protect-tests", recognized)
+        self.assertNotIn("cannot tell", recognized)
+
+    @pytest.mark.slow
+    def test_a_trial_breaks_other_files_before_it_blames_the_check(self):
+        def trial(check, *options):
+            return self.first(*self.arguments, "--dry-run", "--check", check, *options, folder="")
+
+        self.commit_files({"greet.sh": "echo hello\n", "tests/run.sh": "sh greet.sh\n", "manifest.toml": "fine\n"})
+        result = trial("sh tests/run.sh")
+        self.assertEqual(result.status, 0, result.text)
+        self.assertIn("does not notice syntax errors in svc/shop.py", result.text)
+        self.commit_files({"tests/test_copy.py": "assert 'fine' in open('manifest.toml').read()\n"})
+        self.assertIn("does not test the clone's code", trial("python3 tests/test_copy.py").text)
+        self.assertIn("cannot show that the check catches broken code", trial("true").text)
+        self.assertIn("was not tried on broken code", trial("false", "--fix-baseline").text)
 
     @pytest.mark.slow
     def test_a_trial_names_each_problem_and_its_remedy(self):

@@ -99,9 +99,8 @@ class FailingChecks(RunnerTest):
         self.add("one")
         self.run_tasks(NOTE_TURN + WRITE_FILE, check=HELPERS + "! first $(git rev-parse HEAD)")
         report = self.report()
-        self.assertEqual(
-            [len(report["warnings"]), len(report["tasks"][0]["flakes"]), len(self.lines("turns"))], [1] * 3
-        )
+        flakes = [warning for warning in report["warnings"] if "flaky" in warning]
+        self.assertEqual([len(flakes), len(report["tasks"][0]["flakes"]), len(self.lines("turns"))], [1] * 3)
         self.add("two")
         self.run_tasks(WRITE_FILE, "--check-retries", "0", check=HELPERS + "! first again", status=1)
 

@@ -14,7 +14,8 @@ struct MissingFiles {
   /// The files that the check's output names. If it names none, all others, with the nearest first.
   private let paths: [String]
 
-  init(in clone: Checkout, of repository: ProjectRepository, after failure: CommandFailure) {
+  /// - Parameter log: the output of a failed check. Nil if it only skipped tests, which rarely name what they lack.
+  init(in clone: Checkout, of repository: ProjectRepository, log: String?) {
     let root = repository.checkout.root
     let listing = try? repository.git.output(["ls-files", "-z", "--others", "--directory", "--no-empty-directory"])
     let missing = (listing?.fields ?? []).prefix(MissingFiles.limit).filter { path in
@@ -22,7 +23,7 @@ struct MissingFiles {
         && !MissingFiles.cacheNames.contains(PathName.components(of: path).last ?? "")
     }
     let words = Set(
-      BoundedLog.excerpt(of: failure.log, bytes: RunnerLimits.promptExcerpt).split {
+      (log.map { BoundedLog.excerpt(of: $0, bytes: RunnerLimits.promptExcerpt) } ?? "").split {
         $0.isWhitespace || "/'\"`:,()[]".contains($0)
       })
     let own = missing.filter { path in
@@ -34,7 +35,13 @@ struct MissingFiles {
     func distance(_ path: String) -> [Int] {
       [path.hasPrefix(repository.subfolder) ? 0 : 1, PathName.components(of: path).count, path.hasSuffix("/") ? 1 : 0]
     }
-    paths = likely.sorted { distance($0).lexicographicallyPrecedes(distance($1)) }
+    let ignored = Set(
+      (try? repository.git.output(["ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"])
+        .fields) ?? [])
+    // A file that is neither tracked nor ignored is more likely unfinished work than an input of the tests.
+    paths = likely.filter { log != nil || ignored.contains($0) }.sorted {
+      distance($0).lexicographicallyPrecedes(distance($1))
+    }
   }
 
   /// Nil if no file is missing.

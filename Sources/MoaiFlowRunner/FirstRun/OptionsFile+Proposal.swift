@@ -7,18 +7,18 @@ extension OptionsFile {
   package var isComplete: Bool { self[.check] != nil && (self[.command] != nil || !list(.with).isEmpty) }
 
   /// Adds the settings of a first run. Options that the user gave stay.
-  package func proposal(for repository: ProjectRepository) throws(WorkspaceError) -> OptionsFile {
+  ///
+  /// The result has no check if none was given or detected.
+  package func proposal(for repository: ProjectRepository, detectsCommands: Bool = true) throws(WorkspaceError)
+    -> OptionsFile
+  {
     var options = self
     func propose(_ key: Key, _ value: StateValue?) { if self[key] == nil { options.override(key, with: value) } }
     let folder = repository.subfolder
-    let commands = ProjectDetector(folder: PathName.joining(repository.checkout.root, folder)).commands
+    let commands =
+      detectsCommands ? ProjectDetector(folder: PathName.joining(repository.checkout.root, folder)).commands : nil
     propose(.check, commands.map { StateValue(ProjectRepository.placing($0.check, in: folder)) })
-    guard let check = options[.check]?.stringValue else {
-      throw WorkspaceError(
-        .usage,
-        "--check is missing, and no test command was detected; give the command that tests the project, such as --check 'make test'"
-      )
-    }
+    guard let check = options[.check]?.stringValue else { return options }
     if let commands, commands.isSetupUsed(by: check) {
       propose(.setup, commands.setup.map { StateValue(ProjectRepository.placing($0, in: folder)) })
       let caches = commands.caches.map {
@@ -43,13 +43,13 @@ extension OptionsFile {
         options[.price] != nil || agents.allSatisfy { $0.hasPrefix("claude") || $0 == "me" } ? "20" : "10M tokens")
     }
     if Bubblewrap.isSupported(in: repository.environment) { propose(.sandbox, true) }
-    propose(.protectTests, true)
+    if try repository.hasRecognizedTests() { propose(.protectTests, true) }
     return options
   }
 
   /// One line for each option, as it would be typed.
-  package var lines: [String] {
-    Key.allCases.flatMap { key -> [String] in
+  package func lines(of keys: [Key] = Key.allCases) -> [String] {
+    keys.flatMap { key -> [String] in
       guard let value = self[key] else { return [] }
       if let isOn = value.boolValue { return ["--\(isOn ? "" : "no-")\(key.rawValue)"] }
       return (value.arrayValue ?? [value]).map { entry in
@@ -58,5 +58,13 @@ extension OptionsFile {
         return "--\(key.rawValue) \(ShellWord.quoted(text))\(unit)"
       }
     }
+  }
+}
+
+extension ProjectRepository {
+  /// Whether the runner finds tests in the committed files.
+  package func hasRecognizedTests() throws(WorkspaceError) -> Bool {
+    guard let head = try commit(named: "HEAD") else { return false }
+    return try git.hasRecognizedTests(in: head)
   }
 }

@@ -36,7 +36,8 @@ struct ProjectDetector {
       return ProjectCommands(
         check: "cargo test" + (text("Cargo.toml").contains("[workspace]") ? " --workspace" : ""), caches: ["target"])
     }
-    if has("go.mod") { return ProjectCommands(check: "go test ./...") }
+    // Without `-v`, Go prints no single tests to count.
+    if has("go.mod") { return ProjectCommands(check: "go test -v ./...") }
     return has("Package.swift") ? ProjectCommands(check: "swift test", caches: [".build"]) : nil
   }
 

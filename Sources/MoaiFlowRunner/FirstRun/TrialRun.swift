@@ -3,9 +3,12 @@ import MoaiFlowWorkspace
 
 /// Tries everything that a run needs except its agents, so that problems appear before money is spent.
 package struct TrialRun: Sendable {
-  private static let sourceExtensions: Set<Substring?> = [
-    "py", "js", "mjs", "cjs", "jsx", "ts", "tsx", "rs", "go", "swift", "c", "cc", "cpp", "h", "hpp", "java", "kt", "rb",
-  ]
+  /// A failure that other commands may cure.
+  package struct Rejection: Error, CustomStringConvertible {
+    package let description: String
+    /// The end of the failed command's output.
+    package var output = ""
+  }
 
   private let project: RunnerProject
   private let slot: Slot
@@ -15,37 +18,54 @@ package struct TrialRun: Sendable {
   private var stage: Checkout { Checkout(named: "stage", in: slot, of: project) }
   private var builder: CandidateBuilder { CandidateBuilder(in: slot, of: project, commands: commands) }
 
-  package static func perform(in project: RunnerProject, report: @escaping @Sendable (String) -> Void) async throws {
+  /// - Parameter mustNoticeBrokenCode: whether a check is also rejected if the trial cannot show that it tests anything.
+  /// - Throws: ``Rejection`` if the setup, the check or a hook is at fault.
+  package static func perform(
+    in project: RunnerProject, mustNoticeBrokenCode: Bool, report: @escaping @Sendable (String) -> Void
+  ) async throws -> TestCoverage {
     let slot = try project.slots.acquire(among: SlotFolder.clones)
     let commands = project.commands(in: slot, logName: "trial", stop: StopSignal(waking: Wakeup()))
     let trial = TrialRun(project: project, slot: slot, commands: commands, report: report)
+    let coverage: TestCoverage
     do {
-      try await onThread {
-        try trial.tryPrograms()
-        if let fresh = try trial.tryCheck() {
-          let output = try trial.builder.clean.disposableFiles()
-          try trial.tryBrokenCode()
-          try trial.tryReusedClone(expecting: fresh, and: output)
-        }
-        try trial.stage.requireWorkingFilters()
-        try trial.tryHooks()
-      }
+      coverage = try await onThread { try trial.run(mustNoticeBrokenCode: mustNoticeBrokenCode) }
     } catch let aborted as AttemptAborted {
       throw WorkspaceError(.refused, aborted.outcome.description)
     }
     if project.settings.remote != nil {
       report("The remote accepts an atomic push. A rule that protects \(project.target.name) cannot be tested.")
     }
+    return coverage
   }
 
-  private func problem(_ failure: CommandFailure, of subject: String, remedy: String) -> WorkspaceError {
+  private func run(mustNoticeBrokenCode: Bool) throws -> TestCoverage {
+    try tryPrograms()
+    let fresh = try tryCheck()
+    let missingFiles = builder.missingFilesNotice(about: fresh.tests)
+    if fresh.failure == nil {
+      let output = try builder.clean.disposableFiles()
+      try tryBrokenCode(isRequired: mustNoticeBrokenCode)
+      try tryReusedClone(expecting: fresh.tests, and: output)
+    } else {
+      report("The check fails, so it was not tried on broken code or in a reused clone.")
+    }
+    try stage.requireWorkingFilters()
+    try tryHooks()
+    let coverage = try TestCoverage(of: commit, run: fresh, in: project)
+    for notice in [missingFiles].compactMap(\.self) + coverage.notices { report("Note: \(notice).") }
+    return coverage
+  }
+
+  private func problem(_ failure: CommandFailure, of subject: String, remedy: String) -> Rejection {
     CommandOutput.excerpt(of: failure).forEach(report)
     project.notes.forEach(report)
     let access =
       project.sandbox == nil
       ? "" : ". If the sandbox hides something that it needs, pass --allow-path, --allow-host or --env"
     let advice = failure.advice.map { "\($0); otherwise " } ?? ""
-    return WorkspaceError(.refused, "\(failure.text(about: subject)); \(advice)\(remedy)\(access)")
+    return Rejection(
+      description: "\(failure.text(about: subject)); \(advice)\(remedy)\(access)",
+      output: BoundedLog.excerpt(of: failure.log, bytes: RunnerLimits.promptExcerpt))
   }
 
   private func tryPrograms() throws {
@@ -55,7 +75,8 @@ package struct TrialRun: Sendable {
     let clients = project.settings.agents.allChoices.filter { $0.kind == .claude || $0.kind == .codex }.map(\.name)
     for name in ["git"] + clients {
       if let failure = try commands.run([name, "--version"], in: stage.folder, as: "start").failure {
-        throw problem(failure, of: "in the sandbox, \(name)", remedy: "check its installation")
+        throw WorkspaceError(
+          .refused, problem(failure, of: "in the sandbox, \(name)", remedy: "check its installation").description)
       }
     }
     report("The sandbox starts.")
@@ -70,52 +91,47 @@ package struct TrialRun: Sendable {
     return run
   }
 
-  /// Returns nil if the check fails, and the agents are to repair it.
-  private func tryCheck() throws -> TestResults? {
+  /// Returns a failed run only if the agents are to repair the check.
+  private func tryCheck() throws -> CheckRun {
     let settings = project.settings
     report("Running the \(settings.setup == nil ? "" : "setup and the ")check in a clone of \(project.base.label).")
     let run = try checkGoodCode()
     guard let failure = run.failure else {
       report("The check passes\(run.tests.counts.map { " (\($0))" } ?? "").")
-      return run.tests
+      return run
     }
-    if settings.fixesBaseline { return nil }
+    if settings.fixesBaseline { return run }
     throw problem(
       builder.namingMissingFiles(in: failure), of: "the check",
       remedy: "correct --setup or --check, or pass --fix-baseline to have an agent repair the tests")
   }
 
-  /// Adds a syntax error to every source file that is neither a test nor a part of the build. The check must notice.
-  private func tryBrokenCode() throws {
-    let git = stage.git
-    var sources = try git.output(["ls-tree", "-r", "-z", commit]).fields.filter { entry in
-      let path = entry.afterTab
-      return entry.hasPrefix("100") && TrialRun.sourceExtensions.contains(path.split(separator: ".").last)
-        && !project.settings.check.contains(path)
-        && !["test", "spec", "setup.py", "config", "package.swift", "build.rs"].contains {
-          path.lowercased().contains($0)
-        }
-    }
-    // In a monorepo, the tests of another folder must not pass for those of this one.
-    let start = project.repository.startFolder
-    let hasOwnSources = sources.contains { $0.afterTab.hasPrefix("\(start)/") }
-    if hasOwnSources { sources.removeAll { !$0.afterTab.hasPrefix("\(start)/") } }
-    guard !sources.isEmpty, project.settings.check != "true" else { return }
-    let blob = try git.run(["hash-object", "-w", "--stdin"], input: Array(")( this file is broken on purpose\n".utf8))
-    try git.run(
-      ["update-index", "-z", "--index-info"],
-      input: sources.map { "\($0.prefix(6)) \(blob)\t\($0.afterTab)" }.nulSeparated)
-    let broken = try git.run([
-      "commit-tree", "--no-gpg-sign", "-m", "Break the code", "-p", commit, try git.run(["write-tree"]),
-    ])
-    guard try builder.check(broken, with: project.settings.check).failure != nil else {
-      let place = hasOwnSources ? " in \(start.harmless)" : ""
-      throw WorkspaceError(
-        .refused,
-        "the check also passes when the source files\(place) have syntax errors, so it does not test the clone's code; it may test another folder, an installed copy or your checkout. Install the project with --setup, or change --check"
+  private func tryBrokenCode(isRequired: Bool) throws {
+    let check = project.settings.check
+    let trial = try BrokenCodeTrial(on: commit, of: project, using: stage.git)
+    let result: BrokenCodeTrial.Result =
+      check == "true"
+      ? .inconclusive("the check is 'true'") : try trial.run { try builder.check($0, with: check).failure != nil }
+    switch result {
+    case .caught: report("The check catches code that was broken on purpose, as it should.")
+    case .caughtInOtherFiles(let missed):
+      report(
+        "The check fails when the project's files are broken on purpose. The trial cannot tell which of them are code.")
+      guard !missed.isEmpty else { return }
+      report(
+        "Note: the check does not notice syntax errors in \(missed.map(\.harmless).summarized). If it should, it may test an installed copy."
+      )
+    case .inconclusive(let reason):
+      let text = "trial cannot show that the check catches broken code, because \(reason)"
+      guard !isRequired else { throw Rejection(description: "the \(text)") }
+      report("Note: the \(text).")
+    case .missed:
+      let place = trial.folder.isEmpty ? "" : " in \(trial.folder.harmless)"
+      throw Rejection(
+        description:
+          "the check also passes when the source files\(place) have syntax errors, so it does not test the clone's code; it may test another folder, an installed copy or your checkout. Install the project with --setup, or change --check"
       )
     }
-    report("The check catches code that was broken on purpose, as it should.")
   }
 
   /// Every later check runs in a reused clone, so it must give the same result there.
@@ -134,13 +150,14 @@ package struct TrialRun: Sendable {
     if let failure = run.failure {
       throw problem(failure, of: "the check passed in a fresh clone, but in a reused one it", remedy: remedy)
     }
-    throw WorkspaceError(
-      .refused,
-      "the check proves less in a reused clone (\(run.tests.summary)) than in a fresh one (\(fresh.summary)); \(remedy)"
+    throw Rejection(
+      description:
+        "the check proves less in a reused clone (\(run.tests.summary)) than in a fresh one (\(fresh.summary)); \(remedy)"
     )
   }
 
   private func tryHooks() throws {
+    guard project.settings.runsHooks else { return report("No commit hook was tried, because of --no-verify.") }
     guard project.template.hooksFolder != nil else { return }
     let git = stage.git
     // A hook that has rules for messages has probably accepted the last one.

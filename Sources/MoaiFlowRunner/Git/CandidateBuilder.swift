@@ -25,8 +25,16 @@ struct CandidateBuilder: Sendable {
   /// Adds advice to the failure of the latest check, which ran on code that the user expects to pass.
   func namingMissingFiles(in failure: CommandFailure) -> CommandFailure {
     var failure = failure
-    failure.advice = MissingFiles(in: stage, of: project.repository, after: failure).advice
+    failure.advice = MissingFiles(in: stage, of: project.repository, log: failure.log).advice
     return failure
+  }
+
+  /// Names the ignored files for whose lack the latest check may have skipped tests. Nil if there are none.
+  func missingFilesNotice(about results: TestResults) -> String? {
+    guard let skipped = results.counts?.skipped, skipped > 0 else { return nil }
+    return MissingFiles(in: stage, of: project.repository, log: nil).advice.map {
+      "The check skips \(counted(skipped, "test")), and \($0)"
+    }
   }
 
   /// - Parameter bases: the commits whose changes are not part of the work.

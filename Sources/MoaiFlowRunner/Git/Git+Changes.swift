@@ -33,6 +33,23 @@ extension Git {
       })
   }
 
+  /// Whether the runner can find a test in the files of a commit. It reads the likeliest files only.
+  func hasRecognizedTests(in commit: String) throws(WorkspaceError) -> Bool {
+    let files = try output(["ls-tree", "-r", "-z", commit]).fields.filter {
+      $0.hasPrefix("100") && TestCensus.applies(to: $0.afterTab)
+    }
+    let ordered =
+      files.filter { TestCensus.hasTestName($0.afterTab) } + files.filter { !TestCensus.hasTestName($0.afterTab) }
+    for start in stride(from: 0, to: min(ordered.count, 200), by: 10) {
+      // The format is "MODE blob ID", a tab and the path.
+      let added = ordered.dropFirst(start).prefix(10).map { entry in
+        FileChange(path: entry.afterTab, old: nil, new: String(entry.prefix { $0 != "\t" }))
+      }
+      if try testChanges(in: added).addedTests > 0 { return true }
+    }
+    return false
+  }
+
   func size(of commit: ObjectID, since base: String) throws(WorkspaceError) -> ChangeSize {
     var size = ChangeSize(files: 0)
     for entry in try output(["diff-tree", "-r", "-z", "--numstat", "--no-renames", base, commit]).fields {

@@ -39,6 +39,7 @@ struct Baseline: Sendable {
     }
     if let note = proposal.note { attempt.progress.note(note) }
     let tip = proposal.new
+    try await recordBlindSpots(on: tip)
     if let warning = proposal.warning { try await warn(warning) }
     if !proposal.keptBoth.isEmpty { try await warn(UnionFiles.warning(about: proposal.keptBoth.sorted())) }
     let hint = try await onThread { try PullRequestHint(for: project, bodyFile: context.access.runs.reportFile) }
@@ -90,6 +91,17 @@ struct Baseline: Sendable {
     return foreign.isEmpty
       ? nil
       : "\(project.target.name) has \(counted(foreign.count, "commit")) that no runner landed or checked: \(foreign.map(\.id.abbreviated).summarized)"
+  }
+
+  /// The summary and the report show these.
+  private func recordBlindSpots(on tip: ObjectID) async throws {
+    guard let run = attempt.site.results.latestRun(on: tip) else { return }
+    let isFirstRun = context.run.record.number == 1
+    let notices = try await onThread {
+      try TestCoverage(of: tip, run: run, in: attempt.project).notices
+        + [isFirstRun ? attempt.builder.missingFilesNotice(about: run.tests) : nil].compactMap(\.self)
+    }
+    if !notices.isEmpty { try await context.run.update { $0.warnings += notices } }
   }
 
   private func warn(_ text: String) async throws {

@@ -16,7 +16,8 @@ struct RunCommand: AsyncParsableCommand {
       commit on the target branch, after the check has passed on exactly that commit. A conflict or a failed check goes \
       back to the agent. Your branch and working tree are not changed.
 
-      The first run proposes the options that you did not give, tries them, and saves them.
+      The first run proposes the options that you did not give, tries them, and saves them. If it finds no check that \
+      works, it offers to have your agent find one.
 
       'moai-flow runs' shows what the agents do. 'moai-flow runs report' shows the result.
 
@@ -74,6 +75,10 @@ struct RunCommand: AsyncParsableCommand {
   @Flag(help: "Accept the proposed options of a first run.")
   var yes = false
 
+  @Flag(
+    help: "If a first run detects no working check, have the agent find the commands, for at most $2 or 1M tokens.")
+  var findCommands = false
+
   @Flag(help: "Save the options to moai-run.json, and exit.")
   var save = false
 
@@ -94,6 +99,12 @@ struct RunCommand: AsyncParsableCommand {
     guard plan ?? goal != nil || !only && planning.name == nil && planning.order == nil else {
       throw ValidationError("--only, --name and --order need a plan file or --goal")
     }
+    guard !findCommands || landing.check == nil else {
+      throw ValidationError("give only one of --check and --find-commands")
+    }
+    guard !findCommands || plan ?? goal != nil || planning.dryRun else {
+      throw ValidationError("--find-commands needs a plan file, --goal or --dry-run")
+    }
     guard !detach || plan.map(PlanFile.isFile) != false else {
       throw ValidationError("--detach needs the plan in a file")
     }
@@ -102,7 +113,7 @@ struct RunCommand: AsyncParsableCommand {
   func run() async throws {
     let repository = try ProjectRepository(project: target.project)
     let file = try plan.map { try read($0, options: planning) }
-    let firstRun = FirstRun(repository: repository, fixesBaseline: fixBaseline)
+    let firstRun = FirstRun(repository: repository, fixesBaseline: fixBaseline, findsCommands: findCommands)
     var options = try mergedOptions(in: repository)
     if planning.dryRun {
       if let file { try PlanReport(try await file.importing(by: nil, into: target), of: file).write(output) }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import MoaiFlow
+import MoaiFlowRunner
 import MoaiFlowWorkspace
 
 /// Why a command did not do what it was asked for: one line for a person, an exit code for a program.
@@ -39,6 +40,7 @@ extension Failure {
         error.description + (error.mayBeForced ? "; if no version of MoaiFlow can read it, add --even-if-intact" : ""))
     case let error as WorkspaceError:
       self.init(error.kind == .usage ? .usage : error.kind == .refused ? .no : .engine, error.description)
+    case let error as TrialRun.Rejection: self.init(.no, error.description)
     case let error as NameError: self.init(.usage, error.description)
     case let error as JSONError: self.init(.usage, error.description)
     case let error as WireError: self.init(.usage, error.description)

@@ -1,6 +1,7 @@
 """What `moai-flow run` lets the real clients do with the user's login, settings and MCP servers."""
 
 import json
+import re
 
 import pytest
 import test_runner
@@ -8,6 +9,7 @@ from mock_accounts import Accounts
 from mock_model import Response
 from scenario import Scenario
 from test_runner import error
+from user_machine import Process
 
 pytestmark = pytest.mark.slow
 
@@ -92,6 +94,45 @@ class AccountScenarios(test_runner.RunnerSupport):
         self.finish()
         self.assertEqual(accounts.refreshes, ["refresh-0"])
 
+    def test_agents_whose_login_is_rejected_during_their_turns_refresh_it_once(self):
+        accounts = Accounts(self.machine)
+        login = self.log_in(accounts)
+        self.start("".join(f"- [ ] {name}\n  ROLE:{name}\n" for name in "abc"), "--sandbox")
+        models = [self.machine.model.conversation(name) for name in "abc"]
+        for model in models:
+            model.request()
+        accounts.expired_token = re.search(r'"access_?[tT]oken": ?"([^"]+)', login.read_text())[1]
+        accounts.may_respond.clear()
+        calls = [model.respond(self.shell_call("true")) for model in models]
+        self.assert_eventually(lambda: accounts.rejections >= 3 and len(accounts.refreshes) > 1, "all need a refresh")
+        accounts.may_respond.set()
+        for model, call in zip(models, calls, strict=True):
+            model.result(call)
+            self.complete(model, model.role)
+        self.finish()
+        self.assertEqual(accounts.refreshes, ["refresh-0", "refresh-1"])
+        self.assertIn('"refresh-2"', login.read_text())
+
+    def test_a_sandboxed_reviewer_can_run_git_diff_but_cannot_write(self):
+        self.options = ("--command", "touch new", "--review", self.options[1], "--env", "MOCK_KEY", "--sandbox")
+        reviewer = self.start_task()
+        self.assertIn("new file mode", self.shell(reviewer, "git diff HEAD^"))
+        self.assertIn("Read-only file system", self.shell(reviewer, "touch src/a.py"))
+        reviewer.end_turn("APPROVE")
+        self.finish()
+
+    def test_the_agent_finds_the_commands(self):
+        (self.project / "PLAN.md").write_text("- [ ] One\n")
+        # The prompt quotes the user's setup, which names the conversation.
+        options = ["--setup", ": ROLE:search", "--find-commands", "--dry-run"]
+        command = ["moai-flow", "run", "PLAN.md", *self.options, *options]
+        self.runner = Process(self.machine, "runner", command, self.project, {})
+        search = self.machine.model.conversation("search")
+        for check in ("test -d src", "python3 -m compileall src"):
+            self.shell(search, f"echo '{json.dumps({'check': check})}' > moai-commands.json")
+            search.end_turn()
+        self.assertRegex(self.finish(), "(?s)cannot be used.*catches code.*The search for the commands cost")
+
 
 class ClaudeAccountTests(AccountScenarios, Scenario):
     options = test_runner.ClaudeRunnerTests.options
@@ -122,6 +163,35 @@ class ClaudeAccountTests(AccountScenarios, Scenario):
         accounts.is_token_server_down = False
         self.complete(one)
         self.finish()
+
+    def test_an_agents_refresh_holds_the_users_lock(self):
+        accounts = Accounts(self.machine)
+        self.log_in(accounts)
+        accounts.may_respond.clear()
+        one = self.start_task("--sandbox")
+        self.assert_eventually(lambda: accounts.refreshes, "the agent refreshes", timeout=60)
+        self.assertTrue((self.machine.home / ".claude/.oauth_refresh.lock").exists())
+        own = Process(self.machine, "own", ["claude", "-p", "ROLE:own"], self.machine.home, {})
+        accounts.may_respond.set()
+        self.machine.model.conversation("own").end_turn()
+        self.complete(one)
+        self.finish()
+        self.assertEqual((own.child.wait(60), accounts.refreshes), (0, ["refresh-0"]))
+        self.assertEqual(list(self.machine.home.glob("**/.oauth_refresh.lock")), [])
+
+    def test_an_agent_waits_for_the_users_refresh(self):
+        accounts = Accounts(self.machine)
+        self.log_in(accounts)
+        accounts.may_respond.clear()
+        Process(self.machine, "own", ["claude", "-p", "My own question"], self.machine.home, {})
+        self.assert_eventually(lambda: accounts.refreshes, "the user's client refreshes", timeout=60)
+        one = self.start_task("--sandbox")
+        lock = ".local/state/moai-flow/runner/*/*/work.client/claude/.oauth_refresh.lock"
+        self.assert_eventually(lambda: list(self.machine.home.glob(lock)), "the agent wants to refresh", timeout=60)
+        accounts.may_respond.set()
+        self.complete(one)
+        self.finish()
+        self.assertEqual(accounts.refreshes, ["refresh-0"])
 
     def test_a_revoked_login_stops_the_run_and_stays_as_it_was(self):
         accounts = Accounts(self.machine)
@@ -202,11 +272,7 @@ class CodexAccountTests(AccountScenarios, Scenario):
         one = self.start_task("--sandbox")
         self.assertIn("0 files", self.shell(one, "echo $(grep -rl 'zeb[r]a' ~/.codex | wc -l) files"))
 
-    def test_a_sandboxed_reviewer_can_only_read(self):
-        self.options = ("--command", "touch new", "--review", "codex", "--env", "MOCK_KEY", "--sandbox")
-        reviewer = self.start_task()
-        self.assertIn("x = 1", self.shell(reviewer, "cat src/a.py"))
-        self.assertNotIn("42 is computed", self.shell(reviewer, COMPUTE))
-        reviewer.end_turn("APPROVE")
-        self.finish()
-        self.assertIn("python3", self.runs()[0]["denied"][0])
+    def test_an_editing_agents_command_is_not_approved_by_its_summary(self):
+        one = self.start_task("--sandbox", "--permissions", "edit")
+        self.assertIn("x = 1", self.shell(one, "sed -n '1,5p' src/a.py | head -n 1"))
+        self.assertIn("reject", self.shell(one, "ls src/a.py | xargs python3 -v").lower())
