@@ -180,3 +180,15 @@ def test_no_change_is_shown_twice(team):
     edit(bob, {"op": "append", "path": "/log", "value": "two"})
     written = edit(ann, {"op": "increment", "path": "/n"})
     assert [change["new"] for change in written["diff"]] == [["two"]] and "diff_base" in written
+
+
+def test_reordered_items_are_named_by_their_ids(team):
+    ann, bob, _ = team
+    steps = [{"id": name, "text": FILLER} for name in "abcde"]
+    start = ann("state_set", state_key="doc", value={"steps": steps})
+    new = {"id": "f"}
+    bob("state_set", state_key="doc", value={"steps": [steps[4], new, *steps[:3]]}, base=start["base"])
+    diff = ann("state_changes", since=start["cursor"], **DIFF)["changes"][0]["diff"]
+    assert [(each["index"], each.get("moved"), each.get("new")) for each in diff if "old" not in each] == [
+        (0, [{"id": "e"}], None), (1, None, [new])]
+    assert [each["old"][:10] for each in diff if "old" in each] == ['[{"id":"d"']

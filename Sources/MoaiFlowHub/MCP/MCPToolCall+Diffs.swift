@@ -45,7 +45,8 @@ extension MCPToolCall {
     var room = limit - StateValue.object(content).encodedSize
     switch diffSource {
     case .write(let key, let base): return await addingDiff(toWrite: content, of: key, from: base, room: room)
-    case .settlement(let key): return await addingDiff(toWrite: content, of: key, from: nil, showsOwn: true, room: room)
+    case .settlement(let key):
+      return await addingDiff(toWrite: content, of: key, from: nil, isSettlement: true, room: room)
     case .values:
       noteListedValues(in: content)
       return content
@@ -64,7 +65,7 @@ extension MCPToolCall {
   }
 
   private func addingDiff(
-    toWrite response: StateObject, of key: StateKey, from base: DocumentBase?, showsOwn: Bool = false, room: Int
+    toWrite response: StateObject, of key: StateKey, from base: DocumentBase?, isSettlement: Bool = false, room: Int
   ) async -> StateObject {
     let reader = reader(of: key)
     let record = backend.knownVersions[reader]
@@ -75,14 +76,14 @@ extension MCPToolCall {
     }
     if let base { origin = await backend.swarm.origin(of: base, in: key, isKnown: record.writes.contains) }
     guard let origin, let end = response["revision"]?.intValue else { return response }
-    let own = origin.writes.union(response["changed"] == true && !showsOwn ? [end] : [])
+    let own = origin.writes.union(response["changed"] == true ? [end] : [])
     guard let diff = await backend.swarm.diff(of: key, from: origin.revision, to: end, for: agent, skipping: own) else {
       return response
     }
     // The merge made something else of a guessed part than either author wrote.
     let isExact = response["combined_count"] == nil
     let shown = MCPToolCall.adding(diff, to: response, room: room, isFromWholeValue: origin.isWhole && isExact)
-    if shown["diff_base"] != nil { backend.knownVersions.note(end, knownTo: reader, isWrite: !showsOwn) }
+    if shown["diff_base"] != nil { backend.knownVersions.note(end, knownTo: reader, isWrite: !isSettlement) }
     if let unconfirmed, isExact, shown["diff_left_out"] == nil {
       backend.knownVersions.note(end, sentTo: reader, under: unconfirmed.handle)
     }

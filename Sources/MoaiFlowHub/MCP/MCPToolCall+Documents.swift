@@ -99,7 +99,6 @@ extension MCPToolCall {
         "state_key": key, "revision": current?["revision"] ?? 0, "version": current?["version"] ?? 0, "changed": false,
       ]
     }
-    // The settlement can have dropped a part of the write, so the diff includes what it stored.
     diffSource = key.stringValue.flatMap { try? StateKey($0) }.map { .settlement($0) }
     return describing((result ?? .empty).removing("overwrote").setting("cursor", to: response["cursor"] ?? .null))
   }

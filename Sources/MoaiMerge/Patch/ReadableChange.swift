@@ -14,7 +14,7 @@ package struct ReadableChange: Sendable {
   package var old: StateValue?
   /// Nil if the change only removes.
   package var new: StateValue?
-  /// Whether `new` came from another place. The removal there is not listed.
+  /// Whether `new` came from another place. The removal there is not listed, and an item with an ID has only that.
   package var isMove = false
   /// The changed part of the old version.
   package let position: StoredPosition
@@ -60,6 +60,14 @@ private struct ChangeCollector {
     _ items: [DocumentPatch.ItemChange], from old: [StateValue], to new: [StateValue], at path: DocumentPath,
     _ steps: [PathStep]
   ) {
+    var removedItems: Set<StateValue> = []
+    var addedItems: Set<StateValue> = []
+    for case .splice(_, let removed, let added) in items {
+      removedItems.formUnion(removed)
+      addedItems.formUnion(added)
+    }
+    // Equal items without an ID can occur several times, so only `changesWithMoves` pairs those.
+    let moved = new.itemIDs == nil || old.itemIDs == nil ? [] : removedItems.intersection(addedItems)
     var growth = 0
     for item in items {
       switch item {
@@ -67,10 +75,18 @@ private struct ChangeCollector {
         let segment = ListSelector.segment(of: new[index + growth], at: index + growth)
         add(patch, from: old[index], to: new[index + growth], at: path.appending(segment), steps + [.index(index)])
       case .splice(let index, let removed, let added):
-        changes.append(
-          ReadableChange(
-            path: path, index: index + growth, old: removed.isEmpty ? .none : .array(removed),
-            new: added.isEmpty ? .none : .array(added), position: .init(steps: steps, span: .items(item.oldRange))))
+        let position = StoredPosition(steps: steps, span: .items(item.oldRange))
+        var gone = removed.filter { !moved.contains($0) }
+        var start = 0
+        repeat {
+          let isMove = start < added.count && moved.contains(added[start])
+          let run = added[start...].prefix { moved.contains($0) == isMove }
+          var change = ReadableChange(path: path, index: index + growth + start, isMove: isMove, position: position)
+          if !run.isEmpty { change.new = .array(run.map { isMove ? ["id": $0["id"] ?? .null] : $0 }) }
+          if !isMove, !gone.isEmpty { change.old = .array(exchange(&gone, with: [])) }
+          if change.old != .none || change.new != .none { changes.append(change) }
+          start += run.count
+        } while start < added.count || !gone.isEmpty
         growth += added.count - removed.count
       }
     }

@@ -105,5 +105,9 @@ import Testing
     }
     let shown = try #require(refused.conflicts.first?.stored?.stringValue)
     #expect(shown.contains("limit is twenty per") && shown.count < 100)
+    let unrelated = try await refusedMerge {
+      try await doc.ann.edit("doc", [.replaceText("Some quite different sentence", with: "x")])
+    }
+    #expect(unrelated.conflicts.map { $0.stored == nil && $0.agent == nil } == [true])
   }
 }

@@ -4,50 +4,65 @@ import MoaiCRDT
 struct ClosestPassage {
   /// The words by which the passage may exceed the missing text.
   private static let extraWords = 6
+  /// The size up to which a text of one line is shown, however little it shares.
   private static let shortBytes = 400
 
   /// The lines that have the passage, from 0.
   let lines: Range<Int>
   let text: UTF8String
 
-  /// Nil if no word is shared, unless the text is one short line.
+  /// Nil if no passage has half of the missing text, because a wrong passage would blame the wrong author.
   init?(to wanted: UTF8String, in whole: UTF8String) {
-    let wantedWords = wanted.words
-    let known = Set(wantedWords.map(ClosestPassage.bare))
-    func score(_ words: [UTF8String]) -> Int {
-      Set(words.map(ClosestPassage.bare)).intersection(known).reduce(0) { $0 + $1.count }
-    }
+    let wantedWords = wanted.words.map(ClosestPassage.bare)
+    let known = Set(wantedWords)
     let all = whole.lines
-    guard
-      let best = ClosestPassage.window(of: wanted.lineCount, in: all.map { score($0.words) })
-        ?? (all.count == 1 && whole.count <= ClosestPassage.shortBytes ? 0..<1 : nil)
-    else { return nil }
-    lines = best
-    let words = UTF8String(joining: all[best]).words
-    guard words.count > 2 * (wantedWords.count + ClosestPassage.extraWords),
-      let phrase = ClosestPassage.window(of: wantedWords.count, in: words.map { score([$0]) })
-    else {
-      text = UTF8String(joining: words)
+    let lineWords = all.map(\.words)
+    let words = lineWords.enumerated().flatMap { line, words in words.map { (line: line, text: $0) } }
+    let best = ClosestPassage.window(
+      of: wantedWords.count, in: words.map { ClosestPassage.bare($0.text) }, sharing: known)
+    guard best.score > 0, 2 * best.score >= known.reduce(0, { $0 + $1.count }) else {
+      guard all.count == 1, whole.count <= ClosestPassage.shortBytes else { return nil }
+      lines = 0..<1
+      text = whole
+      return
+    }
+    let shared = best.range.filter { known.contains(ClosestPassage.bare(words[$0].text)) }
+    let first = shared[0]
+    let last = shared[shared.count - 1]
+    let touched = words[first].line..<words[last].line + 1
+    lines = touched
+    guard lineWords[touched].joined().count > 2 * (wantedWords.count + ClosestPassage.extraWords) else {
+      text = UTF8String(joining: all[touched])
       return
     }
     let margin = ClosestPassage.extraWords / 2
-    text = UTF8String(
-      joining: words[(phrase.lowerBound - margin..<phrase.upperBound + margin).clamped(to: words.indices)])
+    let phrase = words[(first - margin..<last + 1 + margin).clamped(to: words.indices)]
+    text = UTF8String(joining: phrase.filter { touched.contains($0.line) }.map(\.text))
   }
 
+  /// A word without white space and the punctuation of a sentence.
   private static func bare(_ word: UTF8String) -> UTF8String {
-    UTF8String(bytes: word.string.utf8.filter { !$0.isSpace })
+    UTF8String(bytes: word.string.utf8.filter { !$0.isSpace && !".,;:".utf8.contains($0) })
   }
 
-  /// The first run of scores with the highest sum. Nil if that is 0.
-  private static func window(of length: Int, in scores: [Int]) -> Range<Int>? {
-    let length = min(length, scores.count)
-    var score = scores.prefix(length).reduce(0, +)
-    var best = (score: score, start: 0)
-    for end in length..<scores.count {
-      score += scores[end] - scores[end - length]
-      if score > best.score { best = (score, end - length + 1) }
+  /// The first run of words with the most bytes of distinct known words.
+  private static func window(of length: Int, in words: [UTF8String], sharing known: Set<UTF8String>) -> (
+    range: Range<Int>, score: Int
+  ) {
+    var counts: [UTF8String: Int] = [:]
+    var score = 0
+    var best = (range: 0..<0, score: 0)
+    for (index, word) in words.enumerated() {
+      if known.contains(word) {
+        counts[word, default: 0] += 1
+        if counts[word] == 1 { score += word.count }
+      }
+      if index >= length, case let leaving = words[index - length], known.contains(leaving) {
+        counts[leaving, default: 0] -= 1
+        if counts[leaving] == 0 { score -= leaving.count }
+      }
+      if score > best.score { best = (max(0, index + 1 - length)..<index + 1, score) }
     }
-    return best.score == 0 ? nil : best.start..<best.start + length
+    return best
   }
 }
