@@ -34,12 +34,14 @@ public struct KeySchema: Sendable, Hashable {
   /// The cost is bounded. A value that would take longer to check has one violation, of the rule `cost`.
   public func violations(of value: StateValue) -> [SchemaViolation] { violations(of: value, besideValid: .none) }
 
-  /// - Parameter valid: another value that meets the schema. The parts that both have are not checked again.
-  func violations(of value: StateValue, besideValid valid: StateValue?) -> [SchemaViolation] {
+  /// - Parameters:
+  ///   - valid: another value that meets the schema. The parts that both have are not checked again.
+  ///   - bytes: the value's size, if the caller knows it. Measuring it can cost more than the check.
+  func violations(of value: StateValue, besideValid valid: StateValue?, bytes: Int? = nil) -> [SchemaViolation] {
     do {
       let schema = try SchemaCompiler.compile(json, at: .root)
       // Each further MiB of the value adds a whole budget.
-      let units = ValidationBudget.limit * (1 + value.encodedSize >> 20)
+      let units = ValidationBudget.limit * (1 + (bytes ?? value.encodedSize) >> 20)
       return SchemaValidator.violations(
         of: value, besideValid: valid, against: schema, within: ValidationBudget(units))
     } catch {

@@ -44,11 +44,11 @@ struct WriteRehearsal: Sendable {
   func verdicts(_ valid: ValidValues = ValidValues()) async -> [SchemaVerdict] {
     var verdicts: [SchemaVerdict] = []
     var isRefused = false
-    for (premise, value) in await MergeLane.run(bytes: size, { values() }) {
+    for (premise, value, bytes) in await MergeLane.run(bytes: size, { values() }) {
       let schema = isRefused ? nil : settings.policy(for: premise.key)?.schema
-      let bytes = value.encodedSize
       let violations = await MergeLane.run(bytes: bytes) {
-        schema.map { $0.violations(of: value, besideValid: valid.value(of: premise.key, meeting: $0)) } ?? []
+        schema.map { $0.violations(of: value, besideValid: valid.value(of: premise.key, meeting: $0), bytes: bytes) }
+          ?? []
       }
       if let schema, violations.isEmpty { valid.note(value, of: premise.key, meeting: schema, bytes: bytes) }
       verdicts.append(SchemaVerdict(premise: premise, violations: violations))
@@ -57,8 +57,8 @@ struct WriteRehearsal: Sendable {
     return verdicts
   }
 
-  /// The values that the writes leave in the keys that they touch.
-  private func values() -> [(SchemaVerdict.Premise, StateValue)] {
+  /// The values that the writes leave in the keys that they touch, with their sizes.
+  private func values() -> [(SchemaVerdict.Premise, StateValue, Int)] {
     var table = table
     var agents = agents
     var transaction = Transaction(
@@ -71,7 +71,7 @@ struct WriteRehearsal: Sendable {
     let touched = Set(transaction.touchedKeys)
     return premises.compactMap { premise in
       guard let slot = table.liveSlot(of: premise.key), touched.contains(slot) else { return nil }
-      return (premise, table.keys[slot].record.view(agents))
+      return (premise, table.keys[slot].record.view(agents), table.keys[slot].record.viewSize)
     }
   }
 }
