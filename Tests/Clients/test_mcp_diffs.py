@@ -5,6 +5,7 @@ import itertools
 import json
 import os
 import random
+import urllib.request
 
 import pytest
 from mcp_stdio import Server
@@ -192,3 +193,23 @@ def test_reordered_items_are_named_by_their_ids(team):
     assert [(each["index"], each.get("moved"), each.get("new")) for each in diff if "old" not in each] == [
         (0, [{"id": "e"}], None), (1, None, [new])]
     assert [each["old"][:10] for each in diff if "old" in each] == ['[{"id":"d"']
+
+
+def test_a_retried_write_gets_its_diff_again(hub):
+    def call(agent, key, tool, **arguments):
+        meta = {
+            "io.modelcontextprotocol/protocolVersion": "2026-07-28", "io.modelcontextprotocol/clientCapabilities": {}}
+        params = {"name": tool, "arguments": {"state_key": "doc", **arguments}, "_meta": meta}
+        headers = {
+            "Content-Type": "application/json", "Accept": "application/json, text/event-stream", "Idempotency-Key": key,
+            "MCP-Protocol-Version": "2026-07-28", "Mcp-Method": "tools/call", "Mcp-Name": tool}
+        body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params}).encode()
+        request = urllib.request.Request(f"http://127.0.0.1:{hub.port}/mcp?agent_id={agent}", body, headers)
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as response:
+            return json.load(response)["result"]["structuredContent"]
+
+    call("ann", "create", "state_set", value={"log": []})
+    call("bob", "append", "state_update", ops=[{"op": "append", "path": "/log", "value": "one"}])
+    for _ in range(2):
+        result = call("ann", "count", "state_update", ops=[{"op": "increment", "path": "/n"}])
+        assert [change["new"] for change in result["diff"]] == [["one"]]

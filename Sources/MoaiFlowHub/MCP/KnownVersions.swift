@@ -19,6 +19,8 @@ final class KnownVersions: Sendable {
     var unconfirmed: (revision: Revision, handle: String)?
     /// Its last writes whose responses had a complete diff.
     var writes: [Revision] = []
+    /// The diff of its last write. A retry of that write must get it again.
+    var lastDiff: (start: Revision, end: Revision, isFromWholeValue: Bool)?
   }
 
   private struct Receipt: Hashable {
@@ -49,6 +51,10 @@ final class KnownVersions: Sendable {
       if record.unconfirmed?.revision ?? 0 <= revision { record.unconfirmed = nil }
       if isWrite { record.writes = record.writes.suffix(KnownVersions.writeLimit - 1) + [revision] }
     }
+  }
+
+  func noteDiff(from start: Revision, to end: Revision, isFromWholeValue: Bool, sentTo reader: Reader) {
+    update(reader) { $0.lastDiff = (start, end, isFromWholeValue) }
   }
 
   /// Notes a version that counts as known once the agent passes the handle. Until then, a retry must get it again.

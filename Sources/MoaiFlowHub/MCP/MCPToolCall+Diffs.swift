@@ -74,6 +74,9 @@ extension MCPToolCall {
     var origin = (unconfirmed?.revision ?? record.known).map {
       (revision: $0, writes: Set<Revision>(), isWhole: unconfirmed == nil)
     }
+    if let last = record.lastDiff, last.end == response["revision"]?.intValue {
+      origin = (last.start, [], last.isFromWholeValue)
+    }
     if let base { origin = await backend.swarm.origin(of: base, in: key, isKnown: record.writes.contains) }
     guard let origin, let end = response["revision"]?.intValue else { return response }
     let own = origin.writes.union(response["changed"] == true ? [end] : [])
@@ -83,6 +86,7 @@ extension MCPToolCall {
     // The merge made something else of a guessed part than either author wrote.
     let isExact = response["combined_count"] == nil
     let shown = MCPToolCall.adding(diff, to: response, room: room, isFromWholeValue: origin.isWhole && isExact)
+    backend.knownVersions.noteDiff(from: origin.revision, to: end, isFromWholeValue: origin.isWhole, sentTo: reader)
     if shown["diff_base"] != nil { backend.knownVersions.note(end, knownTo: reader, isWrite: !isSettlement) }
     if let unconfirmed, isExact, shown["diff_left_out"] == nil {
       backend.knownVersions.note(end, sentTo: reader, under: unconfirmed.handle)
