@@ -63,7 +63,7 @@ package enum MergeTarget: FuzzTarget {
       [{"t": "# A\n\na\n\n## S\n- y\n\nB\n===\nb", "c": "0.25"}, {"t": "# A\n\na\n\n## S\n- y\n\nB\n===\nb", "c": "PT1S"},
        {"state_key": "k", "same_change": "numeric_strings", "edits": [{"op": "increment", "path": "/c", "by": "P1DT0.5S"},
         {"op": "append", "path": "/t", "section": "A > S", "value": "- z"}, {"op": "set", "path": "/t", "section": "# B", "value": "c"},
-        {"op": "move", "path": "/t", "section": "B", "before": "A"}, {"op": "remove", "path": "/t", "section": "S", "old": "- y"}]}]
+        {"op": "move", "path": "/t", "section": "B", "before": "A"}, {"op": "remove", "path": "/t", "section": "S", "old": "- y\n- z"}]}]
       """###
     return (versions + [edits, sections]).map { Array($0.utf8) }
   }

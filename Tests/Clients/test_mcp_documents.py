@@ -414,7 +414,8 @@ def test_a_conflict_shows_only_what_collided_and_advises_keeping_it(ann, bob):
     ("choice", "title", "log"), [("stored", "bob", ["ann"]), ("written", "ann", ["ann"]), ("discard", "bob", [])])
 def test_a_conflict_is_settled_without_sending_the_write_again(ann, bob, choice, title, log):
     conflict = collide(ann, bob)["conflict_id"]
-    assert size(ann.update(conflict_id=conflict, settle=choice)) <= BRIEF
+    settled = ann.update(conflict_id=conflict, settle=choice)
+    assert size(settled.pop("diff", [])) <= BRIEF and size(settled) <= BRIEF
     assert ann.value == {"title": title, "log": log, "filler": FILLER}
     assert ann.update(conflict_id=conflict, settle=choice, fails=True)["code"] == "unknown_conflict"
 

@@ -137,7 +137,7 @@ import Testing
       ("read_inbox", #"{"ack": ["ID"]}"#, "/ack/0: must be the id of a message"),
       (
         "state_get", #"{"key": "a"}"#,
-        "/key: there is no such field here, only at, field, max_bytes, path, schema, start, state_key"
+        "/key: there is no such field here, only at, field, max_bytes, path, schema, section, start, state_key"
       ),
       (
         "task_complete", #"{"token": "\#(token)", "messages": [{"to": "ann", "text": "a"}]}"#,

@@ -86,7 +86,7 @@ import Testing
 
   @Test("§4.16 a conflict shows the text that its author read, without the write's earlier edits")
   func conflictBase() async throws {
-    let filler = String(repeating: "Keep this sentence. ", count: 20)
+    let filler = String(repeating: "Keep all these words. ", count: 20)
     let doc = try await DocumentBench(StateValue(filler + "The limit is ten per day.\n"))
     try await doc.ben.edit("doc", [.replaceText("ten", with: "twenty")])
     let edits: [DocumentEdit] = [.replaceText("limit is", with: "quota was"), .replaceText("ten", with: "five")]

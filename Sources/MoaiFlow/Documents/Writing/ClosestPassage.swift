@@ -4,7 +4,6 @@ import MoaiCRDT
 struct ClosestPassage {
   /// The words by which the passage may exceed the missing text.
   private static let extraWords = 6
-  /// The size up to which a text of one line is shown, however little it shares.
   private static let shortBytes = 400
 
   /// The lines that have the passage, from 0.
@@ -12,7 +11,9 @@ struct ClosestPassage {
   let text: UTF8String
 
   /// Nil if no passage has half of the missing text, because a wrong passage would blame the wrong author.
-  init?(to wanted: UTF8String, in whole: UTF8String) {
+  ///
+  /// - Parameter orShortText: whether a text of one short line is the passage in that case.
+  init?(to wanted: UTF8String, in whole: UTF8String, orShortText: Bool) {
     let wantedWords = wanted.words.map(ClosestPassage.bare)
     let known = Set(wantedWords)
     let all = whole.lines
@@ -21,7 +22,7 @@ struct ClosestPassage {
     let best = ClosestPassage.window(
       of: wantedWords.count, in: words.map { ClosestPassage.bare($0.text) }, sharing: known)
     guard best.score > 0, 2 * best.score >= known.reduce(0, { $0 + $1.count }) else {
-      guard all.count == 1, whole.count <= ClosestPassage.shortBytes else { return nil }
+      guard orShortText, all.count == 1, whole.count <= ClosestPassage.shortBytes else { return nil }
       lines = 0..<1
       text = whole
       return

@@ -264,7 +264,7 @@ struct EditRunner {
     case .replaceText(let wanted, let replacement, _), .section(_, .replaceText(let wanted, let replacement), _):
       guard let text = found?.text, failure.reason != .wrongType else { break }
       work += text.count
-      let passage = ClosestPassage(to: UTF8String(wanted), in: text)
+      let passage = ClosestPassage(to: UTF8String(wanted), in: text, orShortText: failure.reason == .notFound)
       found = passage.map { .string($0.text) }
       span = passage.map { .lines($0.lines) } ?? .whole
       old = StateValue(wanted)
