@@ -89,11 +89,13 @@ import Testing
     let filler = String(repeating: "Keep all these words. ", count: 20)
     let doc = try await DocumentBench(StateValue(filler + "The limit is ten per day.\n"))
     try await doc.ben.edit("doc", [.replaceText("ten", with: "twenty")])
-    let edits: [DocumentEdit] = [.replaceText("limit is", with: "quota was"), .replaceText("ten", with: "five")]
+    let edits: [DocumentEdit] = [
+      .replaceText("limit is", with: "quota was"), .replaceText("was ten", with: "became five"),
+    ]
     let refused = try await refusedMerge { try await doc.ann.edit("doc", edits, base: doc.first) }
     #expect(refused.conflicts.map(\.base) == ["limit is ten "])
     try await doc.ann.settle(try #require(refused.id), .prefer(.written))
-    #expect(try await doc.value == StateValue(filler + "The quota was five per day.\n"))
+    #expect(try await doc.value == StateValue(filler + "The quota became five per day.\n"))
   }
 
   @Test("§4.16 a missing text is shown as the closest phrase of a long paragraph")
