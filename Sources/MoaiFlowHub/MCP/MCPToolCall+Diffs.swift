@@ -6,7 +6,7 @@ import MoaiFlow
 // Diffs are added after the response has been fitted into its budget, so that no truncation can make a diff incomplete
 // and leave its `diff_base`.
 extension MCPToolCall {
-  /// What a response reports about documents.
+  /// The part of a response that names documents.
   enum DiffSource {
     /// A document write, with the base that it had.
     case write(StateKey, base: DocumentBase?)

@@ -1,7 +1,7 @@
 import MoaiFlow
 import MoaiFlowWorkspace
 
-/// What the runner can see of a project's tests. It says so, because a silent report would look like a clean one.
+/// Describes which tests the runner can count and recognize. Without that, an empty report would look clean.
 package struct TestCoverage: Sendable {
   private let results: TestResults
   private let hasPassed: Bool

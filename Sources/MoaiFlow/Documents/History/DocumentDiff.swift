@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What a document's writers changed between two revisions, for an agent that knew the first version (rule §4.15).
+/// The changes to a document between two revisions, for an agent that knew the first version (rule §4.15).
 package struct DocumentDiff: Sendable {
   package struct Change: Sendable {
     package let change: ReadableChange
@@ -25,7 +25,7 @@ private struct WriteRun: Sendable {
 }
 
 extension Swarm {
-  /// Nil if the history is gone or too long, or if the key is no document or was created after `start`.
+  /// Nil if the history is gone or too long, or if the key is not a document or was created after `start`.
   ///
   /// - Parameter known: the revisions of the reader's own writes that it need not see.
   package nonisolated func diff(

@@ -14,7 +14,7 @@ public enum SectionEdit: Sendable, Hashable {
   case replaceText(String, with: String)
   /// Moves the section before the one with this heading.
   case moveBefore(String)
-  /// Moves the section after the one with this heading, and after that one's subsections.
+  /// Moves the section after the section with this heading and its subsections.
   case moveAfter(String)
 }
 
