@@ -131,6 +131,15 @@ extension TextCheck {
     if places[1] < places[0] || places[1] > places[2] { refuse(.place, .moved, identities) }
   }
 
+  /// Whether a new line of plain text may be an entry beside its paragraph, instead of a part of it.
+  ///
+  /// That is possible if no blank line separates the paragraph from its siblings.
+  private func mayBeEntry(_ line: Int, of insertion: Insertion?, in side: Version) -> Bool {
+    guard options.format == .text, let insertion, isOnlyInsertion(insertion, in: side) else { return false }
+    return census.count(census.parentIdentity(of: line, in: side), in: .result) > 0
+      && census[side].paragraphTouchesSibling(around: line)
+  }
+
   /// Whether a new line may be below a parent, which need not be the one that its author saw.
   private func belongs(_ line: Int, of insertion: Insertion?, in side: Version, below parent: Int) -> Bool {
     if census.parentIdentity(of: line, in: side) == parent { return true }
@@ -143,7 +152,7 @@ extension TextCheck {
     let neighbours = [insertion?.before, insertion?.after].compactMap(\.self)
     let hasCompany = { (other: Int) in resultParent(of: other, in: side) == parent }
     // A line follows its paragraph.
-    if parts[parts[line].parent].isBlock,
+    if parts[parts[line].parent].isBlock, !mayBeEntry(line, of: insertion, in: side),
       neighbours.contains(where: { parts[$0].parent == parts[line].parent && hasCompany($0) })
     {
       return true
@@ -156,5 +165,17 @@ extension TextCheck {
     else { return false }
     let below = (old + 1..<census[.base].parts[old].end).lazy.filter { census[.base].parts[$0].hasLine }
     return below.first.map { census.count(census.identity(of: $0, in: .base), in: side.other) > 0 } ?? false
+  }
+}
+
+extension Outline {
+  /// Whether a line is in a paragraph that directly follows or precedes a sibling. Sections do not count.
+  fileprivate func paragraphTouchesSibling(around line: Int) -> Bool {
+    let index = parts[line].parent
+    let paragraph = parts[index]
+    guard paragraph.kind == .paragraph else { return false }
+    if index - 1 != paragraph.parent, parts[index - 1].line + 1 == paragraph.line { return true }
+    guard paragraph.end < parts.count, case let next = parts[paragraph.end] else { return false }
+    return next.parent == paragraph.parent && !next.isSection && next.line == lineRange(of: index).upperBound
   }
 }

@@ -2,24 +2,29 @@ import MoaiCRDT
 
 /// A JSON text with its value. It may have comments and trailing commas.
 package struct JSONFile {
+  private typealias Comment = (text: [UInt8], place: Int)
+
   private static let limits = JSONLimits(depth: ValueLimits.default.depth)
 
   let bytes: [UInt8]
   package let value: StateValue
   /// The text of each comment, without the white space in it.
   let comments: [[UInt8]]
+  /// The number of tokens before each comment, not counting commas.
+  let commentPlaces: [Int]
 
   /// Nil if the text is not JSON, or repeats a field.
   package init?(_ bytes: [UInt8]) {
     self.bytes = bytes
     let parser = JSONParser(limits: JSONFile.limits)
-    var comments: [[UInt8]] = []
+    var comments: [Comment] = []
     guard let value = (try? parser.parse(bytes)) ?? (try? parser.parse(JSONFile.strict(bytes, comments: &comments)))
     else {
       return nil
     }
     self.value = value
-    self.comments = comments
+    self.comments = comments.map(\.text)
+    commentPlaces = comments.map(\.place)
   }
 
   /// The white space at the start of the first indented line.
@@ -29,18 +34,21 @@ package struct JSONFile {
   }
 
   /// The text with spaces in place of comments and trailing commas.
-  private static func strict(_ bytes: [UInt8], comments: inout [[UInt8]]) -> [UInt8] {
+  private static func strict(_ bytes: [UInt8], comments: inout [Comment]) -> [UInt8] {
     var strict = bytes
     let space = UInt8(ascii: " ")
     // The offsets of the last two bytes that are neither white space nor comment.
     var last: Int?
     var beforeLast: Int?
     var offset = 0
+    var tokenCount = 0
     while offset < bytes.count {
       let byte = bytes[offset]
       if byte == UInt8(ascii: "/") {
         guard let end = bytes.endOfComment(at: offset) else { return bytes }
-        comments += bytes[offset..<end].split(whereSeparator: \.isEndOfLine).map { $0.filter { !$0.isSpace } }
+        comments += bytes[offset..<end].split(whereSeparator: \.isEndOfLine).map {
+          ($0.filter { !$0.isSpace }, tokenCount)
+        }
         strict.replaceSubrange(offset..<end, with: repeatElement(space, count: end - offset))
         offset = end
         continue
@@ -51,6 +59,7 @@ package struct JSONFile {
         strict[last] = space
       }
       if !byte.isSpace { beforeLast = exchange(&last, with: offset) }
+      if !byte.isSpace, byte != UInt8(ascii: ",") { tokenCount += 1 }
       offset =
         byte == UInt8(ascii: "\"")
         ? bytes.withUnsafeBufferPointer { $0.endOfQuote(at: offset) } ?? bytes.count : offset + 1

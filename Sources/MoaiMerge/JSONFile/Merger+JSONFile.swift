@@ -29,7 +29,14 @@ extension Merger {
       }
     }
     let writer = JSONFileWriter(Sides(base: base, stored: stored, written: written), budget: budget)
-    guard let file = accepting(mergeLines(conventions.texts)) ?? accepting(merged.value.flatMap(writer.text)) else {
+    var result = accepting(mergeLines(conventions.texts))
+    // A merge by lines can give the right value and still put a comment on a similar item.
+    if result?.comments.isEmpty != true, let rewritten = accepting(merged.value.flatMap(writer.text)),
+      rewritten.comments != result?.comments || rewritten.commentPlaces != result?.commentPlaces
+    {
+      result = rewritten
+    }
+    guard let file = result else {
       return texts[conflict(budget.work < MergeBudget.Cost.jsonFile ? .tooComplex : .changed, texts, at: allLines)]
     }
     self = attempt
