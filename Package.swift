@@ -113,7 +113,8 @@ let package = Package(
       swiftSettings: features),
     .target(name: "CMoaiSystem"),
     .target(
-      name: "MoaiFlowRunner", dependencies: ["CMoaiSystem", "MoaiCRDT", "MoaiFlow", "MoaiFlowWorkspace"],
+      name: "MoaiFlowRunner",
+      dependencies: ["CMoaiSystem", "MoaiCRDT", "MoaiFlow", "MoaiFlowSetup", "MoaiFlowWorkspace"],
       swiftSettings: features),
     .executableTarget(
       name: "moai-flow",
@@ -182,7 +183,8 @@ let package = Package(
       name: "MoaiFlowWorkspaceTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting", "MoaiFlowWorkspace"],
       swiftSettings: features),
     .testTarget(
-      name: "MoaiFlowRunnerTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowRunner", "MoaiFlowTesting"],
+      name: "MoaiFlowRunnerTests",
+      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowRunner", "MoaiFlowSetup", "MoaiFlowTesting"],
       swiftSettings: features),
     .testTarget(
       name: "DocumentationTests",

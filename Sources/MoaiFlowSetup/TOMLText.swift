@@ -1,15 +1,19 @@
 import MoaiCRDT
 package import MoaiFlow
 
-/// TOML as Codex keeps it: which tables and values there are, and where their lines begin and end.
+/// The table headers and assignments of a TOML text, with their positions.
 package struct TOMLText {
   package struct Statement {
-    /// The lines that it takes, with the end of the last one.
+    /// Its lines, including the last line break.
     package let range: Range<Int>
-    /// The names from the outermost table on.
+    /// The names of the tables and of the key, without quotes.
     package let path: [String]
-    /// Nil: it begins a table.
+    /// Nil for a table header.
     package let value: StateValue?
+    /// The value as it was written, without comments.
+    package var literal = ""
+    /// Whether it is a header in double brackets, which adds a table to an array.
+    package var isArrayHeader = false
   }
 
   package let bytes: [UInt8]
@@ -22,13 +26,15 @@ package struct TOMLText {
   }
 }
 
-/// Reads a text of TOML 1.0 from its beginning to its end. Of values it keeps texts, lists and flags; the rest is only passed.
+/// Scans TOML. It decodes strings, arrays, tables and Booleans. Numbers and dates become strings, without validation.
 private struct TOMLScanner {
-  /// Lists and tables in one another at most.
+  /// The deepest nesting of arrays and inline tables.
   private static let depth = 200
 
   private let bytes: [UInt8]
   private var place = 0
+  /// The comments inside the current value.
+  private var comments: [Range<Int>] = []
 
   init(_ bytes: [UInt8]) {
     self.bytes = bytes
@@ -51,16 +57,30 @@ private struct TOMLScanner {
         table = try names()
         for _ in 0..<brackets { try take("]") }
         try endLine()
-        statements.append(TOMLText.Statement(range: start..<place, path: table, value: nil))
+        statements.append(
+          TOMLText.Statement(range: start..<place, path: table, value: nil, isArrayHeader: brackets == 2))
       } else {
         let name = try names()
         try take("=")
         skipBlanks()
+        let valueStart = place
         let value = try value(depth: 0)
+        let literal = takeLiteral(from: valueStart)
         try endLine()
-        statements.append(TOMLText.Statement(range: start..<place, path: table + name, value: value))
+        statements.append(TOMLText.Statement(range: start..<place, path: table + name, value: value, literal: literal))
       }
     }
+  }
+
+  /// The text of the value that was just scanned, without its comments.
+  private mutating func takeLiteral(from start: Int) -> String {
+    var literal: [UInt8] = []
+    var done = start
+    for comment in exchange(&comments, with: []) {
+      literal += bytes[done..<comment.lowerBound]
+      done = comment.upperBound
+    }
+    return String(decoding: literal + bytes[done..<place], as: UTF8.self)
   }
 
   private mutating func names() throws(SetupProblem) -> [String] {
@@ -194,11 +214,13 @@ private struct TOMLScanner {
     while let byte, byte.isBlank { place += 1 }
   }
 
-  /// Spaces, comments and ends of lines, which may stand in a list.
+  /// Skips white space and comments inside an array or an inline table.
   private mutating func skipLines() throws(SetupProblem) {
     while let next = byte {
       if next == UInt8(ascii: "#") {
+        let start = place
         skipLine()
+        comments.append(start..<place)
       } else if next.isSpace {
         place += 1
       } else {

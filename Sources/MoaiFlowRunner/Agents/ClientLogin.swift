@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowSetup
 import MoaiFlowWorkspace
 
 /// The account that Claude Code or Codex uses, according to the user's variables and settings.
@@ -35,7 +36,6 @@ struct ClientLogin {
   var format: LoginFormat { isClaude ? .claude : .codex }
   var claudeSettings: StateValue { isClaude ? SmallFile.json("\(folder)/settings.json") ?? .null : .null }
   var claudeStateFile: String { "\(environment["CLAUDE_CONFIG_DIR"] ?? environment["HOME"] ?? "")/.claude.json" }
-  var codexSettings: TOMLSettings { TOMLSettings(SmallFile.text("\(folder)/config.toml") ?? "") }
 
   init?(_ kind: AgentChoice.Kind, environment: [String: String]) {
     guard kind == .claude || kind == .codex else { return nil }
@@ -46,6 +46,15 @@ struct ClientLogin {
       ?? "\(environment["HOME"] ?? "")/.\(kind.rawValue)"
     for field in claudeSettings.at("env").objectValue?.fields ?? [] {
       self.environment[field.name.string] = field.value.stringValue ?? JSONWriter.text(field.value)
+    }
+  }
+
+  func codexSettings() throws(WorkspaceError) -> TOMLSettings {
+    let file = "\(folder)/config.toml"
+    do {
+      return try TOMLSettings(SmallFile.text(file) ?? "")
+    } catch {
+      throw WorkspaceError(.usage, "\(file) \(error)")
     }
   }
 
@@ -71,7 +80,7 @@ struct ClientLogin {
 
   var billingText: String {
     guard isClaude else {
-      if let provider = codexSettings["model_provider"], provider != "openai" {
+      if let provider = (try? codexSettings())?["model_provider"], provider != "openai" {
         return "Codex bills the provider \(provider) from its settings."
       }
       let hasKey = SmallFile.json("\(folder)/auth.json")?["OPENAI_API_KEY"]?.stringValue != nil

@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowSetup
 import MoaiFlowWorkspace
 
 /// The private folder that replaces `~/.claude` or `~/.codex` in a sandbox.
@@ -78,7 +79,7 @@ struct ClientHome {
   private func prepareCodex(_ grants: inout Sandbox.Grants, arguments: String, allowedServers: [String])
     throws(WorkspaceError)
   {
-    let all = login.codexSettings
+    let all = try login.codexSettings()
     let words = arguments.split { !$0.isLetter && !$0.isNumber && !"_-".contains($0) }.map(String.init)
     let providers = words + [all["model_provider"] ?? "openai"]
     let settings = all.keeping { path in
@@ -89,7 +90,7 @@ struct ClientHome {
       }
     }
     try replace("\(folder)/config.toml", with: settings.text)
-    let keyNames = settings.entries.flatMap { $0.value.matches(of: /\w+/).map { String($0.0) } }
+    let keyNames = settings.entries.flatMap { $0.literal.matches(of: /\w+/).map { String($0.0) } }
     let keys = (SmallFile.text("\(login.folder)/.env") ?? "").split(whereSeparator: \.isNewline).filter { line in
       guard let name = line.prefixMatch(of: /\s*(?:export\s+)?(\w+)\s*=/)?.1 else { return false }
       return name.hasPrefix("OPENAI_") || keyNames.contains(String(name))
@@ -100,7 +101,7 @@ struct ClientHome {
       grants.endpoints.formUnion(Endpoint.all(in: String(match.1)))
     }
     // A provider can get its key from a command.
-    grants.paths += settings.entries.filter { $0.path[0] == "model_providers" }.flatMap { files(namedIn: $0.value) }
+    grants.paths += settings.entries.filter { $0.path[0] == "model_providers" }.flatMap { files(namedIn: $0.literal) }
   }
 
   /// The files that a command names by their full paths, such as a script that prints a key.

@@ -1,5 +1,6 @@
 import Foundation
 import MoaiFlow
+import MoaiFlowSetup
 import MoaiFlowWorkspace
 
 /// Finds the programs and libraries that a sandbox can read. Folders that also hold credentials are left out.
@@ -39,8 +40,8 @@ struct Toolchains: Sendable {
   var miseSettings: String? {
     let folder = environment["XDG_CONFIG_HOME"] ?? "\(home)/.config"
     let settings = ["experimental", "idiomatic_version_file_enable_tools", "trusted_config_paths"]
-    return SmallFile.text("\(folder)/mise/config.toml").map { text in
-      TOMLSettings(text).keeping {
+    return SmallFile.text("\(folder)/mise/config.toml").flatMap { text in
+      try? TOMLSettings(text).keeping {
         ["tools", "alias", "tool_alias"].contains($0[0]) || $0[0] == "settings" && settings.contains($0.last ?? "")
       }.text
     }

@@ -10,11 +10,7 @@ enum RalphStories {
     guard let stories = (key.flatMap { json[$0] } ?? json).arrayValue, key != nil || stories.first?["passes"] != nil
     else { return nil }
     var list = try TaskRecordList(stories, noun: "story")
-    let ranges = JSONRanges.ofValues(named: "passes", in: text)
-    for position in stories.indices {
-      list.items[position].ticks =
-        ranges[[key, "\(position)"].compactMap(\.self)].map { [TextEdit(range: $0, replacement: "true")] } ?? []
-    }
+    list.addTicks(setting: "passes", to: "true", inListAt: [key].compactMap(\.self), of: text)
     var plan = PlanDocument(
       dialect: .ralph, items: list.items, title: (json["branchName"] ?? json["project"])?.stringValue)
     plan.sections[0].text = json.markdown(omitting: [key ?? "", "branchName"])

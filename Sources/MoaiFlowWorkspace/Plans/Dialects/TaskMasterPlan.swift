@@ -14,12 +14,7 @@ enum TaskMasterPlan {
     let group = (tag ?? tags.first).flatMap { json[$0] } ?? json
     guard let tasks = group["tasks"]?.arrayValue, tasks.allSatisfy({ $0["id"] != nil }) else { return nil }
     var list = try TaskRecordList(tasks, noun: "task")
-    let ranges = JSONRanges.ofValues(named: "status", in: text)
-    for position in tasks.indices {
-      list.items[position].ticks =
-        ranges[[tag, "tasks", "\(position)"].compactMap(\.self)].map { [TextEdit(range: $0, replacement: "\"done\"")] }
-        ?? []
-    }
+    list.addTicks(setting: "status", to: "\"done\"", inListAt: [tag, "tasks"].compactMap(\.self), of: text)
     var plan = PlanDocument(dialect: .taskMaster, items: list.items, title: tag ?? "master")
     plan.sections[0].text = group.markdown(omitting: ["tasks"])
     if let tag, used.count > 1 {
