@@ -29,21 +29,15 @@ final class KnownVersions: Sendable {
     let handle: String
   }
 
-  private struct Generation {
-    var records: [Reader: Record] = [:]
-    /// The keys that each response has left unconfirmed.
-    var responses: [Receipt: [StateKey]] = [:]
-  }
-
-  /// The entries in each of two generations. When the newer one is full, the older one is dropped.
+  /// The entries in each generation of a cache.
   private static let generationLimit = 16_384
   private static let writeLimit = 4
 
-  private let generations = Mutex((newer: Generation(), older: Generation()))
+  private let records = Mutex(GenerationalCache<Reader, Record>(generationCost: KnownVersions.generationLimit))
+  /// The keys that each response has left unconfirmed.
+  private let responses = Mutex(GenerationalCache<Receipt, [StateKey]>(generationCost: KnownVersions.generationLimit))
 
-  subscript(reader: Reader) -> Record {
-    generations.withLock { $0.newer.records[reader] ?? $0.older.records[reader] ?? Record() }
-  }
+  subscript(reader: Reader) -> Record { records.withLock { $0[reader] ?? Record() } }
 
   func note(_ revision: Revision, knownTo reader: Reader, isWrite: Bool = false) {
     update(reader) { record in
@@ -61,31 +55,26 @@ final class KnownVersions: Sendable {
   func note(_ revision: Revision, sentTo reader: Reader, under handle: String) {
     update(reader) { $0.unconfirmed = (revision, handle) }
     let receipt = Receipt(epoch: reader.epoch, agent: reader.agent, handle: handle)
-    generations.withLock { generations in
-      guard generations.newer.responses[receipt]?.contains(reader.key) != true else { return }
-      generations.newer.responses[receipt, default: []].append(reader.key)
+    responses.withLock { responses in
+      let keys = responses[receipt] ?? []
+      if !keys.contains(reader.key) { responses.store(keys + [reader.key], for: receipt) }
     }
   }
 
   /// Notes that the response with this handle has arrived.
   func confirm(_ handle: String, by agent: AgentID, in epoch: Epoch) {
     let receipt = Receipt(epoch: epoch, agent: agent, handle: handle)
-    let keys = generations.withLock {
-      ($0.newer.responses.removeValue(forKey: receipt) ?? []) + ($0.older.responses.removeValue(forKey: receipt) ?? [])
-    }
+    let keys = responses.withLock { $0.removeValue(forKey: receipt) ?? [] }
     for reader in keys.map({ Reader(epoch: epoch, agent: agent, key: $0) }) {
       if let sent = self[reader].unconfirmed, sent.handle == handle { note(sent.revision, knownTo: reader) }
     }
   }
 
   private func update(_ reader: Reader, _ change: (inout Record) -> Void) {
-    generations.withLock { generations in
-      var record = generations.newer.records[reader] ?? generations.older.records[reader] ?? Record()
+    records.withLock { records in
+      var record = records[reader] ?? Record()
       change(&record)
-      if generations.newer.records.count + generations.newer.responses.count >= KnownVersions.generationLimit {
-        generations.older = exchange(&generations.newer, with: Generation())
-      }
-      generations.newer.records[reader] = record
+      records.store(record, for: reader)
     }
   }
 }

@@ -44,24 +44,18 @@ struct MCPHandles: Sendable {
 ///
 /// A hub that does not know a handle acknowledges nothing, so the agent sees the same items again and loses none.
 final class CatchUpHandles: Sendable {
-  /// The handles in each of two generations. When the newer one is full, the older one is dropped.
-  private static let generation = 5_000
-
-  private let cursors = Mutex<(newer: [String: String], older: [String: String])>(([:], [:]))
+  private let cursors = Mutex(GenerationalCache<String, String>(generationCost: 5_000))
 
   static func isHandle(_ text: String) -> Bool { text.utf8.count == 9 && text.first == "A" }
 
   func handle(for cursor: String, of agent: AgentID) -> String {
     let handle = "A" + CommandID(hashing: cursor).description.suffix(8)
-    cursors.withLock { cursors in
-      if cursors.newer.count >= CatchUpHandles.generation { cursors = ([:], cursors.newer) }
-      cursors.newer["\(agent)/\(handle)"] = cursor
-    }
+    _ = cursors.withLock { $0.store(cursor, for: "\(agent)/\(handle)") }
     return handle
   }
 
   func cursor(for handle: String, of agent: AgentID) -> String? {
-    cursors.withLock { $0.newer["\(agent)/\(handle)"] ?? $0.older["\(agent)/\(handle)"] }
+    cursors.withLock { $0["\(agent)/\(handle)"] }
   }
 }
 

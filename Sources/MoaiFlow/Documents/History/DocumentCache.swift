@@ -3,7 +3,7 @@ import Synchronization
 
 /// Recent versions and patches of this process's documents, so that a recent base needs no journal read.
 ///
-/// What it holds never changes within an epoch. It keeps two generations, and drops the older when the newer is full.
+/// What it holds never changes within an epoch.
 final class DocumentCache: Sendable {
   struct Place: Hashable {
     enum Kind: Hashable {
@@ -11,6 +11,8 @@ final class DocumentCache: Sendable {
       case stored
       /// The value that the write at the revision sent.
       case sent
+      /// The patch of the write at the revision.
+      case link
     }
 
     let key: StateKey
@@ -18,10 +20,9 @@ final class DocumentCache: Sendable {
     let kind: Kind
   }
 
-  private struct Generation {
-    var values: [Place: StateValue] = [:]
-    var links: [Place: DocumentLink] = [:]
-    var bytes = 0
+  private enum Item {
+    case value(StateValue)
+    case link(DocumentLink)
   }
 
   /// Bytes of JSON in a generation. Raising it lets older bases of large documents skip undoing patches.
@@ -30,23 +31,23 @@ final class DocumentCache: Sendable {
 
   let shownValues = ShownValues()
   let validValues = ValidValues()
-  private let generations = Mutex((newer: Generation(), older: Generation()))
+  private let items = Mutex(GenerationalCache<Place, Item>(generationCost: DocumentCache.generationBytes))
 
   func value(at place: Place) -> StateValue? {
-    generations.withLock { $0.newer.values[place] ?? $0.older.values[place] }
+    guard case .value(let value) = items.withLock({ $0[place] }) else { return .none }
+    return value
   }
 
   func link(of key: StateKey, at revision: Revision) -> DocumentLink? {
-    let place = Place(key: key, revision: revision, kind: .stored)
-    return generations.withLock { $0.newer.links[place] ?? $0.older.links[place] }
+    let place = Place(key: key, revision: revision, kind: .link)
+    guard case .link(let link) = items.withLock({ $0[place] }) else { return nil }
+    return link
   }
 
-  func note(_ value: StateValue, at place: Place, bytes: Int) { add(bytes: bytes) { $0.values[place] = value } }
+  func note(_ value: StateValue, at place: Place, bytes: Int) { add(.value(value), at: place, bytes: bytes) }
 
   func note(_ link: DocumentLink, of key: StateKey) {
-    add(bytes: link.approximateSize) {
-      $0.links[Place(key: key, revision: link.revision, kind: .stored)] = link
-    }
+    add(.link(link), at: Place(key: key, revision: link.revision, kind: .link), bytes: link.approximateSize)
   }
 
   /// Notes what an entry of this process wrote.
@@ -66,13 +67,8 @@ final class DocumentCache: Sendable {
     }
   }
 
-  private func add(bytes: Int, _ change: (inout Generation) -> Void) {
+  private func add(_ item: Item, at place: Place, bytes: Int) {
     // The dropped generation is freed outside the lock.
-    _ = generations.withLock { generations -> Generation? in
-      change(&generations.newer)
-      generations.newer.bytes += bytes + DocumentCache.overhead
-      guard generations.newer.bytes > DocumentCache.generationBytes else { return nil }
-      return exchange(&generations.older, with: exchange(&generations.newer, with: Generation()))
-    }
+    _ = items.withLock { $0.store(item, for: place, cost: bytes + DocumentCache.overhead) }
   }
 }

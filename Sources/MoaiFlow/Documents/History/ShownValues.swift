@@ -22,21 +22,20 @@ package final class ShownValues: Sendable {
   /// The notes in each of two generations. Raising it lets agents of a busy hub wait longer before their next write.
   private static let limit = 16_384
 
-  private let generations = Mutex((newer: Set<Note>(), older: Set<Note>()))
+  private let notes = Mutex(GenerationalCache<Note, Void>(generationCost: ShownValues.limit))
 
   /// - Parameter revisions: the key's revision and the response's cursor, because either can become a base.
   package func note(_ key: StateKey, at revisions: ClosedRange<Revision>, to agent: AgentID, on occasion: Occasion) {
-    generations.withLock { generations in
-      if generations.newer.count >= ShownValues.limit { generations.older = exchange(&generations.newer, with: []) }
-      generations.newer.insert(Note(key: key, agent: agent, revision: revisions.lowerBound, occasion: occasion))
+    notes.withLock { notes in
+      notes.store((), for: Note(key: key, agent: agent, revision: revisions.lowerBound, occasion: occasion))
       guard revisions.count > 1 else { return }
-      generations.newer.insert(Note(key: key, agent: agent, revision: revisions.upperBound, occasion: occasion))
+      notes.store((), for: Note(key: key, agent: agent, revision: revisions.upperBound, occasion: occasion))
     }
   }
 
   func contains(_ key: StateKey, at revision: Revision, to agent: AgentID, on occasion: Occasion) -> Bool {
     let note = Note(key: key, agent: agent, revision: revision, occasion: occasion)
-    return generations.withLock { $0.newer.contains(note) || $0.older.contains(note) }
+    return notes.withLock { $0[note] != nil }
   }
 }
 
