@@ -1,5 +1,6 @@
 extension String {
   /// The last `count` digits of a number, with zeros before it if it has fewer.
+  @inlinable @inline(__always)  // A constant radix needs no division.
   package init(_ number: UInt64, radix: UInt64 = 10, digits count: Int) {
     self.init(unsafeUninitializedCapacity: count) { text in
       var rest = number

@@ -86,7 +86,7 @@ extension TaskTable {
       var record = old.unassigned
       record.revision = revision
       tasks[id] = record
-      demands.note(from: old, to: record)
+      demands.replace(.init(old), with: .init(record))
       dirty.insert(id)
       if record.state == .ready { queue.insert(id, record) }
     }

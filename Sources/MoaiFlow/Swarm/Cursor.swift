@@ -16,7 +16,21 @@ public struct Cursor: Sendable, Hashable {
 
 extension Cursor: CustomStringConvertible {
   /// Sixteen hexadecimal digits, a dash, the revision in decimal.
-  public var description: String { "\(epoch)-\(revision)" }
+  public var description: String { text(followedBy: "") }
+
+  /// ``description`` and a suffix, with one allocation. Almost every response has a cursor.
+  func text(followedBy suffix: String) -> String {
+    let number = String(revision)
+    return String(unsafeUninitializedCapacity: 17 + number.utf8.count + suffix.utf8.count) { text in
+      for place in 0..<16 {
+        let digit = UInt8(truncatingIfNeeded: epoch.rawValue >> UInt64(60 - 4 * place) & 15)
+        text[place] = digit + (digit < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10)
+      }
+      text[16] = UInt8(ascii: "-")
+      let end = text[17...].initialize(fromContentsOf: number.utf8)
+      return text[end...].initialize(fromContentsOf: suffix.utf8)
+    }
+  }
 
   /// Reads ``description`` back; nil for any other text.
   public init?(_ text: String) { self.init(canonical: Array(text.utf8)[...]) }

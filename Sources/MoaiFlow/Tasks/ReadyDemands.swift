@@ -6,8 +6,8 @@ struct ReadyDemands: Sendable {
     let files: [FilePattern]
 
     /// Nil unless the task is ready.
-    fileprivate init?(_ record: TaskRecord?) {
-      guard let record, record.state == .ready else { return nil }
+    init?(_ record: TaskRecord) {
+      guard record.state == .ready else { return nil }
       assignee = record.specification.agent
       capabilities = record.specification.requiredCapabilities
       files = record.specification.files
@@ -16,12 +16,12 @@ struct ReadyDemands: Sendable {
 
   private(set) var counts: [Demand: Int] = [:]
 
-  /// Call it for each change of a task's state or specification. A nil `old` is a new task.
-  mutating func note(from old: TaskRecord?, to new: TaskRecord) {
-    if let demand = Demand(old), let index = counts.index(forKey: demand) {
+  /// Call it for each change of a task's state or specification.
+  mutating func replace(_ old: Demand?, with new: Demand?) {
+    if let old, let index = counts.index(forKey: old) {
       counts.values[index] -= 1
       if counts.values[index] == 0 { counts.remove(at: index) }
     }
-    if let demand = Demand(new) { counts[demand, default: 0] += 1 }
+    if let new { counts[new, default: 0] += 1 }
   }
 }

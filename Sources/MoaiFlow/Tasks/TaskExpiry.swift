@@ -30,10 +30,10 @@ struct TaskExpiry: Sendable {
     }
   }
 
-  /// Reverses ``add(_:_:)`` for the same record.
-  mutating func remove(_ id: TaskID, _ record: TaskRecord, in tasks: [TaskID: TaskRecord]) {
-    guard !record.state.isSettled else { return withdraw(id) }
-    for dependency in record.specification.dependencies {
+  /// Reverses ``add(_:_:)`` for a record with this state and these dependencies.
+  mutating func remove(_ id: TaskID, state: TaskState, dependencies: [TaskID], in tasks: [TaskID: TaskRecord]) {
+    guard !state.isSettled else { return withdraw(id) }
+    for dependency in dependencies {
       let count = dependentCounts[dependency, default: 1] - 1
       dependentCounts[dependency] = count > 0 ? count : nil
       if let needed = tasks[dependency], needed.state.isSettled { admit(dependency, needed) }

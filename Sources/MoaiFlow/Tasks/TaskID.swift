@@ -34,8 +34,7 @@ public struct TaskID: Sendable, Hashable, CustomStringConvertible {
   }
 
   public var description: String {
-    let entry = Cursor(epoch: epoch, revision: revision).description
-    return index == 0 ? entry : "\(entry)-\(index)"
+    Cursor(epoch: epoch, revision: revision).text(followedBy: index == 0 ? "" : "-" + String(index))
   }
 }
 
@@ -69,7 +68,7 @@ public struct LeaseToken: Sendable, Hashable, CustomStringConvertible {
     self.init(task: task, epoch: lease.epoch, revision: lease.revision)
   }
 
-  public var description: String { "\(task).\(Cursor(epoch: epoch, revision: revision))" }
+  public var description: String { task.description + "." + Cursor(epoch: epoch, revision: revision).description }
 }
 
 extension ByteWriter {

@@ -39,7 +39,7 @@ extension TaskTable: RecordTable {
       if !record.specification.files.isEmpty { nameFiles = true }
       tally(record.state, 1)
       index.add(id, record)
-      demands.note(from: nil, to: record)
+      demands.replace(nil, with: .init(record))
       expiry.add(id, record)
       switch record.state {
       case .ready: queue.insert(id, record)

@@ -117,7 +117,7 @@ struct TaskTable: Sendable {
       if record.state != .dead { record.state = .waiting }
     }
     if !specification.files.isEmpty { nameFiles = true }
-    expiry.remove(task, record, in: tasks)
+    expiry.remove(task, state: record.state, dependencies: record.specification.dependencies, in: tasks)
     if let changed = tasks[task] { expiry.add(task, changed) }
     link(task)
     if record.state != .dead {
@@ -361,7 +361,7 @@ struct TaskTable: Sendable {
       tasks[dependent]?.lostDependencies += 1
       dirty.insert(dependent)
     }
-    expiry.remove(task, record, in: tasks)
+    expiry.remove(task, state: record.state, dependencies: record.specification.dependencies, in: tasks)
     tally(record.state, -1)
     index.remove(task, record)
     dirty.insert(task)
@@ -378,20 +378,23 @@ struct TaskTable: Sendable {
 
   mutating func change(_ task: TaskID, at revision: Revision, _ body: (inout TaskRecord) -> Void) {
     guard let index = tasks.index(forKey: task) else { return }
-    let old = tasks.values[index]
-    let before = old.state
-    body(&tasks.values[index])
-    tasks.values[index].revision = revision
-    let after = tasks.values[index].state
-    demands.note(from: old, to: tasks.values[index])
-    if before.isSettled != after.isSettled {
-      expiry.remove(task, old, in: tasks)
+    // A record is large, so this copies only the parts that the indexes need.
+    func edit(_ record: inout TaskRecord) -> (old: IndexedParts, new: IndexedParts) {
+      let old = IndexedParts(record)
+      body(&record)
+      record.revision = revision
+      return (old, IndexedParts(record))
+    }
+    let (old, new) = edit(&tasks.values[index])
+    demands.replace(old.demand, with: new.demand)
+    if old.state.isSettled != new.state.isSettled {
+      expiry.remove(task, state: old.state, dependencies: old.dependencies, in: tasks)
       expiry.add(task, tasks.values[index])
     }
-    if before != after {
-      tally(before, -1)
-      tally(after, 1)
-      self.index.move(task, to: after)
+    if old.state != new.state {
+      tally(old.state, -1)
+      tally(new.state, 1)
+      self.index.move(task, to: new.state)
     }
     dirty.insert(task)
     touched.append(task)
@@ -402,7 +405,7 @@ struct TaskTable: Sendable {
   private mutating func insert(_ record: TaskRecord, _ id: TaskID) {
     if !record.specification.files.isEmpty { nameFiles = true }
     tasks[id] = record
-    demands.note(from: nil, to: record)
+    demands.replace(nil, with: .init(record))
     tally(record.state, 1)
     order.append(id)
     expiry.add(id, record)
@@ -435,5 +438,18 @@ struct TaskTable: Sendable {
     }
     tasks[id]?.missing = missing
     tasks[id]?.broken = broken
+  }
+}
+
+/// The parts of a task that the table's indexes depend on.
+private struct IndexedParts {
+  let state: TaskState
+  let demand: ReadyDemands.Demand?
+  let dependencies: [TaskID]
+
+  init(_ record: TaskRecord) {
+    state = record.state
+    demand = ReadyDemands.Demand(record)
+    dependencies = record.specification.dependencies
   }
 }

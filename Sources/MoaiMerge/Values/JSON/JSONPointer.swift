@@ -18,6 +18,10 @@ public struct JSONPointer: Hashable, Sendable {
 
   public func appending(_ field: String) -> JSONPointer {
     var escaped = text + "/"
+    guard field.utf8.contains(where: { $0 == UInt8(ascii: "~") || $0 == UInt8(ascii: "/") }) else {
+      escaped += field
+      return JSONPointer(text: escaped)
+    }
     for scalar in field.unicodeScalars {
       switch scalar {
       case "~": escaped += "~0"
