@@ -3,7 +3,8 @@
 import contextlib
 
 import pytest
-from limit_requests import GROUPS, Caller, cases
+from limit_caller import Caller
+from limit_requests import GROUPS, cases
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub
 

@@ -19,7 +19,8 @@ import subprocess
 import sys
 from typing import Any
 
-from limit_requests import DEPTH, Caller, Refused, copy_operation, keep_conflict, title_and_append
+from limit_caller import DEPTH, Caller, Refused
+from limit_depths import copy_operation, keep_conflict, title_and_append
 from real_hub import RealHub
 
 KEYS = ("other", "map", "register", "settled", "put", "add")
