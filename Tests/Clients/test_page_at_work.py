@@ -195,7 +195,7 @@ class WorkOnPageTests(PageTestCase):
         self.ann.state.set("logs", "fuller")
         self.open()
         self.press("yes")
-        self.sees("ann has your answer, but its writes were rejected: logs: ")
+        self.sees("ann has your answer, but its writes were refused: logs: ")
         self.sees("Nothing needs your attention")
 
     def test_an_answer_that_is_sent_by_enter(self) -> None:

@@ -93,6 +93,7 @@ class CopyTestCase(PageTestCase):
         self.browser.save_screenshot(f"{os.environ['PAGE_PICTURES']}/{name}.png")
 
 
+@pytest.mark.slow
 class LostEditTests(CopyTestCase):
     def test_each_lost_edit_of_a_copy_names_the_key_and_both_agents(self) -> None:
         self.watch("conflicts", "No conflicts found")
@@ -123,7 +124,6 @@ class LostEditTests(CopyTestCase):
         self.screenshot("lost-edits")
         self.nothingWentWrong("agents/kim")
 
-    @pytest.mark.slow
     def test_one_plain_write_can_lose_edits_in_several_ways(self) -> None:
         self.watch("conflicts", "No conflicts found")
         base = self.get("")["revision"]
@@ -136,7 +136,6 @@ class LostEditTests(CopyTestCase):
             "ann overwrote a concurrent write to plan by ben "
             "ann's removal from plan was ignored, because ben wrote there concurrently" + REMEDY)
 
-    @pytest.mark.slow
     def test_the_delta_of_a_released_client_is_listed(self) -> None:
         self.watch("conflicts", "No conflicts found")
         script = """if True:
@@ -151,7 +150,6 @@ class LostEditTests(CopyTestCase):
         self.go("history?agent=cat")
         self.shows('cat wrote plan: owner = "cat" · Conflict')
 
-    @pytest.mark.slow
     def test_keys_and_values_stay_text(self) -> None:
         self.ann.state.set(HOSTILE_LINE, {}, type="map")
         copy = Copy(self, "ben", HOSTILE_LINE)
@@ -178,13 +176,13 @@ class RejectedEditTests(CopyTestCase):
         unmerged = "ben could not merge an edit of a copy of plan at"
         self.shows(
             f"{unmerged} /owner, because of a concurrent write by ann · Conflict {first}",
-            f"{unmerged} /due, because it builds on a rejected edit · Conflict {second}",
-            "ben had an edit of a copy of plan rejected: plan: it holds a map, this writes a counter; a key's type is "
+            f"{unmerged} /due, because it builds on a refused edit · Conflict {second}",
+            "ben had an edit of a copy of plan refused: plan: it holds a map, this writes a counter; a key's type is "
             "fixed when it is made",
-            "ben had an edit of a copy of plan rejected: an edit cannot remove the key; delete it instead")
+            "ben had an edit of a copy of plan refused: an edit cannot remove the key; delete it instead")
         self.screenshot("rejected-edits")
         self.press(f"Conflict {second}")
-        self.sees("The edit builds on an earlier edit of the same copy, which was rejected.")
+        self.sees("The edit builds on an earlier edit of the same copy, which was refused.")
         self.screenshot("follows-rejected")
         self.press("Use all written")
         self.sees(f"kim settled conflict {second}")

@@ -113,7 +113,7 @@ class SettlementTests(DocumentTestCase):
         written = f"b {HOSTILE}\r\nend\r\n"
         conflict = self.conflict("text", "a\r\nend\r\n", f"{HOSTILE_LINE}\r\nend\r\n", written)
         self.open(f"conflicts/{conflict}")
-        self.press("Show the rejected value")
+        self.press("Show the refused value")
         self.assertNoInjection()
         self.browser.execute_script("navigator.clipboard.writeText = async (text) => window.copied = text")
         self.press("Copy")
@@ -167,7 +167,7 @@ class SettlementTests(DocumentTestCase):
         self.press("Review")
         self.sees("Only ben or an admin can settle this write")
         self.assertEqual(self.texts("main input"), [])
-        self.assertEqual(self.texts("main button"), ["Show the rejected value"])
+        self.assertEqual(self.texts("main button"), ["Show the refused value"])
 
     @pytest.mark.slow
     def test_thousands_of_conflicts_and_long_values_are_shown_in_parts(self) -> None:
@@ -198,6 +198,7 @@ class EditorTests(DocumentTestCase):
             repr(self.swarm.state.value("config")),
             repr({"db": {"host": "new", "id": 1234567890123456789, "pool": 5, "ratio": 1.0}}))
 
+    @pytest.mark.slow
     def test_a_conflict_keeps_the_text_and_is_settled_in_place(self) -> None:
         self.write("ann", "notes", "one\r\ntwo\nthree\r\nfour\r\n")
         self.edit("notes")
@@ -270,6 +271,7 @@ class EditorTests(DocumentTestCase):
         self.sees("written by kim")
         self.assertEqual([self.swarm.state.value("config"), self.kept()], [{"tries": 2}, []])
 
+    @pytest.mark.slow
     def test_a_save_that_may_have_been_applied_is_not_sent_under_a_new_key(self) -> None:
         for key, status, code in [("a", 410, "trimmed"), ("b", 400, "future_revision"), ("c", 410, "already_applied")]:
             self.write("ann", key, {"tries": 1})
@@ -341,6 +343,7 @@ class EditorTests(DocumentTestCase):
         self.assertEqual(failures, [])
 
 
+@pytest.mark.slow
 class CombinedTests(DocumentTestCase):
     def test_a_combined_write_is_marked_in_the_histories(self) -> None:
         self.write("ann", "clean.sh", "ls -rf build\n")
@@ -355,7 +358,6 @@ class CombinedTests(DocumentTestCase):
             self.assertNoInjection()
         self.nothingWentWrong("agents/kim")
 
-    @pytest.mark.slow
     def test_the_guesses_of_completions_copies_and_reverts_are_shown(self) -> None:
         for key in ("task.sh", "copy.sh"):
             self.write("ann", key, "ls -rf build\n")

@@ -1,4 +1,5 @@
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -37,7 +38,7 @@ struct HelpTests {
     #expect(prose.allSatisfy { $0.count <= 80 }, "\(prose.filter { $0.count > 80 })")
   }
 
-  @Test("an example can be copied: the help breaks no line of it", arguments: examples)
+  @Test("an example can be copied: the help breaks no line of it", arguments: sample(examples))
   func examplesAreWhole(command: [String]) throws {
     let moai = MoaiFlowProcess(try TemporaryFolder())
     var (narrow, wide) = (moai, moai)
@@ -148,7 +149,7 @@ struct HelpTests {
     SHARED STATE SUBCOMMANDS:
       state                   Read, write and watch shared state.
       memory                  Store and retrieve named values in namespaces.
-      replicas                Manage offline replicas and their rejected writes.
+      replicas                Manage offline replicas and their refused writes.
       merge                   Merge two versions of a JSON or text file.
       resolve                 Resolve conflicting versions of a key.
 

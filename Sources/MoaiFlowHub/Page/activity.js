@@ -132,7 +132,7 @@ function describeAction(entry, context) {
   const refusal = refusalOf(entry);
   if (refusal?.code === "merge_conflict") return describeMergeConflict(entry);
   if (refusal && (entry.copy_id || entry.replica?.delta)) return describeRejectedEdit(entry);
-  if (refusal) return ["had a request rejected: ", inline(refusal.detail, 160)];
+  if (refusal) return ["had a request refused: ", inline(refusal.detail, 160)];
   if (entry.settles !== undefined) return describeSettlement(entry);
   if (entry.task) return describeTask(entry, context);
   if (entry.message) {

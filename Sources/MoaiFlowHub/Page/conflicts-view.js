@@ -21,7 +21,7 @@ function describeConflict(entry) {
   const refusal = refusalOf(entry);
   const denial = entry.reservation?.conflict;
   if (denial) return [badge("warning", "Denied"), [author, " was denied ", describeDenial(denial)]];
-  if (refusal) return [badge("danger", "Rejected"), [author, describeRefusal(entry, refusal)]];
+  if (refusal) return [badge("danger", "Refused"), [author, describeRefusal(entry, refusal)]];
   if (entry.settles !== undefined) return [badge("good", "Settled"), [author, " ", describeSettlement(entry)]];
   const decided = writtenKeys(entry).filter((key) => key.dropped?.length).slice(0, 3).map((key) => {
     return [keyLink(key.state_key), " at ", listPlaces(key.dropped, key.dropped_count)];
@@ -30,7 +30,7 @@ function describeConflict(entry) {
     return [badge("info", "Resolved"), [author, " kept only one side of a conflict in ", joined(decided, "; ")]];
 
   const verdict = verdictOf(entry);
-  if (verdict.applied === false) return [badge("danger", "Rejected"), inline(verdict.reason, 300)];
+  if (verdict.applied === false) return [badge("danger", "Refused"), inline(verdict.reason, 300)];
   return verdict.decision === "timeout" ? [badge("info", "Resolved"), describeDecision(verdict)] : null;
 }
 
@@ -65,7 +65,7 @@ export const conflictsView = {
   draw([kept, feed], context) {
     const items = feed.entries.map(conflictRow);
     const open = keptWritesSection(kept, context);
-    const hint = "Denied reservations, rejected writes and lost edits appear here.";
+    const hint = "Denied reservations, refused writes and lost edits appear here.";
     return [
       viewHeader("Conflicts"),
       open || (!context.isAdmin && muted("No write is waiting to be settled.")),

@@ -52,7 +52,7 @@ function replicaTable(replicas) {
     const rejected = replica.refused.slice(0, 20).map(({detail}) => h("p", {}, inline(detail, 300)));
     return [agentChip(replica.agent_id), time(replica.last_seen), replica.accepted_to, rejected];
   });
-  return table(["Agent", "Last seen", "Accepted writes", "Rejected writes"], cells);
+  return table(["Agent", "Last seen", "Accepted writes", "Refused writes"], cells);
 }
 
 /**

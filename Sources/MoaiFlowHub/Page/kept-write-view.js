@@ -40,7 +40,7 @@ export const keptWriteView = {
     const trail = breadcrumb(url("conflicts"), "Conflicts", kept ? `Conflict ${kept.id}` : "Conflict");
     if (!kept) {
       const hint = ["It was settled, or the hub no longer keeps it. ", link(url("conflicts"), "View open conflicts")];
-      return [trail, viewHeader("Rejected write"), emptyState("conflicts", "This conflict is not open", hint)];
+      return [trail, viewHeader("Refused write"), emptyState("conflicts", "This conflict is not open", hint)];
     }
     /** @type {string[]} */
     const keys = kept.keys;
@@ -48,7 +48,7 @@ export const keptWriteView = {
     return [
       trail,
       viewHeader(
-          ["Rejected write to ", joined(keys.slice(0, 3).map((key) => keyLink(key, 80))), keys.length > 3 && ", …"]),
+          ["Refused write to ", joined(keys.slice(0, 3).map((key) => keyLink(key, 80))), keys.length > 3 && ", …"]),
       muted(
           "Written by ", agentLink(kept.agent_id), " at ", time(kept.refused_at), " · ",
           plural(kept.conflict_count, "conflict")),

@@ -16,7 +16,7 @@ function answerControls(question, context, onAnswered) {
         await context.swarm.post(`/questions/${question.id}/answer`, {agent_id: author, answer: text()});
     onAnswered();
     if (applied === false)
-      throw new Error(`${question.agent_id} has your answer, but its writes were rejected: ${reason}`);
+      throw new Error(`${question.agent_id} has your answer, but its writes were refused: ${reason}`);
   });
   /** @type {string[]} */
   const choices = question.choices ?? [];

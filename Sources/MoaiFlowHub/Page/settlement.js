@@ -61,9 +61,9 @@ export function conflictList(kept, choices, onChoice) {
 /** @param {Json[]} writes */
 function wholeWriteButton(writes) {
   if (writes.length === 1 && "merge" in writes[0]) {
-    return wholeValueButton("Show the rejected value", "Rejected value", writes[0].merge);
+    return wholeValueButton("Show the refused value", "Refused value", writes[0].merge);
   }
-  return wholeValueButton("Show the rejected write", "Rejected write", writes);
+  return wholeValueButton("Show the refused write", "Refused write", writes);
 }
 
 /**

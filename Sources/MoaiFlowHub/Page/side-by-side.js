@@ -18,7 +18,7 @@ const reasons = {
   recreated: "The key was deleted and created again.",
   ambiguous_base: "The author may not have seen the stored change.",
   reused_base: "The author had already changed this sum, so the change could count twice.",
-  follows_rejected: "The edit builds on an earlier edit of the same copy, which was rejected.",
+  follows_rejected: "The edit builds on an earlier edit of the same copy, which was refused.",
   not_found: "The edit's path or text does not exist.",
   not_unique: "The text to replace occurs more than once.",
   wrong_type: "The edit does not fit the type of the value.",

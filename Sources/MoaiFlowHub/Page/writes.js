@@ -77,7 +77,7 @@ export function describeMergeConflict({outcome, copy_id: copy}) {
  * @param {Json[]} conflicts
  */
 function cause(conflicts) {
-  if (conflicts.every(({reason}) => reason === "follows_rejected")) return ", because it builds on a rejected edit";
+  if (conflicts.every(({reason}) => reason === "follows_rejected")) return ", because it builds on a refused edit";
   const others = conflicts.filter(({reason}) => reason !== "follows_rejected").map((conflict) => conflict.agent_id);
   const names = [...new Set(others.filter(Boolean))];
   return names.length > 0 && [", because of a concurrent write by ", joined(names.map(agentLink))];
@@ -91,7 +91,7 @@ export function describeRejectedEdit(entry) {
   const {detail, state_key: refusedKey} = refusalOf(entry) ?? {};
   const key = refusedKey ?? writesOf(entry)[0]?.state_key;
   const target = [entry.copy_id && " of a copy", key && [" of ", keyLink(key, 60)]];
-  return ["had an edit", target, " rejected: ", inline(detail, 300)];
+  return ["had an edit", target, " refused: ", inline(detail, 300)];
 }
 
 /**

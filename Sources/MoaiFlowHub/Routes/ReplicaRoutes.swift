@@ -82,7 +82,7 @@ extension Route {
       return .json(try await ReplicaRequest(request, hub).perform(command, as: try request.author(in: body)).json)
     },
     Route(
-      .post, "\(replica)/resolve", "Mark a rejected delta as resolved", needs: .write,
+      .post, "\(replica)/resolve", "Mark a refused delta as resolved", needs: .write,
       takes: [.number("n").required, .author], answers: [.flag("resolved").required]
     ) { request, hub in
       let body = try request.object()

@@ -5,7 +5,7 @@ import MoaiFlow
 /// `moai-flow replicas`: what a swarm knows of the offline replicas of its agents.
 struct Replicas: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "replicas", abstract: "Manage offline replicas and their rejected writes.",
+    commandName: "replicas", abstract: "Manage offline replicas and their refused writes.",
     discussion: """
       An offline replica is an agent's local copy of a swarm. You create and sync replicas with the library. Offline \
       writes that a rule rejects are kept until an agent or the operator resolves them.

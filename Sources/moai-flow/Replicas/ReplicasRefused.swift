@@ -5,7 +5,7 @@ import MoaiFlow
 struct ReplicasRefused: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "refused",
-    abstract: "List rejected offline writes and the reasons.",
+    abstract: "List refused offline writes and the reasons.",
     discussion: """
       These writes were rejected by a rule and are not part of the state. The agent can redo them in another way or \
       abandon them, and then mark them as resolved.

@@ -5,9 +5,9 @@ import MoaiFlow
 struct ReplicasResolve: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "resolve",
-    abstract: "Mark a rejected delta as resolved.",
+    abstract: "Mark a refused delta as resolved.",
     discussion: """
-      Removes the delta from the list of rejected writes. Its writes are not applied, but remain in the journal for as \
+      Removes the delta from the list of refused writes. Its writes are not applied, but remain in the journal for as \
       long as history is kept. Without --agent, the command runs as the operator.
 
       Example:
