@@ -111,6 +111,9 @@ lint-swift:
 	swift format lint --strict --parallel --recursive $(FORMATTED)
 	@! grep -rnE '\bPipe\(\)|\b(process|shell)\.run\(\)' --include='*.swift' --exclude=LaunchLock.swift \
 	  Tests/*Tests Tests/ProcessTestSupport || { echo 'error: use Pipe.forChild() and Process.start()'; exit 1; }
+	@# The sanitizer's suppression would hide a second resume. These two types take their continuation under a lock.
+	@! grep -rnE 'Unsafe(Throwing)?Continuation' --include='*.swift' --exclude=Promise.swift --exclude=HandoffSlot.swift \
+	  $(FORMATTED) || { echo 'error: use a checked continuation, Promise or HandoffSlot'; exit 1; }
 
 .PHONY: lint-other
 lint-other: test-tools
