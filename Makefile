@@ -47,6 +47,8 @@ demo: setup ## build moai-flow, and run both demos in a temporary folder
 	@.build/$(DEMO_CONFIGURATION)/moai-flow demo
 	@echo
 	@.build/$(DEMO_CONFIGURATION)/moai-flow demo run
+	@printf '\nTo use this build and the Python client in your shell, run:\n  export PATH="%s:$$PATH" PYTHONPATH="%s"\n' \
+	  '$(CURDIR)/.build/$(DEMO_CONFIGURATION)' '$(CURDIR)/clients/python/src'
 
 .PHONY: install
 install: setup ## build with optimizations, and install moai-flow and moai-flow-dev into PREFIX/bin
