@@ -3442,7 +3442,7 @@ class _LongPoll:
 
 # _release.py: The client's version, which Tools/version writes.
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 # Some proxies and firewalls reject a request that has no User-Agent.
 _IDENTITY_HEADERS = {"User-Agent": f"moaiflow-python/{__version__}"}
