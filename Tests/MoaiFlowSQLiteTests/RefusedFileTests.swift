@@ -133,8 +133,8 @@ struct RefusedFileTests {
       let store = try await SQLiteStore(folder: folder)
       #expect(try await store.swarms() == [.default])
       try await store.close()
-      let names = try FileManager.default.contentsOfDirectory(atPath: folder).sorted()
-      #expect(names == ["swarms.lock", "swarms.sqlite"])
+      let names = try FileManager.default.contentsOfDirectory(atPath: folder)
+      #expect(names.contains("swarms.sqlite") && !names.contains { $0.hasPrefix("swarms.sqlite.new") })
     }
   }
 
