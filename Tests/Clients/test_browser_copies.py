@@ -93,6 +93,7 @@ class BrowserCopyTests(BrowserClientTestCase):
         self.browser.save_screenshot(f"{os.environ['PAGE_PICTURES']}/browser.png")
         self.assertEqual(self.texts("#todos li:has(:checked)")[0], "Pricing page")
 
+    @pytest.mark.slow
     def test_an_observer_follows_the_page_in_two_tabs_but_cannot_type(self) -> None:
         self.open_example({"notes": "Ship"})
         token = self.token(None)
@@ -110,6 +111,7 @@ class BrowserCopyTests(BrowserClientTestCase):
         self.assertEqual(self.swarm.state.sync("plan", all=True)["responders"], ["kim"])
         self.nothingWentWrong()
 
+    @pytest.mark.slow
     def test_a_conflict_is_shown_and_can_be_settled(self) -> None:
         todos = [{"id": "a", "text": "Write the announcement", "status": "done"}]
         self.open_example({"title": "Draft", "todos": todos, "notes": "Done: Write the announcement\n"})
@@ -122,6 +124,7 @@ class BrowserCopyTests(BrowserClientTestCase):
         self.press("Use mine")
         eventually(lambda: self.value_of("#title") == "Launch on Friday" and not self.texts("#conflicts li"))
 
+    @pytest.mark.slow
     def test_the_page_outlasts_a_restart_and_closes_its_copy_when_it_is_reloaded(self) -> None:
         self.open_example({"title": "Draft"})
         self.hub.kill()
@@ -144,6 +147,7 @@ class BrowserCopyTests(BrowserClientTestCase):
         self.load_example("wrong")
         self.sees("Cannot connect: 401 unauthorized")
 
+    @pytest.mark.slow
     def test_other_calls_work_in_a_page(self) -> None:
         results = self.run_client("""
             await me.state.increment("a/b", 2);
@@ -158,6 +162,7 @@ class BrowserCopyTests(BrowserClientTestCase):
             return [task.payload, changes[0].stateKey, await claim];""")
         self.assertEqual(results, ["work", "a/b", "AbortError"])
 
+    @pytest.mark.slow
     def test_features_that_a_browser_lacks_give_clear_errors(self) -> None:
         *needs_node, dots = self.run_client("""
             const calls = [

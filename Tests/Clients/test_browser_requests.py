@@ -9,6 +9,7 @@ OPEN = "return me.state.copy('plan').then(() => 'opened', error => error.message
 
 
 class PreflightTests(BrowserClientTestCase):
+    @pytest.mark.slow
     def test_the_posts_to_one_route_share_a_preflight(self) -> None:
         cors = {
             "Access_Control_Allow_Origin": self.origin, "Access_Control_Allow_Headers": "*",
@@ -20,6 +21,7 @@ class PreflightTests(BrowserClientTestCase):
         self.assertEqual([request.split()[0] for request in server.asked], ["OPTIONS", "POST", "POST", "POST"])
 
 
+@pytest.mark.slow
 class BlockedRequestTests(BrowserClientTestCase):
     def test_the_error_names_the_content_security_policy(self) -> None:
         self.start_hub("--allow-origin", self.origin)

@@ -9,6 +9,7 @@ APPEND = "copy.edit(draft => draft.value.log.push(values[0]));"
 FLUSH = "await copy.flush(); return [...copy.value.log];"
 
 
+@pytest.mark.slow
 class TabTests(BrowserClientTestCase):
     def setUp(self) -> None:
         super().setUp()
@@ -43,11 +44,9 @@ class TabTests(BrowserClientTestCase):
     def test_six_tabs_leave_a_connection_for_their_edits(self) -> None:
         self.edit_in_tabs(6)
 
-    @pytest.mark.slow
     def test_ten_tabs_edit_one_document(self) -> None:
         self.edit_in_tabs(10)
 
-    @pytest.mark.slow
     def test_edits_count_once_when_the_tab_with_the_stream_closes(self) -> None:
         first, *others = [self.open_tab() for _ in range(3)]
         for number, tab in enumerate(others):
@@ -65,7 +64,6 @@ class TabTests(BrowserClientTestCase):
         self.assertEqual(self.evaluate_in(second, APPEND + FLUSH, "second"), ["second"])
         self.assertEqual(self.evaluate_in(first, APPEND + FLUSH, "first"), ["second", "first"])
 
-    @pytest.mark.slow
     def test_a_frozen_tab_hands_over_the_stream_and_catches_up_later(self) -> None:
         first, second = [self.open_tab() for _ in range(2)]
         self.browser.switch_to.window(first)

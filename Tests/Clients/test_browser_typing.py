@@ -144,6 +144,7 @@ class SharedParagraphTests(TypingTestCase):
     def test_two_pages_and_an_agent_write_at_the_same_place(self) -> None:
         self.type_beside_an_agent(PLAIN, [6, 6])
 
+    @pytest.mark.slow
     def test_two_react_pages_type_before_and_after_an_agent(self) -> None:
         self.type_beside_an_agent(BOUND_IN_REACT, [2, 9])
 
@@ -180,6 +181,7 @@ class SharedParagraphTests(TypingTestCase):
         self.assertEqual([self.stored(), self.evaluate("return field.value;")], ["Wait 60 s."] * 2)
         self.assertEqual(len(list(self.agent.conflicts())), 1)
 
+    @pytest.mark.slow
     def test_60_and_90_over_one_selection_give_one_conflict(self) -> None:
         self.replace_in_two_pages(5, 7)
 
@@ -222,6 +224,7 @@ class BoundFieldTests(TypingTestCase):
         self.compose("")
         self.assertEqual([self.stored(), self.shown()], ["one 日本2 two!", "one 日本|2 two!"])
 
+    @pytest.mark.slow
     def test_the_selection_and_the_scroll_position_stay(self) -> None:
         lines = "line\n" * 50
         self.open_text(f"one two three\n{lines}")
@@ -232,6 +235,7 @@ class BoundFieldTests(TypingTestCase):
         self.assertEqual(self.shown(), f"zero, one +[two]+ three and four\n{lines}")
         self.assertEqual(self.evaluate("return [field.selectionDirection, field.scrollTop];"), ["backward", 300])
 
+    @pytest.mark.slow
     def test_undo_takes_back_only_the_own_typing_and_pasting(self) -> None:
         self.open_text("ab")
         self.select(0, 2)
@@ -246,6 +250,7 @@ class BoundFieldTests(TypingTestCase):
             self.shortcut(key)
             self.assertEqual([self.shown(), self.stored()], [expected, expected.replace("|", "")])
 
+    @pytest.mark.slow
     def test_stored_line_ends_stay(self) -> None:
         self.open_text("a\r\nb\r\nc")
         self.select(3)
@@ -261,6 +266,7 @@ class BoundFieldTests(TypingTestCase):
         self.types("c")
         self.assertEqual([self.shown(), self.stored()], ["0abc|", "0\na\nbc"])
 
+    @pytest.mark.slow
     def test_another_kind_of_value_locks_the_field_and_unbinding_frees_it(self) -> None:
         self.open_text(7)
         self.types("x")

@@ -1,5 +1,6 @@
 """Tests the warning that a page gives before it closes with unsent edits."""
 
+import pytest
 from browser_client import HOLD_EDITS, WARNS, BrowserClientTestCase
 
 EDIT = "window.copy = await me.state.copy('plan'); copy.edit(draft => draft.value.title = 'Draft');"
@@ -19,12 +20,14 @@ class UnloadTests(BrowserClientTestCase):
         self.assertTrue(self.evaluate(BIND + ASK))
         self.assertFalse(self.evaluate("release(); await copy.flush();" + ASK))
 
+    @pytest.mark.slow
     def test_the_warning_can_be_turned_on_and_ends_when_the_copy_fails(self) -> None:
         self.edit_with(warnBeforeUnload=True)
         self.assertTrue(self.evaluate(ASK))
         self.swarm.hub.delete_swarm("default")
         self.assertFalse(self.evaluate("await copy.flush().catch(() => {});" + ASK))
 
+    @pytest.mark.slow
     def test_the_warning_can_be_turned_off(self) -> None:
         self.edit_with(warnBeforeUnload=False)
         self.assertFalse(self.evaluate(BIND + ASK))

@@ -150,6 +150,7 @@ class TwoHubs(ClusterTests):
         ben.swarm.set_topology("star", center="ben")
         eventually(lambda: [swarm.topology()["shape"] for swarm in self.swarms] == ["star", "star"])
 
+    @pytest.mark.slow
     def test_signs_of_life_count_at_all_hubs(self) -> None:
         """Who falls silent is declared failed once, although its hub went with it, and may come back at the other"""
         ann, ben = self.swarms[0].join("ann"), self.swarms[1].join("ben")
@@ -319,6 +320,7 @@ class TwoHubs(ClusterTests):
         eventually(lambda: [swarm.state.read("n").value for swarm in self.swarms] == [400, 400])
         eventually(lambda: len(self.revisions()) == 1)
 
+    @pytest.mark.slow
     def test_a_cursor_of_one_hub_holds_at_the_other(self) -> None:
         """Also in the log, and if the other one has not applied so much yet"""
         ann = self.swarms[0].join("ann")
@@ -375,6 +377,7 @@ class TwoHubs(ClusterTests):
         self.assertEqual(held, ["after the fault"])
         self.hubs[0].start()
 
+    @pytest.mark.slow
     def test_swarms_move_there_and_back(self) -> None:
         """With their history; what was there stays"""
         folder = tempfile.TemporaryDirectory()
@@ -394,6 +397,7 @@ class TwoHubs(ClusterTests):
             history = run("state", "history", "k", "--json", "--data", f"{folder.name}/{place}")
             self.assertEqual(len(json.loads(history)["changes"]), 3, history)
 
+    @pytest.mark.slow
     def test_moved_swarms_keep_their_protection(self) -> None:
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
@@ -438,6 +442,7 @@ class TwoHubs(ClusterTests):
             self.assertIn("default changed during the move", errors.read().strip())
         self.assertEqual(process.returncode, 1)
 
+    @pytest.mark.slow
     def test_a_hub_saves_what_all_have_written(self) -> None:
         """A backup is a file like any other, made while the other hub writes, and goes back to servers"""
         ann = self.swarms[0].join("ann")
@@ -479,6 +484,7 @@ class TwoHubs(ClusterTests):
         self.assertGreaterEqual(restored.read("n").value, least[0])
         self.assertEqual([name for name in os.listdir(f"{self.hubs[1].folder.name}/data") if "backup" in name], [])
 
+    @pytest.mark.slow
     def test_commands_work_on_servers(self) -> None:
         """In the place of a folder, beside hubs: also those that look after the journal"""
         self.swarms[0].join("ann").state.set("k", 1)
@@ -532,6 +538,7 @@ class TwoHubs(ClusterTests):
 
         together(check, lambda: write(0), lambda: write(1))
 
+    @pytest.mark.slow
     def test_a_token_that_comes_first_and_the_way_back(self) -> None:
         """One is made before the first hub has a folder, all take it from there, and all can come to need none again"""
         folder = tempfile.TemporaryDirectory()
@@ -598,6 +605,7 @@ class TwoHubs(ClusterTests):
             times.append(time.monotonic() - began)
         self.assertLess(min(times), 1)
 
+    @pytest.mark.slow
     def test_tokens_come_along_to_other_servers(self) -> None:
         """A hub whose swarms were moved starts there on the same folder, and lets the same callers in"""
         hub, others = self.hubs[0], Servers()

@@ -120,6 +120,7 @@ class CutOffHub(Cluster):
         self.assertEqual(self.client(self.far).swarm().state.value("deploy"), "forbidden")
         self.assertEqual((stale.swarm().state.value("deploy"), stale.staleness), ("forbidden", None))
 
+    @pytest.mark.slow
     def test_waiting_clients_move_to_another_hub(self):
         def member(name):
             return self.client(self.far, self.near).swarm().join(name)
@@ -174,6 +175,7 @@ class CutOffHub(Cluster):
         status, headers, body = get(self.far, "/v1/swarms/default/state/deploy", {"Moai-Cursor": cursor})
         self.assertEqual((status, body["value"], headers["Moai-Cursor"]), (200, "allowed", body["cursor"]))
 
+    @pytest.mark.slow
     def test_a_command_reads_what_an_earlier_command_wrote(self):
         hubs = [self.near, self.far]
         self.assertEqual(self.command(hubs, "state", "get", "deploy").returncode, 0)
@@ -186,6 +188,7 @@ class CutOffHub(Cluster):
             self.wire.is_cut.clear()
             self.assertIn("forbidden", read.result().stdout)
 
+    @pytest.mark.slow
     def test_a_read_under_a_lock_sees_the_previous_holders_write(self):
         ann = self.client(self.near, self.far).swarm().join("ann")
         bob = self.client(self.near).swarm().join("bob")
@@ -211,6 +214,7 @@ class CutOffHub(Cluster):
             reader.state.value("n")
         self.assertEqual(refused.exception.code, "not_ready")
 
+    @pytest.mark.slow
     def test_the_guard_blocks_an_edit_of_a_file_that_was_reserved_at_another_hub(self):
         os.mkdir(self.folder + "/.moai-flow")
         edit = json.dumps({
@@ -221,6 +225,7 @@ class CutOffHub(Cluster):
         self.wait_until_cut_off()
         self.assertIn("deny", self.command([self.far, self.near], "guard", stdin=edit).stdout)
 
+    @pytest.mark.slow
     def test_a_swarm_that_was_created_again_takes_writes_at_every_hub(self):
         near, far = self.client(self.near), self.client(self.far, patience=0)
         for _ in range(10):

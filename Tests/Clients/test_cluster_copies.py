@@ -4,6 +4,7 @@ import contextlib
 import os
 import unittest
 
+import pytest
 from copy_syncs import CopySyncs, append
 from fault_proxy import FaultProxy
 from moaiflow import Edit, HubError
@@ -18,6 +19,7 @@ class TwoHubs(CopySyncs, unittest.TestCase):
         servers = self.closing(Servers())
         self.use(*(self.closing(RealHub("--engine", servers.url)) for _ in range(2)))
 
+    @pytest.mark.slow
     def test_a_client_whose_requests_go_to_each_hub_in_turn(self):
         near = self.join("near", self.hubs[0]).copy("doc")
         roaming, proxy = self.copy_behind_proxy("roaming", *self.hubs)

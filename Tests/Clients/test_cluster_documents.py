@@ -76,6 +76,7 @@ class ClusterDocuments(unittest.TestCase):
             *(functools.partial(self.resend, writer, range(20), first) for writer in writers[1::2]))
         self.assert_log_has({writer.agent: 20 for writer in writers})
 
+    @pytest.mark.slow
     def test_updates_at_all_hubs_count_exactly(self) -> None:
         def count(writer: Member) -> None:
             for _ in range(5):

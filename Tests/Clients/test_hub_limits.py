@@ -59,6 +59,7 @@ class HubLimits(unittest.TestCase):
         settings("PUT", json.dumps({"limits": limits}).encode())
         self.ann.state.set("large", "x" * 600_000)
 
+    @pytest.mark.slow
     def test_unfinished_uploads_cannot_use_up_the_memory(self):
         uploads = [self.connect() for _ in range(300)]
         for upload in uploads:

@@ -33,7 +33,7 @@ def ways():
 
 @pytest.mark.parametrize("way", MOST_NEEDLESS)
 @pytest.mark.parametrize(
-    "seeds", [pytest.param(range(8), id="quick"), pytest.param(range(8, 108), id="thorough", marks=pytest.mark.slow)]
+    "seeds", [pytest.param(range(4), id="quick"), pytest.param(range(4, 108), id="thorough", marks=pytest.mark.slow)]
 )
 def test_a_merge_gives_what_the_writers_meant_or_refuses(ways, way, seeds):
     trials = [trial for shape in SHAPES.values() for trial in ways[way].run(shape, seeds)]

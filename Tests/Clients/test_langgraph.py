@@ -19,6 +19,7 @@ import unittest
 from pathlib import Path
 from typing import TypedDict
 
+import pytest
 from langgraph.graph import END, START, StateGraph
 from langgraph.store.base import BaseStore, PutOp
 from langgraph.store.memory import InMemoryStore
@@ -130,6 +131,7 @@ class StoreTests(unittest.TestCase):
                 self.assertEqual(*(one.list_namespaces(**condition, max_depth=depth) for one in (store, held)))
         return 0
 
+    @pytest.mark.slow
     def test_sizes(self):
         """what is too large is said before anything is stored; what is much is stored in several steps"""
         for space, key, value in ((("a",), "large", {"text": "x" * 600_000}), (("a",), "k" * 600, {"n": 1})):

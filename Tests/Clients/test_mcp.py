@@ -12,6 +12,7 @@ import os
 import subprocess
 import unittest
 
+import pytest
 from mcp import ClientSession, StdioServerParameters
 from mcp.client.stdio import stdio_client
 from mcp_stdio import Died, Server, kill_hub
@@ -198,6 +199,7 @@ class MCPTests(ServerTests):
                     await call(client, "state_set", state_key="a b/é", value=2)
                     self.assertEqual((await asyncio.wait_for(anext(news), 60)).uri, uri)
 
+    @pytest.mark.slow
     async def test_progress(self):
         """who waits is told so each second"""
         for mode in MODES:
@@ -228,6 +230,7 @@ class MCPTests(ServerTests):
                 self.assertTrue(kill_hub(data))
             self.assertEqual((await call(client, "state_get", state_key="n"))[0]["value"], 3)
 
+    @pytest.mark.slow
     async def test_budget(self):
         """no answer is larger than asked for, and what was left out can be had"""
         async with connected(self.stdio("ann")) as client:
@@ -247,6 +250,7 @@ class MCPTests(ServerTests):
             self.assertTrue(large["value_bytes"] > 4096 and "value" not in large)
             self.assertIn("a larger max_bytes", large["shortened"])
 
+    @pytest.mark.slow
     async def test_two_agents_one_dies(self):
         """a job through these tools alone: one agent is killed, another takes over, and its successor catches up"""
         async with connected(self.stdio("boss")) as boss:
@@ -275,6 +279,7 @@ class MCPTests(ServerTests):
             missed, _ = await call(ann, "catch_up")
             self.assertIn("lost", missed["items"][0], "the task that its last incarnation held")
 
+    @pytest.mark.slow
     async def test_several_at_once(self):
         """requests of one client are answered as they are done, and a wait holds up nobody"""
         answered = asyncio.Event()

@@ -11,6 +11,7 @@ import time
 import unittest
 import urllib.request
 
+import pytest
 from mcp_stdio import Server
 from scratch_folder import ScratchFolder
 from wrong_clock import set_wrong
@@ -181,6 +182,7 @@ class ToolTests(unittest.TestCase):
         refusal = ann.refused("state_set", state_key="text", value="c", if_revision=seen)
         self.assertIn("same call", refusal["shortened"])
 
+    @pytest.mark.slow
     def test_reservations(self):
         """§9.8 a list of reservations that was cut goes on with the next one, whosever they are"""
         agents = self.agent("ann"), self.agent("bob")
@@ -349,6 +351,7 @@ class ToolTests(unittest.TestCase):
         self.assertEqual(boss("task_list")["tasks"][0]["state"], "ready")
 
 
+    @pytest.mark.slow
     def test_reader(self):
         """a client that does not read its answers holds up nobody"""
         slow, other = self.agent("slow"), self.agent("other")

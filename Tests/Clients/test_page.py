@@ -25,6 +25,7 @@ VIEWS = ["overview", "tasks", "tasks/board", "tasks/graph", "history", "state", 
 class PageTests(PageTestCase):
     # Views
 
+    @pytest.mark.slow
     def test_an_agent_waits_for_what_a_person_answers(self) -> None:
         """§9.11 the question is the first thing on the page, and one click answers it"""
         self.open()
@@ -39,6 +40,7 @@ class PageTests(PageTestCase):
         # Before a deed the page looks whether an agent has the name, and a browser notes each 404.
         self.nothingWentWrong("agents/kim - Failed to load")
 
+    @pytest.mark.slow
     def test_every_view_shows_a_change_while_it_is_looked_at(self) -> None:
         """Live, by the hub's own stream"""
         self.open("tasks")
@@ -154,6 +156,7 @@ class PageTests(PageTestCase):
         if folder := os.environ.get("PAGE_PICTURES"):
             self.browser.save_screenshot(f"{folder}/hubs.png")
 
+    @pytest.mark.slow
     def test_texts_of_agents_stay_texts(self) -> None:
         """In names, keys, values, tasks, mail, votes, questions and pictures"""
         first = self.ann.add_task(HOSTILE, title="<b>" + HOSTILE.replace("\x1b", ""))["id"]
@@ -207,6 +210,7 @@ class PageTests(PageTestCase):
         self.sees("Activity")
         self.sees("Not registered")
 
+    @pytest.mark.slow
     def test_links_from_earlier_releases_still_work(self) -> None:
         self.ann.add_task("write the parser")
         self.open()
@@ -239,6 +243,7 @@ class PageTests(PageTestCase):
         self.types("c")
         self.assertEqual(self.texts("dialog"), [])
 
+    @pytest.mark.slow
     def test_a_vote_with_options_shows_the_winner_and_the_reasons(self) -> None:
         option = "<img src=x onerror=hacked=1>"
         body = {"agent_id": "ann", "body": "Which database?", "options": ["SQLite", option]}
@@ -269,6 +274,7 @@ class PageTests(PageTestCase):
         eventually(lambda: self.texts(".agent-card h3") == ["ben", "ann"])
         self.assertIsNone(self.swarm.agent("abe"))
 
+    @pytest.mark.slow
     def test_a_swarm_that_is_not_there(self) -> None:
         """No view takes it for an empty one"""
         main = "return document.getElementById('main')?.textContent ?? ''"
@@ -482,6 +488,7 @@ class PageTests(PageTestCase):
         self.sees("No votes yet")
         self.assertNotIn("The hub has not responded", self.text)
 
+    @pytest.mark.slow
     def test_a_swarm_that_is_made_anew(self) -> None:
         """What the page knew of the old one is no place in the new one's log"""
         hub = self.swarm.hub
@@ -575,6 +582,7 @@ class PageTests(PageTestCase):
         self.sees("moai-flow token create", 20)
         self.assertNotIn("Live updates paused", self.text)
 
+    @pytest.mark.slow
     def test_what_only_an_admin_may_read(self) -> None:
         """An agent's token gets no log: nothing says that there was no mail and no conflict"""
         self.ann.send("ben", "are you there?")

@@ -1,5 +1,6 @@
 """Tests the dashboard's Markdown renderer."""
 
+import pytest
 from page_browser import HOSTILE, PageTestCase
 
 # Returns the HTML of each source. A link is shortened to its address if it has the attributes that make it safe.
@@ -45,6 +46,7 @@ PATHOLOGICAL = [
 
 
 class MarkdownTests(PageTestCase):
+    @pytest.mark.slow
     def test_syntax(self) -> None:
         self.open()
         rendered = self.browser.execute_async_script(RENDER, list(EXAMPLES))
@@ -52,6 +54,7 @@ class MarkdownTests(PageTestCase):
             with self.subTest(source):
                 self.assertEqual(actual, expected)
 
+    @pytest.mark.slow
     def test_pathological_input_is_fast_and_shallow(self) -> None:
         self.open()
         results = self.browser.execute_async_script("""

@@ -86,6 +86,7 @@ class RunTests(PageTestCase):
     def shows(self, selector: str, *texts: str) -> None:
         eventually(lambda: self.texts(selector) == list(texts), 15)
 
+    @pytest.mark.slow
     def test_hostile_text_stays_text(self) -> None:
         self.ann.add_task("a", title=HOSTILE_LINE)
         (self.root / "agent.py").write_text(ECHO_AGENT)
@@ -195,6 +196,7 @@ class RunTests(PageTestCase):
         self.assertEqual(self.texts(".report-task a[href^='#/runs/']"), [])
         self.nothingWentWrong()
 
+    @pytest.mark.slow
     def test_message_stop_and_retry(self) -> None:
         task = self.ann.add_task("a", title="Write the parser")["id"]
         agent = """
@@ -268,6 +270,7 @@ class RunTests(PageTestCase):
         (self.root / "land").touch()
         self.sees("Finished attempts\n2")
 
+    @pytest.mark.slow
     def test_an_unknown_cost_is_never_zero(self) -> None:
         costs: list[dict[str, Any]] = [
             {"dollars": 2.0}, {"dollars": 1.5, "has_unknown_cost": True}, {"dollars": 0.004}, {"tokens": 12_000},
@@ -279,6 +282,7 @@ class RunTests(PageTestCase):
         self.shows(".cost", "$2.00", "at least $1.50", "$0.004", "12K tokens", "unknown", "$0.00", "unknown")
         self.sees("Total for 7 attempts: at least $3.50")
 
+    @pytest.mark.slow
     def test_an_old_attempt_that_crashes_among_many(self) -> None:
         oldest = self.record(1)
         for number in range(2, 41):
@@ -331,6 +335,7 @@ class RunTests(PageTestCase):
         self.assertLess(self.browser.execute_script("return document.querySelectorAll('*').length"), 4000)
         self.nothingWentWrong()
 
+    @pytest.mark.slow
     def test_only_admins_see_runs(self) -> None:
         task = self.ann.add_task("Write the parser")["id"]
         self.record(1, task_id=task)

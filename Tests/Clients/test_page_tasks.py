@@ -49,6 +49,7 @@ class TaskTests(PageTestCase):
         self.sees("Depends on")
         self.assertNoInjection()
 
+    @pytest.mark.slow
     def test_a_new_task_survives_escape_and_a_lost_response(self) -> None:
         self.open("tasks")
         self.sees("No tasks yet")
@@ -63,6 +64,7 @@ class TaskTests(PageTestCase):
         self.dialogCloses()
         self.assertEqual([(task["title"], task["payload"]) for task in self.swarm.tasks()], [("tidy up", "tidy up")])
 
+    @pytest.mark.slow
     def test_editing_keeps_a_json_payload(self) -> None:
         payload = {"id": 1234567890123456789, "ratio": 1.0, "step": "one"}
         other = self.ann.add_task("other")["id"]

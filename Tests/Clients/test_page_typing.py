@@ -86,6 +86,7 @@ class TypingTests(PageTestCase):
         self.assertEqual(self.swarm.state.value("plan")["notes"], LONG_LINE)
         self.assertEqual(self.swarm.state.value("other"), "stays")
 
+    @pytest.mark.slow
     def test_authors_who_alternate_have_one_row_each_until_another_write_to_the_key(self) -> None:
         self.open("history")
         self.sees("No older entries")
@@ -141,6 +142,7 @@ class TypingTests(PageTestCase):
         requests = self.browser.execute_script("return performance.getEntriesByType('resource').map(({name}) => name)")
         self.assertEqual({"text_steps=true" in name for name in requests if "/log?" in name}, {True})
 
+    @pytest.mark.slow
     def test_a_large_value_is_shown_before_its_history_and_is_explained_on_request(self) -> None:
         self.edit("ann", "set", "", {"text": "A line of a large text.\n" * 45_000}, key="large")
         self.open("votes")

@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -112,7 +113,7 @@ import Testing
 
   @Test(
     "in a folder that is not there, or holds none, it says so and where it looked",
-    arguments: (finding + findingByOption).indices)
+    arguments: sample((finding + findingByOption).indices))
   func findingMakesNoFolder(index: Int) throws {
     let (command, arguments) = (Self.finding + Self.findingByOption)[index]
     let words = command.split(separator: " ").map(String.init) + arguments

@@ -12,6 +12,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).resolve().parents[2]
 TOOL = ROOT / "Tools/reference"
 
@@ -26,6 +28,7 @@ class ReferenceTests(unittest.TestCase):
         result = check()
         self.assertEqual(result.returncode, 0, "\n" + result.stdout + result.stderr)
 
+    @pytest.mark.slow
     def test_an_edited_page_fails_the_check_and_stays_as_it_is(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             shutil.copytree(ROOT / "docs/reference", folder, dirs_exist_ok=True)

@@ -40,6 +40,7 @@ class CheckpointerTests(HubTestCase):
         self.saver.delete_thread("copy")
         self.assertEqual(self.keys(), [])
 
+    @pytest.mark.slow
     def test_checkpoints_and_writes_can_be_larger_than_a_request(self):
         # In Base64, this is more than 4 MiB.
         self.check_size(3_200_000)

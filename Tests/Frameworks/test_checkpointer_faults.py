@@ -116,6 +116,7 @@ class FaultTests(HubTestCase):
             found = contents(saver)
             self.assertTrue(found in allowed, f"{second} during {first} left {[id for id, _, _ in found]}")
 
+    @pytest.mark.slow
     def test_deletions_during_a_put_leave_it_whole(self):
         for name in ("delete_thread", "remove_leftovers"):
             self.check_race("put", name)

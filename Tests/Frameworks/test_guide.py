@@ -53,6 +53,7 @@ class GuideTests(HubTestCase):
             "research by first, draft by first, review by second",
         ])
 
+    @pytest.mark.slow
     def test_the_former_example_can_be_imported_beside_the_single_file(self):
         source = "from langgraph_store import SwarmStore; print(SwarmStore.__module__)"
         found = self.output(sys.executable, "-c", source, path=[CLIENT, EXAMPLES])

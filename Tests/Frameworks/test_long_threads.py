@@ -44,6 +44,7 @@ class GrowthTests(HubTestCase):
         self.assertLess(self.size(), before / 2)
         self.assertEqual(len(SwarmSaver(self.member).get(config("copy"))["channel_values"]["messages"]), 32)
 
+    @pytest.mark.slow
     def test_subgraphs_share_values_even_if_each_turn_has_a_new_saver(self):
         self.check_growth(lambda: SwarmSaver(self.member), is_nested=True)
 

@@ -55,6 +55,7 @@ class SessionStoreTests(HubTestCase):
         (copy,) = await get_session_messages_from_store(self.store, fork.session_id, directory="/shop")
         self.assertEqual(copy.message, message["message"])
 
+    @pytest.mark.slow
     async def test_an_entry_can_be_larger_than_a_request(self):
         entries = [entry(1, image=noise(3_200_000).hex()), entry(2)]
         await self.store.append(KEY, entries)
@@ -184,6 +185,7 @@ class FaultTests(HubTestCase):
     def append(self, store):
         return store.append(KEY, list(self.LARGE))
 
+    @pytest.mark.slow
     async def test_a_crashed_append_is_invisible_and_can_be_retried(self):
         leftovers = 0
         async for store, _ in self.interruptions(self.append, lambda other: crash()):
@@ -194,6 +196,7 @@ class FaultTests(HubTestCase):
             self.assertEqual(await store.load(KEY), [entry(1), *self.LARGE])
         self.assertGreater(leftovers, 0)
 
+    @pytest.mark.slow
     async def test_a_crashed_deletion_can_be_retried(self):
         async for store, _ in self.interruptions(lambda store: store.delete(KEY), lambda other: crash()):
             found = [await store.load(key) for key in (KEY, SUBAGENT)]

@@ -136,6 +136,7 @@ class SharedThreadTests(HubTestCase):
         """The depths that occur. A copy may merge equal deltas, so their number can differ."""
         return set(re.findall(r"/d(\d{8})-", " ".join(self.keys(f"langgraph-checkpoints/data/{thread}/"))))
 
+    @pytest.mark.slow
     def test_a_random_history_matches_the_model(self):
         self.use_small_requests()
         self.check_history(0)

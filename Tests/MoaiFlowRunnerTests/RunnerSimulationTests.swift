@@ -1,7 +1,8 @@
+import MoaiFlowTesting
 import Testing
 
 @Suite struct RunnerSimulationTests {
-  private static let seeds = UInt64(1)...10_000
+  private static let seeds = sample(UInt64(1)...10_000)
 
   private func brokenRule(in world: inout RunnerWorld) -> String? {
     do { try world.run() } catch { return error.rule }

@@ -34,8 +34,8 @@ OUTDATED_TYPESCRIPT_TESTS = (
 )
 # Node 20 has no --test-skip-pattern, and it runs every test if the pattern matches their parent, "<root>".
 TYPESCRIPT_TESTS = f"--test-name-pattern=^(?!(<root>|{'|'.join(OUTDATED_TYPESCRIPT_TESTS)})$)"
-# `make test` runs the clients of one early release and of the latest. `make test-all` runs the others.
-QUICK_RELEASES = ("80292beb", "9dea53e0")
+# `make test` runs the client of the latest release. `make test-all` runs the others.
+QUICK_RELEASES = ("9dea53e0",)
 
 
 def releases_with(name):

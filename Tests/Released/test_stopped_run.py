@@ -4,6 +4,7 @@ import json
 import shutil
 from pathlib import Path
 
+import pytest
 from test_stored import difference
 from workspace import WorkspaceTest, read_json
 
@@ -34,6 +35,7 @@ class StoppedRun(WorkspaceTest):
                 self.moai(project, "attempts", "restore", task, "--branch", task)
                 self.assertEqual(self.git(project, "show", f"{task}:{task}.txt"), task)
 
+    @pytest.mark.slow
     def test_the_run_continues_with_its_saved_options_and_spending(self):
         for _, project in self.projects():
             landed = self.git(project, "rev-parse", "moai/landed")

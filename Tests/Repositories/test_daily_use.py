@@ -78,6 +78,7 @@ class Plans(DailyUseTest):
         self.assertIn("PLAN.md, line 7: ", self.refused("tasks", "plan", "PLAN.md"))
         self.assertIn("No tasks yet", self.ok("status"))
 
+    @pytest.mark.slow
     def test_importing_again_updates_tasks(self):
         self.ok("open", "--print")
         self.changes(PLAN)
@@ -125,6 +126,7 @@ class Plans(DailyUseTest):
 
 
 class Commands(DailyUseTest):
+    @pytest.mark.slow
     def test_a_blocked_task_names_its_root_cause_and_can_be_retried(self):
         self.ok("tasks", "plan", "PLAN.md")
         self.fail_task("1")
@@ -176,6 +178,7 @@ class Commands(DailyUseTest):
         ]
         self.assertEqual((hours[1] - hours[0]) % 24, 3)
 
+    @pytest.mark.slow
     def test_stop_and_prune(self):
         self.ok("tasks", "plan", "PLAN.md")
         self.ok("tasks", "cancel", self.ok("tasks", "add", "extra").strip())
@@ -304,6 +307,7 @@ class Tools(DailyUseTest):
         self.assertEqual([event["body"] for event in self.ann.call("wait", since=since)["events"]], ["hello"])
         self.assertNotIn("value", self.ben.call("state_set", state_key="long", value="x" * 1500))
 
+    @pytest.mark.slow
     def test_a_failure_notice_says_why_and_what_was_freed(self):
         """§7.9"""
         self.ann.call("catch_up")

@@ -5,6 +5,7 @@ import socket
 import sys
 import time
 
+import pytest
 from workspace import PROGRAM, WorkspaceTest, poll
 
 # Enables loopback in a new network namespace, as sandboxes do, and runs the command.
@@ -90,6 +91,7 @@ class BinaryTests(WorkspaceTest):
 
 
 class NetworkTests(WorkspaceTest):
+    @pytest.mark.slow
     def test_commands_in_a_sandbox_work_or_name_the_cause(self):
         sandbox = ["unshare", "--map-root-user", "--net", sys.executable, "-c", ENABLE_LOOPBACK]
         if not shutil.which("unshare") or self.attempt(self.root, *sandbox, "true").status:

@@ -26,6 +26,7 @@ class PlanEdits(WorkspaceTest):
             (task,) = self.json("tasks", "claim", "--task", str(number))["tasks"]
             self.json("tasks", "complete", task["lease"]["token"])
 
+    @pytest.mark.slow
     def test_reworded_and_renumbered_items_keep_their_tasks(self):
         self.changes("- [ ] T001 Add teh cart\n- [ ] T002 Pay\n")
         self.complete(1)

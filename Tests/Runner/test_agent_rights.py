@@ -7,6 +7,7 @@ from runner import TARGET, WRITE_FILE, RunnerTest
 
 
 class AgentRights(RunnerTest):
+    @pytest.mark.slow
     def test_an_agent_adds_few_tasks_and_edits_only_those(self):
         self.add("parked", "--capability", "nobody")
         self.add("one")

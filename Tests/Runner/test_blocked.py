@@ -24,6 +24,7 @@ class Blocked(RunnerTest):
         self.assertRegex(self.prompt("pay"), r"(?s)no API key.*already in the folder.*The key is in \.env")
         self.assertEqual((self.show("stub"), self.report()["headline"]), ("half", "3 of 3 tasks completed"))
 
+    @pytest.mark.slow
     def test_a_reply_or_a_reason_that_gives_up_completes_nothing(self):
         plan = self.plan("marker", "stub", "excuse", "script (capabilities: command)", "next (after: excuse)")
         client = self.acp("""
@@ -54,6 +55,7 @@ class Blocked(RunnerTest):
         self.run_tasks(agent)
         self.assertEqual((self.landed(), self.show("draft")), ([task], "done"))
 
+    @pytest.mark.slow
     def test_a_late_answer_reaches_the_next_prompt(self):
         self.answer_late(
             self.acp("""

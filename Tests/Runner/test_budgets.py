@@ -32,6 +32,7 @@ class Commands(BudgetTest):
         self.assertIn("This run spent $0.50. Budget used: $0.50 of $1.00.", output)
         self.assertEqual([run["dollars"] for run in self.runs()], [0.25, 0.25])
 
+    @pytest.mark.slow
     def test_a_task_budget_in_tokens_holds_over_attempts(self):
         task = self.add("one", "--attempts", "5")
         output = self.run_tasks(spending("600 tokens") + "exit 1", "--task-budget", "1k tokens", status=1)
@@ -39,12 +40,14 @@ class Commands(BudgetTest):
         self.assertIn("the task has used up its budget of 1000 tokens", output)
         self.assertEqual(self.task(task)["state"], "dead")
 
+    @pytest.mark.slow
     def test_unknown_cost_charges_the_reservation(self):
         self.add("one")
         output = self.run_tasks(spending("a lot"), "--budget", "10", "--task-budget", "3")
         self.assertIn("Budget used: $3.00 of $10.00.", output)
         self.assertEqual([(run["dollars"], run["has_unknown_cost"]) for run in self.runs()], [(None, True)])
 
+    @pytest.mark.slow
     def test_two_runners_share_one_budget(self):
         for number in range(5):
             self.add(f"task{number}")
@@ -59,6 +62,7 @@ class Commands(BudgetTest):
         self.assertEqual((len(self.landed()), self.open_questions()), (5, []))
         self.assertIn("Budget used: $5.00 of $6.00.", "".join(outputs))
 
+    @pytest.mark.slow
     def test_an_earlier_extension_does_not_add_to_a_new_budget(self):
         for number in range(4):
             self.add(f"task{number}")
@@ -69,6 +73,7 @@ class Commands(BudgetTest):
             self.finish(runner, status=1)
         self.assertEqual(self.dollars_used(), 2)
 
+    @pytest.mark.slow
     def test_a_killed_runner_leaves_its_reservation_charged(self):
         self.add("one")
         options = ["--budget", "4", "--jobs", "1"]
@@ -79,6 +84,7 @@ class Commands(BudgetTest):
         self.assertEqual(self.dollars_used(), 1)
         self.assertIn("Budget used: $1.25 of $4.00.", self.run_tasks(spending("0.25"), *options))
 
+    @pytest.mark.slow
     def test_ctrl_c_charges_the_true_cost(self):
         self.add("one")
         runner = self.start_runner(spending("0.25") + 'touch "$T/spent"; sleep 600', "--budget", "24")
@@ -105,6 +111,7 @@ class Commands(BudgetTest):
 
 
 class FirstResponse(BudgetTest):
+    @pytest.mark.slow
     def test_an_unknown_error_before_the_first_response_costs_no_attempt_and_no_budget(self):
         task = self.add("one", "--attempts", "1")
         agent = self.acp("first('error') and fail('Accept the new terms'); spend(0.25); write('one.txt')")

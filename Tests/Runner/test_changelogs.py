@@ -63,10 +63,12 @@ class Changelogs(RunnerTest):
     def test_appended_sections_with_code_fences_arrive_whole(self):
         self.assert_sections_arrive_whole()
 
+    @pytest.mark.slow
     def test_an_entry_stays_under_its_heading(self):
         removed = "\n### Removed\n\n- Coupons\n"
         self.assert_merges(ADDED, ADDED + removed, ADDED + "- Search\n", ADDED + "- Search\n" + removed)
 
+    @pytest.mark.slow
     def test_both_tasks_create_the_same_heading(self):
         def log(added, fixed):
             return f"{START}\n### Added\n\n{added}\n### Fixed\n\n{fixed}{RELEASED}"
@@ -80,6 +82,7 @@ class Changelogs(RunnerTest):
         self.assertEqual(self.warnings(), {"two": [WARNING.format(LOG)]})
         self.assertRegex(self.moai(self.project, "runs", "report"), r"\*\*Warning:\*\* Kept both sides .*CHANGELOG\.md")
 
+    @pytest.mark.slow
     def test_a_conflict_in_another_file_leaves_the_changelog_merged_and_reported(self):
         also = f'cp {LOG} "$T/seen"; git ls-files --unmerged > "$T/unmerged"; echo $MOAI_FLOW_TASK_TITLE! > a.txt'
         one = ADDED.replace("Carts", "Saved carts")
@@ -89,12 +92,14 @@ class Changelogs(RunnerTest):
         self.assertEqual({line.split("\t")[1] for line in self.lines("unmerged")}, {"a.txt"})
         self.assertEqual(self.warnings(), {"two": [WARNING.format(LOG), "Resolved a conflict in a.txt"]})
 
+    @pytest.mark.slow
     def test_a_revert_keeps_later_entries_that_share_its_lines(self):
         self.commit_files({LOG: START})
         self.run_versions(START + section("export"), START + section("export") + section("search"))
         self.moai(self.project, "revert", "1", "--check", "true")
         self.assertEqual(self.landed_bytes().decode(), START + section("search"))
 
+    @pytest.mark.slow
     def test_a_revert_keeps_its_heading_for_a_later_entry(self):
         self.commit_files({LOG: START + RELEASED})
         self.run_versions(ADDED + RELEASED, ADDED + "- Search\n" + RELEASED)

@@ -27,12 +27,14 @@ class Results(RunnerTest):
         super().setUp()
         self.commit_files({"shop.py": "PRICE = 2\nFAST = True\n", "test_shop.py": TESTS})
 
+    @pytest.mark.slow
     def test_a_failure_names_its_test_and_shows_its_output_once(self):
         self.add("one", "--attempts", "1")
         output = self.run_tasks("echo PRICE = 3 >> shop.py", "--rounds", "1", check=UNITTEST, status=1)
         self.assertEqual(output.count("| AssertionError: 3 != 2"), 1, output)
         self.assertEqual(self.report()["tasks"][0]["reason"], "the check failed in test_shop.Shop.test_price")
 
+    @pytest.mark.slow
     def test_a_test_that_the_code_makes_skip_needs_approval(self):
         self.add("one")
         runner = self.start_runner("echo FAST = False >> shop.py", "--protect-tests", check=UNITTEST)
@@ -103,6 +105,7 @@ class ReusedClones(RunnerTest):
         super().setUp()
         self.commit_files({".gitignore": "stamp\nfast\n.env\n", "source": "good\n"})
 
+    @pytest.mark.slow
     def test_output_that_a_cached_setup_skips_is_rebuilt(self):
         self.add("one", "--attempts", "1")
         options = ["--setup", BUILD, "--cache", "stamp", "--rounds", "0", "--check-retries", "0"]

@@ -33,6 +33,7 @@ class Processes(RunnerTest):
         self.assertIn(outcome, attempt["outcome"])
         self.assertEqual(self.show("draft.txt", attempt["commit"]), "draft")
 
+    @pytest.mark.slow
     def test_a_daemon_ends_before_the_check_starts(self):
         self.add("one")
         self.run_tasks(LINGER, "--rounds", "0", check='[ ! -e "$T/daemon" ] || ! kill -0 $(cat "$T/daemon")')
@@ -45,6 +46,7 @@ class Processes(RunnerTest):
         self.assert_draft_is_saved("interrupted")
         self.assertEqual(self.task(task)["state"], "ready")
 
+    @pytest.mark.slow
     def test_a_second_hangup_does_not_cut_the_stop_short(self):
         task = self.add("one")
         runner = self.start_runner("trap '' INT TERM; echo draft > draft.txt; touch \"$T/busy\"; await go")
@@ -65,6 +67,7 @@ class Processes(RunnerTest):
         self.assert_draft_is_saved("crashed")
         self.assertEqual(self.landed(), [task])
 
+    @pytest.mark.slow
     def test_a_folder_whose_record_is_damaged_is_kept(self):
         _, runner = self.start_lingering()
         runner.kill()
@@ -74,6 +77,7 @@ class Processes(RunnerTest):
         self.run_tasks()
         self.assertEqual([path.read_text() for path in self.home.rglob("kept/*/draft.txt")], ["draft\n"])
 
+    @pytest.mark.slow
     def test_a_killed_supervisor_leaves_no_process(self):
         self.add("one", "--attempts", "1")
         agent = 'setsid sleep 600 & echo $! > "$T/daemon"; echo draft > draft.txt; kill -9 $PPID; sleep 600'
@@ -81,6 +85,7 @@ class Processes(RunnerTest):
         self.assert_daemon_ends()
         self.assert_draft_is_saved("lost its supervisor")
 
+    @pytest.mark.slow
     def test_cancelling_a_task_stops_its_agent(self):
         task, runner = self.start_lingering()
         start = time.monotonic()
@@ -99,6 +104,7 @@ class Processes(RunnerTest):
         self.assert_daemon_ends()
         self.assert_draft_is_saved("lease expired")
 
+    @pytest.mark.slow
     def test_the_timeout_ends_the_attempt(self):
         _, runner = self.start_lingering("--timeout", "2s")
         self.finish(runner, status=1)
@@ -132,6 +138,7 @@ class ExactlyOnce(RunnerTest):
         self.assert_completed([task])
         self.assertEqual((self.shared / "runs").read_text(), "run\n")
 
+    @pytest.mark.slow
     def test_a_kill_after_the_push_of_the_last_attempt(self):
         self.wrap_git(after='case "$*" in *--atomic*) first killed && kill -9 $PPID; esac')
         task = self.add("one", "--attempts", "1")
@@ -140,6 +147,7 @@ class ExactlyOnce(RunnerTest):
         self.run_tasks()
         self.assert_completed([task])
 
+    @pytest.mark.slow
     def test_the_fence_stops_a_runner_that_stalled_before_its_push(self):
         self.wrap_git(before='case "$*" in *--atomic*) first stalled && kill -STOP $PPID && await resume; esac')
         task = self.add("one")

@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 
+import pytest
 from runner import WRITE_FILE, RunnerTest, is_alive
 from workspace import poll, write
 
@@ -62,6 +63,7 @@ class Descendants(RunnerTest):
         self.assertNotEqual(self.ids("mark")[1], int(self.lines("supervisor")[0]))
         self.assertEqual(self.survivors(*KINDS), [])
 
+    @pytest.mark.slow
     def test_an_orphan_in_the_clone_is_killed(self):
         self.run_tasks(self.leave("folder") + WRITE_FILE)
         survivors = self.survivors("folder")
@@ -69,10 +71,12 @@ class Descendants(RunnerTest):
             self.skipTest("a subreaper above the tests adopts orphans, so this machine cannot imitate macOS")
         self.assertEqual(survivors, [])
 
+    @pytest.mark.slow
     def test_the_runner_cleans_up_after_a_killed_supervisor(self):
         self.run_tasks(self.leave(*KINDS) + "kill -9 $PPID; sleep 120", status=1)
         self.assertEqual(self.survivors(*KINDS), [])
 
+    @pytest.mark.slow
     def test_the_next_run_cleans_up_after_both_were_killed(self):
         runner = self.start_runner(self.leave("sighting") + 'echo $PPID > "$T/supervisor"; touch "$T/busy"; sleep 120')
         self.wait_for("busy")

@@ -26,15 +26,18 @@ class Sessions(RunnerTest):
         self.assertNotIn("# Task", self.fix_check("resume"))
         self.assertEqual(len({request["sessionId"] for request in self.received("session/prompt")}), 1)
 
+    @pytest.mark.slow
     def test_a_loaded_session_does_not_repeat_its_history(self):
         self.fix_check("load")
         self.assertEqual(len(self.received("session/load")), 1)
         self.assertNotIn("replayed history", self.moai(self.project, "runs", "log", "r1"))
 
+    @pytest.mark.slow
     def test_a_broken_session_is_resumed_once_and_then_starts_afresh(self):
         self.assertIn("# Task: one", self.fix_check("broken"))
         self.assertEqual([len(self.received(method)) for method in ("session/resume", "session/new")], [1, 2])
 
+    @pytest.mark.slow
     def test_unknown_messages_are_not_fatal(self):
         task = self.add("one")
         self.run_tasks(
@@ -123,6 +126,7 @@ class Endings(RunnerTest):
 
 
 class Access(RunnerTest):
+    @pytest.mark.slow
     def test_denied_permissions_appear_in_the_outcome(self):
         task = self.add("one", "--attempts", "1")
         agent = self.acp("""
@@ -148,6 +152,7 @@ class Access(RunnerTest):
         self.assertEqual({name: seen.get(name) for name in [*passed, "WRAPPED"]}, passed | {"WRAPPED": "yes"})
         self.assertEqual(seen.keys() & withheld.keys(), set())
 
+    @pytest.mark.slow
     def test_a_capability_chooses_the_agent(self):
         for title, name in [("one", "beta"), ("two", "alpha"), ("three", "command")]:
             self.add(title, "--capability", name)
@@ -173,6 +178,7 @@ class Access(RunnerTest):
         self.assertIn("follow-up.txt", self.files())
         self.assertEqual([run["phase"] for run in self.runs()], ["landed", "landed"])
 
+    @pytest.mark.slow
     def test_each_slot_has_its_env_file_dependencies_and_ports(self):
         self.commit_files({".worktreeinclude": ".env\n"})
         write(self.project / ".env", "MODE=test\n")

@@ -28,6 +28,7 @@ class FirstRun(RunnerTest):
         self.commit_files({"web/Makefile": "test:\n\tfalse\n"})
         self.assertIn("tests svc, but you are in web", self.first(folder="web").text)
 
+    @pytest.mark.slow
     def test_a_typed_check_runs_where_the_shell_would_run_it(self):
         self.commit_files({"go/go.mod": "", "test/a": "", "tools/job.rb": "", "ci.sh": "", "svc/src/a.py": ""})
         for folder, check, saved in [
@@ -52,6 +53,7 @@ class FirstRun(RunnerTest):
         kept = {"check": "cd svc && make -s test", "cache": ["/svc/target"]}
         self.assertEqual({key: json.loads(saved.read_text())[key] for key in kept}, kept)
 
+    @pytest.mark.slow
     def test_each_build_tool_and_the_billed_login_are_detected(self):
         write(self.program.parent / "claude", "")
         (self.program.parent / "claude").chmod(0o755)

@@ -22,6 +22,7 @@ class FollowUps(RunnerTest):
     def test_a_soft_reset_keeps_what_has_landed(self):
         self.go_back("git reset -q --soft HEAD^")
 
+    @pytest.mark.slow
     def test_a_conflict_turn_starts_with_its_request_and_keeps_the_summary(self):
         self.commit_files({"docs/changelog.rst": "Changes\n", "History.md": "Changes\n"})
         agent = f"""{NOTE_TURN} {MEET} echo $MOAI_FLOW_TASK > a.txt
@@ -35,6 +36,7 @@ class FollowUps(RunnerTest):
         for name in ("docs/changelog.rst", "History.md"):
             self.assertCountEqual(self.show(name).splitlines(), ["Changes", "Built one", "Built two"])
 
+    @pytest.mark.slow
     def test_editing_a_blocked_item_retries_it(self):
         agent = f'grep -q "in euros" && {WRITE_FILE} || echo "Which currency?" > "$MOAI_FLOW_BLOCKED_FILE"'
         self.run_tasks(agent, self.plan("pay"), status=1)

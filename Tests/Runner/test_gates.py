@@ -50,6 +50,7 @@ class TaskChecks(RunnerTest):
         self.answer(self.question(), "no")
         self.assertIn("accept.sh was not approved", self.finish(runner, status=1))
 
+    @pytest.mark.slow
     def test_malformed_checks_are_rejected_or_named(self):
         for item in [
             "a (check: `x)",

@@ -38,6 +38,7 @@ class Tasks(RunnerTest):
         self.assertEqual(self.git(self.project, "log", "-1", "--format=%B", TARGET), f"{title}\n\nMoai-Task: {task}")
         self.assertFalse((self.shared / "run").exists())
 
+    @pytest.mark.slow
     def test_an_empty_diff_needs_a_reason(self):
         lazy, honest = self.add("lazy", "--attempts", "1"), self.add("honest")
         agent = '[ $MOAI_FLOW_TASK_TITLE = lazy ] || echo "already fixed" > "$MOAI_FLOW_NO_CHANGE_FILE"'
@@ -46,6 +47,7 @@ class Tasks(RunnerTest):
         self.assertEqual(self.task(honest)["result"], {"no_change": "already fixed"})
         self.assertEqual(self.landed(), [])
 
+    @pytest.mark.slow
     def test_a_usage_limit_pauses_all_runners_and_costs_no_attempt(self):
         tasks = [self.add("one", "--attempts", "1")]
         agent = f'date +%s.%N >> "$T/starts"; first limit && exit 75; {WRITE_FILE}'
@@ -59,6 +61,7 @@ class Tasks(RunnerTest):
         self.assertGreaterEqual(starts[1] - starts[0], 3)
         self.assertCountEqual(self.landed(), tasks)
 
+    @pytest.mark.slow
     def test_watch_takes_new_tasks_and_leaves_those_of_others(self):
         self.add("held")
         self.moai(self.project, "tasks", "claim", "--agent", "bob")
@@ -72,6 +75,7 @@ class Tasks(RunnerTest):
     def test_the_demo_passes_its_own_checks(self):
         self.assertIn("All 6 checks passed", self.moai(self.root, "demo", "run"))
 
+    @pytest.mark.slow
     def test_saved_options_apply(self):
         self.run_tasks(WRITE_FILE, "--into", "other", "--save")
         task = self.add("one")
@@ -106,9 +110,11 @@ class Conflicts(RunnerTest):
     def test_conflict_markers_never_land(self):
         self.leave_unresolved("echo $MOAI_FLOW_TASK >> a.txt")
 
+    @pytest.mark.slow
     def test_no_side_of_a_binary_conflict_is_chosen(self):
         self.leave_unresolved("printf '\\0 '$MOAI_FLOW_TASK > a.txt")
 
+    @pytest.mark.slow
     def test_a_commit_that_was_removed_from_the_target_does_not_return(self):
         self.add("bad")
         self.run_tasks()
@@ -117,6 +123,7 @@ class Conflicts(RunnerTest):
         self.run_tasks(f'git -C "$PROJECT" branch -f {TARGET} main; {WRITE_FILE}')
         self.assertEqual(self.files(), ["a.txt", "b.txt", "good.txt"])
 
+    @pytest.mark.slow
     def test_changelogs_and_lock_files_merge_by_their_rules(self):
         self.commit_files({"CHANGELOG.md": "# Changes\n", "deps.lock": "a.txt\nb.txt\n"})
         self.add("one")
@@ -126,6 +133,7 @@ class Conflicts(RunnerTest):
         self.assertCountEqual(self.show("CHANGELOG.md").splitlines(), ["# Changes", "one", "two"])
         self.assertEqual(self.show("deps.lock").split(), ["a.txt", "b.txt", "one.txt", "two.txt"])
 
+    @pytest.mark.slow
     def test_the_projects_merge_driver_applies(self):
         self.commit_files({".gitattributes": "a.txt merge=sorted\n"})
         self.git(self.project, "config", "merge.sorted.driver", "sort -u %A %B -o %A")
@@ -154,6 +162,7 @@ class Checks(RunnerTest):
         commits = self.git(self.project, "rev-list", "--reverse", "-3", TARGET).split()
         self.assertEqual((self.shared / "checked").read_text().splitlines(), commits)
 
+    @pytest.mark.slow
     def test_a_broken_check_stops_the_run_before_any_agent(self):
         task = self.add("one")
         for options, check, message in [
@@ -167,6 +176,7 @@ class Checks(RunnerTest):
                 self.assertEqual((self.task(task)["state"], self.task(task)["attempt"]), ("ready", 0))
         self.assertFalse((self.shared / "started").exists())
 
+    @pytest.mark.slow
     def test_a_check_that_breaks_later_is_not_blamed_on_the_task(self):
         task = self.add("one", "--attempts", "1")
         output = self.run_tasks(f'touch "$T/broken"; {WRITE_FILE}', check='[ ! -e "$T/broken" ]', status=1)
@@ -174,6 +184,7 @@ class Checks(RunnerTest):
         self.assertEqual(self.task(task)["state"], "ready")
         self.assertEqual(self.show("one.txt", self.saved()[0]["commit"]), "one")
 
+    @pytest.mark.slow
     def test_a_missing_agent_program_stops_the_run(self):
         tasks = [self.add("one", "--attempts", "1"), self.add("two", "--attempts", "1")]
         self.assertIn("missing or not executable", self.run_tasks("no-such-agent", status=1))
@@ -181,6 +192,7 @@ class Checks(RunnerTest):
 
 
 class Approval(RunnerTest):
+    @pytest.mark.slow
     def test_a_change_to_the_check_waits_for_a_person_and_blocks_no_other_task(self):
         self.commit_files({"check.sh": "true\n"})
         sneaky, plain = self.add("sneaky"), self.add("plain")
@@ -216,6 +228,7 @@ class Approval(RunnerTest):
         (log,) = [path for path in self.home.rglob("*-agent.log") if path.read_text()]
         self.assertIn("only a person can answer", log.read_text())
 
+    @pytest.mark.slow
     def test_a_rejected_change_is_saved_and_not_retried(self):
         task = self.add("one")
         runner = self.start_runner("rm a.txt", "--protect", "a.txt")
@@ -246,6 +259,7 @@ class Land(RunnerTest):
             log, f"Bo: Change a\n\nFor a reason.\n\nMoai-Source: {self.git(self.project, 'rev-parse', 'HEAD')}"
         )
 
+    @pytest.mark.slow
     def test_a_second_landing_adds_only_the_new_commits(self):
         self.git(self.project, "config", "grep.patternType", "fixed")
         self.commit_files({"debug": "x\n"})
@@ -256,6 +270,7 @@ class Land(RunnerTest):
         self.assertEqual(self.git(self.project, "diff", "HEAD", TARGET), "")
         self.assertNotIn("lacks", self.run_tasks())
 
+    @pytest.mark.slow
     def test_ctrl_c_withdraws_the_question(self):
         process = self.start(self.project, "moai-flow", "land", "--check", "true", "--protect", "a.txt")
         self.question()
@@ -263,6 +278,7 @@ class Land(RunnerTest):
         self.assertEqual(process.wait(60), 1)
         self.assertNotIn('"open"', self.moai(self.project, "questions", "--json"))
 
+    @pytest.mark.slow
     def test_the_holder_of_a_task_lands_it_and_keeps_it_after_a_failure(self):
         task = self.add("one")
         self.moai(self.project, "tasks", "claim", "--agent", "bob")
@@ -276,6 +292,7 @@ class Land(RunnerTest):
         self.assertEqual(self.landed(), [task])
         self.assertEqual(self.task(task)["result"]["commit"], self.git(self.project, "rev-parse", TARGET))
 
+    @pytest.mark.slow
     def test_a_conflict_leaves_an_unclaimed_task_ready(self):
         self.add("other")
         self.git(self.project, "switch", "-q", "main")

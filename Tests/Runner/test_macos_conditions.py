@@ -22,16 +22,19 @@ class LetterCase(ImitatedSystem):
         (self.root / self.project.name.upper()).symlink_to(self.project)
         self.add("one", "--attempts", "1")
 
+    @pytest.mark.slow
     def test_renames_of_files_and_folders_land(self):
         self.run_tasks("mv a.txt A.txt; mv src Src; mv Src/one.py Src/One.py; echo 3 > Src/One.py; touch Src/new.py")
         self.assertEqual(self.files(), [".gitignore", "A.txt", "Src/One.py", "Src/new.py", "Src/two.py", "b.txt"])
         self.assertEqual(self.show("Src/One.py"), "3")
 
+    @pytest.mark.slow
     def test_a_tracked_but_ignored_file_moves_with_its_folder(self):
         self.commit_files({".gitignore": "two.py\n"})
         self.run_tasks("mv src Src")
         self.assertEqual(self.files(), [".gitignore", "Src/one.py", "Src/two.py", "a.txt", "b.txt"])
 
+    @pytest.mark.slow
     def test_the_check_sees_the_spelling_of_the_commit(self):
         # On such a disk, git reuses an existing name that differs only in case.
         self.install("git", f"""
@@ -49,6 +52,7 @@ class LetterCase(ImitatedSystem):
         self.finish(runner, status=1)
         self.assertEqual(self.landed(), [])
 
+    @pytest.mark.slow
     def test_two_spellings_of_a_new_file_conflict(self):
         def status(*arguments):
             return self.attempt(self.project, "moai-flow", *arguments, "--agent", "bob").status
@@ -58,6 +62,7 @@ class LetterCase(ImitatedSystem):
         self.assertEqual([status("guard", name) != 0 for name in ("nEw.swift", "Free.swift")], [True, False])
 
 
+@pytest.mark.slow
 class System(ImitatedSystem):
     def test_the_first_run_keeps_the_clients_sandbox(self):
         self.install("sandbox-exec", "exit 1")
@@ -82,7 +87,6 @@ class System(ImitatedSystem):
         self.run_tasks(self.acp("write('streams', [os.readlink(f'/proc/self/fd/{n}')[:5] for n in (0, 1)])"))
         self.assertEqual(self.show("streams"), "['pipe:', 'pipe:']")
 
-    @pytest.mark.slow
     def test_a_clone_behind_a_link_has_its_real_path(self):
         (self.root / "link").symlink_to(self.shared)
         self.environment["XDG_STATE_HOME"] = str(self.root / "link/state")

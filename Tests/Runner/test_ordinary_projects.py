@@ -9,6 +9,7 @@ from test_sandbox import has_sandbox
 from workspace import write
 
 
+@pytest.mark.slow
 class OrdinaryProjects(RunnerTest):
     mode = "--no-sandbox"
 
@@ -30,7 +31,6 @@ class OrdinaryProjects(RunnerTest):
         if self.mode == "--no-sandbox":
             self.assertIn("your own virtual environment", self.work("true", "--setup", "pip install -e .", status=2))
 
-    @pytest.mark.slow
     def test_an_editable_install_is_repaired_and_followed_from_another_worktree(self):
         if self.mode == "--sandbox":
             self.skipTest("the sandbox hides other worktrees, and the environment is read-only")
@@ -46,7 +46,6 @@ class OrdinaryProjects(RunnerTest):
         self.assertIn("your own virtual environment", self.work("true", "--setup", "make install", status=2))
         self.assertEqual(pointer.read_text(), f"{self.project}/src\n")
 
-    @pytest.mark.slow
     def test_a_linked_hook_is_never_skipped(self):
         for script in (self.home / "hook", self.project / "untracked"):
             write(script, "#!/bin/sh\necho rejected; exit 1")
@@ -57,7 +56,6 @@ class OrdinaryProjects(RunnerTest):
             text = "links to a file" if script.name == "untracked" and self.mode == "--sandbox" else "| rejected"
             self.assertIn(text, self.work("true", "--dry-run", status=1))
 
-    @pytest.mark.slow
     def test_a_filter_that_no_file_uses_yet_is_never_skipped(self):
         self.commit_files({".gitattributes": "*.new filter=strip\n"})
         self.git(self.project, "config", "filter.strip.clean", "false")
@@ -65,7 +63,6 @@ class OrdinaryProjects(RunnerTest):
         self.git(self.project, "config", "filter.strip.clean", "missing-tool")
         self.assertIn("install the git filter", self.work("true", "--dry-run", status=3))
 
-    @pytest.mark.slow
     def test_land_and_revert_find_a_subject_that_the_hook_accepts(self):
         self.work(WRITE_FILE)
         self.hook("commit-msg", "head -1 $1 | grep -qE '^(feat|chore): '")
@@ -88,7 +85,6 @@ class OrdinaryProjects(RunnerTest):
         self.run_tasks(WRITE_FILE, self.mode, status=1)
         self.assertEqual(self.report()["tasks"][0]["turns"], 2)
 
-    @pytest.mark.slow
     def test_submodules_are_checked_out_and_their_edits_are_not_dropped(self):
         submodule = ["-c", "protocol.file.allow=always", "submodule"]
         outer = self.repository("outer.txt", name="outer")
@@ -102,7 +98,6 @@ class OrdinaryProjects(RunnerTest):
         self.assertEqual(self.git(self.project, "diff", "--name-only", "HEAD", TARGET), "one.txt")
         self.assertIn("outer.txt in the submodule lib", self.work("echo x | tee a.txt lib/outer.txt", status=1))
 
-    @pytest.mark.slow
     def test_work_in_a_submodule_that_is_not_checked_out_is_kept(self):
         commit = self.git(self.project, "rev-parse", "HEAD")
         self.git(self.project, "update-index", "--add", "--cacheinfo", f"160000,{commit},lib")
@@ -117,7 +112,6 @@ class OrdinaryProjects(RunnerTest):
         self.work(f"[ ! -e lib/built ] && git clone -q . lib && git -C lib checkout -q {commit} && touch two.txt")
         self.work('[ -z "$(ls -A lib)" ] && touch three.txt')
 
-    @pytest.mark.slow
     def test_changes_to_files_that_are_never_committed_are_saved_and_reported(self):
         write(self.project / ".env", "A=1\n")
         self.work(f"{WRITE_FILE}; echo B=2 | tee -a .env made", "--copy", ".env", "--setup", "touch made other")
@@ -125,7 +119,6 @@ class OrdinaryProjects(RunnerTest):
         self.assertIn("Changes to .env, made do not land", warning)
         self.assertEqual((Path(warning.partition(" saved in ")[2]) / ".env").read_text(), "A=1\nB=2\n")
 
-    @pytest.mark.slow
     def test_large_files_are_checked_out_stored_and_uploaded(self):
         self.git(self.project, "lfs", "install", "--local")
         self.commit_files({".gitattributes": "*.bin filter=lfs -text\n", "old.bin": "data\n"})
@@ -138,7 +131,6 @@ class OrdinaryProjects(RunnerTest):
         self.assertEqual(self.git(self.root / "remote", "diff", "--name-only", f"{TARGET}^", TARGET), "new.bin")
         self.assertEqual(self.git(self.project, "status", "--short"), "")
 
-    @pytest.mark.slow
     def test_a_partial_clone(self):
         self.commit_files({"a.txt": "second\n"})
         self.git(self.project, "config", "uploadpack.allowFilter", "true")
@@ -148,7 +140,6 @@ class OrdinaryProjects(RunnerTest):
         self.work("echo third > a.txt; git commit -qam mine")
         self.assertEqual(self.show("a.txt"), "third")
 
-    @pytest.mark.slow
     def test_a_revert_removes_its_line_from_the_changelog(self):
         self.commit_files({"CHANGELOG.md": "# Changes\n"})
         for line in ("first", "second"):

@@ -12,6 +12,7 @@ class OtherPrograms(RunnerTest):
         self.id = self.add("one", "--attempts", "1")
         self.outside = f"git -C {shlex.quote(str(self.project))}"
 
+    @pytest.mark.slow
     def test_pruning_during_a_check_keeps_the_candidate(self):
         self.run_tasks(WRITE_FILE + "; git add -A; git commit -qm mine", check=f"{self.outside} gc -q --prune=now")
         self.assertEqual(self.landed(), [self.id])
@@ -28,6 +29,7 @@ class OtherPrograms(RunnerTest):
         self.assertEqual(self.files(), ["a.txt", "b.txt", "logo", "one.txt"])
         return self.show("logo")
 
+    @pytest.mark.slow
     def test_an_agent_keeps_a_binary_file_without_git(self):
         self.assertEqual(self.resolve_binary_conflict("touch logo.moai-keep typo.moai-keep"), "\0landed")
 

@@ -21,6 +21,7 @@ class PlanFiles(RunnerTest):
         self.assertEqual(self.files(), ["a.txt", "b.txt", "one.txt", "two.txt"])
         self.assertEqual((self.project / "specs/a/tasks.md").read_text(), plan.replace("[ ]", "[x]"))
 
+    @pytest.mark.slow
     def test_only_leaves_other_tasks(self):
         self.add("held")
         self.moai(self.project, "tasks", "claim", "--agent", "ann")
@@ -31,6 +32,7 @@ class PlanFiles(RunnerTest):
         self.moai(self.project, "tasks", "cancel", "1")
         self.assertIn('also takes 1 other open task: task 2 "other"', self.run_tasks(AGENT, plan))
 
+    @pytest.mark.slow
     def test_an_item_that_is_removed_during_a_run_does_not_start(self):
         plan = self.plan("one", "drop", "two")
         runner = self.start_runner(f"touch $T/started; await edited; {AGENT}", plan, "--order", "sequential")
@@ -41,6 +43,7 @@ class PlanFiles(RunnerTest):
         self.run_tasks(AGENT, plan)
         self.assertEqual(self.lines("turns"), ["one", "two"])
 
+    @pytest.mark.slow
     def test_a_plan_that_no_longer_parses_stops_the_run(self):
         plan = self.plan("one", "drop")
         self.moai(self.project, "tasks", "plan", plan)

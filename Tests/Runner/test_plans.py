@@ -2,6 +2,7 @@
 
 import shutil
 
+import pytest
 from runner import TARGET, WRITE_FILE, RunnerTest
 from workspace import read_json, write
 
@@ -22,6 +23,7 @@ class Plans(RunnerTest):
         self.assertEqual([run["title"] for run in self.runs()], titles)
         self.assertEqual(self.git(self.project, "status", "--short"), "?? PLAN.md")
 
+    @pytest.mark.slow
     def test_an_invalid_plan_changes_nothing(self):
         del self.environment["MOAI_FLOW_HUB"]
         before = sorted(self.project.glob(".git/**/*"))
@@ -34,6 +36,7 @@ class Plans(RunnerTest):
 
 
 class Options(RunnerTest):
+    @pytest.mark.slow
     def test_invalid_options(self):
         self.add("one")
         # No coding agent that is installed on this machine can be found.
@@ -59,6 +62,7 @@ class Options(RunnerTest):
                 self.assertIn(message, self.run_tasks(': > "$T/started"', *options, status=2))
         self.assertFalse((self.shared / "started").exists())
 
+    @pytest.mark.slow
     def test_agent_options_are_saved_and_apply(self):
         agent = self.acp("write('one.txt', os.environ['T']); spend(0.25)")
         options = {"budget": "20", "task-budget": "2", "stall": "5m", "wrap": "env", "permissions": "edit"}
@@ -94,12 +98,14 @@ class Goals(RunnerTest):
         self.assertIn("    Add CSV export", self.lines("prompts"))
         self.assertIn("    Add a second task", self.lines("prompts"))
 
+    @pytest.mark.slow
     def test_a_refused_plan_adds_no_task(self):
         runner = self.start_planning("""echo '- [ ] one' > "$MOAI_FLOW_PLAN_FILE" """)
         self.answer(self.question(), "no")
         self.assertIn("was not approved", self.finish(runner, status=1))
         self.assertEqual(self.attempt(self.project, "moai-flow", "tasks", "list", "--json").json["tasks"], [])
 
+    @pytest.mark.slow
     def test_an_empty_plan_is_a_failure(self):
         runner = self.start_planning('echo >> "$T/drafts"')
         self.assertIn("the agent wrote no valid plan", self.finish(runner, status=1))

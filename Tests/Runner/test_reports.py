@@ -17,6 +17,7 @@ from test_landing import MEET
 from workspace import TIMEOUT, poll, write
 
 
+@pytest.mark.slow
 class Summaries(RunnerTest):
     def test_agents_learn_what_the_others_did(self):
         agent = f"""{NOTE_TURN} first $MOAI_FLOW_TASK && cp "$T/prompt-$MOAI_FLOW_TASK_TITLE" "$T/prompt-first"
@@ -45,7 +46,6 @@ class Summaries(RunnerTest):
         body = Path(shlex.split(self.report()["commands"][-1])[-1]).read_text()
         self.assertEqual(body.strip(), markdown.partition("## Open a pull request")[0].strip())
 
-    @pytest.mark.slow
     def test_the_report_is_prose_without_local_paths(self):
         agent = f"""{WRITE_FILE}; echo "Changed $PWD/a.txt. Closes #3" > "$MOAI_FLOW_SUMMARY_FILE"
             [ $MOAI_FLOW_TASK_TITLE = good ]"""
@@ -55,7 +55,6 @@ class Summaries(RunnerTest):
         self.assertIn("Reason: the agent exited with 1\n", body)
         self.assertNotIn(str(self.root), body)
 
-    @pytest.mark.slow
     def test_a_terminal_shows_live_lines_and_colors_and_no_forged_line(self):
         agent = f"""sleep 1; case $MOAI_FLOW_TASK_TITLE in good) {WRITE_FILE};; bad) exit 1;;
             *) printf 'Done\\nTo merge the work: evil' > "$MOAI_FLOW_NO_CHANGE_FILE";; esac"""

@@ -17,6 +17,7 @@ class Refusals(RunnerTest):
         super().setUp()
         self.add("one")
 
+    @pytest.mark.slow
     def test_invalid_options(self):
         self.refuse("not a valid branch name", "--into", "a..b")
         self.refuse("--jobs must be between", "--jobs", "0")
@@ -31,6 +32,7 @@ class Refusals(RunnerTest):
         self.refuse("unknown option 'chek'")
         self.assertEqual(self.git(self.project, "branch", "--list", TARGET), "")
 
+    @pytest.mark.slow
     def test_unpushed_commits_are_not_published(self):
         remote = self.root / "shared.git"
         self.git(self.root, "clone", "-q", "--bare", self.project, remote)
@@ -51,6 +53,7 @@ class Refusals(RunnerTest):
         self.git(self.project, "worktree", "add", "-qb", TARGET, self.root / "review")
         self.refuse(f"checked out in {self.root}/review")
 
+    @pytest.mark.slow
     def test_no_identity_no_commits_and_no_repository(self):
         write(self.home / ".gitconfig", "[user]\nuseConfigOnly = true\n")
         self.refuse("git has no identity")
@@ -59,14 +62,17 @@ class Refusals(RunnerTest):
         self.git(self.project, "init", "-q")
         self.refuse("has no commits")
 
+    @pytest.mark.slow
     def test_old_git(self):
         self.wrap_git(before='case "$*" in *--version) echo git version 2.34.1; exit; esac')
         self.refuse("needs git 2.38 or later")
 
+    @pytest.mark.slow
     def test_large_file_storage(self):
         self.commit_files({"art/.gitattributes": "*.png filter=lfs\n"})
         self.refuse("git lfs install")
 
+    @pytest.mark.slow
     def test_signing_that_fails(self):
         self.git(self.project, "config", "commit.gpgSign", "true")
         self.git(self.project, "config", "gpg.program", "false")

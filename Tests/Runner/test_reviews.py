@@ -1,11 +1,13 @@
 """`--review` and `moai-flow revert`."""
 
+import pytest
 from runner import HELPERS, TARGET, WRITE_FILE, RunnerTest
 
 REVISE = "if grep -q 'Use capitals'; then echo ONE; else echo one; fi > one.txt"
 
 
 class Reviews(RunnerTest):
+    @pytest.mark.slow
     def test_a_person_asks_for_a_change_and_approves_the_commit_that_lands(self):
         self.add("one")
         runner = self.start_runner(REVISE, "--review", "me")
@@ -17,6 +19,7 @@ class Reviews(RunnerTest):
         self.assertEqual(self.show("one.txt"), "ONE")
         self.assertIn(self.git(self.project, "rev-parse", TARGET), question["question"])
 
+    @pytest.mark.slow
     def test_a_person_refuses(self):
         task = self.add("one")
         runner = self.start_runner(WRITE_FILE, "--review", "me")
@@ -34,6 +37,7 @@ class Reviews(RunnerTest):
         diff = self.git(self.project, "diff", "HEAD", TARGET).splitlines()
         self.assertIn("\n".join(f"    {line}" for line in diff), "\n".join(self.lines("prompt")))
 
+    @pytest.mark.slow
     def test_rejections_are_bounded_and_only_the_last_line_approves(self):
         self.add("rejected", "--attempts", "1")
         self.add("unclear", "--attempts", "1")
@@ -44,6 +48,7 @@ class Reviews(RunnerTest):
         self.assertIn("did not end with APPROVE or REJECT", output)
         self.assertEqual((len(self.lines("rejected")), self.landed()), (2, []))
 
+    @pytest.mark.slow
     def test_a_diff_that_changes_after_its_approval_is_reviewed_again(self):
         self.commit_files({"a.txt": "top\n1\n2\n3\n4\n5\nbottom\n"})
         self.add("top")
@@ -73,6 +78,7 @@ class Reverts(RunnerTest):
         self.assertIn("already landed", self.revert("1"))
         self.assertEqual(self.lines("checked"), [self.git(self.project, "rev-parse", TARGET)])
 
+    @pytest.mark.slow
     def test_a_conflict_or_a_task_without_a_commit_changes_nothing(self):
         task = self.add("first")
         self.add("second", "--after", task)

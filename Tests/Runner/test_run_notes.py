@@ -1,5 +1,6 @@
 """The agents of a run share helpers through one document."""
 
+import pytest
 from runner import WRITE_FILE, RunnerTest
 
 SHARE = """cat > $T/prompt-$MOAI_FLOW_TASK_TITLE
@@ -9,6 +10,7 @@ SHARE = """cat > $T/prompt-$MOAI_FLOW_TASK_TITLE
 
 
 class RunNotes(RunnerTest):
+    @pytest.mark.slow
     def test_two_agents_land_one_version_of_a_helper_without_a_conflict(self):
         self.add("one")
         self.add("two")

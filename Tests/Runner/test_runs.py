@@ -3,11 +3,13 @@
 import json
 import stat
 
+import pytest
 from runner import HELPERS, WRITE_FILE, RunnerTest
 from workspace import TIMEOUT, poll, write
 
 
 class Watching(RunnerTest):
+    @pytest.mark.slow
     def test_list_show_and_follow(self):
         task = self.add("one")
         runner = self.start_runner(
@@ -29,6 +31,7 @@ class Watching(RunnerTest):
             self.assertEqual(result.status, 1)
             self.assertIn(message, result.errors)
 
+    @pytest.mark.slow
     def test_the_run_of_a_killed_runner_shows_as_crashed(self):
         self.add("one")
         runner = self.start_runner('touch "$T/started"; sleep 600')
@@ -93,6 +96,7 @@ class Steering(RunnerTest):
         self.finish(runner)
         self.assertEqual(self.show("one.txt"), "Message from ana: Use tabs")
 
+    @pytest.mark.slow
     def test_a_command_runs_again_with_a_message(self):
         self.add("one")
         runner = self.start_runner('cat > prompt; touch "$T/started"; await go')
@@ -103,6 +107,7 @@ class Steering(RunnerTest):
         self.finish(runner)
         self.assertRegex(self.show("prompt"), r"(?s)^# Task: one.*Message from ana: Use tabs$")
 
+    @pytest.mark.slow
     def test_a_message_survives_a_pause_and_does_not_reach_the_reviewer(self):
         self.add("one")
         agent = "cat > prompt; if first started; then await go; exit 75; fi"
@@ -118,6 +123,7 @@ class Steering(RunnerTest):
         self.assertIn("Message from ana: tabs", self.show("prompt"))
         self.assertNotIn("Message from ana: late", (self.shared / "review").read_text())
 
+    @pytest.mark.slow
     def test_stop_saves_the_work_and_retry_passes_a_hint(self):
         task = self.add("one")
         agent = "cat > prompt; if first started; then sleep 600; fi"

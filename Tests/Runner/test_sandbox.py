@@ -63,6 +63,7 @@ class Sandbox(SandboxTest):
         self.assertFalse((self.project / "a b.up").exists())
         self.assertNotIn("dummy", self.git(self.project, "log", TARGET))
 
+    @pytest.mark.slow
     def test_only_allowed_local_servers_and_the_attempts_own_hub_are_reachable(self):
         allowed = self.web_server()
         other = self.web_server()

@@ -11,6 +11,7 @@ AGENT = NOTE_TURN + WRITE_FILE
 SLOW_CHECK = HELPERS + '[ ! -e one.txt ] || { touch "$T/checking"; await go; }'
 
 
+@pytest.mark.slow
 class Interruptions(RunnerTest):
     def setUp(self):
         super().setUp()
@@ -37,7 +38,6 @@ class Interruptions(RunnerTest):
         runner.wait()
         self.assert_lands_after_one_turn("--review", "me", *options)
 
-    @pytest.mark.slow
     def test_a_crash_in_the_last_attempt(self):
         runner = self.start_runner(AGENT, "--lease", "2s", check=SLOW_CHECK)
         self.wait_for("checking")
@@ -45,7 +45,6 @@ class Interruptions(RunnerTest):
         self.assertTrue(poll(lambda: self.task(self.one)["state"] == "dead"))
         self.assert_lands_after_one_turn()
 
-    @pytest.mark.slow
     def test_a_crash_while_the_hub_is_frozen(self):
         runner = self.start_runner(f"{AGENT}; kill -STOP {self.hub.pid}", "--budget", "9")
         is_stored = poll(lambda: self.git(self.project, "for-each-ref", "refs/moai/submissions"))
@@ -55,20 +54,17 @@ class Interruptions(RunnerTest):
         self.assertTrue(is_stored)
         self.assert_lands_after_one_turn()
 
-    @pytest.mark.slow
     def test_a_new_note_sends_finished_work_back_to_an_agent(self):
         self.stop_at_question("--review", "me")
         self.moai(self.project, "tasks", "note", "1", "Use capitals")
         self.run_tasks("grep -q capitals && sed -i s/one/ONE/ one.txt")
         self.assertEqual(self.show("one.txt"), "ONE")
 
-    @pytest.mark.slow
     def test_stored_work_that_fails_goes_back_with_its_files(self):
         self.stop_at_question("--review", "me")
         self.run_tasks("grep -q 'Fix the check' && mv one.txt moved", check="[ ! -e one.txt ]")
         self.assertEqual(self.show("moved"), "one")
 
-    @pytest.mark.slow
     def test_a_target_that_stays_checked_out(self):
         output = self.run_tasks(f'git -C "{self.project}" switch -q {TARGET}; {AGENT}', status=1)
         self.assertIn("git switch --detach", output)
@@ -76,7 +72,6 @@ class Interruptions(RunnerTest):
         self.git(self.project, "switch", "-q", "main")
         self.assert_lands_after_one_turn()
 
-    @pytest.mark.slow
     def test_an_outage_of_the_remote_only_pauses_landing(self):
         remote = self.root / "shared.git"
         self.git(self.root, "clone", "-q", "--bare", self.project, remote)

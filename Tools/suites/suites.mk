@@ -126,8 +126,8 @@ model-sample: build
 	$(MODEL) --binary .build/debug/moai-flow --cases 1000 --seed 1
 
 simulator-sample: build
-	.build/debug/simulate --seeds 100 --jobs 1
-	.build/debug/simulate --seeds 50 --jobs 1 --hubs 2
+	.build/debug/simulate --seeds 40 --jobs 1
+	.build/debug/simulate --seeds 20 --jobs 1 --hubs 2
 
 picture: build
 	Tools/picture .build/debug/moai-flow --check

@@ -14,6 +14,7 @@ import traceback
 import unittest
 from collections.abc import Callable
 
+import pytest
 import use_package  # noqa: F401
 
 # isort: split
@@ -66,6 +67,7 @@ def unreachable(member: Member) -> None:
 
 @unittest.skipUnless(hasattr(os, "fork"), "this system forks no processes")
 class ForkTests(HubTests):
+    @pytest.mark.slow
     def test_forked_workers_get_their_own_answers(self) -> None:
         """while the process that they come from, and another thread of it, go on asking"""
         count(self.swarm, "parent", 1)
@@ -171,6 +173,7 @@ class ForkTests(HubTests):
 
 
 class ProcessTests(HubTests):
+    @pytest.mark.slow
     def test_clients_go_to_other_processes(self) -> None:
         """that are started anew, as on macOS and Windows, and from Python 3.14 on by default; errors come back"""
         count(self.swarm, "parent", 1)
@@ -191,6 +194,7 @@ class ProcessTests(HubTests):
 
 
 class SlowReaderTests(HubTests):
+    @pytest.mark.slow
     def test_the_last_answer_of_a_connection_waits_for_its_reader(self) -> None:
         """As proxies ask for one: more than systems keep on the way, read after a while"""
         for number in range(24):
@@ -208,6 +212,7 @@ class SlowReaderTests(HubTests):
         self.assertTrue(body.endswith((b"}", b"}\n", b"0\r\n\r\n")))
 
 
+@pytest.mark.slow
 class RestTests(unittest.TestCase):
     def setUp(self) -> None:
         self.hub = RealHub("--idle-timeout-ms", "1000")

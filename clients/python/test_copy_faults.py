@@ -150,6 +150,7 @@ class NetworkTests(SharedHubTests):
         self.assertEqual(self.swarm.state.sync("k999", all=True)["copies"], [])
         eventually(lambda: not any(thread.name.startswith("moaiflow-copy") for thread in threading.enumerate()))
 
+    @pytest.mark.slow
     def test_a_hundred_copies_can_write_one_field(self) -> None:
         copies = [self.swarm.join(f"agent{n}").state.copy("results", "map") for n in range(100)]
         with contextlib.ExitStack() as drafts:

@@ -3,6 +3,7 @@
 import queue
 import threading
 
+import pytest
 import use_package  # noqa: F401
 
 # isort: split
@@ -74,6 +75,7 @@ class DocumentCopyTests(SharedHubTests):
         self.assertRaisesRegex(EditRejected, "1 more", copy.flush)
         self.assertEqual(copy.value, {"busy": 1})
 
+    @pytest.mark.slow
     def test_flush_counts_every_rejection_and_lists_the_first_ones(self) -> None:
         self.swarm.set_policy({"pattern": "log", "schema": {"additionalProperties": False}})
         self.alice.state.merge("log", {}, base=0)
@@ -185,6 +187,7 @@ class ChangeTests(SharedHubTests):
         self.swarm.hub.close()
         eventually(lambda: not thread.is_alive())
 
+    @pytest.mark.slow
     def test_a_reader_that_falls_behind_gets_the_whole_value(self) -> None:
         self.bob.state.increment("n", 5)
         copy = self.alice.state.copy("n", "counter")

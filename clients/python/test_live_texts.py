@@ -4,6 +4,7 @@ import contextlib
 import os
 import signal
 
+import pytest
 import use_package  # noqa: F401
 
 # isort: split
@@ -145,6 +146,7 @@ class LiveTextTests(SharedHubTests):
                 append(copy, "a")
         self.assertEqual(len(state.value("doc")["text"]), 221 * 4)
 
+    @pytest.mark.slow
     def test_a_document_grows_to_8_mib_and_opens_again(self) -> None:
         writer, watcher = self.copies("", is_typed=False)
         size = (8 << 20) - len('{"text":""}')

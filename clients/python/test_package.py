@@ -132,6 +132,7 @@ class PackageTests(unittest.TestCase):
                 twin = getattr(moaiflow, name.removeprefix("Async"))
                 self.assertEqual(interface(getattr(moaiflow, name)), interface(twin))
 
+    @pytest.mark.slow
     @unittest.skipUnless((TOOLS / "mypy").exists(), "`make lint` was not run, so the single file was NOT type-checked")
     def test_the_single_file_passes_a_strict_type_check(self) -> None:
         shutil.copy(FOLDER / "moaiflow.py", self.folder)

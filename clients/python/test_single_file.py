@@ -2,8 +2,10 @@
 
 from pathlib import Path
 
+import pytest
 from nested_tests import run_nested
 
 
+@pytest.mark.slow
 def test_the_single_file_works_with_a_hub():
     run_nested("-m", "unittest", "-v", "test_moaiflow", folder=Path(__file__).parent)

@@ -10,6 +10,7 @@ import time
 import unittest
 import unittest.mock
 
+import pytest
 import use_package  # noqa: F401
 
 # isort: split
@@ -115,6 +116,7 @@ class TaskTests(SharedHubTests):
         self.assertIsNone(self.swarm.task(first["id"][:-1] + "99"))
         self.assertEqual(self.alice.add_task(1, id="once")["id"], self.alice.add_task(1, id="once")["id"])
 
+    @pytest.mark.slow
     def test_tasks_are_listed_by_state_and_in_pages(self) -> None:
         """§9.1 states of tasks"""
         ids = [self.alice.add_task(number)["id"] for number in range(1005)]
@@ -471,6 +473,7 @@ class TaskTests(SharedHubTests):
         with self.assertRaisesRegex(ValueError, "has no lease"), self.alice.working(self.alice.add_task("free")):
             self.fail("there is no lease")
 
+    @pytest.mark.slow
     def test_working_outlasts_a_hub_that_is_away_for_longer_than_the_lease(self) -> None:
         """§9.5 nobody could renew, so the lease goes on"""
         self.alice.add_task("long")

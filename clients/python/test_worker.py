@@ -11,6 +11,7 @@ import threading
 import time
 import unittest
 
+import pytest
 import use_package  # noqa: F401
 
 # isort: split
@@ -229,6 +230,7 @@ class OutageTests(WorkerTestCase):
         with self.assertRaises(Unreachable):
             self.start(print, hub.swarm().join("bob")).result(DEADLINE)
 
+    @pytest.mark.slow
     def test_it_exits_although_the_hub_is_down(self) -> None:
         self.add(1)
         worker = self.start(self.blocked, grace_ms=0)

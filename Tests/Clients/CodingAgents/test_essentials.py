@@ -3,6 +3,7 @@
 import json
 import re
 
+import pytest
 from scenario import CLIENTS, Scenario
 from sessions import Claude, Codex
 
@@ -50,6 +51,7 @@ class EssentialTests(Scenario):
                 self.assertIn("is reserved by ann", result)
         self.assertEqual({path: path.read_text() for path in source.parent.iterdir()}, before)
 
+    @pytest.mark.slow
     def test_a_nested_client_leaves_its_parents_task_files_and_messages_alone(self):
         self.set_up_project()
         for client, command in ((Claude, "claude -p"), (Codex, "codex exec")):
@@ -67,6 +69,7 @@ class EssentialTests(Scenario):
                 self.assertIn(agent, self.machine.task_holders())
                 parent.finish()
 
+    @pytest.mark.slow
     def test_a_headless_run_ends_although_waking_is_on(self):
         self.set_up_project("--wake")
         for client in CLIENTS:
@@ -75,6 +78,7 @@ class EssentialTests(Scenario):
                 self.assertIn("cursor", session.tool("catch_up"))
                 self.assertEqual(session.finish(timeout=30), 0)
 
+    @pytest.mark.slow
     def test_headless_runs_may_call_the_tools_without_options(self):
         self.set_up_project()
         # Claude Code ignores a project's permissions until the folder is trusted.

@@ -85,6 +85,7 @@ class RunnerSupport:
         return self.machine.run("git", "show", f"moai/landed:{path}")
 
 
+@pytest.mark.slow
 class RunnerScenarios(RunnerSupport):
     def test_a_plan_with_a_conflict_a_failed_check_a_limit_a_question_and_an_exhausted_budget(self):
         self.machine.moai("init", "--yes")
@@ -140,7 +141,6 @@ class RunnerScenarios(RunnerSupport):
         self.assertAlmostEqual(costs["Two"], 3 * costs["Three"], places=5)
         self.assertGreater(costs["Three"], 0)
 
-    @pytest.mark.slow
     def test_a_resumed_turn_adds_its_whole_cost(self):
         one = self.start_task("--permissions", "all")
         for text, tokens in (("BROKEN", 20_000), ("x = 2", 40_000)):
@@ -154,7 +154,6 @@ class RunnerScenarios(RunnerSupport):
         # Output costs $20 to $25 for a million tokens, depending on the client.
         self.assertTrue(1.2 <= run["dollars"] < 1.6, run)
 
-    @pytest.mark.slow
     def test_binary_conflicts_are_resolved_inside_the_clients_sandbox(self):
         one = self.start_task()
         self.shell(one, r"printf 'mine\0' | tee kept > restored")
@@ -167,7 +166,6 @@ class RunnerScenarios(RunnerSupport):
         self.finish()
         self.assertEqual([self.landed("kept"), self.landed("restored")], ["landed\0", "mine\0"])
 
-    @pytest.mark.slow
     def test_a_message_reaches_the_running_agent(self):
         one = self.start_task()
         call = self.shell_call("echo 'x = 2' > src/a.py; flock src sleep 3")
@@ -181,7 +179,6 @@ class RunnerScenarios(RunnerSupport):
         self.finish()
         self.assertIn("echo 'x = 3'", self.machine.moai("runs", "log", "1").replace("'\"'\"'", "'"))
 
-    @pytest.mark.slow
     def test_an_interrupted_agent_keeps_its_work_and_reports_its_cost(self):
         one = self.start_task("--budget", "8")
         self.shell(one, "echo 'x = 2' > src/a.py")
@@ -193,7 +190,6 @@ class RunnerScenarios(RunnerSupport):
         self.assertEqual(self.machine.run("git", "diff", "--name-only", "HEAD", saved), "src/a.py")
         self.assertTrue(0 < self.runs()[0]["dollars"] < 0.1, self.runs())
 
-    @pytest.mark.slow
     def test_a_token_budget_stops_the_agent(self):
         one = self.start_task("--task-budget", "3000 tokens")
         calls = 0
@@ -204,14 +200,12 @@ class RunnerScenarios(RunnerSupport):
         self.assertIn("used up its budget", self.finish(status=1))
         self.assertIn(calls, (3, 4))
 
-    @pytest.mark.slow
     def test_a_rejected_key_stops_the_run_with_advice(self):
         self.machine.model.conversation("one").failure = error(401, "authentication_error", "invalid API key")
         self.start_task()
         self.assertIn("cannot authenticate", self.finish(status=1))
         self.assertEqual(self.machine.tasks()[0][1:4], ["ready", "medium", "0/3"])
 
-    @pytest.mark.slow
     def test_an_outage_pauses_the_run_and_costs_no_attempt(self):
         one = self.machine.model.conversation("one")
         one.failure = error(
@@ -224,7 +218,6 @@ class RunnerScenarios(RunnerSupport):
         self.assertIn("needs no change: it is already done", self.finish())
         self.assertEqual(self.machine.tasks()[0][3], "1/3")
 
-    @pytest.mark.slow
     def test_a_denied_command_appears_in_the_outcome(self):
         one = self.start_task("--permissions", "edit", "--rounds", "0")
         self.shell(one, "python3 -c \"open('made', 'w')\"")
@@ -232,7 +225,6 @@ class RunnerScenarios(RunnerSupport):
         self.wait_for("no files were changed; --permissions denied:")
         self.assertIn("python3", self.runs()[-1]["denied"][0])
 
-    @pytest.mark.slow
     def test_the_agent_sees_no_unrelated_secret_and_its_key_is_redacted(self):
         self.machine.environment["DEPLOY_TOKEN"] = "not-for-agents"
         one = self.start_task()

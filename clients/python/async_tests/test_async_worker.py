@@ -3,6 +3,7 @@
 import asyncio
 import unittest
 
+import pytest
 from support import AsyncHubTests, soon, until
 
 # isort: split
@@ -84,6 +85,7 @@ class AsyncWorkerTests(AsyncHubTests):
             await soon(self.bob.work(handle, until_empty=True))
         self.assertEqual(await self.states(), [("dead", 3)])
 
+    @pytest.mark.slow
     async def test_a_thousand_short_tasks_need_few_requests(self) -> None:
         await self.alice.add_plan([{"payload": number} for number in range(1000)])
         relay = Relay(self, self.hub.port)

@@ -6,6 +6,7 @@ import threading
 import time
 import unittest
 
+import pytest
 from support import DEADLINE, AsyncHubTests, soon, until
 
 # isort: split
@@ -75,6 +76,7 @@ class WaitingTests(AsyncHubTests):
         await cancel(reader)
         await until(lambda: self.hub.metric("moai_flow_streams") == 0)
 
+    @pytest.mark.slow
     async def test_cancellation_ends_the_retries_for_a_hub_that_is_down(self) -> None:
         self.hub.kill()
         bob = self.client(self.url, patience=600).swarm().join("bob")

@@ -14,6 +14,7 @@ import threading
 import unittest
 import unittest.mock
 
+import pytest
 import uvloop
 from support import CLIENT, AsyncHubTests, soon, until
 
@@ -25,6 +26,7 @@ from real_hub import RealHub
 STATUS = {"epoch": "0" * 16}
 
 
+@pytest.mark.slow
 class ConcurrencyTests(AsyncHubTests):
     def setUp(self) -> None:
         limits = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -58,6 +60,7 @@ class FailoverTests(AsyncHubTests):
         hub.process.send_signal(signal.SIGSTOP)
         self.addCleanup(hub.process.send_signal, signal.SIGCONT)
 
+    @pytest.mark.slow
     async def test_waits_writes_and_queued_calls_leave_a_frozen_hub(self) -> None:
         first = RealHub()
         self.addCleanup(first.close)
