@@ -38,6 +38,7 @@ import datetime
 import decimal
 import email.utils
 import enum
+import fractions
 import functools
 import gc
 import hashlib
@@ -1265,7 +1266,7 @@ class Answer:
 
 # _numeric_strings.py: Decimals and durations, which JSON holds as strings. They are spelled as pydantic spells them.
 
-_NUMERIC_STRING_TYPES = (decimal.Decimal, datetime.timedelta)
+_NUMERIC_STRING_TYPES = (decimal.Decimal, datetime.timedelta, fractions.Fraction, complex)
 _DURATION = re.compile(r"(-?)P(?=.)(?:(\d+)Y)?(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?")
 _DAYS_PER_YEAR = 365
 

@@ -4,6 +4,7 @@ import dataclasses
 import datetime
 import random
 from decimal import Decimal
+from fractions import Fraction
 from typing import Annotated, Any
 
 import pydantic
@@ -67,6 +68,15 @@ class QuantityTests(SharedHubTests):
                         self.swarm.set_policy(policy_for("bill", model))
                     with self.subTest(model=model, count=count):
                         self.assertEqual(self.add_twice(model, model(), add), (count, model(cost=count * amount)))
+
+    def test_equal_additions_to_a_fraction_or_a_complex_number_conflict(self):
+        for amount in (Fraction(1, 3), Fraction(-1, 2), 2j, -1.5e-9 - 2j):
+            def add(bill, amount=amount):
+                bill.cost += amount
+
+            model = pydantic.create_model("Bill", cost=(type(amount), amount))
+            with self.subTest(amount=amount):
+                self.assertEqual(self.add_twice(model, model(), add), (1, model(cost=2 * amount)))
 
     def test_a_decimal_counts_as_a_number_where_no_type_declares_it(self):
         def add_to_dict(bill):

@@ -20,13 +20,14 @@ public struct DocumentMerge: Sendable, Hashable {
     case accept
     /// It is a conflict. Use this if the writer can compute its change again.
     case refuse
-    /// As ``standard``, and a string with a decimal number or an ISO 8601 duration counts as a number.
+    /// As ``standard``, and a string with a decimal, a fraction, a complex number or a duration counts as a number.
     case numericStrings = "numeric_strings"
 
     var refusesNumbers: Bool { self != .accept }
 
     func countsAsNumber(_ value: StateValue?) -> Bool {
-      self == .numericStrings ? value?.isNumeric == true : value?.isNumber == true
+      guard let value else { return false }
+      return self == .numericStrings ? value.isNumeric || NumericString.isFractionOrComplex(value) : value.isNumber
     }
   }
 

@@ -31,6 +31,19 @@ package struct NumericString {
     amount = parsed.amount?.multiplied(by: sign)
   }
 
+  /// Whether the value is a string such as `1/3` or `1+2j`. Such numbers can conflict, but cannot be added.
+  static func isFractionOrComplex(_ value: StateValue) -> Bool {
+    guard let text = value.text, text.count <= byteLimit else { return false }
+    func isDecimal(_ part: Substring) -> Bool { NumericString(part)?.isDuration == false }
+    let halves = text.string.split(separator: "/", omittingEmptySubsequences: false)
+    if halves.count > 1 { return halves.count == 2 && halves.allSatisfy(isDecimal) }
+    guard halves[0].last == "j" else { return false }
+    let terms = halves[0].dropLast()
+    // Each term has at most two signs, one of them in its exponent.
+    let signs = terms.indices.filter { terms[$0] == "+" || terms[$0] == "-" }.prefix(3)
+    return isDecimal(terms) || signs.contains { isDecimal(terms[..<$0]) && isDecimal(terms[$0...]) }
+  }
+
   package var isZero: Bool { amount?.units == 0 }
 
   /// Returns `value + new - old` as a string. A term can also be a number, which beside a duration must be 0.

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import datetime
 import decimal
+import fractions
 import re
 
-_NUMERIC_STRING_TYPES = (decimal.Decimal, datetime.timedelta)
+_NUMERIC_STRING_TYPES = (decimal.Decimal, datetime.timedelta, fractions.Fraction, complex)
 _DURATION = re.compile(r"(-?)P(?=.)(?:(\d+)Y)?(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?")
 _DAYS_PER_YEAR = 365
 
