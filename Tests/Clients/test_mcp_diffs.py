@@ -35,6 +35,7 @@ def team(hub):
             assert "base" not in first or next(iter(first)) == "base"
             return result.get("structuredContent", first)
 
+        call.server = server
         return call
 
     swarm = f"swarm-{next(SWARM_NUMBERS)}"
@@ -126,6 +127,31 @@ def test_there_is_no_diff_base_for_a_reader_who_lacks_a_part(team):
     assert result["diff_left_out"] == 1 and "diff_base" not in result and len(json.dumps(result)) < 2_048
 
 
+def test_a_cancelled_response_does_not_count_as_seen(team):
+    ann, bob, _ = team
+    count = {"op": "increment", "path": "/n"}
+    ann("state_set", state_key="doc", value={"log": []})
+    edit(bob, {"op": "append", "path": "/log", "value": "one"})
+    assert edit(ann, count)["diff"]
+    cancellation = {"jsonrpc": "2.0", "method": "notifications/cancelled", "params": {"requestId": ann.server.requests}}
+    ann.server.process.stdin.write(json.dumps(cancellation) + "\n")
+    assert "diff_base" not in edit(ann, count)
+    ann("state_get", state_key="doc")
+    assert "diff_base" in edit(ann, count)
+
+
+def test_a_new_session_has_not_seen_what_its_agent_saw_before(team):
+    ann = team[0]
+    count = {"op": "increment", "path": "/n"}
+    ann("state_set", state_key="doc", value={"log": ["one"]})
+    with contextlib.ExitStack() as stack:
+        second = Server(ann.server.process.args)
+        stack.callback(second.end)
+        result, failed = second.call("state_update", state_key="doc", ops=[count])
+        assert not failed and "diff_base" not in result
+        assert edit(ann, count)["diff"] == [{"agent_id": "ann", "path": "/n", "new": 1}]
+
+
 def test_a_write_without_a_base_is_in_the_diff(team):
     ann, bob, _ = team
     start = ann("state_set", state_key="doc", value=TEXT)["cursor"]
@@ -213,3 +239,4 @@ def test_a_retried_write_gets_its_diff_again(hub):
     for _ in range(2):
         result = call("ann", "count", "state_update", ops=[{"op": "increment", "path": "/n"}])
         assert [change["new"] for change in result["diff"]] == [["one"]]
+        assert "diff_base" not in result, "a client without a session could have lost an earlier response"

@@ -2,13 +2,20 @@ import MoaiCRDT
 import MoaiFlow
 import Synchronization
 
-/// The last version of each document that this hub has shown to an agent in full, directly or through diffs.
+/// The last version of each document that this hub has shown in a conversation in full, directly or through diffs.
 ///
 /// A diff starts there. Losing a record only costs a longer diff, or one without a `diff_base`.
 final class KnownVersions: Sendable {
-  struct Reader: Hashable {
+  /// A series of responses that all reached one model. A new session, a cancellation or a failed call starts another.
+  struct Conversation: Hashable {
     let epoch: Epoch
     let agent: AgentID
+    /// Nil for a client without a session, which can miss a response unnoticed.
+    let id: CommandID?
+  }
+
+  struct Reader: Hashable {
+    let conversation: Conversation
     let key: StateKey
   }
 
@@ -24,8 +31,7 @@ final class KnownVersions: Sendable {
   }
 
   private struct Receipt: Hashable {
-    let epoch: Epoch
-    let agent: AgentID
+    let conversation: Conversation
     let handle: String
   }
 
@@ -54,7 +60,7 @@ final class KnownVersions: Sendable {
   /// Notes a version that counts as known once the agent passes the handle. Until then, a retry must get it again.
   func note(_ revision: Revision, sentTo reader: Reader, under handle: String) {
     update(reader) { $0.unconfirmed = (revision, handle) }
-    let receipt = Receipt(epoch: reader.epoch, agent: reader.agent, handle: handle)
+    let receipt = Receipt(conversation: reader.conversation, handle: handle)
     responses.withLock { responses in
       let keys = responses[receipt] ?? []
       if !keys.contains(reader.key) { responses.store(keys + [reader.key], for: receipt) }
@@ -62,10 +68,10 @@ final class KnownVersions: Sendable {
   }
 
   /// Notes that the response with this handle has arrived.
-  func confirm(_ handle: String, by agent: AgentID, in epoch: Epoch) {
-    let receipt = Receipt(epoch: epoch, agent: agent, handle: handle)
+  func confirm(_ handle: String, in conversation: Conversation) {
+    let receipt = Receipt(conversation: conversation, handle: handle)
     let keys = responses.withLock { $0.removeValue(forKey: receipt) ?? [] }
-    for reader in keys.map({ Reader(epoch: epoch, agent: agent, key: $0) }) {
+    for reader in keys.map({ Reader(conversation: conversation, key: $0) }) {
       if let sent = self[reader].unconfirmed, sent.handle == handle { note(sent.revision, knownTo: reader) }
     }
   }

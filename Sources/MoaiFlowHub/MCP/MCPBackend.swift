@@ -27,13 +27,20 @@ final class MCPBackend: Sendable {
 
   let agent: AgentID
   let swarm: Swarm
+  let conversation: KnownVersions.Conversation
   private let origin: HubRequest
   private let hub: HubContext
   private let key: String
   private let lastTransient = Mutex<Problem?>(nil)
 
-  init(agent: AgentID, swarm: Swarm, origin: HubRequest, hub: HubContext, idempotencyKey: String) {
-    (self.agent, self.swarm, self.origin, self.hub, key) = (agent, swarm, origin, hub, idempotencyKey)
+  init(agent: AgentID, swarm: Swarm, origin: HubRequest, hub: HubContext, idempotencyKey: String, conversation: String?)
+  {
+    self.agent = agent
+    self.swarm = swarm
+    self.origin = origin
+    self.hub = hub
+    self.conversation = .init(epoch: swarm.epoch, agent: agent, id: conversation.map { CommandID(hashing: $0) })
+    key = idempotencyKey
   }
 
   var catchUpHandles: CatchUpHandles { hub.catchUpHandles }

@@ -21,6 +21,7 @@ package final class MCPPendingRequests: Sendable {
   private struct State {
     var open: [Int: Open] = [:]
     var last = 0
+    var droppedResponses = 0
   }
 
   private let state = Mutex(State())
@@ -28,6 +29,8 @@ package final class MCPPendingRequests: Sendable {
   package init() {}
 
   package var isEmpty: Bool { state.withLock { $0.open.isEmpty } }
+  /// The number of cancellations, except those of a wait or a subscription in flight.
+  package var droppedResponses: Int { state.withLock { $0.droppedResponses } }
   package var listeners: Int { state.withLock { $0.open.values.count { $0.kind == .listens } } }
 
   /// Starts handling a message. Two requests with the same ID get two responses, as they would on two connections.
@@ -50,7 +53,10 @@ package final class MCPPendingRequests: Sendable {
 
   package func cancel(_ id: StateValue) {
     state.withLock { state in
-      for (number, request) in state.open where request.id == id {
+      let cancelled = state.open.filter { $0.value.id == id }
+      // The client also ignores a response that was already sent.
+      if cancelled.isEmpty || cancelled.values.contains(where: { $0.kind == .plain }) { state.droppedResponses += 1 }
+      for (number, request) in cancelled {
         state.open[number] = nil
         request.answer.cancel()
       }

@@ -8,13 +8,15 @@ package import MoaiFlow
 /// still executes the call.
 package enum MCPRelay {
   private static let mark = "moai-flow/relayed"
+  private static let conversationField = "moai-flow/conversation"
 
-  package static func message(calling tool: MCPTool, with arguments: StateValue) -> StateValue {
+  /// - Parameter conversation: must change whenever the model may have missed a response.
+  package static func message(calling tool: MCPTool, with arguments: StateValue, in conversation: String) -> StateValue
+  {
+    let meta = StateObject.empty.setting(UTF8String(mark), to: true)
+      .setting(UTF8String(conversationField), to: StateValue(conversation))
     // The hub reverses `visible`, as it does for every client.
-    let params: StateValue = [
-      "name": StateValue(tool.name), "arguments": arguments.visible,
-      "_meta": .object(StateObject.empty.setting(UTF8String(mark), to: true)),
-    ]
+    let params: StateValue = ["name": StateValue(tool.name), "arguments": arguments.visible, "_meta": .object(meta)]
     return ["jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params]
   }
 
@@ -27,4 +29,8 @@ package enum MCPRelay {
   }
 
   static func isRelayed(_ message: StateValue) -> Bool { message["params"]?["_meta"]?[mark] == true }
+
+  static func conversation(of message: StateValue) -> String? {
+    message["params"]?["_meta"]?[conversationField]?.stringValue
+  }
 }

@@ -30,12 +30,12 @@ extension MCPToolCall {
   /// The revision of the argument `since`.
   var sinceRevision: Revision? { arguments["since"].flatMap { RevisionReference($0.queryText)?.number } }
 
-  func reader(of key: StateKey) -> KnownVersions.Reader { .init(epoch: backend.swarm.epoch, agent: agent, key: key) }
+  func reader(of key: StateKey) -> KnownVersions.Reader { .init(conversation: backend.conversation, key: key) }
 
   /// A handle in the arguments proves that its response has arrived. A cursor could also be from a write.
   func confirmHandles() {
     for handle in [arguments["since"], arguments["ack"]].compactMap({ $0?.stringValue }) {
-      backend.knownVersions.confirm(handle, by: agent, in: backend.swarm.epoch)
+      backend.knownVersions.confirm(handle, in: backend.conversation)
     }
   }
 
@@ -91,8 +91,13 @@ extension MCPToolCall {
     if let unconfirmed, isExact, shown["diff_left_out"] == nil {
       backend.knownVersions.note(end, sentTo: reader, under: unconfirmed.handle)
     }
-    guard diff.changes.isEmpty else { return shown }
-    return base == nil ? shown.removing("diff") : response
+    guard base == nil else { return diff.changes.isEmpty ? response : shown }
+    return withoutUnprovenBase(diff.changes.isEmpty ? shown.removing("diff") : shown)
+  }
+
+  /// Removes a `diff_base` that relies on earlier responses, if the client could have missed one unnoticed.
+  private func withoutUnprovenBase(_ object: StateObject) -> StateObject {
+    backend.conversation.id == nil ? object.removing("diff_base") : object
   }
 
   private func addingDiff(toChange item: StateObject, since: Revision?, handle: String?, replacesValue: Bool, room: Int)
@@ -122,7 +127,7 @@ extension MCPToolCall {
     if let handle, isWhole || shown["diff_base"] != nil {
       backend.knownVersions.note(end, sentTo: reader(of: key), under: handle)
     }
-    return shown
+    return withoutUnprovenBase(shown)
   }
 
   /// Notes the whole values that `state_list` shows, after the response has been fitted into its budget.

@@ -42,14 +42,17 @@ extension Route {
           "a subscription needs a stream of its own; send Accept: text/event-stream")
       }
       var session: MCPSessions.Session?
+      var conversation = MCPRelay.conversation(of: message)
       if message["method"] != "initialize", let name = request.headers[.mcpSessionID] {
         guard let known = hub.mcpSessions.find(name, of: owner) else { throw unknownSession }
         session = known
         if message["method"] == "notifications/cancelled", let id = message["params"]?["requestId"] {
           known.requests.cancel(id)
         }
+        conversation = "\(name)/\(known.requests.droppedResponses)"
       }
-      let backends = Backends(key: request.headers[.idempotencyKey] ?? hub.newCommandID().description)
+      let backends = Backends(
+        key: request.headers[.idempotencyKey] ?? hub.newCommandID().description, conversation: conversation)
       // One that an earlier hub began has no stream on which it could be told of anything.
       let subscriptions = session.flatMap { $0.isAdopted ? nil : $0.subscriptions }
       let server = MCPServer(agent: owner.agent, in: owner.swarm, of: swarm, subscriptions: subscriptions) {
@@ -160,16 +163,21 @@ extension Route {
 /// The backends of the tool calls in one message. Each gets its own idempotency key, so that a batch can be retried.
 private final class Backends: Sendable {
   private let key: String
+  private let conversation: String?
   private let made = Mutex<[MCPBackend]>([])
 
-  init(key: String) { self.key = key }
+  init(key: String, conversation: String?) {
+    self.key = key
+    self.conversation = conversation
+  }
 
   var transientProblem: Problem? { made.withLock { $0.last?.transientProblem } }
 
   func next(for agent: AgentID, in swarm: Swarm, _ request: HubRequest, _ hub: HubContext) -> MCPBackend {
     made.withLock { made in
       let backend = MCPBackend(
-        agent: agent, swarm: swarm, origin: request, hub: hub, idempotencyKey: "\(key)/\(made.count + 1)")
+        agent: agent, swarm: swarm, origin: request, hub: hub, idempotencyKey: "\(key)/\(made.count + 1)",
+        conversation: conversation)
       made.append(backend)
       return backend
     }

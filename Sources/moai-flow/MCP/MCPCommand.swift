@@ -94,7 +94,7 @@ struct MCPCommand: AsyncParsableCommand {
     }
     defer { notifying.cancel() }
     let placeholder = try AgentID(ClientKind.agentPrefix(for: input.clientName))
-    let conversation = StandardSession(input, writer) { message in
+    let conversation = StandardSession(input, writer, settings.requests) { message in
       await MCPCommand.server(for: message, agents, settings, placeholder).answer(message) { writer.tell($0) }
     }
     let signals = EndSignals { conversation.end() }

@@ -19,12 +19,15 @@ final class ServerAgent: Sendable {
     let root: @Sendable () -> String?
     /// The runner gives each agent a new name, so the hub should forget the agent when it leaves.
     var isInRunner = false
+    /// The client's requests in flight, for all of its agents.
+    let requests = MCPPendingRequests()
   }
 
   let server: MCPServer
   private let claim: AgentNaming.Claim
   private let registry: SessionRegistry
   private let life: AgentKeepAlive
+  private let relay: ToolCallRelay
   private let heartbeats: Task<Void, Never>
   private let lastSession = Mutex<ClientSession?>(nil)
 
@@ -44,20 +47,26 @@ final class ServerAgent: Sendable {
       throw Failure(.no, "\(error); if the token is for one agent, pass that name with --agent")
     }
     let edits = ToolEditReservations(agent: agent, swarm: swarm, registry: registry, root: settings.root)
+    let relay = ToolCallRelay(to: swarm, as: agent, requests: settings.requests)
     server = settings.makeServer(agent) { tool, arguments in
       life.noteCall(arguments)
       // A call that waits, such as a claim, gets its lease only at the end.
       defer { life.noteCall(arguments) }
-      return await edits.call(tool, with: arguments) { await swarm.relay($0, with: $1, as: agent) }
+      return await edits.call(tool, with: arguments) { await relay.call($0, with: $1) }
     }
     heartbeats = Task { await life.goOn() }
-    (self.claim, self.registry, self.life) = (claim, registry, life)
+    self.claim = claim
+    self.registry = registry
+    self.life = life
+    self.relay = relay
   }
 
   /// Lets the hooks of the session that sent a request find this agent.
   func bind(to session: ClientSession) {
     lastSession.withLock { last in
-      if last != session { registry.bind(claim.record, to: session) }
+      guard last != session else { return }
+      registry.bind(claim.record, to: session)
+      relay.startConversation()
       last = session
     }
   }
@@ -78,23 +87,5 @@ final class ServerAgent: Sendable {
   /// Whether the session-end hook has run since `time`.
   func hasSessionEnded(after time: Date) -> Bool {
     ActivityLog(of: claim.record.agent, in: registry).hasSessionEnded(after: time)
-  }
-}
-
-extension HubSwarm {
-  /// Has the hub execute a tool call.
-  fileprivate func relay(_ tool: MCPTool, with arguments: StateValue, as agent: AgentID) async -> StateObject {
-    let wait = Duration.milliseconds(tool.wait(arguments.objectValue ?? .empty))
-    do throws(SwarmError) {
-      switch try await send(mcp: MCPRelay.message(calling: tool, with: arguments), as: agent, wait: wait) {
-      case .message(let response): return MCPRelay.result(in: response)
-      case .problem(let code, let detail): return MCPFailure(code: code, detail: detail).result()
-      }
-    } catch {
-      return MCPFailure(
-        code: "unreachable", detail: "\(error); the request may have been applied, so check before you retry"
-      )
-      .result()
-    }
   }
 }

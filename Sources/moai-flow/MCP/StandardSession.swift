@@ -47,16 +47,18 @@ struct StandardSession {
   private let input: Input
   private let answer: @Sendable (MCPMessage) async -> StateValue?
   private let writer: MessageWriter
-  private let requests = MCPPendingRequests()
+  private let requests: MCPPendingRequests
   private let lines: AsyncStream<MessageReader.Line>
   private let arriving: AsyncStream<MessageReader.Line>.Continuation
 
   init(
-    _ input: Input, _ writer: MessageWriter, answer: @escaping @Sendable (MCPMessage) async -> StateValue?
+    _ input: Input, _ writer: MessageWriter, _ requests: MCPPendingRequests,
+    answer: @escaping @Sendable (MCPMessage) async -> StateValue?
   ) {
     (lines, arriving) = AsyncStream.makeStream()
     self.input = input
     self.writer = writer
+    self.requests = requests
     self.answer = answer
   }
 
