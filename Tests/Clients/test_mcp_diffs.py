@@ -52,16 +52,17 @@ def edit(agent, *ops, **arguments):
     return agent("state_update", state_key="doc", ops=list(ops), **arguments)
 
 
-def test_all_four_tools_show_the_changed_phrase_with_its_author(team):
+@pytest.mark.parametrize("tool", ["wait", "catch_up"])
+def test_all_four_tools_show_the_changed_phrase_with_its_author(team, tool):
     ann, bob, _ = team
     created = ann("state_set", state_key="doc", value=TEXT)
     news = ann("catch_up")
     edit(bob, {"op": "replace_text", "old": "ten", "new": "five"})
     shown = [
+        ann(tool, since=created["cursor"], key="doc")["events"][0] if tool == "wait"
+        else ann(tool, ack=news["handle"])["items"][0],
         ann("state_changes", since=created["cursor"], **DIFF)["changes"][0],
         ann("state_changes", since=created["cursor"])["changes"][0],
-        ann("wait", since=created["cursor"], key="doc")["events"][0],
-        ann("catch_up", ack=news["handle"])["items"][0],
         ann("state_set", state_key="doc", value=TEXT + "- Tell the team.\n", base=created["base"]),
     ]
     for result in shown:
@@ -69,7 +70,7 @@ def test_all_four_tools_show_the_changed_phrase_with_its_author(team):
             "agent_id": "bob", "line": 5, "section": "## Deploy", "was_yours": True,
             "old": "they are. Wait ten minutes. These words ", "new": "they are. Wait five minutes. These words "}]
         assert "diff_base" in result
-    assert "delta" not in shown[0] and "delta" in shown[1]
+    assert "delta" not in shown[1] and "delta" in shown[2]
 
 
 def test_changes_to_the_readers_parts_come_first_and_moves_are_short(team):
@@ -95,6 +96,47 @@ def test_a_diff_is_repeated_until_its_handle_is_passed(team):
     edit(bob, {"op": "append", "path": "/log", "value": "two"})
     event = ann("wait", since=result["handle"], key="doc")["events"][0]
     assert [change["new"] for change in event["diff"]] == [["two"]]
+
+
+def test_wait_and_catch_up_do_not_repeat_each_other(team):
+    ann, bob, _ = team
+    since = ann("state_set", state_key="doc", value={"text": TEXT, "log": []})["cursor"]
+    ack = ann("catch_up")["handle"]
+    for word in ("one", "two", "three"):
+        edit(bob, {"op": "append", "path": "/log", "value": word})
+        waited = ann("wait", since=since, key="doc")
+        since = waited["handle"]
+        assert [change["new"] for change in waited["events"][0]["diff"]] == [[word]]
+        assert "diff_base" in waited["events"][0]
+        news = ann("catch_up", ack=ack)
+        ack = news["handle"]
+        assert "diff" not in news["items"][0] and news["items"][0]["earlier_diff_in"] == "wait"
+
+
+def test_a_lost_wait_is_in_no_diff_base_until_it_is_repeated(team):
+    ann, bob, _ = team
+    start = ann("state_set", state_key="doc", value={"text": TEXT, "log": []})["cursor"]
+    news = ann("catch_up")
+    edit(bob, {"op": "append", "path": "/log", "value": "one"})
+    ann("wait", since=start, key="doc")
+    for word in ("two", "three"):
+        edit(bob, {"op": "append", "path": "/log", "value": word})
+        news = ann("catch_up", ack=news["handle"])
+        assert [change["new"] for change in news["items"][0]["diff"]] == [[word]]
+        assert "diff_base" not in news["items"][0]
+    (event,) = ann("wait", since=start, key="doc")["events"]
+    assert [change["new"] for change in event["diff"]] == [["one", "two", "three"]] and "diff_base" in event
+
+
+def test_a_settlement_continues_from_the_base_of_its_write(team):
+    ann, bob, _ = team
+    start = ann("state_set", state_key="doc", value={"title": "a"})["cursor"]
+    edit(bob, {"op": "set", "path": "/title", "old": "a", "value": "b"})
+    base = ann("wait", since=start, key="doc")["events"][0]["diff_base"]
+    edit(bob, {"op": "set", "path": "/title", "old": "b", "value": "c"})
+    refused = edit(ann, {"op": "set", "path": "/title", "value": "d"}, base=base, fails=True)
+    settled = ann("state_update", state_key="doc", conflict_id=refused["conflict_id"], settle="stored")
+    assert [(change["old"], change["new"]) for change in settled["diff"]] == [("b", "c")] and "diff_base" in settled
 
 
 def test_a_diff_base_allows_edits_of_parts_but_no_whole_value(team):

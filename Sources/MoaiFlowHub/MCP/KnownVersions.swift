@@ -19,11 +19,19 @@ final class KnownVersions: Sendable {
     let key: StateKey
   }
 
+  /// A response of `wait`, `catch_up` or `state_changes` whose handle the agent has not passed yet.
+  struct Delivery: Equatable {
+    let tool: String
+    let handle: String
+    /// The version that the agent has if this response and the earlier ones arrived.
+    var revision: Revision
+  }
+
   struct Record {
     /// The version that the agent has certainly received.
     var known: Revision?
-    /// The version that it has if its last `wait`, `catch_up` or `state_changes` arrived, and that response's handle.
-    var unconfirmed: (revision: Revision, handle: String)?
+    /// Oldest first, with at most one for each tool. Each continues the one before it.
+    var unconfirmed: [Delivery] = []
     /// Its last writes whose responses had a complete diff.
     var writes: [Revision] = []
     /// The diff of its last write. A retry of that write must get it again.
@@ -48,7 +56,7 @@ final class KnownVersions: Sendable {
   func note(_ revision: Revision, knownTo reader: Reader, isWrite: Bool = false) {
     update(reader) { record in
       record.known = max(record.known ?? 0, revision)
-      if record.unconfirmed?.revision ?? 0 <= revision { record.unconfirmed = nil }
+      record.unconfirmed.removeAll { $0.revision <= revision }
       if isWrite { record.writes = record.writes.suffix(KnownVersions.writeLimit - 1) + [revision] }
     }
   }
@@ -57,10 +65,22 @@ final class KnownVersions: Sendable {
     update(reader) { $0.lastDiff = (start, end, isFromWholeValue) }
   }
 
+  /// Notes a write's diff that continued an unconfirmed response.
+  func extend(_ delivery: Delivery, to revision: Revision, for reader: Reader) {
+    update(reader) { record in
+      guard record.unconfirmed.last == delivery else { return }
+      record.unconfirmed[record.unconfirmed.count - 1].revision = max(revision, delivery.revision)
+    }
+  }
+
   /// Notes a version that counts as known once the agent passes the handle. Until then, a retry must get it again.
-  func note(_ revision: Revision, sentTo reader: Reader, under handle: String) {
-    update(reader) { $0.unconfirmed = (revision, handle) }
-    let receipt = Receipt(conversation: reader.conversation, handle: handle)
+  ///
+  /// - Parameter earlier: the unconfirmed responses that this one continues.
+  func note(_ delivery: Delivery, after earlier: [Delivery], sentTo reader: Reader) {
+    update(reader) { record in
+      record.unconfirmed = (earlier + [delivery]).filter { [known = record.known] in $0.revision > known ?? 0 }
+    }
+    let receipt = Receipt(conversation: reader.conversation, handle: delivery.handle)
     responses.withLock { responses in
       let keys = responses[receipt] ?? []
       if !keys.contains(reader.key) { responses.store(keys + [reader.key], for: receipt) }
@@ -72,7 +92,11 @@ final class KnownVersions: Sendable {
     let receipt = Receipt(conversation: conversation, handle: handle)
     let keys = responses.withLock { $0.removeValue(forKey: receipt) ?? [] }
     for reader in keys.map({ Reader(conversation: conversation, key: $0) }) {
-      if let sent = self[reader].unconfirmed, sent.handle == handle { note(sent.revision, knownTo: reader) }
+      update(reader) { record in
+        guard let index = record.unconfirmed.lastIndex(where: { $0.handle == handle }) else { return }
+        let revision = record.unconfirmed.remove(at: index).revision
+        if index == 0 { record.known = revision } else { record.unconfirmed[index - 1].revision = revision }
+      }
     }
   }
 

@@ -39,6 +39,13 @@ extension MCPToolCall {
     }
   }
 
+  /// The base of a refused write shows which version the agent has, and the settlement's diff starts there.
+  func confirm(_ base: DocumentBase, of key: StateKey) async {
+    let reader = reader(of: key)
+    let origin = await backend.swarm.origin(of: base, in: key, isKnown: backend.knownVersions[reader].writes.contains)
+    if let origin, origin.isWhole { backend.knownVersions.note(origin.revision, knownTo: reader) }
+  }
+
   func addingDiffs(to content: StateObject) async -> StateObject {
     guard let diffSource else { return content }
     let limit = budget.isDefault ? max(budget.bytes, MCPTool.defaultBytes) : budget.bytes
@@ -70,7 +77,7 @@ extension MCPToolCall {
     let reader = reader(of: key)
     let record = backend.knownVersions[reader]
     // Without a base, the diff does not repeat an unconfirmed one, and so has no `diff_base`.
-    let unconfirmed = base == nil ? record.unconfirmed : nil
+    let unconfirmed = base == nil ? record.unconfirmed.last : nil
     var origin = (unconfirmed?.revision ?? record.known).map {
       (revision: $0, writes: Set<Revision>(), isWhole: unconfirmed == nil)
     }
@@ -89,7 +96,7 @@ extension MCPToolCall {
     backend.knownVersions.noteDiff(from: origin.revision, to: end, isFromWholeValue: origin.isWhole, sentTo: reader)
     if shown["diff_base"] != nil { backend.knownVersions.note(end, knownTo: reader, isWrite: !isSettlement) }
     if let unconfirmed, isExact, shown["diff_left_out"] == nil {
-      backend.knownVersions.note(end, sentTo: reader, under: unconfirmed.handle)
+      backend.knownVersions.extend(unconfirmed, to: end, for: reader)
     }
     guard base == nil else { return diff.changes.isEmpty ? response : shown }
     return withoutUnprovenBase(diff.changes.isEmpty ? shown.removing("diff") : shown)
@@ -106,9 +113,12 @@ extension MCPToolCall {
     guard item["deleted"] != true, let key = item["state_key"]?.stringValue.flatMap({ try? StateKey($0) }),
       let end = item["revision"]?.intValue
     else { return item }
-    let known = backend.knownVersions[reader(of: key)].known
+    let record = backend.knownVersions[reader(of: key)]
+    // Agents alternate between `wait` and `catch_up`, so neither repeats a diff from the other. A retry gets it again.
+    let repeats = tool.name == "state_changes" || record.unconfirmed.contains { $0.tool == tool.name }
+    let earlier = repeats ? [] : record.unconfirmed
     var shown = item
-    if let start = known ?? since,
+    if let start = earlier.last?.revision ?? record.known ?? since,
       let diff = await backend.swarm.diff(of: key, from: min(start, end), to: end, for: agent)
     {
       var bare = replacesValue ? item.removing("delta").removing("delta_preview").removing("delta_bytes") : item
@@ -116,16 +126,21 @@ extension MCPToolCall {
         bare = bare.setting(
           "value_preview", to: StateValue(String(preview.unicodeScalars.prefix(MCPToolCall.previewBytes))))
       }
+      if let last = earlier.last, room > MCPToolCall.diffFrameBytes {
+        bare = bare.setting("earlier_diff_in", to: StateValue(last.tool))
+      }
       let room = room + StateValue.object(item).encodedSize - StateValue.object(bare).encodedSize
       if diff.changes.isEmpty, !replacesValue {
         shown = bare
       } else if room > 2 * MCPToolCall.diffFrameBytes {
-        shown = MCPToolCall.adding(diff, to: bare, room: room, isFromWholeValue: known != nil)
+        shown = MCPToolCall.adding(diff, to: bare, room: room, isFromWholeValue: record.known != nil && earlier.isEmpty)
       }
     }
     let isWhole = item["value"] != nil || item["delta"]?["replace"] != nil && shown["delta"] != nil
-    if let handle, isWhole || shown["diff_base"] != nil {
-      backend.knownVersions.note(end, sentTo: reader(of: key), under: handle)
+    let continues = !earlier.isEmpty && shown["diff"] != nil && shown["diff_left_out"] == nil
+    if let handle, isWhole || continues || shown["diff_base"] != nil {
+      let delivery = KnownVersions.Delivery(tool: tool.name, handle: handle, revision: end)
+      backend.knownVersions.note(delivery, after: isWhole ? [] : earlier, sentTo: reader(of: key))
     }
     return withoutUnprovenBase(shown)
   }

@@ -64,12 +64,14 @@ extension MCPToolCall {
     request.query = includesValue ? ["include": "value"] : [:]
     request.body = .object(document.removing("state_key").setting("agent_id", to: .string(agent.name)))
     request.derivedFrom = JSONWriter.bytes(.object(arguments)).stableHash
+    let base = document["base"].flatMap { DocumentBase($0.queryText) }
     let response: StateObject
     do { response = try await backend.send(request) } catch var failure {
       failure.detail = failure.detail.replacing(/^\/edits/, with: "/ops").replacing(/^\/merge/, with: "/value")
+      if failure.notes["conflict_id"] != nil, let base, let key = try? StateKey(key) { await confirm(base, of: key) }
       throw failure
     }
-    diffSource = (try? StateKey(key)).map { .write($0, base: document["base"].flatMap { DocumentBase($0.queryText) }) }
+    diffSource = (try? StateKey(key)).map { .write($0, base: base) }
     guard includesValue else { return describing(response.removing("repeated")) }
     await noteShown(response, on: .write)
     return describing(response.setting("overwrote", to: []).removing("value_base"))
@@ -121,7 +123,8 @@ extension MCPToolCall {
         them too. Read them there, and correct any that is not what you meant
         """)
     }
-    return response
+    guard response["duplicates"] != nil else { return response }
+    return response.setting("duplicates_note", to: "Another agent had made these changes too. Each is stored once.")
   }
 
   // MARK: Conflicts
