@@ -32,11 +32,13 @@ class DocumentTests(Scenario):
             self.assertIn(expected, reader.tool("state_get", state_key=key, **form))
         self.assertIn("Wait ten", reader.tool("state_get", state_key=key, section="Build"))
         edit(writer, {"op": "replace_text", "old": "ten", "new": "five"})
+        waited = reader.tool("wait", since=since, key=key)
+        self.assertIn("earlier_diff_in", reader.tool("catch_up"))
         for result in (
+            waited,
+            reader.tool("catch_up"),
             reader.tool("state_changes", since=since, **{"as": "diff"}),
             reader.tool("state_changes", since=since),
-            reader.tool("wait", since=since, key=key),
-            reader.tool("catch_up"),
             reader.tool("state_set", state_key=key, value=TEXT + "- Announce.\n", base=base),
         ):
             self.assertIn("was_yours", result)
