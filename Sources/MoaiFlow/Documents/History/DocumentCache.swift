@@ -3,7 +3,7 @@ import Synchronization
 
 /// Recent versions and patches of this process's documents, so that a recent base needs no journal read.
 ///
-/// What it holds never changes within an epoch.
+/// Its entries never change within an epoch.
 final class DocumentCache: Sendable {
   struct Place: Hashable {
     enum Kind: Hashable {

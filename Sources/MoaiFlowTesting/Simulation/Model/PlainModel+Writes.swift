@@ -103,7 +103,7 @@ extension PlainModel {
     keys[name] = key
   }
 
-  /// Without a base the key goes; with one only what was there then, and a counter on which somebody else has counted
+  /// Without a base the key goes; with one only what was there then, and a counter on which another agent has counted
   /// since stays as it is.
   private mutating func delete(_ name: StateKey, by writer: Writer, seenUpTo base: Revision?) {
     guard let base, var key = keys[name] else {
