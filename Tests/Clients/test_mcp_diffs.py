@@ -182,6 +182,40 @@ def test_a_cancelled_response_does_not_count_as_seen(team):
     assert "diff_base" in edit(ann, count)
 
 
+def test_a_response_that_an_http_session_cancelled_does_not_count_as_seen(hub):
+    headers = {"Content-Type": "application/json"}
+    request_ids = itertools.count(1)
+
+    def post(**message):
+        body = json.dumps({"jsonrpc": "2.0", **message}).encode()
+        request = urllib.request.Request(f"http://127.0.0.1:{hub.port}/mcp?agent_id=ann", body, headers)
+        return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60)
+
+    def call(tool, **arguments):
+        params = {"name": tool, "arguments": {"state_key": "cancelled", **arguments}}
+        with post(id=next(request_ids), method="tools/call", params=params) as response:
+            return json.load(response)["result"]["structuredContent"]
+
+    with post(id=0, method="initialize", params={"protocolVersion": "2025-06-18"}) as response:
+        headers["Mcp-Session-Id"] = response.headers["Mcp-Session-Id"]
+    count = [{"op": "increment", "path": "/n"}]
+    call("state_set", value={"log": []})
+    assert "diff_base" in call("state_update", ops=count)
+    post(method="notifications/cancelled", params={"requestId": 2}).close()
+    assert "diff_base" not in call("state_update", ops=count)
+    call("state_get")
+    assert "diff_base" in call("state_update", ops=count)
+
+
+def test_a_change_that_another_agent_also_made_is_explained(team):
+    ann, bob, _ = team
+    base = ann("state_set", state_key="doc", value=TEXT)["base"]
+    changed = TEXT + "- Tell the team.\n"
+    assert "duplicates_note" not in bob("state_set", state_key="doc", value=changed, base=base)
+    assert "stored once" in ann("state_set", state_key="doc", value=changed, base=base)["duplicates_note"]
+    assert ann("state_get", state_key="doc")["value"] == changed
+
+
 def test_a_new_session_has_not_seen_what_its_agent_saw_before(team):
     ann = team[0]
     count = {"op": "increment", "path": "/n"}
