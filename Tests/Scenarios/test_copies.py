@@ -42,6 +42,11 @@ def includes(key, value, result):
     return True
 
 
+def added_lines(conflict):
+    """A conflict can have several new lines, because a copy combines consecutive appends into one edit."""
+    return [line for line in conflict["written"].splitlines() if line not in conflict.get("base", "").splitlines()]
+
+
 class Run:
     def __init__(self, stack, seed, is_cluster):
         self.stack = stack
@@ -142,7 +147,7 @@ class Run:
         kept = list(state.conflicts("document"))
         conflicts = [each for write in kept for each in write["conflicts"]]
         rejected = {
-            part: [each["written"].splitlines()[-1] for each in conflicts if each["path"] == path]
+            part: [line for each in conflicts if each["path"] == path for line in added_lines(each)]
             for part, path in [("claims", "/owner"), ("text", "/text")]}
         for part, found in markers_of(document).items():
             assert sorted(found + rejected.get(part, [])) == sorted(edits.markers_in(part)), part
