@@ -11,6 +11,9 @@ const { Client, StdioClientTransport, StreamableHTTPClientTransport } = bundle.m
 async function use(transport, name) {
   const client = new Client({ name, version: "1" });
   await client.connect(transport);
+  const send = transport.send.bind(transport);
+  let lastSend;
+  transport.send = (...args) => (lastSend = send(...args));
   // From now on it holds each answer against its tool's schema.
   const tools = (await client.listTools()).tools.map((tool) => tool.name);
   assert.ok(tools.includes("catch_up"), `${tools}`);
@@ -18,8 +21,10 @@ async function use(transport, name) {
   await call("state_set", { state_key: name, value: { a: 1 } });
   assert.deepStrictEqual((await call("state_get", { state_key: name })).structuredContent.value, { a: 1 });
   assert.ok((await call("state_get", { state_key: "none" })).isError);
-  // Who gives up waiting takes nothing.
+  // A cancelled claim takes no task.
   await assert.rejects(call("task_claim", { wait_ms: 20000 }, { timeout: 500 }));
+  // Over HTTP, the cancellation has its own connection, so the next call could overtake it.
+  await lastSend;
   const task = (await call("task_add", { payload: "é".repeat(20000) })).structuredContent;
   assert.ok(task.id && !task.payload, "who has written it knows it");
   assert.strictEqual((await call("task_list", { brief: true, state: "ready" })).structuredContent.tasks.length, 1);
