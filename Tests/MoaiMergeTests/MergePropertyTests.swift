@@ -122,6 +122,21 @@ import Testing
     }
   }
 
+  @Test("§3.12 converting a line to another kind conflicts with its removal", arguments: ["", "Call Kim.\n"])
+  func conversions(replacement: String) {
+    let forms = ["", "- ", "## "].map { $0 + "Restart the billing workers\n" }
+    func text(_ first: String, _ last: String = "") -> StateValue { StateValue("Intro.\n\(first)\n# End\n\n\(last)") }
+    for old in forms {
+      for new in forms where new != old {
+        for converted in [text(new), text("", new)] {
+          #expect(DocumentMerge().merge(base: text(old), stored: text(replacement), written: converted).value == nil)
+          #expect(DocumentMerge().merge(base: text(old), stored: converted, written: text(replacement)).value == nil)
+        }
+        #expect(DocumentMerge().merge(base: text(old), stored: text(new), written: text(new)).value == text(new))
+      }
+    }
+  }
+
   @Test("§3.10 past the limit of the search, only changes in the same stretch conflict")
   func tooComplex() {
     var random = SplitMix64(seed: 1)

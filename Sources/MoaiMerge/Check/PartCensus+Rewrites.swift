@@ -21,12 +21,40 @@ extension PartCensus {
           blended.contains(part) ? .faint : neededStrength(for: part, rewrittenAs: rewrite, in: side)
         }
       }
+      for side in Version.sides { addConversions(of: contested, in: side, using: words, to: &found) }
       addMovedRewrites(to: &found)
       // If both sides added the same parts, none of them can be a rewrite that the other side removed.
       if words.budget.likeness <= 0 { return !hasOneSidedAddition }
       if !found.isEmpty { identify(found) }
     }
     return true
+  }
+
+  /// Finds the parts that both sides lack and that one has converted to another kind, such as a line to a list item.
+  private func addConversions(
+    of contested: [Int], in side: Version, using words: OutlineWords, to found: inout [Int: Int]
+  ) {
+    let kinds: [Outline.Part.Kind] = [.heading, .item, .row, .line]
+    let rewritten = Set(found.filter { count($0.key, in: side) > 0 }.values)
+    let old = contested.filter { part in
+      let own = identity(of: part, in: .base)
+      return kinds.contains(self[.base].parts[part].kind) && !rewritten.contains(own)
+        && Version.sides.allSatisfy { count(own, in: $0) == 0 }
+    }
+    guard !old.isEmpty else { return }
+    let new = newParts(in: side).filter { part in
+      kinds.contains(self[side].parts[part].kind) && count(identity(of: part, in: side), in: side.other) == 0
+    }
+    guard !new.isEmpty, Set(old.map { self[.base].parts[$0].kind } + new.map { self[side].parts[$0].kind }).count > 1
+    else { return }
+    let likeness = words.likeness(of: old, to: new, in: self[side], includesChildren: false)
+    for (index, part) in old.enumerated() {
+      guard let match = likeness.match(of: index), match.strength == .sure, likeness.mostlyOverlap(index, match.new),
+        self[side].parts[new[match.new]].kind != self[.base].parts[part].kind,
+        case let rewrite = identity(of: new[match.new], in: side), found[rewrite] == nil
+      else { continue }
+      found[rewrite] = identity(of: part, in: .base)
+    }
   }
 
   /// A side's rewrite has another identity in the result if it has followed a move. This finds it by its name.

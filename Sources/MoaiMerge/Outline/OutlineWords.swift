@@ -12,10 +12,13 @@ final class OutlineWords {
   }
 
   /// Compares parts of the base with parts of another version.
-  func likeness(of old: [Int], to new: [Int], in outline: Outline) -> Likeness {
+  func likeness(of old: [Int], to new: [Int], in outline: Outline, includesChildren: Bool = true) -> Likeness {
+    func parts(_ part: Int, of outline: Outline) -> Range<Int> {
+      part..<(includesChildren ? outline.parts[part].end : part + 1)
+    }
     var vocabulary = exchange(&self.vocabulary, with: nil) ?? readBase()
-    let oldWords = old.map { words(in: $0, of: base, &vocabulary) }
-    let newWords = new.map { words(in: $0, of: outline, &vocabulary) }
+    let oldWords = old.map { words(in: parts($0, of: base), of: base, &vocabulary) }
+    let newWords = new.map { words(in: parts($0, of: outline), of: outline, &vocabulary) }
     self.vocabulary = vocabulary
     return Likeness(old: oldWords, new: newWords, vocabulary: vocabulary, budget: budget)
   }
@@ -47,13 +50,13 @@ final class OutlineWords {
     return vocabulary
   }
 
-  private func words(in part: Int, of outline: Outline, _ vocabulary: inout Vocabulary) -> [Int] {
+  private func words(in parts: Range<Int>, of outline: Outline, _ vocabulary: inout Vocabulary) -> [Int] {
     guard budget.likeness > 0 else { return [] }
     var words: [Int] = []
-    for part in outline.parts[part..<outline.parts[part].end] where part.hasLine {
+    for part in outline.parts[parts] where part.hasLine {
       addWords(of: part, in: outline, &vocabulary, to: &words)
     }
-    budget.likeness -= 8 * (words.count + outline.parts[part].end - part)
+    budget.likeness -= 8 * (words.count + parts.count)
     return words.distinct()
   }
 

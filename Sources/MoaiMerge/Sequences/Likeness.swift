@@ -111,6 +111,11 @@ struct Likeness {
       isTied: forward.isTied || backward.isTied)
   }
 
+  /// Whether the shared words are at least half of each part's words.
+  func mostlyOverlap(_ oldPart: Int, _ newPart: Int) -> Bool {
+    2 * old[oldPart].shared(with: new[newPart]).count >= max(old[oldPart].count, new[newPart].count)
+  }
+
   private func nearest(to words: [Int], among parts: [[Int]], _ index: [Int: [Int]])
     -> (part: Int, score: Double, isTied: Bool)?
   {
