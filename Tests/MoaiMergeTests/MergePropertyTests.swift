@@ -137,6 +137,11 @@ import Testing
     }
   }
 
+  @Test("§3.10 the same change twice keeps a space at the end of the text")
+  func finalSpace() {
+    #expect(DocumentMerge().merge(base: "b \na", stored: "a\nb ", written: "a\nb ").value == "a\nb ")
+  }
+
   @Test("§3.10 past the limit of the search, only changes in the same stretch conflict")
   func tooComplex() {
     var random = SplitMix64(seed: 1)

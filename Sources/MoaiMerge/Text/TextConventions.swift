@@ -23,9 +23,8 @@ struct TextConventions {
     lineBreak = Array((usesCRLF ? "\r\n" : "\n").utf8)
     endsLine = texts.map(TextConventions.isClosed).changed
     texts = texts.map(closing)
-    if ends.base.hasTrailingSpace, let side = MergeConflict.Side.allCases.first(where: { !ends[$0].hasTrailingSpace }) {
-      trimLinesOfBase(as: side)
-    }
+    let trimmer = MergeConflict.Side.allCases.first { !ends[$0].hasTrailingSpace && versions[$0].last?.isBlank != true }
+    if ends.base.hasTrailingSpace, let trimmer { trimLinesOfBase(as: trimmer) }
   }
 
   /// A text with a line break after its last line. Otherwise that line would look changed when another is appended.
