@@ -144,9 +144,9 @@ final class OpenFile: Sendable {
         case .reading(let file): try file.close()
         case .writing(let pool, _, let lock):
           defer { lock.release() }
-          // The last connection to close moves the log into the file and removes it, which a reader cannot do. One may still be on its way
-          // back from a read that has been answered.
-          try? pool.barrierWriteWithoutTransaction { _ in }
+          // SQLite checkpoints and removes the log only if the writer closes last, so the readers are released first.
+          // A reader can outlive that, so the checkpoint is explicit. If it fails, the log still has the commits.
+          _ = try? pool.barrierWriteWithoutTransaction { try $0.checkpoint(.passive) }
           pool.releaseMemory()
           try pool.close()
         }

@@ -76,6 +76,25 @@ struct CorruptionTests {
     }
   }
 
+  @Test("a closed store's file has every entry, even if a reader outlives the writer")
+  func closedFileIsComplete() async throws {
+    try await withFolder { folder in
+      let path = folder + "/swarms.sqlite"
+      let store = try await SQLiteStore(folder: folder)
+      _ = try await store.open(.default).append([[1]])
+      var readOnly = Configuration()
+      readOnly.readonly = true
+      let reader = try DatabaseQueue(path: path, configuration: readOnly)
+      try await store.close()
+      try reader.close()
+      try FileManager.default.removeItem(atPath: path + "-wal")
+
+      let reopened = try await SQLiteStore(folder: folder)
+      #expect(try await reopened.open(.default).read(after: 0, entryLimit: 10, byteLimit: .max).count == 1)
+      try await reopened.close()
+    }
+  }
+
   @Test("a checkpoint record or header that was changed is refused")
   func damagedCheckpointIsNoticed() async throws {
     for sql in [
