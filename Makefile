@@ -111,8 +111,8 @@ lint: lint-swift lint-python lint-other ## check the formatting and types of Swi
 .PHONY: lint-swift
 lint-swift:
 	swift format lint --strict --parallel --recursive $(FORMATTED)
-	@! grep -rnE '\bPipe\(\)|\b(process|shell)\.run\(\)' --include='*.swift' --exclude=LaunchLock.swift \
-	  Tests/*Tests Tests/ProcessTestSupport || { echo 'error: use Pipe.forChild() and Process.start()'; exit 1; }
+	@! grep -rnE '\bPipe\(\)|\b(process|shell)\.run\(\)|waitUntilExit' --include='*.swift' --exclude=LaunchLock.swift \
+	  Tests/*Tests Tests/ProcessTestSupport || { echo 'error: use Pipe.forChild(), start() and waitForExit()'; exit 1; }
 	@# The sanitizer's suppression would hide a second resume. These two types take their continuation under a lock.
 	@! grep -rnE 'Unsafe(Throwing)?Continuation' --include='*.swift' --exclude=Promise.swift --exclude=HandoffSlot.swift \
 	  $(FORMATTED) || { echo 'error: use a checked continuation, Promise or HandoffSlot'; exit 1; }

@@ -58,7 +58,7 @@ import Testing
     try standardInput.fileHandleForWriting.write(contentsOf: Data(input.utf8))
     try standardInput.fileHandleForWriting.close()
     let printed = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
-    process.waitUntilExit()
+    process.waitForExit()
     #expect(process.terminationStatus == 0, "\(arguments)")
     return printed
   }

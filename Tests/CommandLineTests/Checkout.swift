@@ -17,7 +17,7 @@ enum Checkout {
     process.standardOutput = output
     try process.start()
     let written = try output.fileHandleForReading.readToEnd() ?? Data()
-    process.waitUntilExit()
+    process.waitForExit()
     try #require(process.terminationStatus == 0, "\(command)")
     return String(decoding: written, as: UTF8.self)
   }

@@ -162,7 +162,7 @@ struct FaultTests {
       shell.standardOutput = output
       try shell.start()
       let text = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
-      shell.waitUntilExit()
+      shell.waitForExit()
       #expect(shell.terminationStatus == 2)
       #expect(text == "moai-flow: argument 3 is not valid UTF-8\n")
     }

@@ -20,7 +20,7 @@ struct GitFolder {
     process.standardError = errors
     try process.start()
     let said = String(decoding: try errors.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
-    process.waitUntilExit()
+    process.waitForExit()
     try #require(process.terminationStatus == 0, "git \(arguments): \(said)")
   }
 

@@ -33,7 +33,7 @@ struct PathTests {
       try process.start()
       let text = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
       let problem = String(decoding: try errors.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
-      process.waitUntilExit()
+      process.waitForExit()
       #expect(process.terminationReason == .exit && process.terminationStatus == 0, "\(arguments): \(problem)")
       return text
     }
@@ -65,7 +65,7 @@ struct PathTests {
     process.arguments = ["state", "incr", "n", "--agent", "ann", "--data", name]
     process.standardOutput = FileHandle.nullDevice
     try process.start()
-    process.waitUntilExit()
+    process.waitForExit()
     #expect(process.terminationReason == .exit && process.terminationStatus == 0)
     #expect(FileManager.default.fileExists(atPath: "\(here)/\(name)/swarms.sqlite"))
   }

@@ -235,7 +235,7 @@ import Testing
     try process.start()
     let found = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
     let said = String(decoding: try errors.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
-    process.waitUntilExit()
+    process.waitForExit()
     #expect(said.hasPrefix("--project: \(project) cannot be read (Permission denied) and is ignored\n"))
     #expect(try JSONParser().parse(found)["how"] == "user")
   }
@@ -251,7 +251,7 @@ import Testing
     process.standardOutput = FileHandle.nullDevice
     process.standardError = FileHandle.nullDevice
     guard (try? process.start()) != nil else { return false }
-    process.waitUntilExit()
+    process.waitForExit()
     return process.terminationStatus == 0
   }
 }

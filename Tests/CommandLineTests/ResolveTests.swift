@@ -38,7 +38,7 @@ struct ResolveTests {
     let refusal = try JSONParser().parse([UInt8](output.fileHandleForReading.availableData))
     #expect(refusal["error"] != nil)
     try input.fileHandleForWriting.close()
-    process.waitUntilExit()
+    process.waitForExit()
     #expect(process.terminationStatus == 2)
   }
 

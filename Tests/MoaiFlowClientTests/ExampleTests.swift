@@ -66,7 +66,7 @@ struct ExampleTests {
 
   private static func finish(_ running: (Process, Pipe)) throws -> (status: Int32, output: String) {
     let bytes = try running.1.fileHandleForReading.readToEnd() ?? Data()
-    running.0.waitUntilExit()
+    running.0.waitForExit()
     return (running.0.terminationStatus, String(decoding: bytes, as: UTF8.self))
   }
 }

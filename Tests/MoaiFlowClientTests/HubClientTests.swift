@@ -150,7 +150,7 @@ struct HubClientTests {
     for _ in 0..<3 {
       for _ in 0..<50 { _ = await acknowledgements.next() }
       kill(process.process.processIdentifier, SIGKILL)
-      process.process.waitUntilExit()
+      process.process.waitForExit()
       process = try hub.moai.start("serve", "--port", "\(port)")
       _ = try process.nextLine()
     }

@@ -148,7 +148,7 @@ private final class Proxy {
 
   deinit {
     if process.isRunning { kill(process.processIdentifier, SIGKILL) }
-    process.waitUntilExit()
+    process.waitForExit()
   }
 
   /// On the path, or where the repository keeps programs that tests need.

@@ -52,7 +52,7 @@ struct WorkRaceTests {
       }
     }
     for (number, worker) in workers.enumerated() {
-      worker.waitUntilExit()
+      worker.waitForExit()
       if number > 0, number < workers.count - 1 { #expect(worker.terminationStatus == 0, "worker \(number)") }
     }
     try await check(in: swarm, boss)

@@ -56,7 +56,7 @@ final class NATSServer: Sendable {
 
   deinit {
     process.terminate()
-    process.waitUntilExit()
+    process.waitForExit()
     try? FileManager.default.removeItem(at: folder)
   }
 }

@@ -47,7 +47,7 @@ struct FaultyDisk {
     process.executableURL = URL(filePath: try #require(FaultyDisk.compiler))
     process.arguments = ["-shared", "-fPIC", "-O1", "-o", library, source, "-ldl"]
     try process.start()
-    process.waitUntilExit()
+    process.waitForExit()
     try #require(process.terminationStatus == 0, "the library does not compile")
   }
 

@@ -300,7 +300,7 @@ struct TinyDisk {
     process.arguments = command
     process.standardError = FileHandle.nullDevice
     guard (try? process.start()) != nil else { return false }
-    process.waitUntilExit()
+    process.waitForExit()
     return process.terminationStatus == 0
   }
 }

@@ -28,7 +28,7 @@ import Testing
 
     deinit {
       if process.isRunning { kill(process.processIdentifier, SIGKILL) }
-      process.waitUntilExit()
+      process.waitForExit()
     }
 
     func call(_ tool: String, _ arguments: String) throws -> StateValue {
@@ -63,7 +63,7 @@ import Testing
     let server = try Server(moai, as: nil)
     #expect(try server.call("agents_list", "{}")["agents"]?.arrayValue?.count == 2)
     kill(server.process.processIdentifier, SIGTERM)
-    server.process.waitUntilExit()
+    server.process.waitForExit()
     #expect(server.process.terminationReason == .exit && server.process.terminationStatus == 0)
     #expect(try ann.call("agents_list", "{}")["agents"]?.arrayValue?.map { $0["agent_id"] } == ["ann"])
     #expect(

@@ -62,7 +62,7 @@ struct Disk {
     process.standardError = FileHandle.nullDevice
     process.standardOutput = FileHandle.nullDevice
     try process.start()
-    process.waitUntilExit()
+    process.waitForExit()
     guard process.terminationStatus == 0 else { throw CocoaError(.executableLoad) }
   }
 }

@@ -110,13 +110,13 @@ private struct LockHolder {
     try process.start()
     let answer = output.fileHandleForReading.availableData
     guard answer == Data("held".utf8) else {
-      process.waitUntilExit()
+      process.waitForExit()
       throw Refused()
     }
   }
 
   func kill() {
     _ = Foundation.kill(process.processIdentifier, SIGKILL)
-    process.waitUntilExit()
+    process.waitForExit()
   }
 }

@@ -31,7 +31,7 @@ enum SQLiteProgram {
     try process.start()
     let text = String(decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
     let problem = String(decoding: errors.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
-    process.waitUntilExit()
+    process.waitForExit()
     guard process.terminationStatus == 0 else { throw Failure(description: "sqlite3: \(problem)") }
     return text
   }

@@ -28,7 +28,7 @@ final class HubProcess {
 
   deinit {
     if running.process.isRunning { kill(running.process.processIdentifier, SIGKILL) }
-    running.process.waitUntilExit()
+    running.process.waitForExit()
   }
 
   private static func port(of running: MoaiFlowProcess.Running) throws -> Int {
@@ -46,7 +46,7 @@ final class HubProcess {
   /// Kills it without warning.
   func stopAtOnce() {
     kill(running.process.processIdentifier, SIGKILL)
-    running.process.waitUntilExit()
+    running.process.waitForExit()
   }
 
   /// - Parameter port: 0 for a free one.

@@ -14,4 +14,10 @@ extension Pipe {
 extension Process {
   /// Launches the process without the pipes of other tests.
   func start() throws { try launchLock.withLock { try run() } }
+
+  /// Blocks until the process exits. On Linux, `waitUntilExit()` alone spins if another thread launched the process.
+  func waitForExit() {
+    while isRunning { usleep(2_000) }
+    waitUntilExit()
+  }
 }

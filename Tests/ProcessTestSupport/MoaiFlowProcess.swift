@@ -51,7 +51,7 @@ struct MoaiFlowProcess {
     try process.start()
     let written = output == nil ? try stdout.fileHandleForReading.readToEnd() : nil
     let errors = try stderr.fileHandleForReading.readToEnd()
-    process.waitUntilExit()
+    process.waitForExit()
     #expect(process.terminationReason == .exit, "\(arguments) crashed")
     return Answer(
       status: process.terminationStatus, output: String(decoding: written ?? Data(), as: UTF8.self),
@@ -117,7 +117,7 @@ struct MoaiFlowProcess {
     }
 
     func waitForEnd() -> Int32 {
-      process.waitUntilExit()
+      process.waitForExit()
       return process.terminationStatus
     }
   }

@@ -35,7 +35,7 @@ import Testing
     process.standardError = output
     try process.start()
     let written = try output.fileHandleForReading.readToEnd() ?? Data()
-    process.waitUntilExit()
+    process.waitForExit()
     return String(decoding: written, as: UTF8.self)
   }
 }

@@ -23,7 +23,7 @@ struct Simulator {
     try process.start()
     DispatchQueue.global().asyncAfter(deadline: .now() + 120) { if process.isRunning { process.terminate() } }
     let written = try output.fileHandleForReading.readToEnd() ?? Data()
-    process.waitUntilExit()
+    process.waitForExit()
     let lines = String(decoding: written, as: UTF8.self).split(separator: "\n").map(String.init)
     return Answer(status: process.terminationStatus, lines: lines)
   }

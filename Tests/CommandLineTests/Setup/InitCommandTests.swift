@@ -342,7 +342,7 @@ import Testing
       process.standardOutput = FileHandle.nullDevice
       process.standardError = FileHandle.nullDevice
       try process.start()
-      process.waitUntilExit()
+      process.waitForExit()
       #expect(process.terminationStatus == 0)
     }
     try git("init", "--quiet")
@@ -434,7 +434,7 @@ import Testing
     (shell.standardOutput, shell.standardError) = (output, FileHandle.nullDevice)
     try shell.start()
     let printed = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
-    shell.waitUntilExit()
+    shell.waitForExit()
     #expect(printed.contains(folder.path + "/.moai-flow"), "\(printed)")
     try folder.moai("init", "--undo", "--yes").expectSuccess()
     #expect(try folder.everything().isEmpty)

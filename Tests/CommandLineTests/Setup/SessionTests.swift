@@ -69,7 +69,7 @@ import Testing
 
     func leave() throws {
       try input.fileHandleForWriting.close()
-      process.waitUntilExit()
+      process.waitForExit()
       #expect(process.terminationStatus == 0)
     }
   }
@@ -99,7 +99,7 @@ import Testing
     try input.fileHandleForWriting.close()
     let printed = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
     let complaints = String(decoding: try errors.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
-    shell.waitUntilExit()
+    shell.waitForExit()
     return MoaiFlowProcess.Answer(status: shell.terminationStatus, output: printed, errors: complaints)
   }
 
