@@ -100,7 +100,7 @@ class GuardTests(unittest.TestCase):
                         times.append(time.monotonic() - started)
                         if answer.returncode == 0:
                             break
-                        assert "reserved by" in answer.stderr, answer.stderr
+                        assert "reserved by" in answer.stderr or "has just reserved" in answer.stderr, answer.stderr
                     number = int((root / "count").read_text())
                     time.sleep(0.005)
                     (root / "count").write_text(str(number + 1))
