@@ -5,8 +5,11 @@ import shlex
 import sys
 from pathlib import Path
 
+# Without cached bytecode, each worker and each program that a test starts would compile the client again.
+sys.dont_write_bytecode = False
+
 # Some tests put the folder of the single file first on sys.path. They must still get the package.
-import moaiflow  # noqa: F401
+import moaiflow  # noqa: E402, F401
 
 ROOT = Path(__file__).resolve().parent
 
