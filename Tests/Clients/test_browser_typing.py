@@ -141,6 +141,7 @@ class SharedParagraphTests(TypingTestCase):
             self.assertEqual(self.evaluate("return [overlaps > 0, warnings];"), [True, []])
         self.nothingWentWrong("favicon")
 
+    @pytest.mark.slow
     def test_two_pages_and_an_agent_write_at_the_same_place(self) -> None:
         self.type_beside_an_agent(PLAIN, [6, 6])
 
@@ -208,6 +209,7 @@ class BoundFieldTests(TypingTestCase):
         self.start({"text": text})
         self.open_page(tag=tag)
 
+    @pytest.mark.slow
     def test_a_composition_survives_changes_on_both_sides(self) -> None:
         self.open_text("one two")
         self.select(4)

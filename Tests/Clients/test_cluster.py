@@ -65,6 +65,7 @@ class ClusterTests(unittest.TestCase):
 
 
 class Ports(unittest.TestCase):
+    @pytest.mark.slow
     def test_no_two_servers_get_the_same_port(self) -> None:
         """One of them would end, and the others wait for it"""
         for _ in range(1_000):
@@ -179,6 +180,7 @@ class TwoHubs(ClusterTests):
         self.assertEqual(heard, ["failed", "recovered"])
         self.hubs[0].start()
 
+    @pytest.mark.slow
     def test_settings_of_one_hub_hold_at_all(self) -> None:
         """At hubs that run already, when the hub that named them is dead, and until it comes back without them"""
         usual = self.ready(self.hubs[0])["settings"]
@@ -289,6 +291,7 @@ class TwoHubs(ClusterTests):
         self.assertNotEqual(hubs[1].create_swarm("research")["epoch"], old)
         hubs[1].swarm("research").join("ann").state.set("k", 2)
 
+    @pytest.mark.slow
     def test_each_hub_says_where_all_are(self) -> None:
         """For people: who lags behind, and who is silent"""
         self.swarms[0].join("ann").state.increment("n")
@@ -519,6 +522,7 @@ class TwoHubs(ClusterTests):
             self.assertIn("there is no swarm at", shown.stderr)
         self.assertEqual(empty.ask("$JS.API.STREAM.NAMES")["total"], 0)
 
+    @pytest.mark.slow
     def test_a_check_beside_writers(self) -> None:
         """It calls nothing damaged that others only replaced"""
         over = threading.Event()

@@ -60,6 +60,7 @@ def test_a_seed_gives_one_case_whose_versions_are_well_formed(shape):
 
 
 @pytest.mark.parametrize("shape", SHAPES.values(), ids=SHAPES)
+@pytest.mark.slow
 def test_a_merge_that_drops_a_write_is_wrong(shape):
     cases = [generate(shape, seed) for seed in range(12)]
     cases = [case for case in cases if case.intent.agreement is Agreement.COMPATIBLE]

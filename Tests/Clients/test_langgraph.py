@@ -87,6 +87,7 @@ class StoreTests(unittest.TestCase):
         self.swarm = client.swarm()
         self.store = SwarmStore(self.swarm.join("ann"))
 
+    @pytest.mark.slow
     def test_as_the_model(self):
         """whatever is put, deleted and looked for, the answers are those of LangGraph's own store"""
         found = 0

@@ -66,6 +66,7 @@ class PageTests(PageTestCase):
         self.sees("ben completed #1 write the parser: a parser")
         self.nothingWentWrong()
 
+    @pytest.mark.slow
     def test_a_person_votes_adds_a_task_and_takes_a_write_back(self) -> None:
         """§8.2 §6.2 under the person's name, in the journal like everything else"""
         self.swarm.join("kim").register(capabilities=["person"])

@@ -163,6 +163,7 @@ class LostEditTests(CopyTestCase):
 
 
 class RejectedEditTests(CopyTestCase):
+    @pytest.mark.slow
     def test_rejected_edits_are_listed_and_can_be_settled(self) -> None:
         self.watch("conflicts", "No conflicts found")
         copy = Copy(self, "ben", "plan")

@@ -390,6 +390,7 @@ class CombinedTests(DocumentTestCase):
 
 
 class DocumentHistoryTests(DocumentTestCase):
+    @pytest.mark.slow
     def test_a_key_shows_its_patches_and_authors_and_a_revert_the_parts_that_stay(self) -> None:
         self.write("ann", "plan", PLAN)
         edited = {"notes": "Ship on Monday.\nTell the team.\n", "owner": "ben", "steps": ["build", HOSTILE]}

@@ -143,6 +143,7 @@ class RunTests(PageTestCase):
         self.browser.get(self.url)
         self.sees("riskiest first")
 
+    @pytest.mark.slow
     def test_the_dashboard_starts_on_the_overview_before_any_run(self) -> None:
         self.browser.get(self.url)
         self.sees("Nothing needs your attention")

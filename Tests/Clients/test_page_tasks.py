@@ -92,6 +92,7 @@ class TaskTests(PageTestCase):
         self.sees("kim updated the task")
         self.assertEqual(repr(self.swarm.task(task)["payload"]), repr({**payload, "step": "two"}))
 
+    @pytest.mark.slow
     def test_editing_does_not_overwrite_a_concurrent_change(self) -> None:
         task = self.ann.add_task("line one\r\nline two", title="old")["id"]
         self.open(f"tasks/{task}")

@@ -67,6 +67,7 @@ class TypingTests(PageTestCase):
         self.browser.set_window_size(1280, 1100)
         self.browser.save_screenshot(f"{os.environ['PAGE_PICTURES']}/{name}.png")
 
+    @pytest.mark.slow
     def test_a_run_is_one_growing_row_of_its_key_and_is_reverted_whole(self) -> None:
         first, last = self.stream("ben", "One", " 🙂")
         self.open("state/key/plan")

@@ -20,6 +20,7 @@ class ConformanceTests(HubTestCase):
     async def test_the_official_suite_passes_with_a_member(self):
         await check_conformance(self, self.member)
 
+    @pytest.mark.slow
     async def test_the_official_suite_passes_with_an_async_member(self):
         await check_conformance(self, self.async_member())
 

@@ -24,6 +24,7 @@ class BudgetTest(RunnerTest):
 
 
 class Commands(BudgetTest):
+    @pytest.mark.slow
     def test_the_true_cost_replaces_the_reservation(self):
         self.add("one")
         self.add("two")

@@ -60,6 +60,7 @@ class Changelogs(RunnerTest):
             self.add(f"task{number}")
             self.run_tasks(f'cat "$T/next" > {LOG}; touch $MOAI_FLOW_TASK_TITLE')
 
+    @pytest.mark.slow
     def test_appended_sections_with_code_fences_arrive_whole(self):
         self.assert_sections_arrive_whole()
 

@@ -34,6 +34,7 @@ class CommandSearch(RunnerTest):
             self.assertIn("for at most $2.00, add --find-commands", output)
         self.assertEqual(self.lines("turns"), [])
 
+    @pytest.mark.slow
     def test_the_agent_gets_the_trials_output_and_its_answer_is_tried_and_saved(self):
         self.commit_files({"Makefile": "test:\n\t@echo $$((6 * 7)) is missing; false\n"})
         command = self.command({"check": "test -d t"}, GOOD)

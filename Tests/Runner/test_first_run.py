@@ -92,6 +92,7 @@ class FirstRun(RunnerTest):
             self.assertEqual(self.lines("seen"), [seen])
             del self.environment[f"CLAUDE_CODE_USE_{cloud}"]
 
+    @pytest.mark.slow
     def test_the_proposal_and_the_report_say_what_the_runner_cannot_see(self):
         output = self.first(*self.arguments, "--yes").text.partition("Saved the options")[0]
         self.assertNotIn("protect-tests", output + (self.project / "moai-run.json").read_text())

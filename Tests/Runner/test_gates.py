@@ -96,6 +96,7 @@ class WeakenedTests(RunnerTest):
 
 
 class FailingChecks(RunnerTest):
+    @pytest.mark.slow
     def test_a_flake_is_reported_and_costs_no_turn(self):
         self.add("one")
         self.run_tasks(NOTE_TURN + WRITE_FILE, check=HELPERS + "! first $(git rev-parse HEAD)")

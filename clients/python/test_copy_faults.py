@@ -110,6 +110,7 @@ class NetworkTests(SharedHubTests):
             copy.flush()
         self.assertEqual(copy.value, {"n": 2})
 
+    @pytest.mark.slow
     def test_traffic_depends_on_the_change_and_not_on_the_value_or_other_keys(self) -> None:
         self.bob.state.merge("k", {"items": {f"field{n}": "x" * 90 for n in range(4000)}}, base=0)
         self.bob.state.set("tags", [f"{n:090}" for n in range(1000)], type="set")

@@ -147,7 +147,9 @@ class Session:
             self.deliver()
 
 
-@pytest.mark.parametrize("seed", range(60))
+@pytest.mark.parametrize(
+    "seed", [*range(15), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(15, 60))]
+)
 def test_random_edits_and_foreign_steps_keep_the_copy_consistent(seed) -> None:
     rng = random.Random(seed)
     session = Session()

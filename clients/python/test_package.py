@@ -93,6 +93,7 @@ class PackageTests(unittest.TestCase):
         checked = run(sys.executable, ROOT / "Tools/generate-python", "--check")
         self.assertEqual(checked.returncode, 0, checked.stderr)
 
+    @pytest.mark.slow
     def test_the_drift_check_notices_an_edit_and_the_generator_undoes_it(self) -> None:
         shutil.copytree(FOLDER, self.folder / "clients/python", ignore=BUILD_OUTPUT)
         (self.folder / "Tools").mkdir()
