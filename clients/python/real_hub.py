@@ -83,7 +83,8 @@ class RealHub:
         with open(f"{self.folder.name}/log", "ab") as log:
             self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True)
         line = self.process.stdout.readline()
-        assert line.startswith("listening on http://127.0.0.1:"), line
+        with open(log.name, errors="replace") as errors:
+            assert line.startswith("listening on http://127.0.0.1:"), line + errors.read()[-2000:]
         self.port = int(line.rsplit(":", 1)[1])
 
     def kill(self) -> None:
