@@ -30,7 +30,7 @@ extension PartCensus {
     return true
   }
 
-  /// Finds the parts that both sides lack and that one has converted to another kind, such as a line to a list item.
+  /// Among the parts that both sides lack, finds those that `side` has converted, such as a line to a list item.
   private func addConversions(
     of contested: [Int], in side: Version, using words: OutlineWords, to found: inout [Int: Int]
   ) {
