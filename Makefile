@@ -268,6 +268,8 @@ bench: setup ## run the benchmarks of docs/Performance.md, or only SUITE=journal
 
 # Reports go to files, because the tests discard the standard error of the hubs that they start.
 .PHONY: sanitize
+# In this build, each module's Sanitizer/Mutex.swift exports MoaiFlow, so the compiler reports some imports as unused.
+sanitize: export MOAI_FLOW_ALLOW_WARNINGS = 1
 sanitize: setup test-tools ## run the Swift tests under the thread sanitizer
 	@Tools/build --build-tests --sanitize=thread -Xswiftc -DTHREAD_SANITIZER -debug-info-format dwarf --scratch-path .build-tsan
 	@rm -f .build-tsan/race.*

@@ -6,10 +6,11 @@ var features: [SwiftSetting] = [
   .enableUpcomingFeature("MemberImportVisibility"),
   .enableUpcomingFeature("InternalImportsByDefault"),
 ]
-// A warning is an error with the compiler that continuous integration has. A newer one may know new warnings, and must not stop whoever
-// builds this package beside a program of theirs.
+// Warnings are errors only with the compiler that CI uses, so that a newer compiler's warnings cannot break a build.
 #if os(Linux) && compiler(>=6.3) && compiler(<6.4)
-  features += [.treatAllWarnings(as: .error), .treatWarning("DeprecatedDeclaration", as: .warning)]
+  if Context.environment["MOAI_FLOW_ALLOW_WARNINGS"] == nil {
+    features += [.treatAllWarnings(as: .error), .treatWarning("DeprecatedDeclaration", as: .warning)]
+  }
 #endif
 
 let collections = Package.Dependency.package(url: "https://github.com/apple/swift-collections", from: "1.6.0")
