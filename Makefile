@@ -9,6 +9,7 @@ DEMO_CONFIGURATION ?= debug
 # Where `make install` puts the program.
 PREFIX ?= $(HOME)/.local
 
+DOCC = $(if $(filter Darwin,$(shell uname -s)),xcrun docc,docc)
 MODEL := python3 -B Tests/ResolverModel/check.py
 # Random cases and seed of `make model`.
 CASES ?= 100000
@@ -289,11 +290,14 @@ fuzz: setup ## fuzz each decoder for FUZZ_SECONDS, or only TARGET=name
 	@Tools/fuzz $(FUZZ_SECONDS) $(TARGET)
 
 .PHONY: docs
-docs: setup $(LIBRARIES:%=docs-%) ## build the API reference of each library, with warnings as errors
+docs: $(LIBRARIES:%=docs-%) ## build the API reference of each library into .build/docs, with warnings as errors
 
 .PHONY: $(LIBRARIES:%=docs-%)
-$(LIBRARIES:%=docs-%): docs-%: setup
-	MOAI_FLOW_DOCS=1 swift package --scratch-path .build-docs generate-documentation --target $* --warnings-as-errors
+$(LIBRARIES:%=docs-%): docs-%: build
+	@Tools/symbol-graphs .build/docs/symbols/$* $* -emit-extension-block-symbols -skip-inherited-docs \
+	  -experimental-allowed-reexported-modules=MoaiMerge
+	$(DOCC) convert Sources/$*/$*.docc --additional-symbol-graph-dir .build/docs/symbols/$* \
+	  --output-path .build/docs/$*.doccarchive --warnings-as-errors
 
 .PHONY: clean
 clean: ## remove everything that was built

@@ -240,8 +240,3 @@ if Context.environment["MOAI_FLOW_CORE"] != nil {
   package.products.removeAll { !core.contains($0.name) }
   package.dependencies = [collections]
 }
-
-// For `make docs` alone: every build would build it, too, and whoever depends on this package would fetch it.
-if Context.environment["MOAI_FLOW_DOCS"] != nil {
-  package.dependencies.append(.package(url: "https://github.com/swiftlang/swift-docc-plugin", from: "1.5.0"))
-}
