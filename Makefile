@@ -271,6 +271,8 @@ bench: setup ## run the benchmarks of docs/Performance.md, or only SUITE=journal
 .PHONY: sanitize
 # In this build, each module's Sanitizer/Mutex.swift exports MoaiFlow, so the compiler reports some imports as unused.
 sanitize: export MOAI_FLOW_ALLOW_WARNINGS = 1
+# Sanitized tests are slow. If many run at once, some wait for a thread until they time out.
+sanitize: export SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH ?= 4
 sanitize: setup test-tools ## run the Swift tests under the thread sanitizer
 	@Tools/build --build-tests --sanitize=thread -Xswiftc -DTHREAD_SANITIZER -debug-info-format dwarf --scratch-path .build-tsan
 	@rm -f .build-tsan/race.*
