@@ -54,6 +54,19 @@ import Testing
     #expect(try await doc.value == stale)
   }
 
+  @Test("§4.15 an unchanged write's revision cannot revert another task of the same agent", arguments: Loss.allCases)
+  func concurrentTasks(loss: Loss) async throws {
+    var doc = try await DocumentBench(Self.first)
+    try await doc.ann.merge("doc", changing(Self.first, "docs", to: "written"), base: doc.first)
+    let revision = try await write(.unchangedMerge, to: doc)
+    if loss == .history { try await doc.swarm.trimHistory() }
+    if loss != .nothing { try await doc.restart() }
+    let stale = changing(Self.first, "status", to: "done")
+    let refused = try await refusedMerge { try await doc.ann.merge("doc", stale, base: .revision(revision)) }
+    #expect(refused.conflicts.allSatisfy { $0.reason == .ambiguousBase })
+    #expect(try await doc.value == changing(Self.first, "docs", to: "written"))
+  }
+
   @Test("§4.15 edits from an ambiguous revision return a base that is just as ambiguous")
   func tokenOfEdits() async throws {
     var doc = try await bench()

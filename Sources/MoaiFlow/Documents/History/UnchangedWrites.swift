@@ -2,7 +2,7 @@ import MoaiCRDT
 
 /// The writes that changed nothing, and whose authors may not have seen the key's value (rule §4.15).
 ///
-/// The response to such a write has the key's revision, which names another agent's entry. Only this table shows that
+/// The response to such a write has the key's revision, which names an earlier entry. Only this table shows that
 /// the revision is ambiguous for the write's author. Applying an entry never reads the table.
 struct UnchangedWrites: Sendable {
   struct Write: Sendable, Hashable {
@@ -57,14 +57,22 @@ extension SwarmState {
       guard let slot = state.liveSlot(of: write.key) else { continue }
       let header = state.keys[slot].record.header
       let keyRevision = state.keys[slot].revision
-      // If the author made the key's last change, that entry already tells what the author has seen.
-      guard agents[header.agent] != entry.author, !write.provesSight(of: header.type, at: keyRevision) else { continue }
+      // If the author made the key's last change, that entry tells what the author has seen. However, a concurrent
+      // task of the same agent can hold another value.
+      guard agents[header.agent] != entry.author || write.sentOtherValue else { continue }
+      guard !write.provesSight(of: header.type, at: keyRevision) else { continue }
       unchangedWrites.insert(.init(author: entry.author, keyRevision: keyRevision, entry: revision), of: write.key)
     }
   }
 }
 
 extension KeyWrite {
+  /// Whether this document write sent a whole value that differs from the stored result.
+  fileprivate var sentOtherValue: Bool {
+    guard case .patch(let write) = change, let sent = write.sent else { return false }
+    return sent.scope == nil && sent.recipe != nil
+  }
+
   /// Whether the author of a write that changed nothing knows the whole value. Counters and sets are never documents.
   fileprivate func provesSight(of type: CRDTType, at keyRevision: Revision) -> Bool {
     switch change {
