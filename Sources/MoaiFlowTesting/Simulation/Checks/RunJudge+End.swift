@@ -124,8 +124,10 @@ extension RunJudge {
 }
 
 extension Swarm {
-  /// Every task, and who has which messages, dead ones too.
-  func readWork() async throws -> (tasks: [TaskStatus], mail: [AgentID: Set<MessageID>]) {
+  /// Every task, and each agent's messages, including dead ones.
+  ///
+  /// - Parameter authors: the agents that sent a command. Visitors among them can have received a broadcast.
+  func readWork(authors: [AgentID]) async throws -> (tasks: [TaskStatus], mail: [AgentID: Set<MessageID>]) {
     var all: [TaskStatus] = []
     var after: TaskID?
     repeat {
@@ -134,7 +136,8 @@ extension Swarm {
       after = page.next
     } while after != nil
     var mail: [AgentID: Set<MessageID>] = [:]
-    for name in Workload.workers + Workload.voters + [Workload.steady] {
+    let visitors = Set(authors.map(\.description)).filter { $0.hasPrefix("visitor-") }.sorted()
+    for name in Workload.workers + Workload.voters + [Workload.steady] + visitors {
       let queue = try await join(as: name).messages
       for dead in [false, true] {
         var after: MessageID?

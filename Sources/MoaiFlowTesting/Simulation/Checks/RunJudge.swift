@@ -77,7 +77,7 @@ struct RunJudge {
     let reopened = try await swarm.readAll()
     let reopenedReplicas = try await swarm.replicas()
     let rehearsals = try await RunJudge.rehearse(in: swarm, seed: seen.digest.finalize())
-    let (tasks, mail) = try await swarm.readWork()
+    let (tasks, mail) = try await swarm.readWork(authors: seen.commands.values.map(\.request.author))
     let proposals = try await swarm.proposals.list(limit: 1_000).proposals
     try await swarm.close()
     eras = world.disk.history
