@@ -67,6 +67,19 @@ import Testing
     #expect(try await doc.value == changing(Self.first, "docs", to: "written"))
   }
 
+  @Test("§4.15 an agent's later write does not prove what it had seen at an earlier revision")
+  func laterWrite() async throws {
+    let doc = try await bench()
+    let revision = try await write(.put, to: doc)
+    let current = try #require(try await doc.value)
+    let reviewed = changing(current, "log", to: ["first", "start", "from ben"])
+    try await doc.ann.merge("doc", reviewed, base: .value(current))
+    let stale = changing(Self.first, "status", to: "done")
+    let refused = try await refusedMerge { try await doc.ann.merge("doc", stale, base: .revision(revision)) }
+    #expect(refused.conflicts.allSatisfy { $0.reason == .ambiguousBase })
+    #expect(try await doc.value == reviewed)
+  }
+
   @Test("§4.15 edits from an ambiguous revision return a base that is just as ambiguous")
   func tokenOfEdits() async throws {
     var doc = try await bench()
@@ -109,6 +122,17 @@ import Testing
     let last = try await doc.ann.put(1, field: "c", in: "own")
     try await doc.ann.merge("own", ["b": [2]], base: .revision(last.revision))
     #expect(try await doc.swarm.value("own") == ["b": [2]])
+  }
+
+  @Test("§4.15 that revision stays exact after later writes of the same fields", arguments: ["a", "b"])
+  func onlyWriterUntilBase(field: String) async throws {
+    let doc = try await DocumentBench(1)
+    try await doc.ann.put([1, 2], field: "a", in: "own")
+    try await doc.ann.put([1, 2], field: "b", in: "own")
+    let base = DocumentBase.revision(try await doc.ann.put(1, field: "c", in: "own").revision)
+    try await doc.ann.edit("own", [.append(3, to: "/\(field)")], base: base)
+    try await doc.ann.merge("own", ["a": [2], "b": [2], "c": 1], base: base)
+    #expect(try await doc.swarm.value("own")?[path: DocumentPath(segments: [UTF8String(field)])] == [2, 3])
   }
 
   @Test("§4.15 if too many writes changed nothing, the oldest of them stays ambiguous")

@@ -56,7 +56,7 @@ extension DocumentVersions {
       break
     }
     guard !operations.isEmpty else { return start ?? .null }
-    if start == nil { start = try await ownFields(in: value, of: author) }
+    if start == nil { start = try await ownFields(in: value, at: revision, of: author) }
     return StateValue.applying(operations, to: start) ?? .null
   }
 
@@ -96,23 +96,42 @@ extension DocumentVersions {
     }
   }
 
-  /// The map with null for each field that the author may not have seen.
-  private func ownFields(in value: StateValue, of author: AgentID) async throws(SwarmError) -> StateValue {
+  /// The map at a revision, with null for each field that the author may not have seen by then.
+  private func ownFields(in value: StateValue, at revision: Revision, of author: AgentID) async throws(SwarmError)
+    -> StateValue
+  {
     guard let object = value.objectValue, let record = snapshot.record else { return .null }
-    let writes = object.fields.map { record.writes(of: .field($0.name)).shown(snapshot.agents) }
-    let own = Set(writes.compactMap { $0.flatMap { snapshot.agents[$0.agent] == author ? $0.entered : nil } })
+    let createdAt = record.header.createdAt
+    let earlierChanges = Dictionary(
+      record.recent.changes.lazy.filter { $0.revision <= revision }.map { ($0.part, $0.revision) },
+      uniquingKeysWith: max)
+    // For each field, its last change up to the revision, or `.max` if the key no longer remembers that.
+    var entries: [Revision] = []
+    var own: Set<Revision> = []
+    var overwritten: Set<Revision> = []
+    for field in object.fields {
+      if let written = record.writes(of: .field(field.name)).shown(snapshot.agents), written.entered <= revision {
+        entries.append(written.entered)
+        if snapshot.agents[written.agent] == author { own.insert(written.entered) }
+      } else {
+        let entry = earlierChanges[.field(field.name)] ?? (record.recent.reach == createdAt ? createdAt : .max)
+        entries.append(entry)
+        if entry <= revision { overwritten.insert(entry) }
+      }
+    }
     var plainWrites: Set<Revision> = []
-    var seenUpTo = own.contains(record.header.createdAt) ? record.header.createdAt : 0
-    for entry in own.sorted(by: >).prefix(DocumentVersions.fieldSearchLimit) where entry > seenUpTo {
-      switch try await link(at: entry)?.change {
-      case .plain?: plainWrites.insert(entry)
-      case .patch(let write)? where write.sentStoredValue: seenUpTo = entry
+    var seenUpTo = own.contains(createdAt) ? createdAt : 0
+    for entry in own.union(overwritten).sorted(by: >).prefix(DocumentVersions.fieldSearchLimit) where entry > seenUpTo {
+      guard let link = try await link(at: entry), link.author == author else { continue }
+      switch link.change {
+      case _ where entry == createdAt: seenUpTo = entry
+      case .plain: plainWrites.insert(entry)
+      case .patch(let write) where write.sentStoredValue: seenUpTo = entry
       default: break
       }
     }
-    let fields = zip(object.fields, writes).map { field, written in
-      let isSeen = written.map { $0.entered <= seenUpTo || plainWrites.contains($0.entered) } ?? false
-      return isSeen ? field : StateObject.Field(field.name, .null)
+    let fields = zip(object.fields, entries).map { field, entry in
+      entry <= seenUpTo || plainWrites.contains(entry) ? field : StateObject.Field(field.name, .null)
     }
     return .object(StateObject(ascending: fields))
   }
