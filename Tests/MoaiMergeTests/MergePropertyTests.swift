@@ -137,6 +137,14 @@ import Testing
     }
   }
 
+  @Test("§3.12 two sides cannot move an item to different places in a fenced block")
+  func movedIntoFence() {
+    let outcome = DocumentMerge().merge(
+      base: "- make check\n```\none\ntwo\n```\n", stored: "```\none\n- make check\ntwo\n```\n",
+      written: "```\none\ntwo\n- make check\n```\n")
+    #expect(outcome.conflicts.map(\.reason) == [.moved])
+  }
+
   @Test("§3.10 the same change twice keeps a space at the end of the text")
   func finalSpace() {
     #expect(DocumentMerge().merge(base: "b \na", stored: "a\nb ", written: "a\nb ").value == "a\nb ")

@@ -43,7 +43,10 @@ extension PartCensus {
     }
     guard !old.isEmpty else { return }
     let new = newParts(in: side).filter { part in
-      kinds.contains(self[side].parts[part].kind) && count(identity(of: part, in: side), in: side.other) == 0
+      let own = identity(of: part, in: side)
+      // The same conversion on both sides matters only if the result has it twice.
+      return kinds.contains(self[side].parts[part].kind)
+        && (count(own, in: side.other) == 0 || count(own, in: .result) > count(own, in: side))
     }
     guard !new.isEmpty, Set(old.map { self[.base].parts[$0].kind } + new.map { self[side].parts[$0].kind }).count > 1
     else { return }
