@@ -29,7 +29,7 @@ extension TextCheck {
     census[version].parts[census.first(identity, in: version) ?? 0]
   }
 
-  private func isRewritten(_ identity: Int, in version: Version) -> Bool {
+  func isRewritten(_ identity: Int, in version: Version) -> Bool {
     census.first(identity, in: version).map(census.rewrittenParts[version.rawValue].contains) ?? false
   }
 

@@ -43,16 +43,19 @@ struct TextCheck {
   /// How often each line occurs in the base. It is counted when it is first needed.
   var baseTextCounts: [Digest: Int]?
 
-  /// - Parameter settled: for the base, both sides and the result, the lines that a settlement decides.
+  /// - Parameters:
+  ///   - settled: for the base, both sides and the result, the lines that a settlement decides.
+  ///   - winner: the side that has won every conflict, if there is one.
   static func verdict(
-    on result: Outline, of versions: Sides<Outline>, settled: [[Range<Int>]] = [], words: OutlineWords,
-    options: TextOptions
+    on result: Outline, of versions: Sides<Outline>, settled: [[Range<Int>]] = [], winner: MergeConflict.Side? = nil,
+    words: OutlineWords, options: TextOptions
   ) -> Verdict {
     var check = TextCheck(census: PartCensus(versions, result: result), words: words, options: options)
     guard check.census.findRewrites(using: words) else { return .tooComplex }
     for (version, ranges) in zip(Version.allCases, settled) { check.noteSettled(ranges, in: version) }
     check.checkForm()
     check.checkIdentities()
+    if let winner { check.checkSettledParts(wonBy: winner == .stored ? .stored : .written) }
     check.checkOrder()
     check.checkAdditions()
     check.findMixedBlocks()
@@ -65,8 +68,11 @@ struct TextCheck {
 
   mutating func refuse(_ law: Violation.Law, _ reason: MergeConflict.Reason, _ identities: [Int]) {
     // A settlement may give up a change, but it must not leave a malformed text.
-    guard law == .form || !identities.contains(where: settled.contains), involved.count <= TextCheck.violationLimit
-    else { return }
+    if law == .form || !identities.contains(where: settled.contains) { record(law, reason, identities) }
+  }
+
+  private mutating func record(_ law: Violation.Law, _ reason: MergeConflict.Reason, _ identities: [Int]) {
+    guard involved.count <= TextCheck.violationLimit else { return }
     verdict.violations.append(Violation(law: law, reason: reason))
     involved.append(identities)
   }
@@ -98,6 +104,23 @@ struct TextCheck {
         }
         part += 1
       }
+    }
+  }
+
+  /// Checks that settling the conflicts does not lose an old line, double it, or undo the winner's removal of it.
+  ///
+  /// Each of these can happen if a conflict covers only one end of a move.
+  private mutating func checkSettledParts(wonBy winner: Version) {
+    for identity in settled.sorted() {
+      guard let old = census.only(identity, in: .base), census.isUnique(old), !census.isIdentifiedByContent(old),
+        census[.base].parts[old].hasWord, Version.sides.allSatisfy({ census.count(identity, in: $0) <= 1 })
+      else { continue }
+      let found = census.count(identity, in: .result)
+      // The census may not recognize a reworded line in every version.
+      let isExact = !Version.allCases.contains { isRewritten(identity, in: $0) }
+      let isLost = found == 0 && Version.sides.allSatisfy { census.count(identity, in: $0) == 1 }
+      let isRestored = found > census.count(identity, in: winner)
+      if found > 1 || isExact && (isLost || isRestored) { record(.identity, .moved, [identity]) }
     }
   }
 

@@ -21,7 +21,11 @@ struct ListChanges {
   struct Item: Hashable {
     let list: [Step]
     let value: StateValue
-    let id: StateValue?
+    let idField: UTF8String
+
+    var id: StateValue? { value.objectValue?[idField] }
+
+    func with(_ value: StateValue) -> Item { Item(list: list, value: value, idField: idField) }
   }
 
   /// Each level of items without IDs hashes the items inside it again, so this bounds the cost.
@@ -73,7 +77,7 @@ struct ListChanges {
     siblings += old
     guard let oldIDs = old.itemIDs(in: field), let newIDs = new.itemIDs(in: field) else {
       let growth = new.growth(since: old)
-      let item = { (value: StateValue) in Item(list: list, value: value, id: value.objectValue?[field]) }
+      let item = { (value: StateValue) in Item(list: list, value: value, idField: field) }
       let gone = old.filter { $0.isRecognizable && growth[$0] ?? 0 < 0 }
       let arrived = new.filter { $0.isRecognizable && growth[$0] ?? 0 > 0 }
       removed += gone.map(item)
@@ -83,7 +87,7 @@ struct ListChanges {
     }
     var rest = Dictionary(uniqueKeysWithValues: zip(newIDs, new))
     for (index, id) in oldIDs.enumerated() {
-      let item = Item(list: list, value: old[index], id: id)
+      let item = Item(list: list, value: old[index], idField: field)
       guard let kept = rest.removeValue(forKey: id) else {
         removed.append(item)
         continue
@@ -93,7 +97,7 @@ struct ListChanges {
       compare(item.value, kept, at: .item(field: field, id: id), named: ListSelector.segment(of: kept, at: index))
     }
     for (id, value) in zip(newIDs, new) where rest[id] != nil {
-      added.append(Item(list: list, value: value, id: id))
+      added.append(Item(list: list, value: value, idField: field))
       compare(.none, value, at: .item(field: field, id: id), named: ListSelector.segment(of: value, at: 0))
     }
   }
@@ -116,6 +120,11 @@ struct ListChanges {
 
   /// The cost of searching these changes for moves.
   var cost: Int { MergeBudget.Cost.item * (removed.count + added.count + edited.count) }
+
+  var mayMoveBetweenLists: Bool {
+    guard let first = removed.first, !added.isEmpty else { return false }
+    return [removed, added].joined().contains { $0.list != first.list }
+  }
 
   /// For some removed items, the added item that is equal to it or is its likeness.
   func destinations(of wanted: Set<Item>) -> [Item: (item: Item, strength: Likeness.Strength)] {
@@ -155,12 +164,29 @@ extension StateValue {
 
   /// The value with an item of a list replaced or, for nil, removed. Nil if it has no such item.
   func replacing(_ old: StateValue, with new: StateValue?, at steps: ArraySlice<ListChanges.Step>) -> StateValue? {
-    guard let step = steps.first else {
-      guard var items = arrayValue, let index = items.lastIndex(of: old) else { return .none }
-      items.replaceSubrange(index...index, with: new.map { [$0] } ?? [])
-      return .array(items)
-    }
-    guard let found = resolve(step), let part = self[step: found]?.replacing(old, with: new, at: steps.dropFirst())
+    guard var items = list(at: Array(steps))?.items, let index = items.lastIndex(of: old) else { return .none }
+    items.replaceSubrange(index...index, with: new.map { [$0] } ?? [])
+    return replacingList(at: steps, with: items)
+  }
+
+  /// The value with an item in its list, not doubled. A missing item goes after those that precede it in `version`.
+  ///
+  /// Returns nil if the list is gone, or if another item there has the same ID.
+  func keeping(_ item: ListChanges.Item, asIn version: StateValue?) -> StateValue? {
+    guard var items = list(at: item.list)?.items else { return .none }
+    let own = version?.list(at: item.list)?.items ?? []
+    let count = items.count { $0 == item.value }
+    if count > own.count(where: { $0 == item.value }) { return replacing(item.value, with: .none, at: item.list[...]) }
+    guard count == 0 else { return self }
+    guard item.id == nil || !items.contains(where: { $0.objectValue?[item.idField] == item.id }) else { return .none }
+    let earlier = Set(own.prefix { $0 != item.value })
+    items.insert(item.value, at: items.lastIndex(where: earlier.contains).map { $0 + 1 } ?? 0)
+    return replacingList(at: item.list[...], with: items)
+  }
+
+  private func replacingList(at steps: ArraySlice<ListChanges.Step>, with list: [StateValue]) -> StateValue? {
+    guard let step = steps.first else { return .array(list) }
+    guard let found = resolve(step), let part = self[step: found]?.replacingList(at: steps.dropFirst(), with: list)
     else { return .none }
     if case .field(let name) = found { return objectValue.map { .object($0.setting(name, to: part)) } }
     guard case .index(let index) = found, var items = arrayValue else { return .none }

@@ -19,22 +19,36 @@ extension Merger {
     let check = ListCheck(
       lists, keyField: countsRepeats && rule == nil ? nil : rule.itemField, changed: sequence.changedRange)
     hasSharedRemoval = hasSharedRemoval || check.hasSharedRemoval
-    if !sequence.hasConflict, case let merged = sequence.result(choosing: { _ in .stored }), check.accepts(merged) {
-      noteDuplicates(of: sequence)
+    if !sequence.hasConflict, case let merged = sequence.result(), check.accepts(merged) {
+      noteDuplicates(of: sequence.steps)
       return merged
     }
     if let merged = mergeByLikeness(lists, check: check) { return merged }
-    guard sequence.hasConflict, check.keepsKeysUnique(sequence.result { _ in .stored }),
-      check.keepsKeysUnique(sequence.result { _ in .written })
-    else { return refuse(lists, .changed) }
-    noteDuplicates(of: sequence)
-    return sequence.result { step in
-      let parts = lists.map(with: step.ranges) { Array($0[$1]) }
-      decidedItems.formUnion(parts.base)
-      return conflict(
-        step.conflict ?? .changed, .array(parts.base), .array(parts.stored), .array(parts.written),
-        at: .items(step.ranges.stored))
+    return settleConflicts(of: sequence, check: check) ?? refuse(lists, .changed)
+  }
+
+  /// Reports each group of steps as one conflict. Returns nil if there is none, or if a winner could repeat a key.
+  private mutating func settleConflicts(of sequence: SequenceMerge<StateValue>, check: ListCheck) -> [StateValue]? {
+    guard sequence.hasConflict else { return nil }
+    let groups = ConflictGroups(sequence) { _ in true }
+    for side in MergeConflict.Side.allCases {
+      guard check.keepsKeysUnique(sequence.result { groups[$0] == nil ? nil : side }) else { return nil }
     }
+    let steps = sequence.steps
+    let members = Dictionary(grouping: steps.indices) { groups[$0]?.first }.mapValues { $0.map { steps[$0] } }
+    noteDuplicates(of: members[nil] ?? [])
+    var winners: [Int: MergeConflict.Side] = [:]
+    for index in steps.indices {
+      guard let group = groups[index], let own = members[index] else { continue }
+      var parts = Sides<[StateValue]>(repeating: [])
+      for step in own { parts.append(sequence.sides.map(with: step.ranges) { $0[$1] }) }
+      decidedItems.formUnion(parts.base)
+      // The position identifies the other author, so it must be one that the stored side has changed.
+      let place = own.first { $0.conflict != nil } ?? steps[index]
+      winners[index] = conflict(
+        group.reason, .array(parts.base), .array(parts.stored), .array(parts.written), at: .items(place.ranges.stored))
+    }
+    return sequence.result { groups[$0].flatMap { winners[$0.first] } }
   }
 
   /// Whether the items have keys, but a version repeats one. Their positions would not show which item is which.
@@ -59,8 +73,8 @@ extension Merger {
     return lists[conflict(reason, .array(parts.base), .array(parts.stored), .array(parts.written), at: span)]
   }
 
-  private mutating func noteDuplicates(of sequence: SequenceMerge<StateValue>) {
-    for step in sequence.steps {
+  private mutating func noteDuplicates(of steps: [SequenceMerge<StateValue>.Step]) {
+    for step in steps {
       if let range = step.duplicate { noteDuplicate(at: .items(range), isNumber: step.isNumber) }
     }
   }

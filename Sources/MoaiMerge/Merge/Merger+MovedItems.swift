@@ -5,22 +5,33 @@ extension Merger {
   /// The most moved items that one merge follows or reports singly. Each costs a copy of its list.
   private static let movedItemLimit = 100
 
-  /// Merges, and reports each item that would return after its removal, or be in two places.
+  /// Merges, and reports each item that would return after its removal, or be in two places or in none.
   mutating func mergeAndCheckMoves(_ versions: Sides<StateValue?>) -> StateValue? {
+    let known = (conflicts: conflicts.count, dropped: dropped.count)
     var value = mergeParts(versions.base, versions.stored, versions.written)
     let settled = exchange(&decidedItems, with: [])
-    guard exchange(&hasSharedRemoval, with: false) else { return value }
+    let found = (conflicts[known.conflicts...] + dropped[known.dropped...]).map(\.item)
+    guard exchange(&hasSharedRemoval, with: false) || !found.isEmpty else { return value }
     guard
       let violations = MoveCheck.violations(
-        in: value, of: versions, rules: rules, at: path, settled: settled, budget: budget),
+        in: value, of: versions, rules: rules, at: path, settled: settled, conflicts: found, budget: budget),
       violations.count <= Merger.movedItemLimit
     else { return versions[conflict(.tooComplex, versions.base, versions.stored, versions.written)] }
     for violation in violations {
+      // Both sides made this move, so there is nothing to decide.
+      if violation.isDisputed, let item = violation.destinations.stored, item == violation.destinations.written {
+        value = value?.keeping(item, asIn: versions.stored) ?? value
+        continue
+      }
       let source = versions.stored?.list(at: violation.item.list) ?? versions.base?.list(at: violation.item.list)
       let place = violation.destinations.stored.flatMap { versions.stored?.list(at: $0.list) }
       let items = violation.destinations.map { StateValue.array($0.map { [$0.value] } ?? []) }
       let winner = below(source?.path ?? [], place?.position ?? source?.position ?? []) {
         $0.conflict(.moved, items.base, items.stored, items.written)
+      }
+      if violation.isDisputed, let kept = violation.destinations[winner] {
+        guard let restored = value?.keeping(kept, asIn: versions[winner]) else { continue }
+        value = restored
       }
       guard let lost = violation.destinations[winner.other] else { continue }
       value = value?.replacing(lost.value, with: .none, at: lost.list[...]) ?? value
@@ -61,7 +72,7 @@ extension Merger {
         else { continue }
         carried[mover] = first
         carried[mover.other] = second
-        if item.id == nil { guesses.append(.init(list: moved.list, value: merged, id: nil)) }
+        if item.id == nil { guesses.append(moved.with(merged)) }
         room -= 1
       }
     }

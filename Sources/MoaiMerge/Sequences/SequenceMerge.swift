@@ -59,14 +59,14 @@ struct SequenceMerge<Element: Hashable> {
 
   var hasConflict: Bool { steps.contains { $0.conflict != nil } }
 
-  /// - Parameter choose: returns the side that wins a step with a conflict.
-  func result(choosing choose: (Step) -> MergeConflict.Side) -> [Element] {
+  /// - Parameter choose: for the index of a step, returns the side that wins it, or nil if the step merges.
+  func result(choosing choose: (Int) -> MergeConflict.Side? = { _ in nil }) -> [Element] {
     var result: [Element] = []
     result.reserveCapacity(max(sides.stored.count, sides.written.count))
     var done = 0
-    for step in steps {
+    for (index, step) in steps.enumerated() {
       result += sides.base[done..<step.ranges.base.lowerBound]
-      result += step.conflict != nil && choose(step) == .written ? sides.written[step.ranges.written] : step.elements
+      result += choose(index).map { sides[$0][step.ranges[$0]] } ?? step.elements
       done = step.ranges.base.upperBound
     }
     result += sides.base[done...]

@@ -110,8 +110,25 @@ final class TextMerge {
     }
     if isLawful { return }
     widen(byLines, covering: (first ?? check(draft)).violations)
-    if let byOutline, byOutline.disputedBytes < draft.disputedBytes, check(byOutline).violations.isEmpty {
+    if let byOutline, byOutline.disputedBytes < draft.disputedBytes, !splitsMove(byOutline),
+      check(byOutline).violations.isEmpty
+    {
       draft = byOutline
+    }
+  }
+
+  /// Whether a conflict holds a unique line that a side has outside that conflict.
+  ///
+  /// ``ConflictGroups`` prevents this in a merge by lines. The check can miss it, because it gives all conflicts one
+  /// winner, and does not follow a line into a fenced block.
+  private func splitsMove(_ draft: Draft) -> Bool {
+    let counts = lines.map { Dictionary($0.lazy.map { ($0, 1) }, uniquingKeysWith: +) }
+    return draft.conflictTexts.contains { texts in
+      let held = texts.map { Set(table.lines(of: $0)) }
+      return held.all.joined().contains { line in
+        counts.base[line] == 1 && table.hasWord(line)
+          && MergeConflict.Side.allCases.contains { counts[$0][line] == 1 && !held[$0].contains(line) }
+      }
     }
   }
 
@@ -153,14 +170,15 @@ final class TextMerge {
     var verdict = TextCheck.Verdict()
     for side in MergeConflict.Side.allCases.prefix(draft.conflicts.isEmpty ? 1 : 2) where verdict.violations.isEmpty {
       guard spend(checks: 1) else { return .tooComplex }
-      verdict = check(draft.render { $1[side] }, of: draft, words: words)
+      verdict = check(draft.render { $1[side] }, of: draft, winner: side, words: words)
     }
     return verdict
   }
 
-  private func check(_ rendered: (text: [UInt8], settled: [Range<Int>]), of draft: Draft, words: OutlineWords)
-    -> TextCheck.Verdict
-  {
+  private func check(
+    _ rendered: (text: [UInt8], settled: [Range<Int>]), of draft: Draft, winner: MergeConflict.Side? = nil,
+    words: OutlineWords
+  ) -> TextCheck.Verdict {
     let merged = table.lines(of: rendered.text)
     var settled: [[Range<Int>]] = []
     if !rendered.settled.isEmpty {
@@ -173,7 +191,7 @@ final class TextMerge {
     }
     let versions = outlines
     return TextCheck.verdict(
-      on: reader.outline(of: merged), of: versions, settled: settled, words: words, options: options)
+      on: reader.outline(of: merged), of: versions, settled: settled, winner: winner, words: words, options: options)
   }
 }
 

@@ -1,10 +1,10 @@
 import MoaiCRDT
 
-/// Groups the steps of a merge by lines into conflicts, each of which a settlement decides as a whole.
+/// Groups the steps of a merge by position into conflicts, each of which a settlement decides as a whole.
 ///
 /// The steps at the lines of one violation form a group. So do the two ends of a move, because deciding only one end
-/// would lose or double the line.
-struct ConflictGroups {
+/// would lose or double the element.
+struct ConflictGroups<Element: Hashable> {
   struct Group {
     /// The group's first step.
     let first: Int
@@ -13,13 +13,13 @@ struct ConflictGroups {
     let isOneStep: Bool
   }
 
-  private let sequence: SequenceMerge<Int>
+  private let sequence: SequenceMerge<Element>
   /// For each step, an earlier step of its group, or itself.
   private var links: [Int]
   private var reasons: [MergeConflict.Reason?]
   private var isJoined: [Bool]
 
-  init(_ sequence: SequenceMerge<Int>, violations: [Violation], isDistinctive: (Int) -> Bool) {
+  init(_ sequence: SequenceMerge<Element>, violations: [Violation] = [], isDistinctive: (Element) -> Bool) {
     self.sequence = sequence
     links = Array(sequence.steps.indices)
     reasons = sequence.steps.map(\.conflict)
@@ -63,25 +63,25 @@ struct ConflictGroups {
     return sequence.sides.base[ranges.base] != sequence.sides[side][ranges[side]]
   }
 
-  private mutating func joinMoves(_ isDistinctive: (Int) -> Bool) {
+  private mutating func joinMoves(_ isDistinctive: (Element) -> Bool) {
     let sides = sequence.sides
     for side in MergeConflict.Side.allCases {
-      var sources: [Int: Int] = [:]
+      var sources: [Element: Int] = [:]
       for (index, step) in sequence.steps.enumerated() {
-        for line in sides.base[step.ranges.base] { sources[line] = index }
+        for element in sides.base[step.ranges.base] { sources[element] = index }
       }
-      var moves: [(line: Int, source: Int, target: Int)] = []
-      var counts: [Int: Int] = [:]
+      var moves: [(element: Element, source: Int, target: Int)] = []
+      var counts: [Element: Int] = [:]
       for (index, step) in sequence.steps.enumerated() {
-        for line in sides[side][step.ranges[side]] {
-          guard let source = sources[line], source != index, isDistinctive(line) else { continue }
-          moves.append((line, source, index))
-          counts[line] = 0
+        for element in sides[side][step.ranges[side]] {
+          guard let source = sources[element], source != index, isDistinctive(element) else { continue }
+          moves.append((element, source, index))
+          counts[element] = 0
         }
       }
       guard !moves.isEmpty else { continue }
-      for line in sides.base + sides[side] { counts[line]? += 1 }
-      for move in moves where counts[move.line] == 2 { join(move.source, move.target) }
+      for element in sides.base + sides[side] { counts[element]? += 1 }
+      for move in moves where counts[move.element] == 2 { join(move.source, move.target) }
     }
   }
 

@@ -1,0 +1,111 @@
+import MoaiCRDT
+import MoaiFlowTesting
+import Testing
+
+@testable import MoaiMerge
+
+@Suite struct SettledMergeTests {
+  @Test(
+    "§3.12 a section that lost its heading appears once, whichever side wins", arguments: ["", "first line here\n"])
+  func replacedHeading(body: String) {
+    func text(_ heading: String, _ line: String) -> StateValue {
+      StateValue("top\n\(heading)\n\(body)\(line)\n\n# B\nsecond line here\n")
+    }
+    let results = MergeConflict.Side.allCases.map { side in
+      DocumentMerge(prefer: side)
+        .merge(base: text("# A", "old"), stored: text("# A", "new"), written: text("Intro", "old")).value
+    }
+    #expect(results == [text("# A", "new"), text("Intro", "old")])
+  }
+
+  @Test("§3.12 a list keeps an item whose move has lost a conflict")
+  func movedItem() {
+    let outcome = DocumentMerge(prefer: .stored)
+      .merge(base: ["a", "b", "c", "d", "e"], stored: ["a", "b", "c", "x", "e"], written: ["b", "c", "a", "e", "f"])
+    #expect(outcome.value == ["a", "b", "c", "x", "e", "f"])
+  }
+
+  @Test("§3.12 a card that one side moved and both changed is in the winner's list only")
+  func movedCard() {
+    func card(_ owner: StateValue) -> StateValue { ["id": 7, "title": "Fix the login page", "owner": owner] }
+    let versions = Sides<StateValue>(
+      base: ["open": [card(.null)], "done": []], stored: ["open": [], "done": [card("ann")]],
+      written: ["open": [card("ben")], "done": []])
+    for side in MergeConflict.Side.allCases {
+      let merge = DocumentMerge(prefer: side)
+      #expect(
+        merge.merge(base: versions.base, stored: versions.stored, written: versions.written).value == versions[side])
+    }
+  }
+
+  enum Shape: CaseIterable {
+    case text, list, keyedList, twoLists, twoKeyedLists
+
+    func value(of lines: [String]) -> StateValue {
+      func list(_ lines: ArraySlice<String>) -> StateValue {
+        guard self == .keyedList || self == .twoKeyedLists else { return .array(lines.map { StateValue($0) }) }
+        return .array(lines.filter { $0.contains("@") }.map { ["id": StateValue($0)] })
+      }
+      let split = lines.firstIndex(of: "\n") ?? lines.count
+      return switch self {
+      case .text: StateValue(lines.joined())
+      case .list, .keyedList: list(lines[...])
+      case .twoLists, .twoKeyedLists: ["open": list(lines[..<split]), "done": list(lines[split...])]
+      }
+    }
+  }
+
+  /// Three versions of some lines. Except for blank lines and fences, each has a marker that occurs nowhere else.
+  private static func versions(_ workload: inout DocumentWorkload) -> Sides<[String]> {
+    func line() -> String {
+      let prefix = ["", "", "", "", "# ", "## ", "- ", "- ", "  - "][workload.random.below(9)]
+      return switch workload.random.below(18) {
+      case 0..<3: "\n"
+      case 3: "```\n"
+      default: prefix + workload.marker() + "\n"
+      }
+    }
+    let base = (0..<4 + workload.random.below(10)).map { _ in line() }
+    func edited() -> [String] {
+      var lines = base
+      for _ in 0...workload.random.below(3) {
+        let index = workload.random.below(lines.count)
+        switch workload.random.below(4) {
+        case 0: lines.insert(line(), at: index)
+        case 1: lines.remove(at: index)
+        case 2: lines[index] = line()
+        default: lines.insert(lines.remove(at: index), at: workload.random.below(lines.count + 1))
+        }
+      }
+      return lines
+    }
+    return Sides(base: base, stored: edited(), written: edited())
+  }
+
+  @Test("§3.12 a settlement doubles nothing, and gives up only what its conflicts show", arguments: Shape.allCases)
+  func anyChoices(shape: Shape) {
+    var settled = 0
+    for seed in sample(1...3_000) {
+      var workload = DocumentWorkload(random: SplitMix64(seed: UInt64(seed)))
+      let values = Self.versions(&workload).map(shape.value)
+      var shown: Set<String> = []
+      var merger = Merger(sameChange: .standard) { conflict in
+        shown.formUnion([conflict.stored, conflict.written].flatMap(DocumentWorkload.markers))
+        return MergeConflict.Side.allCases[workload.random.below(2)]
+      }
+      merger.format = seed.isMultiple(of: 2) ? .markdown : .text
+      let merged = merger.merge(values.base, values.stored, values.written)
+      let found = DocumentWorkload.markers(in: merged)
+      let markers = values.map { Set(DocumentWorkload.markers(in: $0)) }
+      let kept = markers.stored.intersection(markers.written)
+      let expected = kept.union(markers.stored.union(markers.written).subtracting(markers.base))
+      let isUnique = found.count == Set(found).count
+      let isComplete = kept.isSubset(of: found)
+      let isShown = expected.symmetricDifference(found).isSubset(of: shown)
+      #expect(
+        [isUnique, isComplete, isShown] == [true, true, true], "seed \(seed): \(values.all) gave \(merged ?? .null)")
+      if !merger.dropped.isEmpty { settled += 1 }
+    }
+    #expect(settled > 0)
+  }
+}
