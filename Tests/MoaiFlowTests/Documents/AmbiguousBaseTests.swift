@@ -67,6 +67,17 @@ import Testing
     #expect(try await doc.value == changing(Self.first, "docs", to: "written"))
   }
 
+  @Test("§4.15 another task's unchanged write does not make a revision exact", arguments: [OwnWrite.merge, .edit])
+  func twoWritesWithOneRevision(kind: OwnWrite) async throws {
+    let doc = try await bench()
+    let read = try #require(try await doc.value)
+    let revision = try await write(kind, to: doc)
+    #expect(try await doc.ann.merge("doc", read, base: .value(read)).revision == revision)
+    let stale = changing(changing(Self.first, "status", to: "busy"), "owner", to: "ann")
+    let refused = try await refusedMerge { try await doc.ann.merge("doc", stale, base: .revision(revision)) }
+    #expect(refused.conflicts.allSatisfy { $0.reason == .ambiguousBase })
+  }
+
   @Test("§4.15 an agent's later write does not prove what it had seen at an earlier revision")
   func laterWrite() async throws {
     let doc = try await bench()

@@ -24,22 +24,45 @@ extension DocumentVersions {
   func ambiguity(of value: StateValue, at revision: Revision, for author: AgentID) async throws(SwarmError)
     -> AmbiguousBase?
   {
-    guard let certain = try await certainValue(value, at: revision, of: author), certain != value else { return nil }
+    var certain = try await certainValue(value, at: revision, of: author) ?? value
+    // An unchanged write responds with the revision of the key's last change, which may be the author's own, too.
+    if unchangedWrite(at: revision, of: author) != nil,
+      let other = try await certainValue(value, at: revision, of: author, skipsUnchangedWrite: true)
+    {
+      certain = Self.commonKnowledge(certain, other, of: value) ?? .null
+    }
+    guard certain != value else { return nil }
     return AmbiguousBase(
       value: value, certain: certain, format: DocumentFormat(of: snapshot.key),
       wasShown: cache.shownValues.contains(snapshot.key, at: revision, to: author, on: .write),
       earlierFields: snapshot.record?.recent.changes.filter { $0.revision <= revision } ?? [])
   }
 
-  private func certainValue(_ value: StateValue, at revision: Revision, of author: AgentID) async throws(SwarmError)
-    -> StateValue?
+  /// What an author has seen of a value for certain, if it has seen one of two versions.
+  private static func commonKnowledge(_ first: StateValue?, _ second: StateValue?, of value: StateValue?) -> StateValue?
   {
+    if first == second || second == value { return first }
+    if first == value { return second }
+    guard let first = first?.objectValue, let second = second?.objectValue, let value = value?.objectValue else {
+      return .null
+    }
+    var fields: [StateObject.Field] = []
+    StateObject.forEachName(in: first, second, value) { name, first, second, value in
+      if let part = commonKnowledge(first, second, of: value) { fields.append(.init(name, part)) }
+    }
+    return .object(StateObject(ascending: fields))
+  }
+
+  private func certainValue(
+    _ value: StateValue, at revision: Revision, of author: AgentID, skipsUnchangedWrite: Bool = false
+  ) async throws(SwarmError) -> StateValue? {
     var position = revision
     var operations: [StateOperation] = []
     var isUninterrupted = true
     var start: StateValue?
     search: for _ in 0..<DocumentVersions.chainLimit {
-      switch try await knowledge(at: position, of: author) {
+      let unchanged = skipsUnchangedWrite && position == revision ? nil : unchangedWrite(at: position, of: author)
+      switch try await knowledge(at: position, of: author, after: unchanged) {
       case .earlier(let base, let own, let isConditional):
         operations = own + operations
         isUninterrupted = isUninterrupted && isConditional
@@ -60,16 +83,23 @@ extension DocumentVersions {
     return StateValue.applying(operations, to: start) ?? .null
   }
 
-  private func knowledge(at revision: Revision, of author: AgentID) async throws(SwarmError) -> Knowledge {
-    guard revision > 0, !cache.shownValues.contains(snapshot.key, at: revision, to: author, on: .read) else {
-      return .storedValue
-    }
+  private func unchangedWrite(at revision: Revision, of author: AgentID) -> UnchangedWrites.Write? {
     // The table has only an author's last write at each revision of the key. An earlier one may have been trimmed.
-    let unchanged = snapshot.unchangedWrites.writes.last { write in
+    snapshot.unchangedWrites.writes.last { write in
       write.author == author && write.keyRevision...write.entry ~= revision
         && (revision == write.keyRevision || revision <= snapshot.horizon)
     }
-    if unchanged == nil, revision <= snapshot.unchangedWrites.droppedUpTo { return .nothing }
+  }
+
+  private func knowledge(at revision: Revision, of author: AgentID, after unchanged: UnchangedWrites.Write?)
+    async throws(SwarmError) -> Knowledge
+  {
+    guard revision > 0, !cache.shownValues.contains(snapshot.key, at: revision, to: author, on: .read) else {
+      return .storedValue
+    }
+    if revision <= snapshot.unchangedWrites.droppedUpTo, unchangedWrite(at: revision, of: author) == nil {
+      return .nothing
+    }
     let entry = unchanged?.entry ?? revision
     guard let link = try await link(at: entry) else {
       let isLastWriter =
