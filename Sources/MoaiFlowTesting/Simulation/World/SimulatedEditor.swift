@@ -11,6 +11,14 @@ final class SimulatedEditor: Sendable {
     let base: DocumentBase?
     /// The revision and the cursor of its last write, which are ambiguous if that write was merged.
     var references: [DocumentBase] = []
+    /// How many of the agent's writes of the key this value is known to include.
+    var ownWrites: Int
+  }
+
+  /// The writes of one key by all of the agent's concurrent tasks.
+  private struct WriteCounts {
+    var started = 0
+    var answered = 0
   }
 
   private let agent: SimulatedAgent
@@ -19,6 +27,7 @@ final class SimulatedEditor: Sendable {
   private let passesRevisions: Bool
   private let clock = SimulatedClock()
   private let copies = Mutex<[String: Copy]>([:])
+  private let writeCounts = Mutex<[StateKey: WriteCounts]>([:])
 
   init(_ agent: SimulatedAgent, log: RunLog, passesRevisions: Bool) {
     self.agent = agent
@@ -36,8 +45,10 @@ final class SimulatedEditor: Sendable {
     let name = workload.pick(DocumentWorkload.keys)
     let key = StateKey(simulated: name)
     var copy = workload.chance(60) ? copies.withLock { $0.removeValue(forKey: name) } : nil
+    let answered = writeCounts.withLock { $0[key]?.answered ?? 0 }
     if copy == nil, let reading = await agent.read(key, at: nil) {
-      copy = Copy(value: reading.value, base: workload.chance(80) ? reading.base : .cursor(reading.cursor))
+      copy = Copy(
+        value: reading.value, base: workload.chance(80) ? reading.base : .cursor(reading.cursor), ownWrites: answered)
     }
     guard let copy else {
       let first = DocumentWrite(.value(DocumentWorkload.firstValue(of: name)))
@@ -60,16 +71,18 @@ final class SimulatedEditor: Sendable {
       intent.isWhole = false
     }
     guard let (outcome, epoch) = await send(WriteRequest(key, document: write), intent, &workload) else { return }
-    keep(value, of: key, after: outcome, in: epoch)
+    keep(value, from: copy, of: key, after: outcome, in: epoch)
     if case .refused(.document(.conflict(let refused))) = outcome.result, let id = refused.id {
+      writeCounts.withLock { $0[key]?.started += 1 }
       await settle(id, intent, &workload)
+      writeCounts.withLock { $0[key]?.answered += 1 }
     }
   }
 
   /// Continues from the value that an accepted write sent, without reading the key.
-  private func keep(_ value: StateValue, of key: StateKey, after outcome: Outcome, in epoch: Epoch) {
+  private func keep(_ value: StateValue, from old: Copy, of key: StateKey, after outcome: Outcome, in epoch: Epoch) {
     guard case .state(let state) = outcome.result, let result = state.keys.first else { return }
-    var copy = Copy(value: value, base: result.document?.base)
+    var copy = Copy(value: value, base: result.document?.base, ownWrites: old.ownWrites + 1)
     copy.references = [result.revision, outcome.revision].map { .cursor(Cursor(epoch: epoch, revision: $0)) }
     if passesRevisions { copy.references.append(.revision(result.revision)) }
     copies.withLock { $0[key.description] = copy }
@@ -83,13 +96,16 @@ final class SimulatedEditor: Sendable {
       let operations = [StateOperation.put(field: "plain", .int(Int64(workload.below(4))))]
       let put = WriteRequest(key, .operations(operations))
       guard let (outcome, epoch) = await send(put, DocumentIntent(from: nil, to: nil), &workload) else { return }
-      return keep(StateValue.applying(operations, to: copy.value) ?? copy.value, of: key, after: outcome, in: epoch)
+      // After a plain write, the swarm assumes that an agent has seen its own writes (rule §4.15).
+      guard writeCounts.withLock({ $0[key]?.started }) == copy.ownWrites + 1 else { return }
+      return keep(
+        StateValue.applying(operations, to: copy.value) ?? copy.value, from: copy, of: key, after: outcome, in: epoch)
     }
     let edit = documents.append(to: key.description)
     let intent = DocumentIntent(from: nil, to: edit.json)
     let write = WriteRequest(key, document: DocumentWrite(.edits([edit])))
     guard let (outcome, epoch) = await send(write, intent, &workload) else { return }
-    keep(DocumentWorkload.applying([edit], to: copy.value), of: key, after: outcome, in: epoch)
+    keep(DocumentWorkload.applying([edit], to: copy.value), from: copy, of: key, after: outcome, in: epoch)
     if case .refused(.document(.conflict(let refused))) = outcome.result {
       log.violation("§4.16", "an append was refused: \(refused.conflicts)")
     }
@@ -100,8 +116,10 @@ final class SimulatedEditor: Sendable {
   ) async -> (outcome: Outcome, epoch: Epoch)? {
     let id = workload.commandID()
     log.note(intent, of: id)
+    writeCounts.withLock { $0[write.key, default: WriteCounts()].started += 1 }
     await agent.submit(Request(author: agent.name, id: id, body: .write([write])), &workload)
     guard case .answered(let outcome, let epoch)? = log.all.commands[id]?.result else { return nil }
+    writeCounts.withLock { $0[write.key]?.answered += 1 }
     return (outcome, epoch)
   }
 
