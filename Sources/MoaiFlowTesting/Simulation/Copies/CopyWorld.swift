@@ -184,7 +184,13 @@ final class CopyWorld: Sendable {
     for host in world.hosts { await host.restartIfStopped() }
     await world.clock.pass(5_000)
     // The first pass delivers the edits, and reports rejections. The second brings the other copies' edits.
-    for copy in open { try? await copy.flush() }
+    for copy in open {
+      // A hub with a short queue takes only a few edits from each request.
+      for _ in 0..<100 {
+        do { try await copy.flush() } catch SwarmError.busy { continue } catch {}
+        break
+      }
+    }
     for copy in open {
       do { try await copy.flush() } catch {
         world.log.violation("§5.9", "a copy of \(copy.key) cannot flush: \(error)")

@@ -87,11 +87,16 @@ package struct DocumentIntent: Sendable {
   package func violation(from old: StateValue?, to new: StateValue?) -> String? {
     let change = DocumentIntent(from: old, to: new)
     let present = DocumentWorkload.markers(in: new)
+    // A retry that the swarm had forgotten can double a marker. A removal then takes only one.
+    let before = DocumentWorkload.markers(in: old)
+    let kept = removed.intersection(present).filter { marker in
+      present.count { $0 == marker } >= before.count { $0 == marker }
+    }
     let problems: [(String, Set<String>)] = [
       ("removed what its author had not seen or had kept", change.removed.subtracting(removed)),
       ("brought back what its author had not added", change.added.subtracting(added)),
       ("lost what its author added", isWhole ? added.subtracting(present) : []),
-      ("kept what its author removed", isWhole ? removed.intersection(present) : []),
+      ("kept what its author removed", isWhole ? kept : []),
     ]
     if let (problem, markers) = problems.first(where: { !$0.1.isEmpty }) { return "\(problem): \(markers.sorted())" }
     let repeats = [old, new].map { DocumentWorkload.markers(in: $0) }.map { $0.count - Set($0).count }
