@@ -43,7 +43,7 @@ extension Merger {
       var parts = Sides<[StateValue]>(repeating: [])
       for step in own { parts.append(sequence.sides.map(with: step.ranges) { $0[$1] }) }
       decidedItems.formUnion(parts.base)
-      // The position identifies the other author, so it must be one that the stored side has changed.
+      // The position identifies the other author, so use a step that the stored side has changed.
       let place = own.first { $0.conflict != nil } ?? steps[index]
       winners[index] = conflict(
         group.reason, .array(parts.base), .array(parts.stored), .array(parts.written), at: .items(place.ranges.stored))

@@ -38,7 +38,7 @@ extension DocumentVersions {
       earlierFields: snapshot.record?.recent.changes.filter { $0.revision <= revision } ?? [])
   }
 
-  /// What an author has seen of a value for certain, if it has seen one of two versions.
+  /// The parts of a value that an author has certainly seen, whether it saw `first` or `second`.
   private static func commonKnowledge(_ first: StateValue?, _ second: StateValue?, of value: StateValue?) -> StateValue?
   {
     if first == second || second == value { return first }
