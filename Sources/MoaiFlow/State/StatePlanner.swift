@@ -94,6 +94,12 @@ struct StatePlanner {
     let given = condition == nil ? known : base
     let isNew = earlier?.isNew ?? false
     guard let then = isNew ? .absent : past ?? valueThen(slot: slot, at: known) else { return .needsPast(base: known) }
+    // Without a declared type or a condition, nothing shows that the writer knows of the new type (rule §4.8).
+    if let old = then.type, old != type, holds != nil, earlier == nil, write.type == nil, condition == nil {
+      throw .invalid(
+        field: "\(field)/base",
+        "the key held a \(old.rawValue) at this base, and has been recreated as a \(type.rawValue); read it again")
+    }
     if type == .counter {
       guard case .int(let now) = value else { return ready([], base: given) }
       return ready([.increment(try difference(now, then, earlier, field: "\(field)/value"))], base: given)
@@ -217,14 +223,17 @@ extension StatePlanner {
 
 /// What a key showed at some revision, part by part.
 struct PastValue {
-  static let absent = PastValue(parts: [:], sum: 0)
+  static let absent = PastValue(type: nil, parts: [:], sum: 0)
 
+  /// Nil if the key was absent.
+  let type: CRDTType?
   /// Fields of a map with their values; elements of a set with null.
   let parts: [Part: StateValue]
   /// A counter's sum.
   let sum: Int64
 
-  private init(parts: [Part: StateValue], sum: Int64) {
+  private init(type: CRDTType?, parts: [Part: StateValue], sum: Int64) {
+    self.type = type
     self.parts = parts
     self.sum = sum
   }
@@ -235,14 +244,15 @@ struct PastValue {
     case .parts(let writes):
       var parts = writes.compactMapValues { $0.shown(agents)?.value }
       for (part, before) in changes { parts[part] = before }
-      self.init(parts: parts, sum: 0)
+      self.init(type: record.header.type, parts: parts, sum: 0)
     case .counter(let shares):
       if case .int(let sum)?? = changes[.whole] {
-        self.init(parts: [:], sum: sum)
+        self.init(type: .counter, parts: [:], sum: sum)
       } else {
-        self.init(parts: [:], sum: shares.sum)
+        self.init(type: .counter, parts: [:], sum: shares.sum)
       }
-    case .register, .deleted: self = .absent
+    case .register: self.init(type: .register, parts: [:], sum: 0)
+    case .deleted: self = .absent
     }
   }
 }

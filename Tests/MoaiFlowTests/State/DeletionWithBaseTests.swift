@@ -92,4 +92,19 @@ import Testing
     try harness.write("c", .value(13), by: "carol", base: 1)
     #expect(harness.value("c") == 4)
   }
+
+  @Test(
+    "§4.8 a whole value is refused if the key had another type at its base",
+    arguments: [(40, .increment(6)), (["old"], .add("new")), (["old": 1], .put("new", 1))]
+      as [(StateValue, WriteRequest.Content)])
+  func valueOfAnotherType(old: StateValue, recreation: WriteRequest.Content) throws {
+    var harness = CoreHarness()
+    try harness.write("k", .value(old), by: "alice", type: .register)
+    try harness.write("k", .delete, by: "bob")
+    try harness.write("k", recreation, by: "bob")
+    let recreated = harness.value("k")
+    let error = #expect(throws: SwarmError.self) { try harness.write("k", .value(old), by: "alice", base: 1) }
+    #expect(error?.description.contains("held a register") == true)
+    #expect(harness.value("k") == recreated)
+  }
 }
