@@ -31,6 +31,28 @@ import Testing
     #expect(isRefused == (value == 107))
   }
 
+  @Test("§5.2 a register's value is not added to a counter that has replaced it", arguments: [40, 42] as [StateValue])
+  func recreated(value: StateValue) async throws {
+    let swarm = try await SwarmBench().open()
+    let ann = try await swarm.join(as: "ann").state
+    try await ann.set("key", to: 40)
+    #expect(try await sync(swarm, answering: 41).result?.value == 41)
+    try await ann.delete("key")
+    try await ann.increment("key", by: 6)
+    #expect(try await sync(swarm, answering: value).result?.value == 6)
+  }
+
+  @Test(
+    "§5.2 an unchanged value does not restore a deleted key",
+    arguments: [(40, .register), (40, .counter), (["a"], .set), (["a": 1], .map)] as [(StateValue, CRDTType)])
+  func deleted(value: StateValue, type: CRDTType) async throws {
+    let swarm = try await SwarmBench().open()
+    let ann = try await swarm.join(as: "ann").state
+    try await ann.set("key", to: value, type: type)
+    try await ann.delete("key")
+    #expect(try await sync(swarm, answering: value).result == nil)
+  }
+
   @Test("§5.2 a repeated answer does not undo another agent's later edit")
   func set() async throws {
     let swarm = try await SwarmBench().open()

@@ -227,7 +227,7 @@ struct FullSync: Sendable {
       let aftermath = try await connection.performAndLook(request)
       switch aftermath.outcome.result {
       case .state(let state):
-        remember(response, of: agent, for: key, mergedAt: aftermath.outcome.revision)
+        remember(response, of: agent, for: key, as: current?.type, mergedAt: aftermath.outcome.revision)
         var written = nothing(.merged(aftermath.outcome.revision))
         (written.overwrote, written.aftermath) = (state.keys.flatMap(\.overwrote), aftermath)
         return written
@@ -245,10 +245,13 @@ struct FullSync: Sendable {
     }
   }
 
-  private func remember(_ response: SyncResponse, of agent: AgentID, for key: StateKey, mergedAt revision: Revision) {
+  private func remember(
+    _ response: SyncResponse, of agent: AgentID, for key: StateKey, as type: CRDTType?, mergedAt revision: Revision
+  ) {
     guard let base = response.base, case .value(let value) = response.content else { return }
     let merge = MergedValues.Merge(
-      base: base, valueHash: MergedValues.hash(of: value), number: value.intValue, sync: id, revision: revision)
+      base: base, valueHash: MergedValues.hash(of: value), number: type == .register ? nil : value.intValue, sync: id,
+      revision: revision)
     here?.mergedValues.record(merge, of: key, by: agent)
   }
 
@@ -267,14 +270,16 @@ struct FullSync: Sendable {
     }
   }
 
-  /// Whether a register's value is the one at the answer's base: the agent changed nothing, it only fell behind. For
-  /// the other types the merge itself sees that, part by part (rule §4.4).
+  /// Whether the response has the value of its base, so that the agent has changed nothing and is only behind.
+  ///
+  /// Only a register or a deleted key needs this check. For the other types, the write compares the value with its base
+  /// (rule §4.4).
   private func isUnchanged(
     _ response: SyncResponse, of key: StateKey, _ current: StateReading?
   ) async throws(SwarmError) -> Bool {
-    guard let base = response.base, case .value(let value) = response.content, current?.type == .register else {
-      return false
-    }
+    guard let base = response.base, case .value(let value) = response.content,
+      current == nil || current?.type == .register
+    else { return false }
     do {
       return try await connection.reading(of: key, at: base)?.value == value
     } catch {

@@ -8,7 +8,7 @@ final class MergedValues: Sendable {
   struct Merge {
     let base: RevisionReference
     let valueHash: UInt64
-    /// The value, if it is an integer.
+    /// The value, if it is an integer and the key was not a register.
     let number: Int64?
     let sync: CommandID
     let revision: Revision
