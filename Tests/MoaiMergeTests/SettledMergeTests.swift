@@ -18,6 +18,16 @@ import Testing
     #expect(results == [text("# A", "new"), text("Intro", "old")])
   }
 
+  @Test("§3.12 a removed line stays removed if the loser has moved it out of a fenced block, above a conflict")
+  func movedOutOfFence() {
+    let removed: StateValue = "# B\n```\nfirst\nsecond\n```\n"
+    let outcome = DocumentMerge(prefer: .written)
+      .merge(
+        base: "- item\n# B\n```\n## A\nfirst\nsecond\n```\n", stored: "## A\n- item\n# B\n```\nfirst\nsecond\n```\n",
+        written: removed)
+    #expect(outcome.value == removed)
+  }
+
   @Test("§3.12 a list keeps an item whose move has lost a conflict")
   func movedItem() {
     let outcome = DocumentMerge(prefer: .stored)

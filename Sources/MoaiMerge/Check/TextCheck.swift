@@ -96,10 +96,13 @@ struct TextCheck {
         settled.insert(census.identity(of: part, in: version))
         var outer = parts[part].parent
         while outer > 0 {
+          let identity = census.identity(of: outer, in: version)
           let isByContent = parts[outer].isBlock || parts[outer].kind == .record
-          if isByContent || census.rewrittenParts[version.rawValue].contains(outer) {
-            settled.insert(census.identity(of: outer, in: version))
-          }
+          // A conflict about a child does not decide whether a parent that one side has removed stays.
+          let isRewritten =
+            census.rewrittenParts[version.rawValue].contains(outer)
+            && Version.sides.allSatisfy { census.count(identity, in: $0) > 0 }
+          if isByContent || isRewritten { settled.insert(identity) }
           outer = parts[outer].parent
         }
         part += 1
