@@ -150,6 +150,25 @@ import Testing
     #expect(DocumentMerge().merge(base: "b \na", stored: "a\nb ", written: "a\nb ").value == "a\nb ")
   }
 
+  @Test("§3.12 a line that was rewritten below a renamed heading conflicts with its removal")
+  func rewriteBelowRewrite() {
+    let base: StateValue = "## Steps\n- build\n- test\n# restart\n"
+    let removed: StateValue = "## Steps\n- build\n"
+    let fenced: StateValue = "## Steps today\n- build\n- test\n```\n# restart\n```\n"
+    #expect(DocumentMerge().merge(base: base, stored: removed, written: fenced).value == nil)
+    #expect(DocumentMerge().merge(base: base, stored: fenced, written: removed).value == nil)
+  }
+
+  @Test("§3.12 moving a list's label into a fenced block conflicts with its removal")
+  func labelMovedIntoFence() {
+    func text(_ label: String, _ code: String) -> StateValue {
+      StateValue("# Steps\n\(label)- build\n- test\n```\nmake\n\(code)```\n")
+    }
+    let base = text("Deploy:\n", "")
+    #expect(DocumentMerge().merge(base: base, stored: text("", "Deploy:\n"), written: text("", "")).value == nil)
+    #expect(DocumentMerge().merge(base: base, stored: text("", ""), written: text("", "Deploy:\n")).value == nil)
+  }
+
   @Test("§3.10 past the limit of the search, only changes in the same stretch conflict")
   func tooComplex() {
     var random = SplitMix64(seed: 1)

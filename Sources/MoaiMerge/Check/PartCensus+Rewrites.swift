@@ -25,9 +25,18 @@ extension PartCensus {
       addMovedRewrites(to: &found)
       // If both sides added the same parts, none of them can be a rewrite that the other side removed.
       if words.budget.likeness <= 0 { return !hasOneSidedAddition }
-      if !found.isEmpty { identify(found) }
+      guard !found.isEmpty else { continue }
+      identify(found)
+      // If a side has put a rewrite below another rewrite, its identity has just changed. The next round finds it again.
+      let unmatched = Set(found.values.filter { identity in !Version.sides.contains { isRewritten(identity, in: $0) } })
+      tried.subtract(contested.filter { unmatched.contains(identity(of: $0, in: .base)) })
     }
     return true
+  }
+
+  /// Whether a version has an identity only through a rewrite.
+  func isRewritten(_ identity: Int, in version: Version) -> Bool {
+    first(identity, in: version).map(rewrittenParts[version.rawValue].contains) ?? false
   }
 
   /// Among the parts that both sides lack, finds those that `side` has converted, such as a line to a list item.
@@ -48,6 +57,7 @@ extension PartCensus {
       return kinds.contains(self[side].parts[part].kind)
         && (count(own, in: side.other) == 0 || count(own, in: .result) > count(own, in: side))
     }
+    addEqualLines(of: old, among: new, in: side, to: &found)
     guard !new.isEmpty, Set(old.map { self[.base].parts[$0].kind } + new.map { self[side].parts[$0].kind }).count > 1
     else { return }
     let likeness = words.likeness(of: old, to: new, in: self[side], includesChildren: false)
@@ -55,6 +65,18 @@ extension PartCensus {
       guard let match = likeness.match(of: index), match.strength == .sure, likeness.mostlyOverlap(index, match.new),
         self[side].parts[new[match.new]].kind != self[.base].parts[part].kind,
         case let rewrite = identity(of: new[match.new], in: side), found[rewrite] == nil
+      else { continue }
+      found[rewrite] = identity(of: part, in: .base)
+    }
+  }
+
+  /// Matches the parts whose line is unchanged, but has another meaning at its new place, as inside a fenced block.
+  private func addEqualLines(of old: [Int], among new: [Int], in side: Version, to found: inout [Int: Int]) {
+    func line(of part: Int, in version: Version) -> Int { self[version].lines[self[version].parts[part].line] }
+    let newByLine = Dictionary(grouping: new) { line(of: $0, in: side) }
+    for part in old where isUnique(part) && self[.base].parts[part].hasWord {
+      guard let equal = newByLine[line(of: part, in: .base)], equal.count == 1,
+        case let rewrite = identity(of: equal[0], in: side), found[rewrite] == nil
       else { continue }
       found[rewrite] = identity(of: part, in: .base)
     }

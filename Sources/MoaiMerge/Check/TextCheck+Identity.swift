@@ -29,12 +29,8 @@ extension TextCheck {
     census[version].parts[census.first(identity, in: version) ?? 0]
   }
 
-  func isRewritten(_ identity: Int, in version: Version) -> Bool {
-    census.first(identity, in: version).map(census.rewrittenParts[version.rawValue].contains) ?? false
-  }
-
   private mutating func checkRemoved(_ identity: Int, keptBy side: Version) {
-    if isRewritten(identity, in: side) || part(identity, in: side).text != part(identity, in: .base).text {
+    if census.isRewritten(identity, in: side) || part(identity, in: side).text != part(identity, in: .base).text {
       refuse(.identity, .removed, [identity])
     }
   }
@@ -70,7 +66,7 @@ extension TextCheck {
     for side in Version.sides {
       let own: MergeConflict.Side = side == .stored ? .stored : .written
       let otherEdited = contents[own.other] != contents.base && contents.stored != contents.written
-      if isRewritten(identity, in: side) {
+      if census.isRewritten(identity, in: side) {
         if parents[own.other] != parents.base, !movedWithNeighbours(parts[side.rawValue].part, in: side, to: parent) {
           noteGuess(.parentChanged, at: merged)
         }

@@ -120,7 +120,7 @@ struct TextCheck {
       else { continue }
       let found = census.count(identity, in: .result)
       // The census may not recognize a reworded line in every version.
-      let isExact = !Version.allCases.contains { isRewritten(identity, in: $0) }
+      let isExact = !Version.allCases.contains { census.isRewritten(identity, in: $0) }
       let isLost = found == 0 && Version.sides.allSatisfy { census.count(identity, in: $0) == 1 }
       let isRestored = found > census.count(identity, in: winner)
       if found > 1 || isExact && (isLost || isRestored) { record(.identity, .moved, [identity]) }
