@@ -234,11 +234,11 @@ private struct TOMLScanner {
     while let byte, !byte.isEndOfLine { place += 1 }
   }
 
-  /// Passes the rest of a line, in which only a comment may stand.
+  /// Skips the rest of a line, which may have only a comment. A carriage return alone does not end a line.
   private mutating func endLine() throws(SetupProblem) {
     skipBlanks()
     if byte == UInt8(ascii: "#") { skipLine() }
-    if byte == UInt8(ascii: "\r") { place += 1 }
+    if bytes[place...].starts(with: "\r\n".utf8) { place += 1 }
     guard byte == UInt8(ascii: "\n") || byte == nil else { throw problem("unexpected text at the end of the line") }
     if byte != nil { place += 1 }
   }

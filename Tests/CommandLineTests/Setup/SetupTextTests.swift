@@ -197,7 +197,7 @@ import Testing
     for text in ["mcp_servers = { a = {} }\n", "mcp_servers.swarm = 1"] {
       #expect(throws: SetupProblem.self) { try TOMLText(Array(text.utf8)).insertion(of: Self.table) }
     }
-    for text in ["a = ", "a = \"x\n", "[a", "a = [1 2]", "a = [1,", "= 1", "a = 1 2 ]\nb", "a = \"\\q\""] {
+    for text in ["a = ", "a = \"x\n", "[a", "a = [1 2]", "a = [1,", "= 1", "a = 1 2 ]\nb", "a = \"\\q\"", "a = 1\r"] {
       #expect(throws: SetupProblem.self, "\(text)") { _ = try TOMLText(Array(text.utf8)) }
     }
   }
