@@ -35,7 +35,7 @@ OUTDATED_TYPESCRIPT_TESTS = (
 # Node 20 has no --test-skip-pattern, and it runs every test if the pattern matches their parent, "<root>".
 TYPESCRIPT_TESTS = f"--test-name-pattern=^(?!(<root>|{'|'.join(OUTDATED_TYPESCRIPT_TESTS)})$)"
 # `make test` runs the client of the latest release. `make test-all` runs the others.
-QUICK_RELEASES = ("9dea53e0",)
+QUICK_RELEASES = ("18c58109",)
 
 
 def releases_with(name):

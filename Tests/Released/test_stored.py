@@ -29,7 +29,7 @@ from interface import interface
 PROGRAM = os.environ.get("MOAI_FLOW", ".build/debug/moai-flow")
 STATES = sorted(folder for folder in pathlib.Path(__file__).parent.iterdir() if (folder / "says.json").exists())
 # `make test` opens the folder of every sample, but the backup and the export of only these.
-QUICK_STATES = [pathlib.Path(__file__).with_name(name) for name in ("0713955", "9dea53e0")]
+QUICK_STATES = [pathlib.Path(__file__).with_name(name) for name in ("0713955", "18c58109")]
 
 
 def difference(then: Any, now: Any, place: str = "") -> str | None:

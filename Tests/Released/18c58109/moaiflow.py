@@ -1,0 +1,11467 @@
+# The sync MoaiFlow client as one file, which you can copy into your project.
+# Generated from clients/python/src/moaiflow by Tools/generate-python. Do not edit.
+# mypy: warn-return-any=False
+"""The Python client for a MoaiFlow hub: shared state, tasks and votes for swarms of agents.
+
+    from moaiflow import Hub
+
+    swarm = Hub("http://127.0.0.1:8420").swarm()
+    alice = swarm.join("alice")
+    alice.state.increment("requests", 3)
+    alice.add_task({"url": "https://example.org"}, priority="high")
+    alice.work(lambda task: len(task.payload["url"]), until_empty=True)
+
+    for batch in swarm.state.follow():      # the current state, then each change
+        print(batch.changes)
+
+`Hub` blocks. `AsyncHub` has the same methods for asyncio, and is not part of the single file. Both need only the
+standard library.
+
+Every write carries an idempotency key. If a response is lost, the client retries and the hub applies the write once.
+While the hub is down or busy, or a proxy responds in its place, the client retries with backoff for `patience` seconds
+and then raises the last error. A stream resumes automatically. Once it has been open, it retries for as long as you
+read it.
+
+You can share a client between threads, and with processes that you fork or pass it to. Each gets its own connections.
+The client ignores HTTP_PROXY and HTTPS_PROXY, because a hub is usually on the local network.
+"""
+
+from __future__ import annotations
+
+import base64
+import builtins
+import collections
+import contextlib
+import contextvars
+import dataclasses
+import datetime
+import decimal
+import email.utils
+import enum
+import fractions
+import functools
+import gc
+import hashlib
+import http.client
+import importlib
+import inspect
+import io
+import itertools
+import json
+import logging
+import math
+import operator
+import os
+import queue
+import random
+import re
+import secrets
+import select
+import shutil
+import signal
+import socket
+import string
+import subprocess
+import sys
+import threading
+import time
+import traceback
+import types
+import typing
+import urllib.parse
+import uuid
+import weakref
+import zlib
+from collections.abc import Callable, Collection, Container, Generator, Hashable, Iterable, Iterator, Mapping, Sequence
+from copy import deepcopy
+from dataclasses import KW_ONLY, dataclass, field, replace
+from json.encoder import encode_basestring
+from types import FrameType, UnionType
+from typing import (
+    Any, Generic, IO, Literal, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
+
+__all__ = [
+    "Answer", "Batch", "Change", "CopyChange", "Discarded", "DocumentWrite", "Draft", "Edit", "EditOutcome",
+    "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader",
+    "MergeConflict", "MergeRule", "Merged", "NotTheHub", "Reading", "Resolution", "SchemaViolation", "State",
+    "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
+    "Unreachable", "WaitEnded", "Work", "Written", "ballot", "policy_for",
+]
+
+
+# types.py: Static types for requests and responses. At run time, the values are plain dicts and strings.
+
+CRDTType = Literal["counter", "set", "map", "register"]
+KeyStrategy = Literal["lww", "vector"]
+Strategy = Literal["lww", "vector", "crdt"]
+Vote = Literal["for", "against", "abstain"]
+Priority = Literal["critical", "high", "medium", "low", "background"]
+TaskState = Literal["waiting", "ready", "leased", "completed", "dead", "cancelled", "blocked"]
+Health = Literal["healthy", "degraded", "critical", "failed"]
+Role = Literal["observer", "agent", "host", "admin"]
+
+
+class _OperationBase(TypedDict):
+    op: Literal["increment", "add", "remove", "put", "remove_field", "assign"]
+
+
+class Operation(_OperationBase, total=False):
+    by: int
+    element: Any
+    field: str
+    value: Any
+
+
+class _WriteBase(TypedDict):
+    state_key: str
+
+
+class Write(_WriteBase, total=False):
+    base: int | str
+    base_value: Any
+    crdt_type: CRDTType
+    delete: bool
+    edits: list[dict[str, Any]]
+    if_revision: int | str
+    keep: bool
+    merge: Any
+    ops: list[Operation]
+    prefer: Literal["stored", "written"]
+    replace: bool
+    same_change: Literal["standard", "accept", "refuse", "numeric_strings"]
+    share: int
+    strategy: KeyStrategy
+    value: Any
+
+
+class _NewTaskBase(TypedDict):
+    payload: Any
+
+
+class NewTask(_NewTaskBase, total=False):
+    approval: str
+    assigned_to: str
+    deadline: str | datetime.datetime | None
+    depends_on: Sequence[str | int] | None
+    files: list[str]
+    max_attempts: int
+    name: str
+    not_before: str | datetime.datetime | None
+    plan: str
+    priority: Priority
+    required_capabilities: list[str]
+    title: str
+    trace_context: dict[str, Any]
+
+
+class TaskChanges(TypedDict, total=False):
+    agent_id: str
+    approval: str | None
+    assigned_to: str | None
+    deadline: str | datetime.datetime | None
+    depends_on: Sequence[str | int] | None
+    files: list[str] | None
+    if_revision: int
+    max_attempts: int | None
+    name: str | None
+    not_before: str | datetime.datetime | None
+    payload: Any
+    plan: str | None
+    priority: Priority | None
+    required_capabilities: list[str] | None
+    title: str | None
+    trace_context: dict[str, Any] | None
+
+
+class _NewMessageBase(TypedDict):
+    body: Any
+    to: str
+
+
+class NewMessage(_NewMessageBase, total=False):
+    reply_to: str
+    reply_within_ms: int
+    routed: bool
+
+
+class _CompletionBase(TypedDict):
+    token: str
+
+
+class Completion(_CompletionBase, total=False):
+    messages: list[NewMessage]
+    result: Any
+    writes: list[Write]
+
+
+class ProposalSubject(TypedDict):
+    revision: int | str
+    state_key: str
+
+
+class Limits(TypedDict, total=False):
+    finished_task_bytes: int
+    finished_task_ms: int
+    finished_tasks: int
+    replica_idle_ms: int
+    retire_after_ms: int
+    siblings: int
+    task_aging_ms: int
+    value_bytes: int
+
+
+class _PolicyBase(TypedDict):
+    pattern: str
+
+
+class Policy(_PolicyBase, total=False):
+    crdt_type: CRDTType
+    max: int
+    merge: dict[str, Any]
+    min: int
+    retention: dict[str, Any]
+    schema: Any
+    strategy: KeyStrategy
+    writers: list[str]
+
+
+class Retention(TypedDict, total=False):
+    history_entries: int
+    history_ms: int
+
+
+class Settings(TypedDict, total=False):
+    limits: Limits
+    policies: list[Policy]
+    retention: Retention
+    topology: Literal["mesh", "star", "ring", "hierarchical", "adaptive"] | dict[str, Any]
+
+
+class _OverwrittenBase(TypedDict):
+    agent_id: str
+    revision: int
+
+
+class Overwritten(_OverwrittenBase, total=False):
+    removal_blocked_by: str
+
+
+class _ConflictBase(TypedDict):
+    path: str
+    reason: Literal[
+        "changed", "same_change", "removed", "moved", "too_complex", "unseen", "recreated", "ambiguous_base",
+        "reused_base", "follows_rejected", "not_found", "not_unique", "wrong_type", "exists"]
+
+
+class Conflict(_ConflictBase, total=False):
+    agent_id: str
+    base: Any
+    index: int
+    line: int
+    shortened: bool
+    state_key: str
+    stored: Any
+    written: Any
+
+
+class Violation(TypedDict):
+    message: str
+    path: str
+    rule: str
+
+
+class _DuplicateBase(TypedDict):
+    path: str
+
+
+class Duplicate(_DuplicateBase, total=False):
+    agent_id: str
+    index: int
+    line: int
+    number: bool
+
+
+class _CombinedChangeBase(TypedDict):
+    path: str
+    reason: Literal["both_changed", "parent_changed", "same_number"]
+    value: Any
+
+
+class CombinedChange(_CombinedChangeBase, total=False):
+    index: int
+    line: int
+
+
+class _MergeOutcomeBase(TypedDict):
+    conflicts: list[Conflict]
+    dropped: list[Conflict]
+    duplicates: list[Duplicate]
+
+
+class MergeOutcome(_MergeOutcomeBase, total=False):
+    combined: list[CombinedChange]
+    value: Any
+
+
+class _KeptWriteBase(TypedDict):
+    agent_id: str
+    conflict_count: int
+    conflicts: list[Conflict]
+    id: int
+    keys: list[str]
+    refused_at: str
+
+
+class KeptWrite(_KeptWriteBase, total=False):
+    writes: list[dict[str, Any]]
+
+
+class _KeyOutcomeBase(TypedDict):
+    changed: bool
+    overwrote: list[Overwritten]
+    revision: int
+    state_key: str
+    version: int
+
+
+class KeyOutcome(_KeyOutcomeBase, total=False):
+    base: str
+    combined: list[CombinedChange]
+    combined_count: int
+    dropped: list[Conflict]
+    dropped_count: int
+    duplicates: list[Duplicate]
+    merged: bool
+
+
+class _BatchOutcomeBase(TypedDict):
+    cursor: str
+    keys: list[KeyOutcome]
+    revision: int
+
+
+class BatchOutcome(_BatchOutcomeBase, total=False):
+    repeated: bool
+
+
+class _KeyReadingBase(TypedDict):
+    agent_id: str
+    crdt_type: CRDTType
+    cursor: str
+    revision: int
+    state_key: str
+    strategy: KeyStrategy
+    timestamp: str
+    value: Any
+    version: int
+
+
+class KeyReading(_KeyReadingBase, total=False):
+    logical: int
+    siblings: Any
+
+
+class _KeyEventBase(TypedDict):
+    agent_id: str
+    crdt_type: CRDTType
+    revision: int
+    timestamp: str
+    version: int
+
+
+class KeyEvent(_KeyEventBase, total=False):
+    combined: list[CombinedChange]
+    created: bool
+    deleted: bool
+    delta: dict[str, Any]
+    first_revision: int
+    logical: int
+    patch: list[dict[str, Any]]
+    rewind: dict[str, Any]
+    via: str
+
+
+class KeyHistory(TypedDict):
+    changes: list[KeyEvent]
+    horizon: int
+    next: str | None
+    revision: int
+    state_key: str
+
+
+class _ExplainedPartBase(TypedDict):
+    lost: list[dict[str, Any]]
+    lost_count: int
+    survived: list[dict[str, Any]]
+
+
+class ExplainedPart(_ExplainedPartBase, total=False):
+    element: Any
+    field: str
+    shown: dict[str, Any]
+
+
+class ExplainedShare(TypedDict):
+    agent_id: str
+    entries: int
+    last: list[dict[str, Any]]
+    share: int
+
+
+class _ExplanationBase(TypedDict):
+    crdt_type: CRDTType
+    deletions: int
+    horizon: int
+    part_count: int
+    parts: list[ExplainedPart]
+    share_count: int
+    shares: list[ExplainedShare]
+    state_key: str
+
+
+class Explanation(_ExplanationBase, total=False):
+    author_count: int
+    authors: list[dict[str, Any]]
+    created: dict[str, Any]
+    cursor: str
+    deleted: dict[str, Any]
+    reading: KeyReading
+    revision: int
+    version: int
+
+
+class _RewoundKeyBase(TypedDict):
+    crdt_type: CRDTType
+    entries: int
+    state_key: str
+
+
+class RewoundKey(_RewoundKeyBase, total=False):
+    after: Any
+    before: Any
+    combined: list[CombinedChange]
+    deleted: bool
+    delta: dict[str, Any]
+    patch: list[dict[str, Any]]
+
+
+class _RewindReportBase(TypedDict):
+    blocked: list[dict[str, Any]]
+    changes: list[RewoundKey]
+    dependent_count: int
+    dependents: list[dict[str, Any]]
+    entries: int
+    planned_at: int
+    revision: int | None
+    unchanged: list[str]
+
+
+class RewindReport(_RewindReportBase, total=False):
+    conflicts: list[Conflict]
+
+
+class _ContributionBase(TypedDict):
+    agent_id: str
+    fate: Literal["merged", "already_there", "without_base", "refused", "failed"]
+
+
+class Contribution(_ContributionBase, total=False):
+    ops: list[dict[str, Any]]
+    reason: str
+    revision: int
+    value: Any
+
+
+class MissingAgent(TypedDict):
+    agent_id: str
+    reason: str
+
+
+class SyncReport(TypedDict):
+    asked: int
+    conflicts: list[Contribution]
+    contributions: list[Contribution]
+    copies: list[dict[str, Any]]
+    discarded: list[Overwritten]
+    duration_ms: int
+    lost: list[dict[str, Any]]
+    missing: list[MissingAgent]
+    quorum: int
+    responders: list[str]
+    result: KeyReading | None
+    revision: int
+    state_key: str
+
+
+class _ResolvedVersionBase(TypedDict):
+    agent_id: str
+    state_key: str
+    timestamp: str
+    value: Any
+    version: int
+
+
+class ResolvedVersion(_ResolvedVersionBase, total=False):
+    crdt_state: dict[str, Any]
+    crdt_type: CRDTType
+    logical: int
+    metadata: dict[str, Any]
+    siblings: list[dict[str, Any]]
+    vector_clock: dict[str, Any]
+
+
+class NamespaceStatistics(TypedDict):
+    namespace: str
+    persistent_bytes: int
+    persistent_entries: int
+    volatile_bytes: int
+    volatile_entries: int
+
+
+class Failure(TypedDict):
+    agent_id: str | None
+    attempt: int
+    reason: str
+    time: str
+
+
+class Note(TypedDict):
+    agent_id: str
+    text: str
+    time: str
+
+
+class TaskLease(TypedDict):
+    agent_id: str
+    expires_at: str
+    lease_ms: int
+    token: str
+
+
+class _TaskBase(TypedDict):
+    agent_id: str
+    attempt: int
+    created_at: str
+    depends_on: list[str]
+    failures: list[Failure]
+    id: str
+    lease: TaskLease | None
+    max_attempts: int
+    payload: Any
+    priority: Priority
+    required_capabilities: list[str]
+    revision: int
+    state: TaskState
+
+
+class Task(_TaskBase, total=False):
+    approval: str
+    assigned_to: str
+    completed_by: str
+    deadline: str
+    end_revision: int
+    ended_at: str
+    files: list[str]
+    name: str
+    not_before: str
+    notes: list[Note]
+    number: int
+    plan: str
+    ready_at: str
+    result: Any
+    retry_at: str
+    title: str
+    trace_context: dict[str, Any]
+
+
+class _DependencyBase(TypedDict):
+    id: str
+    title: str
+
+
+class Dependency(_DependencyBase, total=False):
+    number: int
+    result: Any
+    result_preview: str
+
+
+class _TaskSummaryBase(TypedDict):
+    id: str
+    state: TaskState
+    title: str
+
+
+class TaskSummary(_TaskSummaryBase, total=False):
+    agent_id: str
+    number: int
+    reason: str
+
+
+class _TaskOutcomeBase(TypedDict):
+    id: str
+    revision: int
+    state: TaskState
+
+
+class TaskOutcome(_TaskOutcomeBase, total=False):
+    keys: list[KeyOutcome]
+
+
+class Renewal(TypedDict):
+    expires_at: str
+    id: str
+    revision: int
+    state: TaskState
+
+
+class _CompletionErrorBase(TypedDict):
+    code: str
+    detail: str
+    status: int
+
+
+class CompletionError(_CompletionErrorBase, total=False):
+    accepted_to: int
+    after: int
+    agent_id: str
+    asked: str
+    base: int
+    conflict_count: int
+    conflict_id: int
+    conflicts: list[Conflict]
+    copy_id: str
+    current: int
+    decision: str
+    expired: bool
+    field: str
+    head: int
+    held: str
+    holds: str
+    horizon: int
+    left: dict[str, Any]
+    limit: int
+    max: int
+    members: int
+    min: int
+    n: int
+    needed: int
+    owner: str
+    path: str
+    proposal: str
+    purpose: str
+    question_id: str
+    replica: str
+    reserved: dict[str, Any]
+    revision: int
+    since: str
+    state: str
+    state_key: str
+    sum: int
+    task_id: str
+    to: str
+    token: str
+    until: str | None
+    violations: list[Violation]
+    what: str
+    why: str
+
+
+class _CompletionOutcomeBase(TypedDict):
+    id: str
+
+
+class CompletionOutcome(_CompletionOutcomeBase, total=False):
+    error: CompletionError
+    keys: list[KeyOutcome]
+    revision: int
+    state: Literal["completed"]
+
+
+class _TaskEventBase(TypedDict):
+    agent_id: str
+    attempt: int
+    revision: int
+    state: TaskState
+    time: str
+
+
+class TaskEvent(_TaskEventBase, total=False):
+    holder: str
+
+
+class TaskHistory(TypedDict):
+    events: list[TaskEvent]
+    horizon: int
+    next: str | None
+    revision: int
+
+
+class _OutlookBase(TypedDict):
+    blocked: int
+    completed: int
+    dead: int
+    detail: str
+    held: int
+    holdings: list[dict[str, Any]]
+    ready: int
+    reasons: dict[str, Any]
+    waiting: int
+
+
+class Outlook(_OutlookBase, total=False):
+    absent_assignee: str
+    file_holder: str
+
+
+class _ReservationBase(TypedDict):
+    agent_id: str
+    expires_at: str | None
+    files: list[str]
+    names: list[str]
+    purpose: str
+    shared: bool
+    since: str
+    token: str
+
+
+class Reservation(_ReservationBase, total=False):
+    ends_with: str
+    lease: str
+    lease_ms: int
+    scope: list[str]
+
+
+_MessageBase = TypedDict("_MessageBase", {"body": Any, "delivery": int, "from": str, "id": str, "sent_at": str})
+
+
+class Message(_MessageBase, total=False):
+    hidden_until: str
+    path: list[str]
+    reply_to: str
+
+
+class _QuestionBase(TypedDict):
+    agent_id: str
+    answer: str | None
+    asked_at: str
+    deadline: str
+    id: str
+    on_answer: dict[str, Any]
+    question: str
+    revision: int
+    state: Literal["open", "answered", "expired", "withdrawn"]
+    timeout_ms: int
+
+
+class Question(_QuestionBase, total=False):
+    answered_by: str
+    applied: bool
+    choices: list[str]
+    default: str
+    ended_at: str
+    person: str
+    reason: str
+    role: str
+
+
+class _CastVoteBase(TypedDict):
+    agent_id: str
+    revision: int
+    vote: Vote
+
+
+class CastVote(_CastVoteBase, total=False):
+    option: str
+    reason: str
+    signature: str
+
+
+class _ProposalBase(TypedDict):
+    abstentions: int
+    agent_id: str
+    algorithm: str
+    body: Any
+    deadline: str
+    decision: Literal["approved", "rejected", "timeout"] | None
+    electorate: list[dict[str, Any]]
+    id: str
+    missing: int
+    on_approval: list[dict[str, Any]]
+    opened_at: str
+    participants: int
+    revision: int
+    timeout_ms: int
+    votes: list[CastVote]
+    votes_against: int
+    votes_for: int
+
+
+class Proposal(_ProposalBase, total=False):
+    about: ProposalSubject
+    applied: bool
+    decided_at: str
+    decided_revision: int
+    equivocations: list[dict[str, Any]]
+    f: int
+    fallback: Strategy
+    keys: list[KeyOutcome]
+    late_voters: bool
+    option_votes: list[int]
+    options: list[str]
+    participation: str | list[int]
+    reason: str
+    threshold: str | list[int]
+    winner: str
+
+
+class _ProposalSummaryBase(TypedDict):
+    abstentions: int
+    agent_id: str
+    algorithm: str
+    body: Any
+    deadline: str
+    decision: Literal["approved", "rejected", "timeout"] | None
+    id: str
+    missing: int
+    on_approval: list[dict[str, Any]]
+    opened_at: str
+    participants: int
+    revision: int
+    timeout_ms: int
+    votes_against: int
+    votes_for: int
+
+
+class ProposalSummary(_ProposalSummaryBase, total=False):
+    about: ProposalSubject
+    applied: bool
+    decided_at: str
+    decided_revision: int
+    f: int
+    fallback: Strategy
+    keys: list[KeyOutcome]
+    late_voters: bool
+    option_votes: list[int]
+    options: list[str]
+    participation: str | list[int]
+    reason: str
+    threshold: str | list[int]
+    winner: str
+
+
+class _TallyBase(TypedDict):
+    abstentions: int
+    decision: Literal["approved", "rejected", "timeout"] | None
+    id: str
+    missing: int
+    revision: int
+    votes_against: int
+    votes_for: int
+
+
+class Tally(_TallyBase, total=False):
+    applied: bool
+    equivocated: bool
+    keys: list[KeyOutcome]
+    reason: str
+
+
+class _AgentStatusBase(TypedDict):
+    agent_id: str
+    capabilities: list[str]
+    capacity: int | None
+    health: Health
+    heartbeat_interval_ms: int
+    incarnation: int
+    last_seen: str | None
+    leases: list[dict[str, Any]]
+    metadata: dict[str, Any]
+    registered_at: str
+    revision: int
+    silence_ms: int | None
+    stuck: bool
+    suspicion: float
+    weight: int
+
+
+class AgentStatus(_AgentStatusBase, total=False):
+    busy_for_ms: int
+    failed_at: str
+    failed_revision: int
+    last_sign: str | None
+    progress: Any
+    public_key: str
+    status: Any
+
+
+class AgentHistory(TypedDict):
+    events: list[dict[str, Any]]
+    horizon: int
+    next: str | None
+    revision: int
+
+
+class Notice(TypedDict):
+    messages: int
+    tasks: int
+    votes: int
+
+
+class _CatchUpBase(TypedDict):
+    cursor: str
+    items: list[dict[str, Any]]
+    more: bool
+
+
+class CatchUp(_CatchUpBase, total=False):
+    incomplete: bool
+
+
+class _ConcernsBase(TypedDict):
+    cursor: str
+    kinds: list[
+        Literal["task", "message", "vote_wanted", "decision", "outcome", "answer", "reservation", "agent", "state"]]
+    waiting: Notice
+
+
+class Concerns(_ConcernsBase, total=False):
+    events: list[dict[str, Any]]
+    lost_leases: int
+
+
+class TaskCounts(TypedDict):
+    blocked: int
+    cancelled: int
+    completed: int
+    dead: int
+    leased: int
+    ready: int
+    waiting: int
+
+
+class _PlanProgressBase(TypedDict):
+    cancelled: int
+    completed: int
+    failed: int
+    name: str
+    total: int
+
+
+class PlanProgress(_PlanProgressBase, total=False):
+    finished_at: str
+
+
+class Overview(TypedDict):
+    blocked: list[dict[str, Any]]
+    counts: TaskCounts
+    failed: list[TaskSummary]
+    next: list[TaskSummary]
+    open_questions: int
+    plans: list[PlanProgress]
+    questions: list[Question]
+    revision: int
+    stuck: int
+    working: list[TaskSummary]
+
+
+class _SearchMatchBase(TypedDict):
+    excerpt: str
+    id: str
+    kind: Literal["task", "question", "proposal", "message", "key"]
+    title: str
+
+
+class SearchMatch(_SearchMatchBase, total=False):
+    agent_id: str
+    number: int
+
+
+class SearchResults(TypedDict):
+    more: bool
+    results: list[SearchMatch]
+
+
+class _LogEntryBase(TypedDict):
+    agent_id: str
+    appended_at: str
+    became: str
+    command_id: str
+    outcome: dict[str, Any]
+    revision: int
+    summary: str
+
+
+class LogEntry(_LogEntryBase, total=False):
+    agent: dict[str, Any]
+    consensus: dict[str, Any]
+    copies: dict[str, Any]
+    copy_id: str
+    journal: dict[str, Any]
+    message: dict[str, Any]
+    question: dict[str, Any]
+    replica: dict[str, Any]
+    reservation: dict[str, Any]
+    rewind: dict[str, Any]
+    settings: dict[str, Any]
+    settles: int
+    task: dict[str, Any]
+    via: str
+    writes: list[dict[str, Any]]
+
+
+class _ReplicaStatusBase(TypedDict):
+    accepted_to: int
+    agent_id: str
+    announced_to: int
+    closed: bool
+    hash: str
+    last_seen: str
+    more_refused: int
+    recent: list[dict[str, Any]]
+    refused: list[dict[str, Any]]
+    replica: str
+    rights: dict[str, Any]
+
+
+class ReplicaStatus(_ReplicaStatusBase, total=False):
+    only_announced: bool
+
+
+class _TopologyBase(TypedDict):
+    agents: list[dict[str, Any]]
+    link_count: int
+    next: str | None
+    revision: int
+    shape: Literal["mesh", "star", "ring", "hierarchical"]
+    topology: dict[str, Any]
+
+
+class Topology(_TopologyBase, total=False):
+    path: list[str]
+
+
+class _SwarmStatusBase(TypedDict):
+    chain: str
+    checkpoint: int
+    cursor: str
+    epoch: str
+    horizon: int
+    keys: int
+    limits: Limits
+    policies: list[Policy]
+    revision: int
+    swarm: str
+
+
+class SwarmStatus(_SwarmStatusBase, total=False):
+    hubs: list[dict[str, Any]]
+    retention: Retention
+    topology: dict[str, Any]
+
+
+class _TokenBase(TypedDict):
+    created_at: str
+    id: str
+    role: Role
+
+
+class Token(_TokenBase, total=False):
+    agent: str
+    covers: str
+    expires_at: str
+    note: str
+    requests_per_s: int
+    swarm: str
+
+
+class _CreatedTokenBase(TypedDict):
+    created_at: str
+    id: str
+    role: Role
+    token: str
+
+
+class CreatedToken(_CreatedTokenBase, total=False):
+    agent: str
+    covers: str
+    expires_at: str
+    note: str
+    requests_per_s: int
+    swarm: str
+
+
+# _models.py: The values that the clients return and accept.
+
+if TYPE_CHECKING:
+    # Defaults need Python 3.13. Type checkers know this module even if it is not installed.
+    import typing_extensions
+
+    _Payload_co = typing_extensions.TypeVar("_Payload_co", covariant=True, default=Any)
+else:
+    _Payload_co = TypeVar("_Payload_co", covariant=True)
+
+JSON = Any
+# A task's id, its number, its name, or "PLAN/NAME".
+_TaskRef = str | int
+# The name, id and data of a server-sent event.
+_Event = tuple[str, str | None, dict[str, JSON]]
+_ConsistencyLevel = Literal["session", "linearizable", "stale"]
+# The default of an argument for which None is a value.
+_OMITTED: Any = object()
+
+
+def _clocks() -> tuple[float, float]:
+    """Both clocks, because the monotonic clock stops while the machine sleeps and the wall clock can be set."""
+    return time.monotonic(), time.time()
+
+
+@dataclass(frozen=True)
+class Reading:
+    """A key's value and metadata."""
+
+    key: str
+    value: JSON
+    type: CRDTType
+    strategy: KeyStrategy
+    version: int
+    revision: int
+    # The swarm's position at the time of the read. Pass it as `base` to a plain write, such as `set`.
+    cursor: str
+    timestamp: str
+    agent: str
+    siblings: JSON = None
+    # Names this value as the base of a document write. Only a read of a map or register, or of a path, has it. It is
+    # left out of comparisons, so that a read equals the `reading` of the write before it.
+    base: str | None = field(default=None, compare=False, repr=False)
+    # Set if `value` is only the part at this path. `base` then holds only for edits at or below it.
+    path: str | None = field(default=None, repr=False)
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> Reading:
+        return Reading(
+            body["state_key"], body["value"], body["crdt_type"], body["strategy"], body["version"], body["revision"],
+            body["cursor"], body["timestamp"], body["agent_id"], body.get("siblings"), body.get("base"),
+            body.get("path"))
+
+
+@dataclass(frozen=True)
+class Written:
+    """The result of a write: the key's new state, and the writes that it overwrote."""
+
+    key: str
+    revision: int
+    version: int
+    cursor: str
+    # None if the key is absent.
+    reading: Reading | None
+    overwrote: list[Overwritten]
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> Written:
+        reading = Reading._from_json(body) if body.get("crdt_type") else None
+        return Written(
+            body["state_key"], body["revision"], body["version"], body["cursor"], reading, body.get("overwrote", []))
+
+
+@dataclass(frozen=True)
+class Change:
+    """A change to one key. Apply `ops` to your copy if they are present, or else replace it with `value`."""
+
+    key: str
+    revision: int
+    agent: str
+    timestamp: str
+    type: CRDTType
+    deleted: bool = False
+    ops: list[Operation] | None = None
+    value: JSON = None
+
+    @staticmethod
+    def _from_json(change: dict[str, JSON]) -> Change:
+        delta = change.get("delta", {})
+        return Change(
+            change["state_key"], change["revision"], change["agent_id"], change["timestamp"], change["crdt_type"],
+            change.get("deleted", False), delta.get("ops"), change.get("value", delta.get("replace")))
+
+
+@dataclass(frozen=True)
+class Batch:
+    """The changes of one journal entry, or the changes that a reader missed."""
+
+    changes: list[Change]
+    # The reader's position after this batch. None on all pages of a catch-up except the last.
+    cursor: str | None
+    # Whether the batch is the complete state, which replaces the reader's copy.
+    snapshot: bool = False
+    # The entry's author. None for missed changes.
+    agent: str | None = None
+
+
+@dataclass(frozen=True)
+class Lease(Generic[_Payload_co]):
+    """A claimed task, which the agent holds until the lease ends.
+
+    `Lease[T]` declares the type of the payload for type checkers. The payload is always plain JSON.
+    """
+
+    # The task's id.
+    id: str
+    # JSON fields are left out of the hash, because they can contain lists and objects.
+    payload: _Payload_co = field(hash=False)
+    priority: Priority
+    # Starts at 1.
+    attempt: int
+    # Proves the lease. It is valid only for the agent that claimed the task.
+    token: str
+    # By the hub's clock.
+    expires_at: str
+    lease_ms: int
+    title: str | None = None
+    # The files that are reserved with the lease.
+    files: tuple[str, ...] = ()
+    # The agent, reason and time of the previous attempt's failure.
+    last_failure: Failure | None = field(default=None, hash=False)
+    # The local clocks when the claim was sent. The lease lasts at least `lease_ms` from then.
+    _requested_at: tuple[float, float] = field(default=(-math.inf, -math.inf), repr=False, compare=False)
+    # The short id that people see. None for a task of an earlier release, until the next task is added.
+    number: int | None = None
+    # Notes from earlier holders and from people, oldest first: `agent_id`, `text` and `time`.
+    notes: tuple[Note, ...] = field(default=(), hash=False)
+    # The tasks that it depends on: `id`, `number`, `title`, and `result` or, above 2,000 bytes, `result_preview`.
+    # Only claims fill it in.
+    dependencies: tuple[Dependency, ...] = field(default=(), hash=False)
+    # The producer's W3C `traceparent` and `tracestate`.
+    trace_context: dict[str, str] | None = field(default=None, hash=False, repr=False)
+
+    @staticmethod
+    def _from_json(task: Mapping[str, JSON], requested_at: tuple[float, float] = (-math.inf, -math.inf)) -> Lease:
+        lease = task["lease"]
+        return Lease(
+            task["id"], task["payload"], task["priority"], task["attempt"], lease["token"], lease["expires_at"],
+            lease["lease_ms"], task.get("title"), tuple(task.get("files", ())), task.get("last_failure"), requested_at,
+            task.get("number"), tuple(task.get("notes", ())), tuple(task.get("dependencies", ())),
+            task.get("trace_context"))
+
+
+@dataclass(frozen=True)
+class Answer:
+    """An agent's copy of a key, for a full sync: its operations since `base`, its value, or nothing new.
+
+    Any `value` that you pass is sent, including None, unless you also pass `ops` or `has_value=False`.
+    """
+
+    base: str | int | None = None
+    ops: list[Operation] | None = None
+    value: JSON = _OMITTED
+    # None if no value was passed. Unlike False, that lets `dataclasses.replace` add a value.
+    has_value: bool | None = _OMITTED
+
+    def __post_init__(self) -> None:
+        is_passed = self.value is not _OMITTED
+        if not is_passed:
+            object.__setattr__(self, "value", None)
+        if self.has_value is _OMITTED or (self.has_value is None and self.value is not None):
+            object.__setattr__(self, "has_value", True if is_passed else None)
+
+
+# _numeric_strings.py: Decimals and durations, which JSON holds as strings. They are spelled as pydantic spells them.
+
+_NUMERIC_STRING_TYPES = (decimal.Decimal, datetime.timedelta, fractions.Fraction, complex)
+_DURATION = re.compile(r"(-?)P(?=.)(?:(\d+)Y)?(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?")
+_DAYS_PER_YEAR = 365
+
+
+class _AutomaticOption(str):
+    """The value of an option that the client has chosen by itself, and can leave out for an older hub."""
+
+    __slots__ = ()
+
+
+# The `same_change` under which two equal additions to such a string conflict, instead of counting once.
+_NUMERIC_STRINGS = _AutomaticOption("numeric_strings")
+
+
+def _format_duration(duration: datetime.timedelta) -> str:
+    length = abs(duration)
+    years, days = divmod(length.days, _DAYS_PER_YEAR)
+    minutes, seconds = divmod(length.seconds, 60)
+    hours, minutes = divmod(minutes, 60)
+    date = "".join(f"{count}{unit}" for count, unit in [(years, "Y"), (days, "D")] if count)
+    time = "".join(f"{count}{unit}" for count, unit in [(hours, "H"), (minutes, "M")] if count)
+    if seconds or length.microseconds or not length:
+        time += f"{seconds}.{length.microseconds:06}".rstrip("0").rstrip(".") + "S"
+    return f"{'-' if duration.days < 0 else ''}P{date}{'T' if time else ''}{time}"
+
+
+def _parse_duration(text: str) -> datetime.timedelta:
+    if not (match := _DURATION.fullmatch(text)):
+        raise ValueError(f"{text!r} is not an ISO 8601 duration")
+    years, days, hours, minutes = (int(count or 0) for count in match.groups()[1:5])
+    sign = -1 if match[1] else 1
+    try:
+        return sign * datetime.timedelta(
+            days=years * _DAYS_PER_YEAR + days, hours=hours, minutes=minutes,
+            microseconds=round(decimal.Decimal(match[6] or 0) * 1_000_000))
+    except OverflowError:
+        raise ValueError(f"the duration {text!r} is too long") from None
+
+
+def _parse_decimal(text: str) -> decimal.Decimal:
+    try:
+        number = decimal.Decimal(text)
+    except decimal.InvalidOperation:
+        raise ValueError(f"{text!r} is not a decimal number") from None
+    if not number.is_finite():
+        raise ValueError(f"{text!r} is not a finite number")
+    return number
+
+
+# _values.py: Converts common Python types to values that JSON has.
+
+_CONVERTED_KEYS = (datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, uuid.UUID, enum.Enum)
+
+
+def _to_json(value: Any) -> JSON:
+    """Converts one object that the JSON encoder does not know. The encoder then visits the result."""
+    if isinstance(value, datetime.datetime) and value.utcoffset() is None:
+        raise TypeError(f"the datetime {value} has no time zone; add one, as datetime.now(timezone.utc) does")
+    if isinstance(value, (datetime.date, datetime.time)):
+        return value.isoformat()
+    if isinstance(value, uuid.UUID) or (isinstance(value, decimal.Decimal) and value.is_finite()):
+        return str(value)
+    if isinstance(value, datetime.timedelta):
+        return _format_duration(value)
+    if isinstance(value, enum.Enum):
+        return _with_json_keys(value.value)
+    if dataclasses.is_dataclass(type(value)):
+        return {each.name: _with_json_keys(getattr(value, each.name)) for each in dataclasses.fields(value)}
+    if _is_pydantic_model(value):
+        # By default, a model accepts only the aliases when it is validated again.
+        if hasattr(value, "model_dump"):
+            return value.model_dump(mode="json", by_alias=True, round_trip=True)
+        return json.loads(value.json(by_alias=True))
+    raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable")
+
+
+def _with_json_keys(value: Any) -> Any:
+    """Converts the keys of nested dicts, which the JSON encoder does not pass to `_to_json`."""
+    if isinstance(value, (list, tuple)):
+        return [_with_json_keys(item) for item in value]
+    if not isinstance(value, dict):
+        return value
+    converted = {}
+    for key, item in value.items():
+        name = _to_json(key) if isinstance(key, _CONVERTED_KEYS) else key
+        if name in converted:
+            raise ValueError(f"two keys of a dict both become {name!r} in JSON; remove one")
+        converted[name] = _with_json_keys(item)
+    return converted
+
+
+def _is_pydantic_model(value: object) -> bool:
+    """Does not import pydantic. A program that has a model has imported it already."""
+    modules = [sys.modules.get(name) for name in ("pydantic.main", "pydantic.v1.main")]
+    return any(isinstance(value, getattr(module, "BaseModel", ())) for module in modules)
+
+
+# _encoding.py: Encodes the parts of a request: its path, query, idempotency key and body.
+
+_ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_to_json)
+
+
+def ballot(swarm: str, proposal: Mapping[str, JSON], agent: str, vote: Vote) -> bytes:
+    """Returns the bytes that an agent signs to vote. They bind the vote to this proposal and its content."""
+    content = _canonical_json({"body": proposal["body"], "on_approval": proposal["on_approval"]})
+    return _canonical_json({
+        "agent_id": agent, "hash": hashlib.sha256(content).hexdigest(), "proposal": proposal["id"], "swarm": swarm,
+        "vote": vote,
+    })
+
+
+def _encode_json(value: JSON) -> bytes:
+    """Encodes a value. If that fails, the error shows the text before the invalid part, to help locate it."""
+    try:
+        with contextlib.suppress(TypeError):
+            return _ENCODER.encode(value).encode()
+        # Converting the keys copies the value, which few values need.
+        value = _with_json_keys(value)
+        return _ENCODER.encode(value).encode()
+    except RecursionError:
+        raise ValueError("cannot send a value that is circular or nested too deeply as JSON") from None
+    except (TypeError, ValueError) as error:
+        before = b""
+        with contextlib.suppress(TypeError, ValueError):
+            for part in _ENCODER.iterencode(value):
+                before = (before + part.encode())[-60:]
+        kind = TypeError if isinstance(error, TypeError) else ValueError
+        raise kind(
+            f"{error} (after …{before.decode(errors='ignore')}); send times and bytes as strings, and NaN as None"
+        ) from error
+
+
+def _canonical_json(value: JSON) -> bytes:
+    """Encodes a value with fields in byte order, no spaces and the shortest form of each number."""
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":"), sort_keys=True, allow_nan=False).encode()
+
+
+def _without_none(**fields: JSON) -> dict[str, JSON]:
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def _quote(segment: str) -> str:
+    try:
+        return urllib.parse.quote(segment, safe="")
+    except TypeError:
+        raise TypeError(f"a key, name or id must be a string, not {segment!r}") from None
+
+
+def _task_path(task: _TaskRef) -> str:
+    return "/tasks/" + _quote(str(task) if isinstance(task, int) else task)
+
+
+def _query_string(items: dict[str, Any] | None) -> str:
+    present = {name: value for name, value in (items or {}).items() if value not in (None, "")}
+    return "?" + urllib.parse.urlencode(present) if present else ""
+
+
+def _query_flag(value: bool | None) -> str | None:
+    return None if value is None else "true" if value else "false"
+
+
+def _idempotency_key(id: str | None = None) -> str:
+    """Returns the Idempotency-Key header for a command's id, or a random key if there is no id.
+
+    An id is hashed if a header cannot carry it unchanged. Headers allow few characters, lose spaces at both ends, and
+    are parsed as quoted strings if they start with a quote.
+    """
+    if id is None or id == "":
+        return uuid.uuid4().hex
+    if not isinstance(id, str):
+        raise TypeError(f"an id must be a string, not {id!r}")
+    if id.isascii() and id.isprintable() and id == id.strip() and id[0] != '"' and len(id) <= 256:
+        return id
+    return "sha256-" + hashlib.sha256(id.encode(errors="surrogatepass")).hexdigest()
+
+
+def _timestamp(moment: str | datetime.datetime | None) -> str | None:
+    """Formats a time as RFC 3339. Also accepts the output of `str(datetime)`."""
+    if isinstance(moment, str):
+        with contextlib.suppress(ValueError):
+            parsed = datetime.datetime.fromisoformat(moment)
+            return moment if parsed.tzinfo is None else parsed.isoformat(timespec="milliseconds")
+        return moment
+    if moment is not None and getattr(moment, "tzinfo", None) is None:
+        # The tests of earlier releases match this wording.
+        raise ValueError(f"{moment} must say its time zone, as datetime.now(timezone.utc) does")
+    return None if moment is None else moment.isoformat(timespec="milliseconds")
+
+
+def _with_timestamps(task: Mapping[str, Any]) -> dict[str, JSON]:
+    return dict(task) | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}
+
+
+# _core_schemas.py: Reads pydantic's core schemas, which say how a type is validated and serialized. It does not import
+# pydantic.
+
+_CoreSchema = dict[str, Any]
+
+_SCHEMA_COLLECTIONS = ("choices", "definitions", "fields", "steps")
+
+
+def _is_pydantic_type(model: object) -> bool:
+    """Whether it is a model or a dataclass of pydantic 2."""
+    return hasattr(model, "__pydantic_validator__")
+
+
+@functools.lru_cache(maxsize=1000)
+def _adapter_for(model: Any) -> Any:
+    return sys.modules["pydantic"].TypeAdapter(model)
+
+
+def _core_schema(model: Any) -> _CoreSchema:
+    # Reading the placeholder of a model with `defer_build` builds the schema.
+    return dict(_adapter_for(model).core_schema)
+
+
+def _inner_schemas(schema: _CoreSchema) -> Iterator[_CoreSchema]:
+    for name, part in schema.items():
+        if name in _SCHEMA_COLLECTIONS or name.endswith("schema"):
+            is_named = name in _SCHEMA_COLLECTIONS and isinstance(part, dict)
+            for each in part.values() if is_named else part if isinstance(part, list) else [part]:
+                # The member of a union can have a label.
+                inner = each[0] if isinstance(each, tuple) else each
+                if isinstance(inner, dict):
+                    yield inner
+
+
+def _all_schemas(schema: _CoreSchema, config: _CoreSchema | None = None) -> Iterator[tuple[_CoreSchema, _CoreSchema]]:
+    """Yields the schema and all that it contains, each with the config that applies to it."""
+    config = schema.get("config", config) or {}
+    yield schema, config
+    for inner in _inner_schemas(schema):
+        yield from _all_schemas(inner, config)
+
+
+def _has_own_serializer(schema: _CoreSchema) -> bool:
+    """Whether the program chooses the JSON. pydantic's serializers for paths, URLs and the like write what it reads."""
+    serializer = schema.get("serialization", {})
+    return serializer.get("type") == "format" or _is_programs_function(serializer.get("function"))
+
+
+def _has_own_validator(schema: _CoreSchema) -> bool:
+    function = schema.get("function")
+    validator = function.get("function") if isinstance(function, dict) else None
+    # pydantic builds some containers by calling their class.
+    return _is_programs_function(validator) and getattr(validator, "__module__", None) != "collections"
+
+
+def _is_programs_function(function: object) -> bool:
+    while isinstance(function, functools.partial):
+        function = function.func
+    module = getattr(function, "__module__", None) or ""
+    return function is not None and module.partition(".")[0] != "pydantic"
+
+
+@functools.lru_cache(maxsize=1000)
+def _can_hold_numeric_strings(model: Any) -> bool:
+    """Whether a pydantic type declares a quantity that it can store as a string."""
+    return any(
+        schema["type"] in ("decimal", "timedelta")
+        or (_has_own_serializer(schema) and _unwrapped_schema(schema)["type"] in ("int", "float"))
+        for schema, _ in _all_schemas(_core_schema(model)) if "type" in schema)
+
+
+def _unwrapped_schema(schema: _CoreSchema) -> _CoreSchema:
+    """The schema without its default, its validators and its None."""
+    while schema["type"] in ("default", "nullable", "function-before", "function-after", "function-wrap"):
+        schema = schema["schema"]
+    return schema
+
+
+# _field_names.py: Lets a model read a field with a one-way alias under the name that a write of the whole model gives
+# it. Such a field has two names in stored values, because a copy adds it under the name that the model reads. If both
+# are stored, the name that the model reads wins.
+
+_FIELD_LISTS = ("model-fields", "dataclass-args", "typed-dict")
+_WRAPPED_SCHEMAS = ("schema", "json_schema", "lax_schema", "arguments_schema")
+
+
+@dataclass(frozen=True)
+class _FieldNames:
+    attribute: str
+    schema: _CoreSchema
+    # In order of preference. An AliasPath has only its first name here.
+    read: tuple[str, ...]
+    # The names in a write of the whole model, and those of them that another field reads.
+    written: tuple[str, ...]
+    taken: tuple[str, ...]
+
+    @property
+    def others(self) -> tuple[str, ...]:
+        """The names that also mean this field, beside the one that a copy adds."""
+        return tuple(name for name in self.written if name != self.read[0] and name not in self.taken)
+
+
+def _field_names(fields: Mapping[str, _CoreSchema], config: Mapping[str, Any]) -> list[_FieldNames]:
+    paths = {name: _read_paths(name, field, config) for name, field in fields.items()}
+    readable = {path[0] for each in paths.values() for path in each}
+    found = []
+    for name, declared in fields.items():
+        read = tuple(path[0] for path in paths[name])
+        written = [declared.get("serialization_alias", name)]
+        # Outside a model, a dataclass is written without its aliases.
+        if declared.get("type") == "dataclass-field" and name not in written:
+            written.append(name)
+        if declared.get("serialization_exclude") or any(len(path) > 1 for path in paths[name]):
+            written = []
+        taken = tuple(each for each in written if each in readable and each not in read)
+        found.append(_FieldNames(name, declared.get("schema", {}), read, tuple(written), taken))
+    return found
+
+
+def _read_paths(name: str, field: _CoreSchema, config: Mapping[str, Any]) -> list[list[Any]]:
+    alias = field.get("validation_alias", name) if config.get("validate_by_alias") is not False else name
+    paths = [[alias]] if isinstance(alias, str) else alias if isinstance(alias[0], list) else [alias]
+    return [*paths, [name]] if config.get("validate_by_name") or config.get("populate_by_name") else paths
+
+
+def _named_fields(schema: _CoreSchema) -> dict[str, _CoreSchema]:
+    fields = schema.get("fields", {})
+    return fields if isinstance(fields, dict) else {field["name"]: field for field in fields}
+
+
+@dataclass(frozen=True)
+class _Readable:
+    value: JSON
+    # How well the stored value fits the schema, which selects the member of a union.
+    fit: float = 0
+    # The fields whose names have different values: each field, the name that is read and the name that is ignored.
+    hidden: tuple[tuple[str, str, str], ...] = ()
+
+
+_Results = dict[tuple[int, int], _Readable]
+
+
+class _NameReader:
+    def __init__(self, root: _CoreSchema) -> None:
+        self._root = root
+        self._definitions = {each["ref"]: each for each, _ in _all_schemas(root) if "ref" in each}
+        self._classes = {
+            id(each): (_field_names(_named_fields(each), config), config) for each, config in _all_schemas(root)
+            if each.get("type") in _FIELD_LISTS}
+        self.has_other_names = any(field.others for fields, _ in self._classes.values() for field in fields)
+
+    def readable(self, stored: JSON) -> _Readable:
+        """Gives each field the name that its model reads, at any depth. Does not change `stored`."""
+        return self._convert(stored, self._root, {}) if self.has_other_names else _Readable(stored)
+
+    def _convert(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
+        if not isinstance(value, (dict, list)):
+            return _Readable(value)
+        # Without this cache, a recursive union would take exponential time.
+        key = (id(value), id(schema))
+        if key not in results:
+            results[key] = self._convert_container(value, schema, results)
+        return results[key]
+
+    def _convert_container(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
+        kind = schema.get("type")
+        if kind == "definition-ref":
+            return self._convert(value, self._definitions[schema["schema_ref"]], results)
+        if kind in ("union", "tagged-union"):
+            members = (self._convert(value, member, results) for member in _inner_schemas(schema))
+            return max(members, key=lambda member: member.fit)
+        if kind == "chain":
+            return self._convert(value, schema["steps"][0], results)
+        for name in _WRAPPED_SCHEMAS:
+            if isinstance(schema.get(name), dict):
+                return self._convert(value, schema[name], results)
+        if isinstance(value, dict) and kind in _FIELD_LISTS:
+            return self._convert_fields(value, schema, results)
+        if isinstance(value, dict) and (kind in ("any", "dict") or "values_schema" in schema):
+            inner = schema.get("values_schema")
+            parts = [self._convert(item, inner, results) if inner else _Readable(item) for item in value.values()]
+            return _joined({name: part.value for name, part in zip(value, parts, strict=True)}, parts, len(value))
+        if isinstance(value, list) and kind not in _FIELD_LISTS and (schemas := _item_schemas(schema)):
+            parts = [
+                self._convert(item, schemas[min(index, len(schemas) - 1)], results) for index, item in enumerate(value)]
+            return _joined([part.value for part in parts], parts, 0)
+        return _Readable(value, 0 if kind in ("any", "list", "function-plain") else -math.inf)
+
+    def _convert_fields(self, stored: dict[str, JSON], schema: _CoreSchema, results: _Results) -> _Readable:
+        fields, config = self._classes[id(schema)]
+        ignores_extras = (schema.get("extra_behavior") or config.get("extra_fields_behavior") or "ignore") == "ignore"
+        value = dict(stored)
+        parts = []
+        for each in fields:
+            names = [name for name in (*each.read, *each.others) if name in stored]
+            if not names:
+                is_required = each.schema.get("type") != "default" and schema["type"] != "typed-dict"
+                parts.append(_Readable(None, -math.inf if is_required else 0))
+                continue
+            name, item = names[0], stored[names[0]]
+            part = self._convert(item, each.schema, results)
+            is_read = name in each.read
+            # Where it does no harm, the written name stays, because a program's own validator may look for it.
+            for other in () if ignores_extras else set(each.others) - {name if is_read else None}:
+                value.pop(other, None)
+            value[name if is_read else each.read[0]] = part.value
+            place = f"{config.get('title', 'TypedDict')}.{each.attribute}"
+            hidden = tuple(
+                (place, name, other) for other in each.written
+                if other in names and other not in each.taken and stored[other] != item)
+            # A member that reads the name itself is preferred.
+            fit = (1 if is_read else 0.99) if _fits_literal(item, each.schema) else -math.inf
+            parts += [part, _Readable(None, fit, hidden)]
+        if extras := schema.get("extras_schema"):
+            for name in value.keys() - {name for each in fields for name in each.read}:
+                parts.append(self._convert(stored[name], extras, results))
+                value[name] = parts[-1].value
+        return _joined(value, parts, 0)
+
+
+@functools.lru_cache(maxsize=1000)
+def _name_reader(model: Any) -> _NameReader:
+    return _NameReader(_core_schema(model))
+
+
+def _joined(value: JSON, parts: Iterable[_Readable], fit: float) -> _Readable:
+    hidden: dict[tuple[str, str, str], None] = {}
+    for part in parts:
+        fit += part.fit
+        hidden |= dict.fromkeys(part.hidden)
+    return _Readable(value, fit, tuple(hidden))
+
+
+def _item_schemas(schema: _CoreSchema) -> list[_CoreSchema]:
+    """The last schema also applies to all further items. A named tuple has arguments or fields."""
+    items = schema.get("items_schema") or schema.get("arguments_schema") or schema.get("fields") or []
+    return items if isinstance(items, list) else [items]
+
+
+def _fits_literal(value: JSON, schema: _CoreSchema) -> bool:
+    expected = _unwrapped_schema(schema).get("expected")
+    return expected is None or value is None or value in [getattr(each, "value", each) for each in expected]
+
+
+# _printable.py: Escapes the characters with which another agent's text could control a terminal or forge a line of a
+# log.
+
+# Control characters, line separators, bidirectional controls, and surrogates, which a stream can write as raw bytes.
+_UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+_SHORT_ESCAPES = {"\n": r"\n", "\r": r"\r", "\t": r"\t"}
+
+
+def _printable(text: str) -> str:
+    """Returns one line, with escapes as in JSON."""
+    return _UNPRINTABLE.sub(lambda match: _SHORT_ESCAPES.get(match[0], f"\\u{ord(match[0]):04x}"), text)
+
+
+def _printable_cause(error: Exception) -> Exception | None:
+    """The error to raise from. A traceback prints a cause unchanged, so one with such characters is left out."""
+    return None if _UNPRINTABLE.search(str(error).replace("\n", "")) else error
+
+
+class _PrintableError(Exception):
+    """An error whose message is safe to print. Its attributes keep the original text."""
+
+    def __str__(self) -> str:
+        return _printable(self._message())
+
+    def _message(self) -> str:
+        return super().__str__()
+
+
+def _escape_record(record: logging.LogRecord) -> bool:
+    """A logger's filter that makes each message and traceback safe to print."""
+    # If the message cannot be formatted, the handler reports that.
+    with contextlib.suppress(Exception):
+        message = record.getMessage()
+        if _UNPRINTABLE.search(message):
+            record.msg, record.args = _printable(message), ()
+    if record.exc_info:
+        lines = logging.Formatter().formatException(record.exc_info).split("\n")
+        if any(map(_UNPRINTABLE.search, lines)):
+            # Some handlers ignore `exc_text` and format the exception again.
+            record.exc_text, record.exc_info = "\n".join(map(_printable, lines)), None
+    return True
+
+
+# _errors.py: The exceptions that the clients raise, and the logger for errors that they handle.
+
+_log = logging.getLogger("moaiflow")
+_log.addFilter(_escape_record)
+
+# The hub's limit for the reason of a task's failure.
+_MAX_REASON_BYTES = 1024
+# The hub's limit for the delay before a retry.
+_MAX_RETRY_DELAY_MS = 366 * 86_400_000
+# The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts.
+_CONCLUSIVE_STATUSES = (409, 412, 422)
+
+
+class HubError(_PrintableError):
+    """The hub rejected a request. The attributes come from its problem details (RFC 9457)."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        self.status = status
+        # A stable error code for programs to check.
+        self.code: str = problem.get("code", "unknown")
+        self.detail: str = problem.get("detail", "")
+        # A JSON Pointer to the invalid field.
+        self.field: str | None = problem.get("field")
+        self.problem = problem
+        # The request's method and URL.
+        self.request = request
+        # Whether an earlier attempt of this request may have been applied.
+        self._was_retried = False
+        # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
+        self._may_have_applied = _reports_applied_write(problem)
+        location = f"{self.field}: " if self.field and self.field not in self.detail else ""
+        super().__init__(f"{status} {self.code}: {location}{self.detail}" + (f" ({request})" if request else ""))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # By default, unpickling passes only the message to __init__. That fails, and breaks a process pool.
+        return type(self), (self.status, self.problem, self.request)
+
+    def _note_lost_response(self) -> None:
+        """Records that an earlier attempt of the write has an unknown outcome."""
+        if self.status not in _CONCLUSIVE_STATUSES and not self._may_have_applied:
+            self._may_have_applied = True
+            self.args = (f"{self.args[0]}; an earlier attempt may have been applied, so check before you repeat it",)
+
+
+class LeaseLost(HubError):
+    """The lease expired, its agent failed, or its task ended. The hub rejects all further requests with its token."""
+
+
+class MergeConflict(HubError):
+    """A document write conflicts with the stored value, so nothing was written. Pass this error to `State.settle`."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        # The id under which the hub keeps the write, or None if it was not kept.
+        self.id: int | None = problem.get("conflict_id")
+        # The first 20 conflicts, with their values shortened, and the number of all of them.
+        self.conflicts: list[Conflict] = problem.get("conflicts", [])
+        self.conflict_count: int = problem.get("conflict_count", len(self.conflicts))
+
+
+class SchemaViolation(HubError):
+    """The value after a write would break the schema of its key's policy, so nothing was written."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        self.key: str = problem.get("state_key", "")
+        # Each has the `path` in the value, the schema's `rule` and a `message`.
+        self.violations: list[Violation] = problem.get("violations", [])
+
+
+class InvalidDocument(_PrintableError, ValueError):
+    """The value of a typed copy, or an edit of it, does not fit the copy's type. The copy keeps working."""
+
+    def __init__(self, message: str, key: str, value: JSON) -> None:
+        super().__init__(message, key, value)
+        self.key = key
+        # The copy's value as plain JSON, without the invalid edit.
+        self.value = value
+
+    def _message(self) -> str:
+        return str(self.args[0])
+
+
+class TaskExpired(HubError):
+    """The task finished, and the hub has since removed it with its result."""
+
+
+class TaskNotCompleted(_PrintableError):
+    """The task has no result, because it is dead, cancelled or unfinished. `task` has its state and its failures."""
+
+    def __init__(self, task: Task) -> None:
+        super().__init__(task)
+        self.task = task
+
+    def _message(self) -> str:
+        state = self.task["state"]
+        failures = self.task["failures"]
+        cause = f" (last failure: {failures[-1]['reason']})" if failures else ""
+        advice = "requeue it to run it again" if state in ("dead", "cancelled") else "pass wait_ms to wait longer"
+        return f"task {self.task['id']} has no result because it is {state}{cause}; {advice}"
+
+
+class EditRejected(_PrintableError):
+    """The hub rejected an edit of a synchronized copy, so the copy no longer shows it."""
+
+    def __init__(self, code: str, detail: str, operations: list[Operation]) -> None:
+        super().__init__(code, detail, operations)
+        self.code = code
+        self.detail = detail
+        # The edit of a counter, set, map or register has operations, and that of a document has a patch.
+        self.operations = operations
+        self._patch: list[dict[str, JSON]] | Callable[[], list[dict[str, JSON]]] = []
+        # The id under which the hub keeps a conflicting edit for `State.settle`, and its first 20 conflicts.
+        self.conflict_id: int | None = None
+        self.conflicts: list[Conflict] = []
+        # The parts of the merged value that would have broken the key's schema.
+        self.violations: list[Violation] = []
+        # The number of later edits that were also rejected since the previous flush, and the first 100 of them.
+        self.other_count: int = 0
+        self.others: list[EditRejected] = []
+
+    @property
+    def patch(self) -> list[dict[str, JSON]]:
+        if callable(patch := self._patch):
+            self._patch = patch = patch()
+        return patch
+
+    @patch.setter
+    def patch(self, patch: list[dict[str, JSON]]) -> None:
+        self._patch = patch
+
+    def _message(self) -> str:
+        return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
+
+
+class NotTheHub(HubError):
+    """Something else responded at the hub's address, such as a redirect, a login page or another server.
+
+    If the request was a write, check whether it was applied. A hub behind that server may have received it.
+    """
+
+
+class Unreachable(_PrintableError):
+    """The retries ran out. A write may or may not have been applied, and is safe to repeat with the same `id`."""
+
+
+class TaskFailure(Exception):
+    """Raise this from a handler or a `working` block to control whether and when the task is retried.
+
+    With `retry=False`, the task becomes dead at once. `after_ms` replaces the worker's backoff for this attempt.
+    """
+
+    def __init__(self, reason: str, *, retry: bool = True, after_ms: float | None = None) -> None:
+        super().__init__(reason)
+        self.retry = bool(retry)
+        self.after_ms: int | None = None
+        if after_ms is not None and not math.isnan(after_ms):
+            # A computed delay can be fractional or out of range, which the hub would reject.
+            self.after_ms = math.ceil(max(0, min(after_ms, _MAX_RETRY_DELAY_MS)))
+
+
+class WaitEnded(BaseException):
+    """`end_waits` interrupted the call. This is not an `Exception`, so it also ends loops that ignore all errors."""
+
+    # Whether an attempt of the interrupted request may have been applied.
+    _may_be_applied = True
+
+
+def _reports_applied_write(problem: dict[str, JSON]) -> bool:
+    """Whether the hub has handled the request before, and no longer has its response."""
+    if problem.get("code") == "trimmed":
+        # Hubs up to 0.5.0 have one code for this and for a stale base.
+        return "horizon" in problem and "state_key" not in problem
+    return problem.get("code") == "already_applied"
+
+
+def _is_transient(error: HubError | Unreachable) -> bool:
+    """Whether the same request may succeed later. Only the hub itself can reject a request for good."""
+    return isinstance(error, (NotTheHub, Unreachable)) or error.status in (408, 429) or error.status >= 500
+
+
+def _failure_reason(error: BaseException) -> str:
+    """Describes an exception within the hub's limit for the reason of a failure."""
+    message = str(error).strip() if isinstance(error, TaskFailure) else ""
+    reason = message or "".join(traceback.format_exception_only(error)).strip()
+    return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")
+
+
+# _patterns.py: Translates pydantic's regular expressions for the hub, whose `\w`, `\d`, `\s` and `.` are those of
+# JavaScript.
+
+# The members of each class in Rust, which pydantic uses by default, and in Python.
+_RUST_CLASSES = {"d": r"\p{Nd}", "s": r"\p{White_Space}", "w": r"\p{Alphabetic}\p{M}\p{Nd}\p{Pc}\u200c\u200d"}
+_PYTHON_CLASSES = {"d": r"\p{Nd}", "s": r"\p{White_Space}\x1c-\x1f", "w": r"\p{L}\p{N}_"}
+_ASCII_CLASSES = {"d": "0-9", "s": r"\t-\r ", "w": "0-9A-Za-z_"}
+_HUB_PROPERTY = re.compile(
+    r"L[ultmo]?|M[nce]?|N[dlo]?|P[cdseifo]?|S[mcko]?|Z[slp]?|C[cfson]?|Alphabetic|White_Space|Emoji|Emoji_Presentation"
+    r"|ASCII|Letter|(Lower|Upper)case_Letter|Mark|Number|Decimal_Number|Punctuation|Symbol|Separator|Control")
+_PATTERN_TOKEN = re.compile(
+    r"\\[pPxuU]\{[^}]*\}|\\[pP].|\\x..|\\u....|\\U........|\\.|\(\?P?<\w+>|\(\?.|([*+?]|\{[\d,]+\})[?+]?|.", re.DOTALL)
+_CLASS_TOKEN = re.compile(r"\\[pPxuU]\{[^}]*\}|\\[pP].|\\x..|\\u....|\\U........|\\.|&&|--|~~|.", re.DOTALL)
+_LEADING_FLAGS = re.compile(r"\(\?([a-z]+)\)")
+# The hub compiles a copy of a part for each repetition, and has room for 20,000 instructions.
+_MAX_REPETITIONS = 5000
+
+
+class _UntranslatablePattern(Exception):
+    """The message names the syntax that the hub lacks."""
+
+
+class _PatternTranslator:
+    def __init__(self, source: str, python_flags: int | None = None) -> None:
+        """`python_flags` is None if the pattern is for Rust's engine."""
+        self._is_python = python_flags is not None
+        self._flags = {
+            letter for letter, flag in zip("aimsx", (re.A, re.I, re.M, re.S, re.X), strict=True)  # noqa: FURB167
+            if flag & (python_flags or 0)}
+        if leading := _LEADING_FLAGS.match(source):
+            self._flags |= set(leading[1])
+        self._source = source
+        self._position = leading.end() if leading else 0
+        self._classes = _ASCII_CLASSES if "a" in self._flags else _PYTHON_CLASSES if self._is_python else _RUST_CLASSES
+
+    def translate(self) -> str:
+        """Returns a pattern that matches the same texts. Raises _UntranslatablePattern."""
+        if unknown := self._flags - set("asu"):
+            raise _UntranslatablePattern(f"the flag (?{min(unknown)})")
+        parts = []
+        was_quantifier = False
+        while self._position < len(self._source):
+            token = self._take(_PATTERN_TOKEN)
+            is_quantifier = token[0] in "*+?" or (token[0] == "{" and len(token) > 1)
+            if is_quantifier and was_quantifier:
+                raise _UntranslatablePattern("a repeated quantifier")
+            parts.append(self._quantifier(token) if is_quantifier else self._atom(token))
+            was_quantifier = is_quantifier
+        return "".join(parts)
+
+    def _take(self, pattern: re.Pattern[str]) -> str:
+        match = pattern.match(self._source, self._position)
+        if match is None:
+            raise _UntranslatablePattern("an unclosed class")
+        self._position = match.end()
+        return match[0]
+
+    def _quantifier(self, token: str) -> str:
+        is_long = any(int(count) > _MAX_REPETITIONS for count in re.findall(r"\d+", token))
+        if is_long or token[1:].endswith("+"):
+            raise _UntranslatablePattern(f"the quantifier {token}")
+        return token.replace("{,", "{0,")
+
+    def _atom(self, token: str) -> str:
+        if token == "[":
+            return self._bracketed_class()
+        if token == ".":
+            return r"[\s\S]" if "s" in self._flags else r"[^\n]"
+        if token == "$" and self._is_python:
+            return r"(?=\n?$)"
+        if token in (r"\A", r"\z", r"\Z"):
+            return "^" if token == r"\A" else "$"
+        if token.startswith("(?"):
+            if token.endswith(">") and len(token) > len("(?>"):
+                return "("
+            if token[2] not in ":=!":
+                raise _UntranslatablePattern(f"the group {token}")
+        elif members := self._class_members(token):
+            return f"[{'^' if token[1].isupper() else ''}{members}]"
+        return self._character(token)
+
+    def _class_members(self, token: str) -> str | None:
+        return self._classes.get(token[1:].lower()) if token[0] == "\\" else None
+
+    def _character(self, token: str) -> str:
+        if token[0] != "\\":
+            return token
+        letter, name = token[1:2], token[2:].strip("{}")
+        if letter in ("p", "P") and _HUB_PROPERTY.fullmatch(name):
+            return f"\\{letter}{{{name}}}"
+        if letter in ("x", "u", "U"):
+            return token if letter != "U" and "{" not in token else f"\\u{{{name}}}"
+        if letter == "a":
+            return r"\x07"
+        is_boundary = letter in ("<", ">") and not self._is_python
+        if is_boundary or (letter.isalnum() and letter not in "tnvfr"):
+            raise _UntranslatablePattern(token)
+        return token
+
+    def _bracketed_class(self) -> str:
+        is_negated = self._take(re.compile(r"\^?")) == "^"
+        members = r"\]" if self._take(re.compile(r"\]?")) else ""
+        # The hub has no nested classes, so each of \W, \D and \S becomes a class of its own.
+        complements = []
+        while (token := self._take(_CLASS_TOKEN)) != "]":
+            if not self._is_python and token in ("[", "&&", "--", "~~"):
+                raise _UntranslatablePattern(f"{token} in a class")
+            if not (named := self._class_members(token)):
+                members += r"\[" if token == "[" else self._character(token)
+                continue
+            # A hyphen after a class is literal, but must not start a range from the class's last member.
+            hyphen = self._take(re.compile(r"(-(?!-))?")) and r"\-"
+            complements += [named] if token[1].isupper() else []
+            members += hyphen if token[1].isupper() else named + hyphen
+        members = re.sub(r"^\^", r"\\^", members)
+        if not complements:
+            return f"[{'^' if is_negated else ''}{members}]"
+        choices = "|".join([*([f"[{members}]"] if members else []), *(f"[^{each}]" for each in complements)])
+        return rf"(?:(?!{choices})[\s\S])" if is_negated else f"(?:{choices})"
+
+
+# _policy_schemas.py: Generates the JSON Schema of a policy: what a model reads, together with what it writes, in the
+# hub's dialect.
+
+# These keywords carry facts through pydantic's schema generation, which resolves aliases, generics and nested types.
+# They are a field's merge rule, the schemas of other forms that the model writes, and a mark on a string that adds up.
+_RULE_KEYWORD = "x-moaiflow-merge"
+_WRITTEN_KEYWORD = "x-moaiflow-written"
+_QUANTITY_KEYWORD = "x-moaiflow-quantity"
+# These mark the second name of a field with a one-way alias, and list the names of each such field that is required.
+_OTHER_NAME_KEYWORD = "x-moaiflow-other-name"
+_EITHER_KEYWORD = "x-moaiflow-either"
+
+_NAMED_SCHEMAS = ("$defs", "definitions", "properties")
+_NESTED_SCHEMAS = (
+    "anyOf", "oneOf", "allOf", "not", "items", "prefixItems", "additionalProperties", "propertyNames", "contentSchema")
+# The other keywords that the hub knows. It rejects a schema with an unknown keyword, unless that starts with "x-".
+_PLAIN_KEYWORDS = frozenset([
+    "$comment", "$id", "$ref", "$schema", "const", "contentEncoding", "contentMediaType", "default", "deprecated",
+    "description", "discriminator", "enum", "example", "examples", "exclusiveMaximum", "exclusiveMinimum", "format",
+    "id", "maxItems", "maxLength", "maxProperties", "maximum", "minItems", "minLength", "minProperties", "minimum",
+    "multipleOf", "readOnly", "required", "title", "type", "uniqueItems", "writeOnly"])
+_UNCHECKED_KEYWORDS = frozenset([
+    "contains", "dependentRequired", "dependentSchemas", "if", "unevaluatedItems", "unevaluatedProperties"])
+# pydantic emits its own names for the constraints of a union, and for those that follow a validator.
+_CONSTRAINT_KEYWORDS = {
+    "ge": "minimum", "gt": "exclusiveMinimum", "le": "maximum", "lt": "exclusiveMaximum", "multiple_of": "multipleOf"}
+_BOUND_KEYWORDS = frozenset(_CONSTRAINT_KEYWORDS.values())
+_DECIMAL_PATTERN = r"^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([Ee][+-]?[0-9]+)?$"
+_EXPONENT_PATTERN = r"^-?[0-9]+\.?[0-9]*[Ee][+-]?[0-9]+$"
+
+
+class _PolicySchemas:
+    """A mixin for pydantic's schema generator, whose validation schema refuses some values that the model writes."""
+
+    @property
+    def mode(self) -> str:
+        # Fields with defaults may be absent, even if the model's config asks for its serialization schema.
+        return "validation"
+
+    def generate_inner(self, schema: _CoreSchema) -> dict[str, JSON]:
+        generator = cast(Any, super())
+        try:
+            generated: dict[str, JSON] = generator.generate_inner(schema)
+        except sys.modules["pydantic_core"].PydanticOmit:
+            # SkipJsonSchema hides a field or a member of a union, which the model still writes.
+            if not schema.get("metadata"):
+                raise
+            generated = generator.generate_inner({**schema, "metadata": {}})
+        if (written := self._written_form(schema, generated)) is None:
+            return generated
+        # A definition is generated once, for all the places that refer to it.
+        target = generator.resolve_ref_schema(generated) if "ref" in schema else generated
+        target[_WRITTEN_KEYWORD] = [*target.get(_WRITTEN_KEYWORD, []), written]
+        return generated
+
+    def _written_form(self, schema: _CoreSchema, generated: dict[str, JSON]) -> JSON:
+        """Returns None if the model writes only what the validation schema describes, and {} for an unknown form."""
+        kind = schema["type"]
+        if _has_own_serializer(schema):
+            returned = schema["serialization"].get("return_schema")
+            return self.generate_inner(returned) if returned else {}
+        if kind.startswith("function-") and "json_schema_input_schema" in schema:
+            return self.generate_inner(schema["schema"]) if "schema" in schema else {}
+        if kind == "enum" and issubclass(schema["cls"], enum.Flag):
+            return {"type": "integer"}
+        hooks = schema.get("metadata", {}).get("pydantic_js_annotation_functions", ())
+        if any(isinstance(getattr(hook, "__self__", None), sys.modules["pydantic"].WithJsonSchema) for hook in hooks):
+            # A replaced schema can be stricter on purpose, but it does not change the type of the JSON.
+            actual = self.generate_inner({**schema, "metadata": {}})
+            if "type" in actual and "type" in generated and actual["type"] != generated["type"]:
+                return actual
+        config = cast(Any, self)._config.config_dict
+        is_number = config.get("ser_json_temporal", "iso8601") != "iso8601" or (
+            kind == "timedelta" and config.get("ser_json_timedelta") == "float")
+        return {"type": "number"} if is_number and kind in ("date", "datetime", "time", "timedelta") else None
+
+    def _named_required_fields_schema(self, fields: list[tuple[str, bool, _CoreSchema]]) -> dict[str, JSON]:
+        generated: dict[str, JSON] = cast(Any, super())._named_required_fields_schema(fields)
+        properties = generated["properties"]
+        declared = {name: field for name, _, field in fields}
+        for each in _field_names(declared, cast(Any, self)._config.config_dict):
+            name = each.read[0]
+            if not each.others or name not in properties:
+                continue
+            for other in each.others:
+                properties.setdefault(other, deepcopy(properties[name]) | {_OTHER_NAME_KEYWORD: True})
+            if name in generated.get("required", ()):
+                generated["required"].remove(name)
+                generated.setdefault(_EITHER_KEYWORD, []).append([name, *each.others])
+        return generated
+
+    def _get_alias_name(self, field: _CoreSchema, name: str) -> str:
+        # Some versions of pydantic use the alias even if the model does not read it.
+        reads_aliases = cast(Any, self)._config.config_dict.get("validate_by_alias", True)
+        return cast(Any, super())._get_alias_name(field, name) if reads_aliases else name
+
+    def handle_invalid_for_json_schema(self, schema: _CoreSchema, error_info: str) -> dict[str, JSON]:
+        return {}
+
+    def tagged_union_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        generated: dict[str, JSON] = cast(Any, super()).tagged_union_schema(schema)
+        # If a function selects the member, a value can fit the schemas of several members.
+        if callable(schema["discriminator"]) and "oneOf" in generated:
+            generated["anyOf"] = generated.pop("oneOf")
+        return generated
+
+    def decimal_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        generated: dict[str, JSON] = cast(Any, super()).decimal_schema(schema)
+        for choice in generated.get("anyOf", ()):
+            if choice.get("type") == "string":
+                choice[_QUANTITY_KEYWORD] = True
+                # Some versions of pydantic have a pattern that counts digits, but lacks the exponents that they write.
+                own = choice.pop("pattern", None)
+                if not schema.get("allow_inf_nan"):
+                    choice["pattern"] = f"{own}|{_EXPONENT_PATTERN}" if own else _DECIMAL_PATTERN
+        return generated
+
+    def timedelta_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        return {"type": "string", "format": "duration", _QUANTITY_KEYWORD: True}
+
+    def bytes_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        # The bounds count bytes, but the hub would count characters.
+        generated: dict[str, JSON] = cast(Any, super()).bytes_schema(schema)
+        return {name: part for name, part in generated.items() if name not in ("minLength", "maxLength")}
+
+
+class _SchemaStandardizer:
+    """Removes the private keywords, and corrects the parts of pydantic's output that the hub would read differently."""
+
+    def __init__(self, root: dict[str, JSON], core: _CoreSchema) -> None:
+        self._root = root
+        self._python_flags = {
+            getattr(pattern, "pattern", pattern): getattr(pattern, "flags", 0) for schema, config in _all_schemas(core)
+            if (pattern := schema.get("pattern"))
+            and (isinstance(pattern, re.Pattern) or (config | schema).get("regex_engine") == "python-re")}
+        self._has_written_forms = _has_keyword(root, _WRITTEN_KEYWORD)
+
+    def standardize(self, schema: JSON, place: str) -> JSON:
+        """`place` names the class or the field, for warnings."""
+        if not isinstance(schema, dict):
+            return [self.standardize(each, place) for each in schema] if isinstance(schema, list) else schema
+        standard: dict[str, JSON] = {}
+        for name, part in schema.items():
+            standard |= self._keyword(name, part, schema, place)
+        for names in schema.get(_EITHER_KEYWORD, ()):
+            standard.setdefault("allOf", []).append({"anyOf": [{"required": [name]} for name in names]})
+        if _WRITTEN_KEYWORD not in schema:
+            return standard
+        # References start at the root, and tools show the notes of a field.
+        outer = {name: standard.pop(name) for name in ("$defs", "title", "description", "default") if name in standard}
+        written = [each for each in self.standardize(schema[_WRITTEN_KEYWORD], place) if each != standard]
+        return outer | ({"anyOf": [standard, *written]} if written else standard)
+
+    def _keyword(self, name: str, part: JSON, schema: dict[str, JSON], place: str) -> dict[str, JSON]:
+        if name in (_RULE_KEYWORD, _WRITTEN_KEYWORD, _QUANTITY_KEYWORD, _OTHER_NAME_KEYWORD, _EITHER_KEYWORD):
+            return {}
+        if name in ("default", "examples", *_BOUND_KEYWORDS, *_CONSTRAINT_KEYWORDS) and not _is_finite(part):
+            return {}
+        # The model checks the decoded text.
+        if name in ("minLength", "maxLength", "pattern") and schema.get("format") in ("base64", "base64url"):
+            return {f"x-{name}": part}
+        if name in _NAMED_SCHEMAS:
+            owner = f"{place}." if name == "properties" else ""
+            return {name: {label: self.standardize(each, owner + label) for label, each in part.items()}}
+        if name == "propertyNames":
+            return self._names(part, place)
+        if name in _NESTED_SCHEMAS:
+            # The written form of one member can fit another member too.
+            is_loose = name == "oneOf" and self._has_written_forms and "anyOf" not in schema
+            return {"anyOf" if is_loose else name: self.standardize(part, place)}
+        if name == "pattern":
+            pattern = self._pattern(part, place)
+            return {"x-pattern": getattr(part, "pattern", part)} if pattern is None else {name: pattern}
+        if name == "patternProperties":
+            return {name: {self._pattern(each, place) or "": self.standardize(x, place) for each, x in part.items()}}
+        # JSON Schema has no bounds for dates, so only the model checks them.
+        keyword = _CONSTRAINT_KEYWORDS.get(name, name)
+        if keyword in _BOUND_KEYWORDS:
+            is_expressible = isinstance(part, (int, float)) and (keyword == name or keyword not in schema)
+            return {keyword if is_expressible else f"x-{name}": part}
+        if name in _UNCHECKED_KEYWORDS:
+            _log.warning("the policy does not check the keyword %s of %s, because the hub lacks it", name, place)
+        return {name if name in _PLAIN_KEYWORDS or name.startswith("x-") else f"x-{name}": part}
+
+    def _names(self, schema: JSON, place: str) -> dict[str, JSON]:
+        """The names in an object are strings, whatever the type of a dict's keys."""
+        target = schema
+        if "$ref" in schema:
+            target = self._root.get("$defs", {}).get(schema["$ref"].removeprefix("#/$defs/"), {})
+        if _has_keyword([schema, target], _WRITTEN_KEYWORD):
+            return {}
+        if target.get("type", "string" if target is schema else None) == "string":
+            return {"propertyNames": self.standardize(schema, place)}
+        if target.get("type") == "integer" and "enum" in target:
+            return {"propertyNames": {"enum": list(map(str, target["enum"]))}}
+        return {}
+
+    def _pattern(self, pattern: str | re.Pattern[str], place: str) -> str | None:
+        source = pattern if isinstance(pattern, str) else pattern.pattern
+        flags = self._python_flags.get(source) if isinstance(pattern, str) else pattern.flags
+        try:
+            return _PatternTranslator(source, flags).translate()
+        except _UntranslatablePattern as error:
+            _log.warning(
+                "the policy does not check the pattern of %s, because the hub cannot match %s as the model does; "
+                "only the model checks it", place, error)
+            return None
+
+
+def _has_keyword(value: JSON, keyword: str) -> bool:
+    if isinstance(value, dict):
+        return keyword in value or _has_keyword(list(value.values()), keyword)
+    return isinstance(value, list) and any(_has_keyword(each, keyword) for each in value)
+
+
+def _is_finite(value: JSON) -> bool:
+    if isinstance(value, (dict, list)):
+        return all(map(_is_finite, value.values() if isinstance(value, dict) else value))
+    return not isinstance(value, float) or math.isfinite(value)
+
+
+# _merge_rules.py: The annotation that gives a field of a model a merge rule.
+
+_RuleName = Literal["last", "sum", "set", "whole", "lines", "text"]
+_Format = Literal["text", "markdown", "yaml", "toml", "json", "code"]
+
+
+@dataclass(frozen=True)
+class MergeRule:
+    """Says how concurrent edits of a field merge, as in `tokens: Annotated[int, MergeRule("sum")]`. See `policy_for`.
+
+    With "last", the later write wins. With "sum", the changes of an int, float, Decimal or timedelta add up. With
+    "set", a list is unordered and unique. With "whole", the parts of a value do not merge. `MergeRule(key="name")`
+    matches a list's items by a field. With "text", a string merges by characters when copies edit it, so that several
+    authors can type into it.
+
+    With "lines", a merge that would have to guess is a conflict, in this field and in all its parts.
+    `MergeRule(format="yaml")` names the format of a text, and `MergeRule("lines", format="yaml")` does both.
+    """
+
+    name: _RuleName | None = None
+    _: KW_ONLY
+    # The field's name in the stored value, which is its alias if it has one.
+    key: str | None = None
+    format: _Format | None = None
+
+    def __post_init__(self) -> None:
+        if self.format is not None:
+            if self.format not in get_args(_Format):
+                raise ValueError(f"a format is one of {', '.join(get_args(_Format))}, not {self.format!r}")
+            is_valid = self.name in (None, "lines") and self.key is None
+        elif self.key is not None:
+            is_valid = self.name is None and isinstance(self.key, str)
+        else:
+            is_valid = self.name in get_args(_RuleName)
+        if not is_valid:
+            raise ValueError(
+                'a merge rule is "last", "sum", "set", "whole", "lines", "text", key="FIELD" or format="NAME", '
+                f"not {self!r}")
+
+    def _to_json(self) -> JSON:
+        if self.format is None:
+            return self.name or {"key": self.key}
+        return {"format": self.format, "lines": True} if self.name else {"format": self.format}
+
+    def __get_pydantic_core_schema__(self, source: Any, handler: Any) -> dict[str, Any]:
+        # pydantic adds the rule to this schema's metadata, which a recursive model shares with all its other uses.
+        schema = handler(source)
+        metadata = schema.get("metadata", {})
+        return {**schema, "metadata": {name: list(x) if isinstance(x, list) else x for name, x in metadata.items()}}
+
+    def __get_pydantic_json_schema__(self, schema: Any, handler: Any) -> dict[str, JSON]:
+        generated: dict[str, JSON] = handler(schema)
+        # The model's other schemas, such as the one in a tool's definition, stay as they are.
+        if not isinstance(handler.generate_json_schema, _PolicySchemas):
+            return generated
+        rule = self._to_json()
+        earlier = generated.get(_RULE_KEYWORD, rule)
+        # A later rule replaces an earlier one, but "lines" looks as if it added to it.
+        if earlier != rule and "lines" in (earlier, rule):
+            raise TypeError(
+                f"a field cannot have both the merge rules {earlier!r} and {rule!r}; give the rule lines to an "
+                'enclosing field, or use MergeRule("lines", format="NAME")')
+        return generated | {_RULE_KEYWORD: rule}
+
+
+# _model_fields.py: Describes the fields of pydantic models and dataclasses in the same way.
+
+@dataclass(frozen=True)
+class _ModelField:
+    attribute: str
+    # The field's name in a dump, and the names under which the model reads it, in order of preference.
+    dumped_name: str
+    stored_names: tuple[str, ...]
+    default: Any
+    default_factory: Any
+    # The field that identifies the items, if this field is a list.
+    item_key: str
+    # Whether it can be read from a nested place, to which a copy cannot write.
+    has_alias_path: bool = False
+    # Its names in a write of the whole model, unless another field reads them. A copy also finds it under these.
+    written_names: tuple[str, ...] = ()
+
+    def has_default(self, instance: object) -> bool:
+        """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
+        value = getattr(instance, self.attribute, None)
+        kind: object = type(value)
+        if self.default_factory is not kind:
+            return kind is type(self.default) and bool(value == self.default)
+        fields = _model_fields(kind)
+        if fields is None:
+            return isinstance(value, (list, dict, set, frozenset, tuple)) and not value
+        return all(each.has_default(value) for each in fields)
+
+
+@functools.lru_cache(maxsize=1000)
+def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
+    """Returns None for any other class."""
+    if hasattr(model, "__pydantic_validator__"):
+        fields = getattr(model, "__pydantic_fields__", None) or getattr(model, "model_fields", {})
+        found = [_pydantic_field(model, name, info) for name, info in fields.items()]
+        readable = {name for each in found for name in each.stored_names}
+        return tuple(
+            dataclasses.replace(each, written_names=tuple(
+                name for name in each.written_names if name in each.stored_names or name not in readable))
+            for each in found)
+    if not dataclasses.is_dataclass(model):
+        return None
+    try:
+        hints = typing.get_type_hints(model, include_extras=True)
+    except NameError:
+        hints = {}
+    return tuple(
+        _ModelField(
+            each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]))
+        for each in dataclasses.fields(model))
+
+
+def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
+    config = getattr(model, "model_config", None) or getattr(model, "__pydantic_config__", {})
+    alias = (info.validation_alias or info.alias) if config.get("validate_by_alias", True) else None
+    paths = [getattr(choice, "path", [choice]) for choice in getattr(alias, "choices", [alias or name])]
+    by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
+    dumped_name = info.serialization_alias or info.alias or name
+    stored_names = (*(path[0] for path in paths if len(path) == 1), *by_name) or (dumped_name,)
+    return _ModelField(
+        name, dumped_name, stored_names, info.default, info.default_factory,
+        _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths),
+        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,))
+
+
+def _item_key(annotations: Iterable[object]) -> str:
+    pending = list(annotations)
+    for each in pending:
+        if isinstance(each, MergeRule) and each.key:
+            return each.key
+        pending += get_args(each)
+    return "id"
+
+
+# _samples.py: Invents values for a core schema of pydantic. Most of them fit, but a constraint or a validator can
+# reject any.
+
+# A recursive type ends at this depth. More samples for each type would slow down the opening of a copy.
+_MAX_SAMPLE_DEPTH = 12
+_MAX_SAMPLES = 12
+_PLAIN_SAMPLES = ["Text é", 3, 1.5]
+# Each has the detail that a careless serializer would drop.
+_SAMPLES: dict[str, list[Any]] = {
+    "any": _PLAIN_SAMPLES, "function-plain": _PLAIN_SAMPLES, "str": ["Text é", "3"], "bytes": [b"text"],
+    "none": [None], "bool": [True], "int": [3, 10], "float": [1.2345678], "complex": [1 + 2j],
+    "uuid": [uuid.UUID(int=3, version=4)],
+    "decimal": [decimal.Decimal("1.1"), decimal.Decimal("1.23456789")],
+    "date": [datetime.date(2026, 1, 31)], "time": [datetime.time(9, 30, 15, 123_456)],
+    "datetime": [datetime.datetime(2026, 1, 31, 9, 30, 15, 123_456, datetime.timezone.utc)],
+    "timedelta": [datetime.timedelta(days=1, seconds=2, microseconds=500_000)]}
+_SAMPLE_CONTAINERS: dict[str, Any] = {"list": list, "set": set, "frozenset": frozenset, "deque": collections.deque}
+
+
+class _Sampler:
+    def __init__(self, definitions: list[_CoreSchema]) -> None:
+        self._definitions = {each["ref"]: each for each in definitions}
+
+    def samples(self, schema: _CoreSchema, depth: int = 0) -> list[Any]:
+        """A nested model has no samples, because its own fields are tried."""
+        schema = self._resolved(schema)
+        # The arguments of a named tuple have no type.
+        kind = schema.get("type")
+        if depth > _MAX_SAMPLE_DEPTH or kind in (None, "model", "dataclass", "typed-dict"):
+            return []
+        if kind in _SAMPLES:
+            return _SAMPLES[kind]
+        if kind in ("literal", "enum"):
+            return list(schema.get("expected") or schema["members"])[:_MAX_SAMPLES]
+
+        def inner(name: str) -> list[Any]:
+            return self.samples(schema.get(name, {"type": "any"}), depth + 1)
+
+        if kind in _SAMPLE_CONTAINERS:
+            with contextlib.suppress(TypeError):
+                return [_SAMPLE_CONTAINERS[kind]([item]) for item in inner("items_schema")]
+            return []
+        if kind in ("dict", "ordered-dict"):
+            names, values = inner("keys_schema"), inner("values_schema")
+            names = names if "keys_schema" in schema and schema["keys_schema"]["type"] != "any" else names[:1]
+            with contextlib.suppress(TypeError):
+                return [dict.fromkeys(names, value) for value in values if names]
+            return []
+        parts = [self.samples(each, depth + 1) for each in _inner_schemas(schema)]
+        if kind == "tuple":
+            count = max(map(len, parts), default=0) if all(parts) else 0
+            return [tuple(part[index % len(part)] for part in parts) for index in range(count)]
+        found = [sample for part in parts for sample in part[:_MAX_SAMPLES]]
+        if kind == "nullable":
+            return [*found, None]
+        return self._lookalikes(schema, depth) + found if kind == "union" else found
+
+    def instances(self, model: _CoreSchema, depth: int = 0) -> list[Any]:
+        """One instance of a model whose required fields have samples, or none."""
+        fields = _unwrapped_schema(model["schema"]).get("fields", {})
+        arguments = {}
+        for name, each in fields.items():
+            alias = each.get("validation_alias")
+            if each["schema"]["type"] != "default" and (found := self.samples(each["schema"], depth + 1)):
+                arguments[alias if isinstance(alias, str) else name] = found[0]
+        with contextlib.suppress(Exception):
+            return [model["cls"].model_validate(arguments)]
+        return []
+
+    def _lookalikes(self, union: _CoreSchema, depth: int) -> list[Any]:
+        """Instances of the models that have the same field names as an earlier member, so that JSON may hide which."""
+        seen = set()
+        found = []
+        for member in map(self._resolved, _inner_schemas(union)):
+            if member["type"] == "model":
+                names = frozenset(_unwrapped_schema(member["schema"]).get("fields", ()))
+                found += self.instances(member, depth) if names in seen else []
+                seen.add(names)
+        return found
+
+    def _resolved(self, schema: _CoreSchema) -> _CoreSchema:
+        return self._definitions.get(schema.get("schema_ref"), schema)
+
+
+# _round_trips.py: Finds the fields that a model does not read back as it wrote them, and warns about them.
+
+_CLASS_SCHEMAS = ("model", "dataclass", "typed-dict")
+
+
+def _warn_of_lossy_fields(model: Any) -> None:
+    """Warns before any value exists. A field that only some values break is left to `_warn_of_changed_fields`."""
+    for place, problem in _lossy_fields(model).items():
+        _log.warning("%s may not be read back as it is written, because %s", place, problem)
+
+
+_warn_once_of_lossy_fields = functools.lru_cache(maxsize=1000)(_warn_of_lossy_fields)
+
+
+def _warn_of_changed_fields(written: object, read: object) -> None:
+    model: Any = type(written)
+    for place in _changed_fields(written, read, model.__name__):
+        _warn_of_field(
+            model, place,
+            "was written, but reads back as another value; check its type, default, serializer and validators")
+
+
+@functools.lru_cache(maxsize=1000)
+def _warn_of_field(_model: type, field: str, problem: str) -> None:
+    """Warns once for each field. The message has no value, which could be a secret."""
+    _log.warning("%s %s", field, problem)
+
+
+def _changed_fields(written: Any, read: Any, field: str) -> Iterator[str]:
+    """`field` is the innermost field that holds the two values."""
+    # The comparison of an arbitrary class can fail.
+    with contextlib.suppress(Exception):
+        if written == read or isinstance(written, Iterator) or (isinstance(written, float) and math.isnan(written)):
+            return
+    kind: Any = type(written)
+    if (fields := _model_fields(kind)) is not None and _generic_origin(written) is _generic_origin(read):
+        for name in [*(each.attribute for each in fields), "model_extra"]:
+            values = (getattr(written, name, None), getattr(read, name, None))
+            yield from _changed_fields(*values, f"{kind.__name__}.{name}")
+    elif isinstance(written, collections.OrderedDict) and isinstance(read, Mapping) and list(written) != list(read):
+        yield field
+    elif isinstance(written, Mapping) and isinstance(read, Mapping) and written.keys() == read.keys():
+        for name, item in written.items():
+            yield from _changed_fields(item, read[name], field)
+    elif isinstance(written, (list, tuple, collections.deque)) and type(read) is kind and len(written) == len(read):
+        for item, other in zip(written, read, strict=True):
+            yield from _changed_fields(item, other, field)
+    else:
+        yield field
+
+
+def _generic_origin(instance: object) -> object:
+    return getattr(instance, "__pydantic_generic_metadata__", {}).get("origin") or type(instance)
+
+
+@functools.lru_cache(maxsize=1000)
+def _lossy_fields(model: Any) -> dict[str, str]:
+    """Returns the problem of each such field, by the names of its class and its attribute."""
+    root = _core_schema(model)
+    probe = _RoundTripProbe(root.get("definitions", []))
+    problems: dict[str, str] = {}
+    classes = {
+        schema.get("cls", id(schema)): (schema, config) for schema, config in _all_schemas(root)
+        if schema.get("type") in _CLASS_SCHEMAS}
+    keys = {rule.key for rule in _merge_rules_in(root)}
+    for schema, config in classes.values():
+        owner = getattr(schema.get("cls"), "__name__", "TypedDict")
+        if schema["type"] == "model" and _has_own_serializer(schema):
+            problems |= {owner: problem} if (problem := probe.model_problem(schema)) else {}
+            continue
+        fields = _fields_of_class(schema)
+        for names in _field_names(fields, config):
+            name, each = names.attribute, fields[names.attribute]
+            if problem := (
+                _declared_problem(name, each, config) or _alias_problem(schema, names, keys)
+                or probe.problem(name, each["schema"], config)
+            ):
+                problems[f"{owner}.{name}"] = problem
+    return problems
+
+
+def _fields_of_class(schema: _CoreSchema) -> dict[str, _CoreSchema]:
+    if schema.get("root_model"):
+        return {"root": schema}
+    return _named_fields(_unwrapped_schema(schema.get("schema", schema)))
+
+
+def _declared_problem(name: str, field: _CoreSchema, config: _CoreSchema) -> str | None:
+    if field.get("serialization_exclude") or field.get("init_only"):
+        return "it is left out of the model's JSON; remove exclude=True, or make it a private attribute"
+    if any(len(path) > 1 for path in _read_paths(name, field, config)):
+        return "it has an AliasPath; use a nested model"
+    return None
+
+
+def _alias_problem(owner: _CoreSchema, names: _FieldNames, keys: set[str | None]) -> str | None:
+    """`keys` are the fields by which merge rules match the items of lists."""
+    advice = "give it one alias for both"
+    if names.taken:
+        return f"it is written as {names.taken[0]!r}, which another field reads; give it another alias"
+    if not names.others:
+        return None
+    problem = f"it is written as {names.others[0]!r} but read as {names.read[0]!r}"
+    if any(_merge_rules_in(names.schema)) or keys & {*names.read, *names.others}:
+        return f"{problem}, and a merge rule cannot combine changes under different names; {advice}"
+    # The instances of other classes do not show their fields' aliases, so a copy cannot follow the stored name.
+    if not hasattr(owner.get("cls"), "__pydantic_validator__") and names.written[0] not in names.read:
+        return f"{problem}; {advice}"
+    return None
+
+
+def _merge_rules_in(root: _CoreSchema) -> Iterator[MergeRule]:
+    for schema, _ in _all_schemas(root):
+        for hook in (schema.get("metadata") or {}).get("pydantic_js_annotation_functions", ()):
+            if isinstance(rule := getattr(hook, "__self__", None), MergeRule):
+                yield rule
+
+
+class _RoundTripProbe:
+    """Writes and reads sample values with the model's own serializers."""
+
+    def __init__(self, definitions: list[_CoreSchema]) -> None:
+        self._definitions = definitions
+        self._sampler = _Sampler(definitions)
+
+    def model_problem(self, schema: _CoreSchema) -> str | None:
+        model = schema["cls"]
+        for instance in self._sampler.instances(schema):
+            if problem := _round_trip_problem(
+                instance, lambda value: value.model_dump(mode="json", by_alias=True, round_trip=True),
+                lambda text: model.model_validate_json(
+                    json.dumps(_name_reader(model).readable(json.loads(text)).value)),
+            ):
+                return f"after its serializer, {problem}"
+        return None
+
+    def problem(self, name: str, schema: _CoreSchema, config: _CoreSchema) -> str | None:
+        parts = list(_schemas_of_field(schema))
+        if any(part["type"] == "generator" for part in parts):
+            return "an Iterable is used up when it is written; make it a list"
+        # A validator can have side effects, so it gets invented values only if it must undo a serializer.
+        if any(map(_has_own_validator, parts)) and not any(map(_has_own_serializer, parts)):
+            return None
+        samples = self._sampler.samples(schema)
+        default = schema.get("default", ...)
+        has_plain_default = type(default) in (type(None), bool, int, str) and not schema.get(
+            "validate_default", config.get("validate_default"))
+        if not (samples or has_plain_default):
+            return None
+        core = sys.modules["pydantic_core"]
+        # A field serializer needs an enclosing object.
+        holder: _CoreSchema = {
+            "type": "typed-dict", "fields": {name: {"type": "typed-dict-field", "schema": schema, "required": False}},
+            "config": config}
+        if any(part["type"] in ("definition-ref", *_CLASS_SCHEMAS) for part in parts):
+            holder = {"type": "definitions", "schema": holder, "definitions": self._definitions}
+        validator, serializer = core.SchemaValidator(holder, config), core.SchemaSerializer(holder, config)
+        names = _NameReader(holder)
+
+        def write(value: object) -> Any:
+            dumped = serializer.to_python({name: value}, mode="json", by_alias=True, round_trip=True, warnings=False)
+            return dumped[name]
+
+        def read(text: str) -> Any:
+            return validator.validate_json(json.dumps(names.readable({name: json.loads(text)}).value))[name]
+
+        for sample in samples:
+            with contextlib.suppress(Exception):
+                if problem := _round_trip_problem(validator.validate_python({name: sample})[name], write, read):
+                    return f"{problem}; use a type and a serializer that keep the value"
+        if has_plain_default and _round_trip_problem(default, write, read):
+            return f"its default {default!r} does not fit its type; change one of them"
+        return None
+
+
+def _schemas_of_field(schema: _CoreSchema) -> Iterator[_CoreSchema]:
+    """Does not enter nested classes."""
+    if "type" in schema:
+        yield schema
+    if schema.get("type") not in _CLASS_SCHEMAS:
+        for inner in _inner_schemas(schema):
+            yield from _schemas_of_field(inner)
+
+
+def _round_trip_problem(value: object, write: Callable[[Any], Any], read: Callable[[str], Any]) -> str | None:
+    try:
+        # The hub sorts the fields of an object.
+        text = json.dumps(write(value), ensure_ascii=False, sort_keys=True)
+    except Exception:  # noqa: BLE001, because a real write raises this error too, or has the other fields that it needs
+        return None
+    try:
+        again = read(text)
+    except ValueError:
+        return f"it cannot read {text:.100}, which it writes for {value!r:.100}"
+    except Exception:  # noqa: BLE001, because a validator can need the other fields
+        return None
+    if any(_changed_fields(value, again, "the value")):
+        return f"{value!r:.100} is written as {text:.100} and read as {again!r:.100}"
+    return None
+
+
+# _stored_values.py: Converts the models in a value for the shared state, and warns if a typed copy would read another
+# value.
+
+_JSON_SCALARS = frozenset([str, int, float, bool, type(None)])
+
+
+class _StateEncoder:
+    """Leaves other objects, such as times, to the JSON encoder, whose errors show where they are."""
+
+    def __init__(self) -> None:
+        self.has_numeric_strings = False
+
+    def encode(self, value: Any) -> JSON:
+        try:
+            return self._encode(value, is_in_dataclass=False)
+        except RecursionError:
+            raise ValueError("cannot send a value that is circular or nested too deeply as JSON") from None
+
+    def _encode(self, value: Any, is_in_dataclass: bool) -> JSON:
+        kind: Any = type(value)
+        if kind in _JSON_SCALARS:
+            return value
+        if isinstance(value, (dict, list, tuple)):
+            if _JSON_SCALARS.issuperset(map(type, value.values() if isinstance(value, dict) else value)):
+                return value
+            if isinstance(value, dict):
+                return {name: self._encode(item, is_in_dataclass) for name, item in value.items()}
+            return [self._encode(item, is_in_dataclass) for item in value]
+        if isinstance(value, (enum.Enum, str, int, float)):
+            return value
+        if _is_pydantic_type(kind):
+            return self._encode_model(value)
+        if dataclasses.is_dataclass(kind):
+            return self._encode_dataclass(value)
+        # Only a dataclass can say that the list is a set.
+        if is_in_dataclass and isinstance(value, (set, frozenset)):
+            return sorted((self._encode(item, True) for item in value), key=_encode_json)
+        self.has_numeric_strings |= isinstance(value, _NUMERIC_STRING_TYPES)
+        return value
+
+    def _encode_dataclass(self, instance: Any) -> JSON:
+        return {each.name: self._encode(getattr(instance, each.name), True) for each in dataclasses.fields(instance)}
+
+    def _dump_model(self, instance: Any) -> JSON:
+        model: Any = type(instance)
+        if not dataclasses.is_dataclass(type(instance)):
+            return _to_json(instance)
+        try:
+            # Released programs expect the JSON of a plain dataclass, without pydantic's aliases and serializers.
+            return json.loads(_encode_json(self._encode_dataclass(instance)))
+        except TypeError:
+            return _adapter_for(model).dump_python(instance, mode="json", by_alias=True, round_trip=True)
+
+    def _encode_model(self, instance: Any) -> JSON:
+        model: Any = type(instance)
+        stored = self._dump_model(instance)
+        self.has_numeric_strings |= _can_hold_numeric_strings(model) or _holds_numeric_strings(instance)
+        try:
+            # The hub sorts the fields of an object.
+            read = _adapter_for(model).validate_json(
+                json.dumps(_name_reader(model).readable(stored).value, sort_keys=True))
+        except Exception as error:  # noqa: BLE001, because a program need not read what it writes with the same model
+            locations = [each["loc"] for each in error.errors()] if hasattr(error, "errors") else [()]
+            field = ".".join([model.__name__, *(name for name in locations[0] if isinstance(name, str))])
+            _warn_of_field(model, field, "was written, but its model cannot read it; check its type and serializer")
+        else:
+            _warn_of_changed_fields(instance, read)
+        return stored
+
+
+def _stored_value(value: Any) -> JSON:
+    return _StateEncoder().encode(value)
+
+
+def _stored_write(write: Mapping[str, JSON], *, is_merged: bool) -> dict[str, JSON]:
+    """Converts the values in a write. If the hub merges it, decimals and durations then count as numbers."""
+    encoder = _StateEncoder()
+    fields: dict[str, JSON] = encoder.encode(dict(write))
+    if is_merged and encoder.has_numeric_strings and fields.get("same_change") is None:
+        fields["same_change"] = _NUMERIC_STRINGS
+    return fields
+
+
+def _holds_numeric_strings(root: Any) -> bool:
+    """Also finds the decimals and durations in fields of the type Any."""
+    pending = [root]
+    # A field that is not written can refer back to its owner. The values keep the ids in use.
+    seen: dict[int, object] = {}
+    while pending:
+        value = pending.pop()
+        kind: Any = type(value)
+        if kind in _JSON_SCALARS or id(value) in seen:
+            continue
+        seen[id(value)] = value
+        if isinstance(value, _NUMERIC_STRING_TYPES):
+            return True
+        if isinstance(value, (Mapping, list, tuple, set, frozenset, collections.deque)):
+            pending += value.values() if isinstance(value, Mapping) else value
+        elif (fields := _model_fields(kind)) is not None:
+            names = [*(each.attribute for each in fields), "__pydantic_extra__"]
+            pending += (getattr(value, name, None) for name in names)
+    return False
+
+
+# _documents.py: The edits, bases and results of document writes. The hub does all merging.
+
+_Side = Literal["stored", "written"]
+_SameChange = Literal["standard", "numeric_strings", "accept", "refuse"]
+_DocumentType = Literal["map", "register"]
+
+
+@dataclass(frozen=True)
+class Merged:
+    """The result of a document write. Pass it as the `base` of your next write, unless you read the key again."""
+
+    key: str
+    revision: int
+    version: int
+    cursor: str
+    # Names the value that you sent, not the stored value. None after edits without a base.
+    base: str | None
+    # Whether the stored value changed.
+    changed: bool
+    # Whether the stored value has changes that you have not seen.
+    merged: bool
+    # Up to 20 of your changes that the value already had.
+    duplicates: list[Duplicate] = field(hash=False)
+    # Up to 20 of the conflicts that `prefer` decided, and the number of all of them.
+    dropped: list[Conflict] = field(hash=False)
+    dropped_count: int
+    # Up to 20 parts of the stored value at which the merge had to guess, and the number of all of them. Read them.
+    combined: list[CombinedChange] = field(default_factory=list, hash=False)
+    combined_count: int = 0
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> Merged:
+        return Merged(
+            body["state_key"], body["revision"], body["version"], body["cursor"], body.get("base"), body["changed"],
+            body["merged"], body.get("duplicates", []), body.get("dropped", []), body.get("dropped_count", 0),
+            body.get("combined", []), body.get("combined_count", 0))
+
+
+# The result of a read or document write of the key, or its `base` field.
+_Base = str | int | Reading | Merged | KeyOutcome
+
+
+class Edit:
+    """Builds the operations for `State.edit`, which are plain dicts.
+
+    A path is a JSON Pointer such as "/todos/0/title", or "" for the whole value. In a list, "id=3" selects the item
+    whose `id` is 3, and "-" is the end.
+
+    With `section`, an edit applies to one section of the text at `path`, with its subsections. Name the section by its
+    heading: "Setup", "## Setup", or "Linux > Setup" if several sections have that heading.
+    """
+
+    @staticmethod
+    def set(path: str, value: JSON, *, old: JSON = _OMITTED, section: str | None = None) -> dict[str, JSON]:
+        """Sets a field or item, and creates missing objects. Replacing a value needs `old` or the write's `base`.
+
+        A section keeps its heading, unless the value starts with a heading of the same or a higher level.
+        """
+        return {"op": "set", "path": path, "value": value} | _unless_omitted(old=old) | _without_none(section=section)
+
+    @staticmethod
+    def remove(path: str, *, old: JSON = _OMITTED, section: str | None = None) -> dict[str, JSON]:
+        """Removes a field, item or section. It needs `old` or the write's `base`."""
+        return {"op": "remove", "path": path} | _unless_omitted(old=old) | _without_none(section=section)
+
+    @staticmethod
+    def append(path: str, value: JSON, *, section: str | None = None) -> dict[str, JSON]:
+        """Adds an item to the end of a list, or a string to the end of a text. An absent value becomes a list."""
+        return {"op": "append", "path": path, "value": value} | _without_none(section=section)
+
+    @staticmethod
+    def insert(path: str, value: JSON) -> dict[str, JSON]:
+        """Inserts an item before the item that `path` selects."""
+        return {"op": "insert", "path": path, "value": value}
+
+    @staticmethod
+    def move(source: str, path: str) -> dict[str, JSON]:
+        """Removes the part at `source`, and then inserts it into a list or adds it as a new field."""
+        return {"op": "move", "from": source, "path": path}
+
+    @staticmethod
+    def move_section(
+        path: str, section: str, *, before: str | None = None, after: str | None = None
+    ) -> dict[str, JSON]:
+        """Moves a section of the text at `path` before or after another section."""
+        if (before is None) == (after is None):
+            raise TypeError("move_section needs either before or after, with the heading of another section")
+        return _without_none(op="move", path=path, section=section, before=before, after=after)
+
+    @staticmethod
+    def increment(path: str, by: float | decimal.Decimal | datetime.timedelta | str = 1) -> dict[str, JSON]:
+        """Adds to a number, or to a string that holds a decimal or a duration. An absent value counts as 0."""
+        return {"op": "increment", "path": path, "by": by}
+
+    @staticmethod
+    def replace_text(path: str, old: str, new: str, *, section: str | None = None) -> dict[str, JSON]:
+        """Replaces a text that occurs exactly once in the string at `path`, or in its `section`."""
+        return {"op": "replace_text", "path": path, "old": old, "new": new} | _without_none(section=section)
+
+    @staticmethod
+    def path(*segments: str | int) -> str:
+        """Joins segments into a path, and escapes their `/` and `~`: `Edit.path("files", "src/main.py")`."""
+        return "".join("/" + str(segment).replace("~", "~0").replace("/", "~1") for segment in segments)
+
+
+class DocumentWrite:
+    """Builds document writes for `State.batch` and for the `writes` of a task's completion. They are plain dicts."""
+
+    @staticmethod
+    def merge(
+        key: str, value: JSON, *, base: _Base | None = None, base_value: JSON = _OMITTED, prefer: _Side | None = None,
+        same_change: _SameChange | None = None, keep: bool = True, if_revision: str | int | None = None,
+        type: _DocumentType | None = None,
+    ) -> Write:
+        """A whole value, as in `State.merge`."""
+        return _document_write(
+            key, {"merge": value}, base, base_value, keep, prefer=prefer, same_change=same_change,
+            if_revision=if_revision, crdt_type=type)
+
+    @staticmethod
+    def edit(
+        key: str, *edits: Mapping[str, JSON], base: _Base | None = None, base_value: JSON = _OMITTED,
+        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
+        if_revision: str | int | None = None, type: _DocumentType | None = None,
+    ) -> Write:
+        """Operations at paths, as in `State.edit`."""
+        for edit in edits:
+            if not isinstance(edit, Mapping):
+                raise TypeError(
+                    f"an edit must be a dict such as Edit.set(…), not {edit.__class__.__name__}; "
+                    "pass a list of edits as *edits")
+        return _document_write(
+            key, {"edits": list(map(dict, edits))}, base, base_value, keep, prefer=prefer, same_change=same_change,
+            if_revision=if_revision, crdt_type=type)
+
+
+def _document_write(
+    key: str, content: dict[str, JSON], base: _Base | None, base_value: JSON, keep: bool, **options: JSON
+) -> Write:
+    fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
+    return cast(Write, _stored_write(fields | content | _unless_omitted(base_value=base_value), is_merged=True))
+
+
+def _unless_omitted(**fields: JSON) -> dict[str, JSON]:
+    return {name: value for name, value in fields.items() if value is not _OMITTED}
+
+
+def _base_reference(base: _Base | None, key: str) -> str | int | None:
+    """Converts the `base` argument of a write to `key` into the field of the request."""
+    if base is None or isinstance(base, (str, int)):
+        return base
+    reference: str | int | None
+    if isinstance(base, Reading):
+        owner = base.key
+        reference = base.base or base.cursor
+    elif isinstance(base, Merged):
+        owner = base.key
+        reference = base.base
+    elif isinstance(base, Mapping) and {"state_key", "changed", "merged"} <= base.keys():
+        owner = base["state_key"]
+        reference = base.get("base")
+    elif isinstance(base, Written) or (isinstance(base, Mapping) and {"state_key", "changed"} <= base.keys()):
+        # The position of a plain write includes other agents' changes, which its author may never have seen.
+        raise TypeError(
+            f"the result of a plain write, such as set, cannot be the base of a document write; read {key!r}, and "
+            "pass that reading")
+    else:
+        raise TypeError(
+            "base must be the result of a read or document write, or its base field, not "
+            f"{type(base).__name__}; to send the value that you started from, pass base_value")
+    # The hub cannot detect this mistake, because a cursor is valid for every key.
+    if owner != key:
+        raise ValueError(f"the base is from the key {owner!r}, but the write is to {key!r}; read {key!r} first")
+    if reference is None:
+        # The write's cursor would claim that the author has seen the whole stored value.
+        raise ValueError(
+            f"this write to {key!r} returned no base, as happens after edits without one; read the key to get a base")
+    return reference
+
+
+def _is_document_write(write: object) -> bool:
+    return isinstance(write, Mapping) and ("merge" in write or "edits" in write)
+
+
+def _prepared_writes(writes: Sequence[JSON] | None) -> list[JSON] | None:
+    """Converts the models in `writes`, and the bases of document writes, which can be results of reads and writes."""
+    return None if writes is None else list(map(_prepared_write, writes))
+
+
+def _prepared_write(write: JSON) -> JSON:
+    if not isinstance(write, Mapping):
+        return write
+    is_merged = _is_document_write(write)
+    if is_merged and "base" in write and "state_key" in write:
+        write = {**write, "base": _base_reference(write["base"], write["state_key"])}
+    return _stored_write(write, is_merged=is_merged)
+
+
+# _endpoint.py: Validates the addresses of hubs and access tokens.
+
+_DEFAULT_URL = "http://127.0.0.1:8420"
+# Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
+# drop it after a few minutes without any notice.
+_MAX_IDLE = 60.0
+# With several hubs: the seconds of silence after which a hub is probed, and the seconds that it has to respond.
+_PROBE_AFTER = 1.5
+_PROBE_TIMEOUT = 2.0
+
+
+class _Endpoint:
+    """The address of one hub. A URL with parts that the client would ignore is rejected."""
+
+    def __init__(self, url: str, hub_id: str | None = None) -> None:
+        # For a folder's hub, the id that makes any other hub at this address reject the request.
+        self.hub_id = hub_id
+        url = url.strip()
+        # Error messages must not reveal a password or token.
+        redacted, has_user = re.subn(r"^(\w+://)?[^/]*@", r"\1…@", url)
+        redacted, has_query = re.subn(r"[?#].*", "?…", redacted, flags=re.DOTALL)
+        try:
+            parts = urllib.parse.urlsplit(url)
+            port = parts.port
+        except ValueError:
+            parts, port = urllib.parse.urlsplit(""), 0
+        if has_user:
+            raise ValueError(f"{redacted!r} cannot have a user or password; pass a token instead: Hub(url, token=…)")
+        if has_query:
+            raise ValueError(f"{redacted!r} cannot have a query or fragment; remove everything after the path")
+        if parts.scheme not in ("http", "https") or not parts.hostname or port == 0:
+            raise ValueError(f"{redacted!r} is not the URL of a hub; it must have the form http://127.0.0.1:8420")
+        self.url = url.rstrip("/")
+        self.scheme = parts.scheme
+        self.host = parts.hostname
+        self.port = port or (443 if parts.scheme == "https" else 80)
+        self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
+        self._ready_at = -math.inf
+
+    @functools.cached_property
+    def authority(self) -> str:
+        """The value of the Host header."""
+        host = f"[{self.host.partition('%')[0]}]" if ":" in self.host else self.host.encode("idna").decode()
+        return host if self.port == (443 if self.scheme == "https" else 80) else f"{host}:{self.port}"
+
+    @property
+    def was_just_ready(self) -> bool:
+        """Whether the hub passed a probe so recently that another is not needed."""
+        return time.monotonic() - self._ready_at < _PROBE_AFTER / 3
+
+    def record_probe(self, status: int) -> bool:
+        """Returns whether a status from /readyz means ready. A proxy that does not forward the path counts as ready."""
+        if 502 <= status <= 504:
+            return False
+        self._ready_at = time.monotonic()
+        return True
+
+
+def _parse_endpoints(urls: str) -> list[_Endpoint]:
+    return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
+
+
+def _default_endpoints() -> list[_Endpoint]:
+    try:
+        return _parse_endpoints(os.environ.get("MOAI_FLOW_HUB", "").strip() or _DEFAULT_URL)
+    except ValueError as error:
+        raise ValueError(f"MOAI_FLOW_HUB is invalid: {error}") from None
+
+
+def _clean_token(token: str | None) -> str | None:
+    """Strips the line break and byte-order mark that a token has when it is read from a file."""
+    token = (token or "").strip("\ufeff \t\r\n")
+    if not (token.isascii() and token.isprintable()) or " " in token:
+        raise ValueError("the token contains invalid characters; use the output of 'moai-flow token create'")
+    return token or None
+
+
+# _folder.py: Finds the `moai-flow` binary, and finds or starts the hub of a data folder.
+
+# Seconds for `moai-flow open`, which itself waits 20 s for a hub to start.
+_OPEN_TIMEOUT = 60.0
+# One lock per process and folder, because a fork can copy a lock that another thread holds.
+_FOLDER_LOCKS: dict[tuple[int, str], threading.RLock] = {}
+
+
+def _find_binary() -> str:
+    if named := os.environ.get("MOAI_FLOW"):
+        found = shutil.which(named)
+        problem = f"MOAI_FLOW is {named!r}, which is not an executable file; correct or unset it"
+    else:
+        found = _wheel_binary() or shutil.which("moai-flow")
+        problem = "cannot find the moai-flow binary; install it on your PATH, or set MOAI_FLOW to its path"
+    if found is None:
+        raise FileNotFoundError(problem)
+    return os.path.abspath(found)
+
+
+def _wheel_binary() -> str | None:
+    """The platform wheel's binary, which is not on the PATH unless its virtual environment is activated."""
+    from importlib import metadata  # This import is slow, and few programs need it.
+
+    with contextlib.suppress(metadata.PackageNotFoundError):
+        for file in metadata.files("moaiflow") or []:
+            if file.name == "moai-flow":
+                return shutil.which(str(file.locate()))
+    return None
+
+
+class _FolderHub:
+    """The hub of a data folder. Creating this object finds or starts the hub, and blocks until it is ready."""
+
+    def __init__(self, folder: str | os.PathLike[str], token: str | None) -> None:
+        if not os.fspath(folder):
+            raise ValueError("the data folder cannot be empty; name a folder")
+        self._path = os.path.realpath(os.path.expanduser(folder))
+        self._token = token
+        self._binary = _find_binary()
+        self._checked_at = -math.inf
+        self.endpoint = self._open()
+
+    def refresh(self, failed: _Endpoint, failed_at: float) -> None:
+        """Updates `endpoint` after a failed request. Concurrent callers share one check."""
+        with _FOLDER_LOCKS.setdefault((os.getpid(), self._path), threading.RLock()):
+            # A background request must not bring a deleted folder back.
+            if self.endpoint is not failed or self._checked_at > failed_at or not os.path.isdir(self._path):
+                return
+            try:
+                found = self._open()
+                if (found.url, found.hub_id) != (failed.url, failed.hub_id):
+                    self.endpoint = found
+            except Unreachable as error:
+                _log.warning("%s", error)
+            self._checked_at = time.monotonic()
+
+    def _open(self) -> _Endpoint:
+        ignored = ("MOAI_FLOW_HUB", "MOAI_FLOW_SWARM")
+        environment = {name: value for name, value in os.environ.items() if name not in ignored}
+        if self._token:
+            environment["MOAI_FLOW_TOKEN"] = self._token
+        try:
+            subprocess.run(
+                [self._binary, "open", "--print", "--json", "--data", self._path], env=environment, check=True,
+                stdin=subprocess.DEVNULL, capture_output=True, errors="replace", timeout=_OPEN_TIMEOUT)
+            # Unlike the command's output, this file also has the hub's id.
+            with open(os.path.join(self._path, "hub.json"), encoding="utf-8") as file:
+                note = json.load(file)
+            return _Endpoint(note["url"], note["id"])
+        except subprocess.CalledProcessError as error:
+            cause = (error.stderr or error.stdout).strip() or error
+            raise Unreachable(f"cannot open the hub of {self._path}: {cause}") from None
+        except (OSError, ValueError, KeyError, subprocess.TimeoutExpired) as error:
+            raise Unreachable(f"cannot open the hub of {self._path}: {error}") from error
+
+
+# _older_hubs.py: Handles older hubs: omits the fields that the client adds by itself, and says when a call needs an
+# upgrade.
+
+# The consequence of omitting each field.
+_AUTOMATIC_FIELDS = {
+    "same_change": "two equal additions to a Decimal or a timedelta can count once",
+    "scope": "locks do not exclude the same agent's other handlers",
+    "separate_files": "one worker can run tasks with the same files at once",
+    "trace_context": "traces do not reach the handlers",
+}
+# The query parameters and the fields of a write that came with documents.
+_DOCUMENT_FIELD = re.compile(r"/(as|path)|.*/writes/\d+/(base_value|edits|keep|merge|prefer|same_change)")
+
+
+def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
+    """Returns the body without the field that the hub does not know, or None if the error has another cause."""
+    name = (error.field or "").rpartition("/")[2]
+    if name == "same_change":
+        reduced: dict[str, JSON] = _without_automatic_options(body)
+        if reduced == body or "no such field" in error.detail:
+            return None
+        _warn_of_older_hub(name)
+        return reduced
+    if name not in _AUTOMATIC_FIELDS or "no such field" not in error.detail:
+        return None
+    _warn_of_older_hub(name)
+
+    def without_field(fields: dict[str, JSON]) -> dict[str, JSON]:
+        return {key: value for key, value in fields.items() if key != name}
+
+    return body | {"tasks": list(map(without_field, body["tasks"]))} if "tasks" in body else without_field(body)
+
+
+def _without_automatic_options(fields: JSON) -> JSON:
+    """Also looks into the writes of a batch or a completion."""
+    if not isinstance(fields, dict):
+        return fields
+    return {
+        name: list(map(_without_automatic_options, value)) if name in ("completions", "writes") else value
+        for name, value in fields.items() if not isinstance(value, _AutomaticOption)}
+
+
+@functools.cache
+def _warn_of_older_hub(name: str) -> None:
+    unknown = "numeric_strings in the field same_change" if name == "same_change" else f"the field {name}"
+    _log.warning("the hub does not know %s, so %s; upgrade the hub", unknown, _AUTOMATIC_FIELDS[name])
+
+
+@contextlib.contextmanager
+def _needing_documents(writes: Iterable[JSON] | None = None) -> Iterator[None]:
+    """Says what to do if the hub does not know a route or field of documents.
+
+    If the request carries `writes`, it needs documents only if one of them is a document write.
+    """
+    try:
+        yield
+    except HubError as error:
+        is_new_field = _DOCUMENT_FIELD.fullmatch(error.field or "") and "no such " in error.detail
+        is_new = is_new_field or _is_unknown_route(error)
+        if not is_new or not (writes is None or any(map(_is_document_write, writes))):
+            raise
+        problem = error.problem | {"detail": "the hub does not support documents; upgrade the hub"}
+        raise HubError(error.status, problem, error.request) from error
+
+
+@contextlib.contextmanager
+def _needing_copies() -> Iterator[None]:
+    """Says what to do if the hub does not know the routes of synchronized copies, or one of their newer fields."""
+    try:
+        yield
+    except HubError as error:
+        if not (_is_unknown_route(error) or (error.field in ("/all", "/version") and "no such " in error.detail)):
+            raise
+        detail = "the hub is too old for this client's synchronized copies; upgrade the hub"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+@contextlib.contextmanager
+def _needing_policy_route() -> Iterator[None]:
+    try:
+        yield
+    except HubError as error:
+        if not _is_unknown_route(error):
+            raise
+        detail = "the hub is too old to change one policy; upgrade the hub, or pass all policies to create_swarm"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+def _is_unknown_route(error: HubError) -> bool:
+    return error.code == "not_found" and error.detail.startswith("there is no /v1/")
+
+
+# _versions.py: The inputs and results of conflict resolution.
+
+@dataclass(frozen=True)
+class StateVersion:
+    """One agent's version of a key, for `Hub.resolve` and `Hub.conflicts`."""
+
+    key: str
+    value: JSON
+    agent: str
+    version: int
+    # Needs a time zone. The hub compares milliseconds.
+    timestamp: datetime.datetime
+    # The number of each agent's writes that this version has seen.
+    vector_clock: dict[str, int] | None = None
+    # Without a type, the `crdt` strategy infers it from the values.
+    crdt_type: CRDTType | None = None
+    # Orders versions with the same timestamp.
+    logical: int | None = field(default=None, repr=False)
+    metadata: dict[str, JSON] | None = field(default=None, repr=False)
+    # In a result, each agent's contribution. A later merge needs it unchanged.
+    crdt_state: JSON = field(default=None, repr=False)
+
+    @staticmethod
+    def _from_json(key: str, body: Mapping[str, JSON]) -> StateVersion:
+        # Python 3.10 does not parse "Z".
+        timestamp = datetime.datetime.fromisoformat(body["timestamp"].replace("Z", "+00:00"))
+        return StateVersion(
+            key, body["value"], body["agent_id"], body["version"], timestamp, body.get("vector_clock"),
+            body.get("crdt_type"), body.get("logical"), body.get("metadata"), body.get("crdt_state"))
+
+
+@dataclass(frozen=True)
+class Discarded:
+    """A version that lost a conflict, and the rule that decided it, such as `timestamp`."""
+
+    agent: str
+    version: int
+    rule: str
+
+
+@dataclass(frozen=True)
+class Resolution:
+    """The result of `Hub.resolve`. To merge more versions later, include `version` in the input, unchanged."""
+
+    value: JSON
+    version: StateVersion
+    # The concurrent versions that the `vector` strategy keeps beside the value.
+    siblings: list[StateVersion]
+    discarded: list[Discarded]
+
+    @staticmethod
+    def _from_json(body: ResolvedVersion) -> Resolution:
+        key = body["state_key"]
+        siblings = [StateVersion._from_json(key, sibling) for sibling in body.get("siblings", [])]
+        losers = body.get("metadata", {}).get("discarded", [])
+        discarded = [Discarded(loser["agent_id"], loser["version"], loser["rule"]) for loser in losers]
+        return Resolution(body["value"], StateVersion._from_json(key, body), siblings, discarded)
+
+
+def _version_fields(version: StateVersion | Mapping[str, JSON]) -> dict[str, JSON]:
+    """A version with the field names of the HTTP API."""
+    if isinstance(version, StateVersion):
+        fields = _without_none(**vars(version)) | {"value": version.value}
+    elif isinstance(version, Mapping):
+        fields = dict(version)
+    else:
+        raise TypeError(f"a version must be a StateVersion or a dict, such as a result's `version`, not {version!r}")
+    for name, wire_name in [("key", "state_key"), ("agent", "agent_id")]:
+        if name in fields and wire_name not in fields:
+            fields[wire_name] = fields.pop(name)
+    if isinstance(fields.get("timestamp"), datetime.datetime):
+        fields["timestamp"] = _timestamp(fields["timestamp"])
+    return fields
+
+
+# _lease_keeper.py: What the runtime needs from a worker to keep its leases while the worker is blocked.
+
+@dataclass(frozen=True)
+class _LeaseKeeper:
+    """The watchdog's thread calls these functions, and awaits the results of those that send requests."""
+
+    agent: str
+    lease_ms: int
+    # The client's timeout in seconds.
+    timeout: float
+    # Returns the lease tokens, and whether a claim is in flight.
+    holdings: Callable[[], tuple[list[str], bool]]
+    # Lists the agent's leases at the hub.
+    leases: Callable[[], Any]
+    # Renews the lease with a token, within the limits `patience` and `timeout`.
+    renew: Callable[[str, dict[str, float]], Any]
+
+
+# _undelivered.py: Keeps the messages of cancelled `receive` calls, because the hub has no way to take a delivery back.
+
+# The swarm, the agent, and the `reply_to` of the call.
+_Mailbox = tuple[str, str, str | None]
+
+
+class _Undelivered:
+    """Messages that the hub has delivered but no caller has seen. Each is dropped when the hub would redeliver it."""
+
+    def __init__(self) -> None:
+        self._messages: list[tuple[_Mailbox, float, Message]] = []
+
+    def keep(self, mailbox: _Mailbox, messages: list[Message], seconds: float) -> None:
+        self._messages += [(mailbox, time.monotonic() + seconds, message) for message in messages]
+
+    def take(self, mailbox: _Mailbox, limit: int) -> list[Message]:
+        if not self._messages:
+            return []
+        taken: list[Message] = []
+        entries, self._messages = self._messages, []
+        for owner, expires_at, message in entries:
+            if expires_at <= time.monotonic():
+                continue
+            if owner == mailbox and len(taken) < limit:
+                taken.append(message)
+            else:
+                self._messages.append((owner, expires_at, message))
+        return taken
+
+
+# _waits.py: Tracks the calls that wait for an event at the hub, so that they can be interrupted.
+
+# Milliseconds that one request waits at the hub, which allows up to 60,000. A higher value saves requests. A lower
+# value gives fewer tasks to claims whose client has died.
+_MAX_WAIT_MS = 20_000
+# Seconds that an interrupted call or an exiting program waits for an unresponsive hub.
+_EXIT_TIMEOUT = 1.0
+
+
+class _Waits:
+    """A group of waiting calls that end together. Ending a group also ends the groups that have it as their parent.
+
+    It uses no lock, because a signal handler can call `end` at any point, and a process can fork at any point.
+    """
+
+    def __init__(self, parent: _Waits | None = None) -> None:
+        self._groups: list[_Waits] = [] if parent is None else [parent, *parent._groups]
+        self._is_ended = False
+        # The callback that interrupts each wait, with the id of the process that waits.
+        self._interrupts: dict[object, tuple[int, Callable[[], object]]] = {}
+
+    @property
+    def is_ended(self) -> bool:
+        return self._is_ended or any(group._is_ended for group in self._groups)
+
+    def end(self) -> None:
+        self._is_ended = True
+        for process, interrupt in list(self._interrupts.values()):
+            if process == os.getpid():
+                interrupt()
+
+    def check(self) -> None:
+        if self.is_ended:
+            raise WaitEnded("the client was closed, or end_waits was called") from None
+
+    @contextlib.contextmanager
+    def on_end(self, interrupt: Callable[[], object]) -> Iterator[None]:
+        """Calls `interrupt` if the group ends before or during the block, from any thread and possibly repeatedly."""
+        key = object()
+        for group in (self, *self._groups):
+            group._interrupts[key] = os.getpid(), interrupt
+        try:
+            if self.is_ended:
+                interrupt()
+            yield
+        finally:
+            for group in (self, *self._groups):
+                del group._interrupts[key]
+
+
+class _LongPoll:
+    """Splits a wait of any length into requests that the hub accepts."""
+
+    def __init__(self, wait_ms: float, waits: _Waits) -> None:
+        self._deadline = time.monotonic() + wait_ms / 1000
+        self._waits = waits
+
+    @property
+    def is_over(self) -> bool:
+        return time.monotonic() >= self._deadline
+
+    def next_wait_ms(self) -> int:
+        """The wait of the next request. Raises WaitEnded if there is time left but the group has ended."""
+        remaining = (self._deadline - time.monotonic()) * 1000
+        if remaining > 0:
+            self._waits.check()
+        return round(max(0, min(remaining, _MAX_WAIT_MS)))
+
+
+# _release.py: The client's version, which Tools/version writes.
+
+__version__ = "0.6.0"
+
+# Some proxies and firewalls reject a request that has no User-Agent.
+_IDENTITY_HEADERS = {"User-Agent": f"moaiflow-python/{__version__}"}
+
+
+# _signals.py: Cooperates with the program's signal handlers.
+
+# The callbacks of the running workers with their process ids, and the handlers to restore after the last has returned.
+_stop_callbacks: list[tuple[int, Callable[[], None]]] = []
+_replaced_handlers: dict[int, Any] = {}
+
+
+def _is_from_signal_handler(error: BaseException) -> bool:
+    """Whether a signal handler raised the error. The client must not retry after it, even if it is a TimeoutError."""
+    handlers = {_code_of(signal.getsignal(number)) for number in signal.valid_signals()}
+    return any(frame.f_code in handlers for frame, _ in traceback.walk_tb(error.__traceback__))
+
+
+def _is_interrupt(error: BaseException) -> bool:
+    """Whether a signal caused a SystemExit or KeyboardInterrupt, as opposed to the code that was running."""
+    if threading.current_thread() is not threading.main_thread():
+        return False
+    # The default handler for Ctrl-C leaves no frame in the traceback.
+    is_default = signal.getsignal(signal.SIGINT) is signal.default_int_handler
+    return (is_default and isinstance(error, KeyboardInterrupt)) or _is_from_signal_handler(error)
+
+
+def _code_of(handler: object) -> types.CodeType | None:
+    """The code that runs when a function, method, partial or callable object is called."""
+    while isinstance(handler, functools.partial):
+        handler = handler.func
+    function = handler if hasattr(handler, "__code__") or not callable(handler) else type(handler).__call__
+    return getattr(function, "__code__", None)
+
+
+@contextlib.contextmanager
+def _on_stop_signal(callback: Callable[[], None]) -> Iterator[None]:
+    """Calls `callback` on SIGINT and SIGTERM during the block. Handlers that the program installed stay in place.
+
+    Does nothing outside the main thread, which alone can set handlers.
+    """
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    entry = os.getpid(), callback
+    _stop_callbacks.append(entry)
+    for number in (signal.SIGINT, signal.SIGTERM):
+        handler = signal.getsignal(number)
+        is_from_asyncio_run = getattr(getattr(handler, "func", None), "__module__", None) == "asyncio.runners"
+        if handler in (signal.SIG_DFL, signal.default_int_handler) or is_from_asyncio_run:
+            _replaced_handlers[number] = signal.signal(number, _handle_stop_signal)
+    try:
+        yield
+    finally:
+        _stop_callbacks.remove(entry)
+        if not _stop_callbacks:
+            _restore_handlers()
+
+
+def _handle_stop_signal(number: int, _frame: object) -> None:
+    callbacks = [callback for process, callback in _stop_callbacks if process == os.getpid()]
+    for callback in callbacks:
+        callback()
+    if not callbacks:
+        # A forked child inherits this handler but not the workers, so the signal must have its usual effect.
+        _restore_handlers()
+        signal.raise_signal(number)
+
+
+def _restore_handlers() -> None:
+    while _replaced_handlers:
+        number, handler = _replaced_handlers.popitem()
+        if signal.getsignal(number) is _handle_stop_signal:
+            signal.signal(number, handler)
+
+
+# _retry.py: Decides when a failed request is retried, at which hub, and which error the caller gets in the end.
+
+# The errors that a transport raises when a connection or a response is broken.
+_TRANSPORT_ERRORS = (OSError, http.client.HTTPException)
+# OpenSSL's reasons for an invalid certificate, or for a server that does not speak TLS.
+_PERMANENT_TLS_ERRORS = {
+    "CERTIFICATE_VERIFY_FAILED", "HTTP_REQUEST", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE",
+    "WRONG_VERSION_NUMBER",
+}
+
+
+class _AttemptFailed(Exception):
+    """One attempt got no usable response."""
+
+    def __init__(
+        self, error: Exception, *, retry_after: float | None = None, had_no_effect: bool = False,
+        is_permanent: bool = False,
+    ) -> None:
+        if _is_from_signal_handler(error):
+            raise error
+        message = str(error) or type(error).__name__
+        if isinstance(error, http.client.IncompleteRead):
+            message = "the response is truncated"
+        elif isinstance(error, http.client.BadStatusLine) and not isinstance(error, ConnectionError):
+            message = f"the response is not HTTP: {_excerpt(message)}"
+        super().__init__(message)
+        self.error = error
+        # The seconds that the server asked the client to wait.
+        self.retry_after = retry_after
+        # The hub certainly did not apply the request.
+        self.had_no_effect = had_no_effect
+        # The hub may have applied the request.
+        is_reported = isinstance(error, HubError) and error.code not in ("not_the_hub", "outcome_unknown")
+        self.is_ambiguous = not (had_no_effect or is_reported)
+        # Retrying will not help until the configuration is fixed.
+        self.is_permanent = is_permanent
+
+    @staticmethod
+    def to_connect(error: Exception) -> _AttemptFailed:
+        is_permanent = getattr(error, "reason", None) in _PERMANENT_TLS_ERRORS
+        return _AttemptFailed(error, had_no_effect=True, is_permanent=is_permanent)
+
+    def final_error(
+        self, method: str, endpoint: _Endpoint, path: str, *, patience: float, timeout: float, is_ambiguous: bool
+    ) -> Exception:
+        """The error to raise if this was the last attempt. `is_ambiguous` covers the earlier attempts too."""
+        error = self.error
+        if isinstance(error, HubError):
+            # The hub's response to this attempt says nothing about earlier ones.
+            is_complete = error.code == "outcome_unknown" or not is_ambiguous
+            if self.is_permanent or (is_complete and not isinstance(error, NotTheHub)):
+                return error
+        parts = [f"{error.status} {error.detail}" if isinstance(error, HubError) else str(self)]
+        if patience:
+            parts.append(f"tried for {patience:.0f} s")
+        if is_ambiguous:
+            parts.append("the write may have been applied, so check before you repeat it")
+        if self.is_permanent:
+            parts.append("check that the certificate is valid for this host, and use https:// only with a TLS proxy")
+        elif isinstance(error, TimeoutError) and not self.had_no_effect:
+            parts.append(f"to wait longer than {timeout:g} s for a response, pass timeout= to the client")
+        elif not isinstance(error, HubError) or isinstance(error, NotTheHub):
+            parts.append("check that 'moai-flow serve' is running at that address")
+            if _might_expect_proxy(endpoint.host):
+                parts.append("the client ignores HTTP_PROXY and HTTPS_PROXY")
+        return Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
+
+
+class _Backoff:
+    """Exponential backoff with jitter, so that clients do not all retry at once.
+
+    It lasts for `patience` seconds from the first failure. Time spent waiting at a healthy hub does not count.
+    """
+
+    def __init__(self, patience: float) -> None:
+        self._patience = patience
+        self._deadline: float | None = None
+        self._delay = 0.05
+        self._failures = 0
+        # The time until which each hub has asked not to be retried.
+        self._not_before: dict[_Endpoint, float] = {}
+
+    @property
+    def has_started(self) -> bool:
+        return self._deadline is not None
+
+    def next_delay(self, at_least: float = 0.0, *, is_endless: bool = False) -> float | None:
+        """The seconds to sleep, or None if the time is up. The last delay ends at the deadline."""
+        now = time.monotonic()
+        if self._deadline is None:
+            self._deadline = now + self._patience
+        remaining = math.inf if is_endless else self._deadline - now
+        if remaining <= 0:
+            return None
+        delay = max(self._delay * random.uniform(0.5, 1.5), at_least * random.uniform(1.0, 1.25))
+        self._delay = min(self._delay * 2, 2.0)
+        return min(delay, remaining)
+
+    def next_attempt(
+        self, endpoints: list[_Endpoint], failed: _Endpoint, retry_after: float | None, *, is_endless: bool
+    ) -> tuple[_Endpoint, float] | None:
+        """The hub to try next and the delay before that. None if the time is up and every hub has been tried."""
+        now = time.monotonic()
+        self._failures += 1
+        self._not_before[failed] = now + (retry_after or 0.0)
+        start = endpoints.index(failed) + 1
+        candidates = endpoints[start:] + endpoints[:start]
+        # One hub's Retry-After does not apply to the others.
+        delays = [max(0.0, self._not_before.get(endpoint, now) - now) for endpoint in candidates]
+        delay = self.next_delay(min(delays), is_endless=is_endless or self._failures < len(endpoints))
+        return None if delay is None else (candidates[delays.index(min(delays))], delay)
+
+
+def _cleanup_limits(error: BaseException) -> dict[str, float]:
+    """The time limits for releasing a lease or lock after `error`.
+
+    They are short if the program is exiting, the call was cancelled, or the hub is already known to be unreachable.
+    """
+    can_wait = isinstance(error, Exception) and not isinstance(error, Unreachable)
+    return {} if can_wait else {"patience": _EXIT_TIMEOUT, "timeout": _EXIT_TIMEOUT}
+
+
+def _renewal_limits(interval: float, timeout: float) -> dict[str, float]:
+    """The time limits for a heartbeat or renewal, so that a late response does not delay the next one."""
+    return {"patience": interval / 2, "timeout": min(timeout, max(interval, 1.0))}
+
+
+def _excerpt(text: str) -> str:
+    """A page's title or first words, for an error message."""
+    title = re.search(r"<title[^>]*>(.*?)</title", text[:65_536], re.IGNORECASE | re.DOTALL)
+    words = " ".join((title[1] if title else text[:200]).split())
+    words = "".join(character for character in words if character.isprintable())
+    return f'"{words[:80]}"' if words else "without content"
+
+
+def _might_expect_proxy(host: str) -> bool:
+    is_configured = any(name.lower() in ("http_proxy", "https_proxy", "all_proxy") for name in os.environ)
+    return is_configured and host not in ("localhost", "::1") and not host.startswith("127.")
+
+
+# _responses.py: Decodes responses, and tells the hub's own responses from those of proxies and other servers.
+
+# The longest Retry-After that the client honours, in seconds. A server that asks for an hour is usually back sooner.
+_MAX_RETRY_AFTER = 10.0
+# The client does not ask for compression, but some proxies compress anyway.
+_COMPRESSED_ENCODINGS = ("gzip", "x-gzip", "deflate")
+
+
+@dataclass
+class _Head:
+    """The status and headers of a response."""
+
+    status: int
+    # Looks up a header, ignoring case.
+    header: Callable[[str], str | None]
+
+    @property
+    def content_type(self) -> str:
+        return (self.header("Content-Type") or "").partition(";")[0].strip().lower()
+
+    @property
+    def encoding(self) -> str:
+        return (self.header("Content-Encoding") or "").strip().lower()
+
+    @property
+    def is_decodable(self) -> bool:
+        return self.encoding in ("", "identity", *_COMPRESSED_ENCODINGS)
+
+    def decompressor(self) -> Callable[[bytes], bytes]:
+        """Returns a function that decompresses the consecutive chunks of the body."""
+        if self.encoding not in _COMPRESSED_ENCODINGS:
+            return bytes
+        stream = zlib.decompressobj(wbits=32 + zlib.MAX_WBITS)
+
+        def decompress(chunk: bytes) -> bytes:
+            try:
+                return stream.decompress(chunk)
+            except zlib.error as error:
+                raise http.client.HTTPException(f"the response is truncated or corrupt: {error}") from error
+
+        return decompress
+
+
+@dataclass
+class _Response:
+    """A complete response."""
+
+    head: _Head
+    # A JSON object, or a description of any other body.
+    content: dict[str, JSON] | str
+
+    @staticmethod
+    def decode(head: _Head, body: bytes, *, expects_json: bool = True) -> _Response:
+        """Raises HTTPException if the response is truncated."""
+        body = head.decompressor()(body)
+        if expects_json:
+            try:
+                content = json.loads(body)
+                if isinstance(content, dict):
+                    return _Response(head, content)
+            except (ValueError, RecursionError) as error:
+                is_empty_error = head.status >= 300 and not body
+                if head.content_type.endswith("json") and head.is_decodable and not is_empty_error:
+                    # Servers send complete JSON, so the rest was lost in transit.
+                    raise http.client.HTTPException(f"the response is truncated: {error}") from error
+        if not body and head.status < 300 and not (head.header("Content-Length") or head.header("Transfer-Encoding")):
+            # If a connection closes within the headers, http.client treats them as complete.
+            raise http.client.HTTPException("the response's headers are truncated")
+        summary = _excerpt(body.decode(errors="replace")) if head.is_decodable else f"compressed with {head.encoding}"
+        return _Response(head, f"{head.content_type or 'a body'} {summary}")
+
+    def result(self, method: str, url: str, path: str, has: str | None) -> dict[str, JSON]:
+        """Returns the body if it is a hub's and reports success. `has` names a field that such a body contains."""
+        if isinstance(self.content, dict) and 200 <= self.head.status < 300 and (has is None or has in self.content):
+            return self.content
+        raise self.error(method, url, path)
+
+    def error(self, method: str, url: str, path: str) -> HubError | _AttemptFailed:
+        """Returns HubError if the hub rejected the request for good, and _AttemptFailed for any other response."""
+        status, content = self.head.status, self.content
+        request = f"{method} {url}{path}"
+        retry_after = None
+        if status >= 400:
+            retry_after = _parse_retry_after(self.head.header("Retry-After"), self.head.header("Date"))
+        if isinstance(content, dict):
+            if status >= 400 and isinstance(content.get("code"), str) and isinstance(content.get("detail"), str):
+                code = content["code"]
+                error = _error_class(content)(status, content, request)
+                if code == "misdirected":
+                    # Another hub now has the port of a folder's hub.
+                    return _AttemptFailed(error, had_no_effect=True, is_permanent=True)
+                if status in (408, 429, 503) and code != "not_reached":
+                    had_no_effect = code in ("busy", "not_ready", "rate_limited", "shutting_down")
+                    return _AttemptFailed(error, retry_after=retry_after, had_no_effect=had_no_effect)
+                return error
+            content = "JSON that has " + (", ".join(map(str, list(content)[:5])) or "no fields")
+        # 511 asks for a login to the network. 501 and 505 mean that the server will never handle the request.
+        is_outage = status in (408, 425, 429) or (status >= 500 and status not in (501, 505, 511))
+        problem = {"code": "not_the_hub", "detail": self._advice(content, url, path, is_outage)}
+        return _AttemptFailed(
+            NotTheHub(status, problem, request), retry_after=retry_after, had_no_effect=status in (429, 503),
+            is_permanent=not is_outage)
+
+    def _advice(self, content: str, url: str, path: str, is_outage: bool) -> str:
+        """Says what responded in place of the hub, and what to do about it."""
+        server, target = self.head.header("Server"), self.head.header("Location")
+        if 300 <= self.head.status < 400 and target:
+            with contextlib.suppress(ValueError):  # The header may not be a URL.
+                target = urllib.parse.urljoin(url + path, target)
+            if target.endswith(path):
+                return f"redirected to {target}; use Hub({target.removesuffix(path)!r}) to connect there"
+            return f"redirected to {target}; give the client the address of the hub itself"
+        content += f" from {server}" if server else ""
+        if is_outage:
+            return f"{content}: the hub behind this proxy is unavailable"
+        return f"expected a hub, but got {content}; check that {url} leads to 'moai-flow serve'"
+
+
+class _EventParser:
+    """Parses server-sent events (WHATWG HTML, section 9.2)."""
+
+    def __init__(self) -> None:
+        self._name = "message"
+        self._id: str | None = None
+        self._data: list[str] = []
+        self._partial_line: list[bytes] = []
+
+    def feed(self, chunk: bytes) -> Iterator[_Event]:
+        """Yields the events that the chunk completes."""
+        *lines, rest = chunk.split(b"\n")
+        if lines:
+            lines[0] = b"".join([*self._partial_line, lines[0]])
+            self._partial_line = []
+        self._partial_line.append(rest)
+        for line in lines:
+            name, _, value = line.decode(errors="replace").rstrip("\r").partition(":")
+            value = value.removeprefix(" ")
+            if name == "event":
+                self._name = value
+            elif name == "id":
+                self._id = value
+            elif name == "data":
+                self._data.append(value)
+            elif not line.rstrip(b"\r"):
+                try:
+                    content = json.loads("\n".join(self._data)) if self._data else None
+                except ValueError as error:
+                    raise _AttemptFailed(http.client.HTTPException(f"an event is not JSON: {error}")) from error
+                if isinstance(content, dict):
+                    yield self._name, self._id, content
+                self._name, self._id, self._data = "message", None, []
+
+
+def _error_class(problem: dict[str, JSON]) -> type[HubError]:
+    if problem["code"] == "unknown_task" and problem.get("expired"):
+        return TaskExpired
+    if problem["code"] == "merge_conflict":
+        return MergeConflict
+    if problem["code"] == "schema_violation":
+        return SchemaViolation
+    return LeaseLost if problem["code"] == "lease_lost" else HubError
+
+
+def _parse_retry_after(retry_after: str | None, date: str | None) -> float | None:
+    """Converts Retry-After to seconds (RFC 9110, section 10.2.3). A date in it is relative to the server's clock."""
+    if retry_after is None:
+        return None
+    try:
+        seconds = float(retry_after)
+    except ValueError:
+        try:
+            seconds = _parse_http_date(retry_after) - (_parse_http_date(date) if date else time.time())
+        except (TypeError, ValueError, OverflowError):
+            return None
+    return None if math.isnan(seconds) else min(max(seconds, 0.0), _MAX_RETRY_AFTER)
+
+
+def _parse_http_date(date: str) -> float:
+    """Accepts all three HTTP date formats. They are in UTC, although one of them has no time zone."""
+    return email.utils.parsedate_to_datetime(date).replace(tzinfo=datetime.timezone.utc).timestamp()
+
+
+# _sync/transport.py: Sends single HTTP requests with http.client. Each thread of each process has its own connection.
+
+class _Transport:
+    """The connections of one client. With `can_fail_over`, a silent hub is probed, so that a frozen one is noticed."""
+
+    def __init__(self, *, can_fail_over: bool) -> None:
+        self._can_fail_over = can_fail_over
+        self._local = threading.local()
+
+    @property
+    def staleness(self) -> float | None:
+        return getattr(self._local, "staleness", None)
+
+    @staleness.setter
+    def staleness(self, seconds: float | None) -> None:
+        self._local.staleness = seconds
+
+    def request(
+        self, endpoint: _Endpoint, method: str, path: str, data: bytes | None, headers: dict[str, str], *,
+        timeout: float, connect_timeout: float, waits: _Waits | None, reuse: bool,
+    ) -> tuple[_Head, bytes]:
+        """Sends a request and reads the response. `timeout` limits the hub's silence, and `waits` can interrupt it."""
+        if not reuse:
+            self.close()
+        connection = self._take_idle(endpoint, timeout) or self._connect(endpoint, timeout, connect_timeout)
+        is_reusable = False
+        try:
+            try:
+                connection.request(method, endpoint.prefix + path, data, headers)
+                is_sent = True
+            except (BrokenPipeError, ConnectionResetError):
+                # A server that rejects a large body may close before it has all of it. Its response says why.
+                if data is None:
+                    raise
+                is_sent = False
+            with waits.on_end(functools.partial(_half_close, connection.sock)) if waits else contextlib.nullcontext():
+                response = connection.getresponse()
+                body = response.read()
+            is_reusable = is_sent and not response.will_close and not (waits and waits.is_ended)
+            return _Head(response.status, response.getheader), body
+        finally:
+            # Any exception can leave part of a response unread, which the next request would take for its own.
+            if is_reusable:
+                # A signal handler may have made a request in the meantime, and left its connection here.
+                self.close()
+                self._local.process, self._local.idle_since = os.getpid(), _clocks()
+                self._local.endpoint, self._local.connection = endpoint, connection
+            else:
+                connection.close()
+
+    def open(
+        self, endpoint: _Endpoint, method: str, path: str, headers: dict[str, str], *, timeout: float,
+        connect_timeout: float, waits: _Waits,
+    ) -> _Download:
+        """Sends a request on a new connection, and returns when the response's headers have arrived."""
+        connection = self._connect(endpoint, timeout, connect_timeout)
+        # The connection drops its reference to the socket if the response is its last.
+        sock = connection.sock
+        with contextlib.ExitStack() as resources:
+            resources.callback(connection.close)
+            resources.enter_context(waits.on_end(functools.partial(_shut_down, sock, socket.SHUT_RDWR)))
+            connection.request(method, endpoint.prefix + path, headers=headers)
+            response = resources.enter_context(connection.getresponse())
+            return _Download(response, sock, resources.pop_all())
+
+    def discard_idle(self) -> None:
+        """Makes this thread's next request use a new connection."""
+        self.close()
+
+    def close(self) -> None:
+        """Closes this thread's connection."""
+        connection = getattr(self._local, "connection", None)
+        self._local.connection = None
+        if connection is not None:
+            connection.close()
+
+    def _connect(self, endpoint: _Endpoint, timeout: float, connect_timeout: float) -> http.client.HTTPConnection:
+        connection = _new_connection(endpoint, connect_timeout)
+        connection.response_class = _FinalResponse
+        try:
+            connection.connect()
+            connection.sock.settimeout(timeout)
+            if self._can_fail_over:
+                _Watchdog(connection.sock, functools.partial(_probe, endpoint)).attach(connection)
+        except OSError as error:
+            connection.close()
+            raise _AttemptFailed.to_connect(error) from error
+        return connection
+
+    def _take_idle(self, endpoint: _Endpoint, timeout: float) -> http.client.HTTPConnection | None:
+        """Returns this thread's connection if it can be reused."""
+        connection: http.client.HTTPConnection | None = getattr(self._local, "connection", None)
+        self._local.connection = None
+        if connection is None:
+            return None
+        # A connection that was inherited by a fork belongs to the parent. Closing it here does not affect the parent.
+        is_own = self._local.process == os.getpid() and self._local.endpoint is endpoint
+        idle = max(now - then for now, then in zip(_clocks(), self._local.idle_since, strict=True))
+        if is_own and connection.sock is not None and idle < _MAX_IDLE and _is_quiet(connection.sock):
+            connection.sock.settimeout(timeout)
+            return connection
+        connection.close()
+        return None
+
+
+class _Download:
+    """A response whose body is read as it arrives."""
+
+    def __init__(self, response: http.client.HTTPResponse, sock: socket.socket, resources: contextlib.ExitStack):
+        self.head = _Head(response.status, response.getheader)
+        self._response = response
+        self._sock = sock
+        self._resources = resources
+
+    def read(self, timeout: float) -> bytes:
+        """Returns the next chunk, or no bytes at the end."""
+        if not self._response.isclosed() and self._sock.gettimeout() != timeout:
+            self._sock.settimeout(timeout)
+        chunk = self._response.read1(65_536)
+        if not chunk and self._response.length:
+            raise http.client.IncompleteRead(b"", self._response.length)
+        return chunk
+
+    def close(self) -> None:
+        self._resources.close()
+
+
+class _FinalResponse(http.client.HTTPResponse):
+    """Skips interim responses, such as a proxy's 103 Early Hints (RFC 9110, section 15.2). The base skips only 100."""
+
+    def _read_status(self) -> tuple[str, int, str]:
+        while True:
+            version, status, reason = super()._read_status()  # type: ignore[misc]
+            if not 101 < status < 200:
+                return version, status, reason
+            http.client.parse_headers(self.fp)
+
+
+class _Watchdog:
+    """Ends the wait for a hub that is frozen or not ready, so that the client can fail over.
+
+    A timeout cannot tell such a hub from a long wait or a slow request. So reads and writes are cut into short waits,
+    with a probe between them. The socket's own timeout still limits the total silence.
+    """
+
+    def __init__(self, sock: socket.socket, is_ready: Callable[[], bool]) -> None:
+        self._sock = sock
+        self._is_ready = is_ready
+
+    def attach(self, connection: http.client.HTTPConnection) -> None:
+        def respond(sock: socket.socket, *arguments: Any, **options: Any) -> _FinalResponse:
+            response = _FinalResponse(sock, *arguments, **options)
+            response.fp = io.BufferedReader(_WatchedReader(response.fp, self))
+            return response
+
+        connection.response_class = respond  # type: ignore[assignment]
+        connection.send = self.send  # type: ignore[assignment,method-assign]
+
+    def send(self, data: bytes) -> None:
+        rest = memoryview(data)
+        while rest:
+            rest = rest[self._watch(functools.partial(self._sock.send, rest)):]
+
+    def receive(self, buffer: Any) -> int:
+        return self._watch(functools.partial(self._sock.recv_into, buffer))
+
+    def _watch(self, transfer: Callable[[], int]) -> int:
+        timeout = self._sock.gettimeout()
+        deadline = time.monotonic() + (math.inf if timeout is None else timeout)
+        try:
+            while True:
+                self._sock.settimeout(max(0.001, min(_PROBE_AFTER, deadline - time.monotonic())))
+                try:
+                    return transfer()
+                except TimeoutError as error:
+                    if _is_from_signal_handler(error) or time.monotonic() >= deadline:
+                        raise
+                if not self._is_ready():
+                    raise ConnectionAbortedError("the hub stopped responding, or is not ready")
+        finally:
+            with contextlib.suppress(OSError):
+                self._sock.settimeout(timeout)
+
+
+class _WatchedReader(io.RawIOBase):
+    """Reads a response through a watchdog. It owns the response's original file, which keeps the socket open."""
+
+    def __init__(self, file: IO[bytes], watchdog: _Watchdog) -> None:
+        self._file = file
+        self._watchdog = watchdog
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        return self._watchdog.receive(buffer)
+
+    def close(self) -> None:
+        self._file.close()
+        super().close()
+
+
+def _new_connection(endpoint: _Endpoint, timeout: float) -> http.client.HTTPConnection:
+    kind = http.client.HTTPSConnection if endpoint.scheme == "https" else http.client.HTTPConnection
+    return kind(endpoint.host, endpoint.port, timeout=timeout)
+
+
+def _probe(endpoint: _Endpoint) -> bool:
+    """Whether a hub reports in time that it is ready."""
+    if endpoint.was_just_ready:
+        return True
+    with contextlib.closing(_new_connection(endpoint, _PROBE_TIMEOUT)) as connection:
+        try:
+            connection.request("GET", endpoint.prefix + "/readyz", headers=_IDENTITY_HEADERS)
+            return endpoint.record_probe(connection.getresponse().status)
+        except _TRANSPORT_ERRORS as error:
+            if _is_from_signal_handler(error):
+                raise
+            return False
+
+
+def _half_close(sock: socket.socket) -> None:
+    """Makes the hub end a wait and respond with its outcome. Shuts the socket down if no response arrives in time."""
+    _shut_down(sock, socket.SHUT_WR)
+    timer = threading.Timer(_EXIT_TIMEOUT, _shut_down, [sock, socket.SHUT_RDWR])
+    timer.daemon = True
+    timer.start()
+
+
+def _shut_down(sock: socket.socket, how: int) -> None:
+    """Shuts a socket down below any TLS layer. Only the thread that uses the socket may close it."""
+    with contextlib.suppress(OSError):  # The connection has already ended.
+        socket.socket.shutdown(sock, how)
+
+
+def _is_quiet(sock: socket.socket) -> bool:
+    """Whether an idle connection has received nothing: neither a close nor a stray response."""
+    if sock.fileno() < 0 or getattr(sock, "pending", int)():
+        return False
+    if hasattr(select, "poll"):
+        poll = select.poll()
+        poll.register(sock, select.POLLIN)
+        return not poll.poll(0)
+    return not select.select([sock], [], [], 0)[0]
+
+
+# _sync/concurrency.py: The thread versions of the primitives in which the clients differ. `_async/concurrency.py` has
+# the same interface.
+
+_T = TypeVar("_T")
+
+
+class _Runtime:
+    """A client's state that belongs to one process: its connections, waits and background threads."""
+
+    def __init__(self, *, can_fail_over: bool) -> None:
+        self.transport = _Transport(can_fail_over=can_fail_over)
+        self.waits = _Waits()
+        self.undelivered = _Undelivered()
+        self._attachments: dict[tuple[int, object], Any] = {}
+        # In a background thread, `stopped` is the event that ends its retries.
+        self._local = threading.local()
+
+    def attachment(self, key: object, make: Callable[[], _T]) -> _T:
+        """Returns an object that a higher layer keeps for this client. A forked process gets its own."""
+        slot = os.getpid(), key
+        found: _T = self._attachments.get(slot) or self._attachments.setdefault(slot, make())
+        return found
+
+    @staticmethod
+    def current_loop() -> object:
+        """Returns None, because threads belong to no event loop."""
+        return None
+
+    def close(self) -> None:
+        self.transport.close()
+
+    def sleep(self, seconds: float, waits: _Waits | None = None) -> bool:
+        """Sleeps between attempts, and returns whether to continue. Raises WaitEnded as soon as `waits` ends."""
+        if waits is not None:
+            inbox = _Inbox()
+            with waits.on_end(inbox.wake):
+                inbox.wait(seconds)
+            waits.check()
+        elif stopped := getattr(self._local, "stopped", None):
+            return not stopped.wait(seconds)
+        else:
+            time.sleep(seconds)
+        return True
+
+    @staticmethod
+    def run_blocking(function: Callable[[], _T]) -> _T:
+        return function()
+
+    @staticmethod
+    def call_if_sync(function: Callable[[], object]) -> None:
+        function()
+
+    def acquire(self, attempt: Callable[[_Waits], _T], undo: Callable[[_T], object]) -> _T:
+        """Runs a call that takes something from the hub. A thread cannot be cancelled, so `undo` is not needed."""
+        return attempt(self.waits)
+
+    def finish(self, cleanup: Callable[[], _T]) -> _T:
+        return cleanup()
+
+    @contextlib.contextmanager
+    def repeating(self, name: str, delay: float, step: Callable[[], float | None]) -> Iterator[None]:
+        """Calls `step` in the background during the block. It returns the seconds until its next call, or None.
+
+        The end of the block interrupts the thread's sleeps and retries, and waits only briefly for a request in flight.
+        A process that is forked within the block has no such thread.
+        """
+        stopped = threading.Event()
+        process = os.getpid()
+
+        def run() -> None:
+            next_delay: float | None = delay
+            while next_delay is not None and not stopped.wait(next_delay):
+                try:
+                    next_delay = step()
+                except Exception as error:  # noqa: BLE001, because a lease or an agent depends on this loop
+                    _log.warning("%s continues after %r", name, error)
+                    next_delay = 1.0
+
+        thread = self.start_thread(name, run, stopped)
+        try:
+            yield
+        finally:
+            # The thread may have held the event's lock at the time of a fork.
+            if os.getpid() == process:
+                stopped.set()
+                thread.join(_EXIT_TIMEOUT)
+
+    def background(
+        self, name: str, function: Callable[[], None], at_shutdown: Callable[[], None] | None = None
+    ) -> Callable[[], object]:
+        """Starts `function`, and returns a function that stops its retries.
+
+        The thread keeps running during the program's exit handlers, so `at_shutdown` is not needed.
+        """
+        stopped = threading.Event()
+        self.start_thread(name, function, stopped)
+        return stopped.set
+
+    @staticmethod
+    def watchdog(keeper: _LeaseKeeper) -> contextlib.AbstractContextManager[None]:
+        """Does nothing, because handlers do not run in the worker's thread."""
+        return contextlib.nullcontext()
+
+    def start_thread(self, name: str, function: Callable[[], None], stopped: threading.Event) -> threading.Thread:
+        """Starts a daemon thread, whose requests are no longer retried once `stopped` is set."""
+        def run() -> None:
+            self._local.stopped = stopped
+            with contextlib.closing(self.transport):
+                function()
+
+        thread = threading.Thread(target=run, name=name, daemon=True)
+        thread.start()
+        return thread
+
+
+class _Inbox:
+    """Passes callbacks to the one thread that owns some state, so that it needs no locks."""
+
+    def __init__(self) -> None:
+        self._callbacks: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
+
+    def put(self, callback: Callable[[], None]) -> None:
+        self._callbacks.put(callback)
+
+    def wake(self) -> None:
+        """Ends the current or next wait. Other threads and signal handlers may call this."""
+        self.put(lambda: None)
+
+    def wait(self, timeout: float) -> None:
+        """Waits for at least one callback or the timeout, then runs all callbacks that have arrived."""
+        with contextlib.suppress(queue.Empty):
+            self._callbacks.get(timeout=timeout)()
+            while True:
+                self._callbacks.get_nowait()()
+
+
+class _Executor:
+    """Runs functions concurrently in reused threads, and reports their outcomes to an inbox.
+
+    Unlike those of ThreadPoolExecutor, the threads do not keep the program from exiting while a function is stuck.
+    """
+
+    def __init__(self, runtime: _Runtime, inbox: _Inbox) -> None:
+        self._runtime = runtime
+        self._inbox = inbox
+        # None tells a thread to exit.
+        self._jobs: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
+        self._closed = threading.Event()
+        self._threads = self._busy = 0
+
+    @staticmethod
+    def adapt(handler: Callable[[_T], Any]) -> Callable[[_T], Any]:
+        """Prepares a user's handler for this client."""
+        if inspect.iscoroutinefunction(handler):
+            raise TypeError("the handler is an async function; use AsyncHub to run it")
+        return handler
+
+    def adapt_blocking(self, handler: Callable[[_T], Any]) -> Callable[[_T], Any]:
+        """Prepares a user's handler that may block. In this client, every handler has its own thread."""
+        return self.adapt(handler)
+
+    def start(
+        self, function: Callable[[], Any], done: Callable[[Any, BaseException | None], None]
+    ) -> Callable[[], bool]:
+        """Starts `function`. The inbox later calls `done` with its result and its error.
+
+        Returns a function that tries to cancel it, and returns whether that is possible.
+        """
+        def report(result: Any, error: BaseException | None) -> None:
+            self._busy -= 1
+            done(result, error)
+
+        def run() -> None:
+            try:
+                self._inbox.put(functools.partial(report, function(), None))
+            except BaseException as error:  # noqa: BLE001, because `done` handles it
+                self._inbox.put(functools.partial(report, None, error))
+
+        self._busy += 1
+        if self._busy > self._threads:
+            self._threads += 1
+            self._runtime.start_thread(f"moaiflow-worker-{self._threads}", self._serve, self._closed)
+        self._jobs.put(functools.partial(contextvars.copy_context().run, run))
+        return lambda: False
+
+    def close(self) -> None:
+        self._closed.set()
+        for _ in range(self._threads):
+            self._jobs.put(None)
+
+    def _serve(self) -> None:
+        while job := self._jobs.get():
+            job()
+
+
+# _frozen.py: Read-only lists and dicts. They compare, print and encode like plain ones, and their copies are plain.
+
+_READ_ONLY = "the value of a synchronized copy is read-only; change draft.value inside 'with copy.edit() as draft:'"
+# Stands for a key, field or item that does not exist, because None is a value.
+_ABSENT: JSON = object()
+_LIST_MUTATORS = ("__iadd__", "__imul__", "append", "extend", "insert", "remove", "reverse", "sort")
+_DICT_MUTATORS = ("__ior__", "popitem", "setdefault", "update")
+
+
+def _reject_change(*_arguments: object, **_options: object) -> NoReturn:
+    raise TypeError(_READ_ONLY)
+
+
+class _FrozenList(list[JSON]):
+    __slots__ = ()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return list, (list(self),)
+
+
+class _FrozenDict(dict[str, JSON]):
+    __slots__ = ()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self),)
+
+
+def _disable_mutation(container: type) -> None:
+    methods = _LIST_MUTATORS if issubclass(container, list) else _DICT_MUTATORS
+    for name in ("__setitem__", "__delitem__", "clear", "pop", *methods):
+        setattr(container, name, _reject_change)
+
+
+_disable_mutation(_FrozenList)
+_disable_mutation(_FrozenDict)
+
+
+def _freeze(value: JSON) -> JSON:
+    """Shares the parts that are frozen already."""
+    if type(value) is list:
+        return _FrozenList(map(_freeze, value))
+    if type(value) is dict:
+        return _FrozenDict({name: _freeze(item) for name, item in value.items()})
+    return value
+
+
+def _sort_fields(fields: dict[str, JSON]) -> None:
+    """Orders a new frozen dict as the hub does, so that all copies list their fields alike."""
+    items = sorted(fields.items())
+    dict.clear(fields)
+    dict.update(fields, items)
+
+
+# _text_steps.py: Finds and applies text steps, whose offsets count bytes of UTF-8 (docs/internals/CopyProtocol.md,
+# "Patches").
+
+# The shortest string without a line break that gets text steps.
+_MIN_TEXT_BYTES = 64
+_WORD_CHARACTERS = string.ascii_letters + string.digits
+
+
+def _utf8_length(text: str) -> int:
+    return len(text) if text.isascii() else len(text.encode())
+
+
+def _is_long_or_multiline(text: str) -> bool:
+    return len(text) >= _MIN_TEXT_BYTES or "\n" in text or _utf8_length(text) >= _MIN_TEXT_BYTES
+
+
+def _text_step(path: str, text: str, start: int, end: int, new: str) -> dict[str, JSON]:
+    """The step that replaces `text[start:end]`."""
+    return {"path": path, "at": start if text.isascii() else len(text[:start].encode()), "old": text[start:end],
+            "new": new}
+
+
+def _text_difference(path: str, old: str, new: str, *, is_typed: bool) -> dict[str, JSON]:
+    if new.startswith(old):
+        return _text_step(path, old, len(old), len(old), new[len(old):])
+    start = _equal_start(old, new)
+    end = _equal_end(old, new, min(len(old), len(new)) - start)
+    if is_typed and start + end < min(len(old), len(new)):
+        # A replacement takes whole words, so that the changes of 30 to 60 and to 35 collide.
+        start = len(old[:start].rstrip(_WORD_CHARACTERS))
+        end = len(old[len(old) - end:].lstrip(_WORD_CHARACTERS))
+    return _text_step(path, old, start, len(old) - end, new[start:len(new) - end])
+
+
+def _equal_start(first: str, second: str) -> int:
+    """It bisects, because comparing slices is much faster than a loop over characters."""
+    equal, most = 0, min(len(first), len(second))
+    while equal < most:
+        middle = (equal + most + 1) // 2
+        if first.startswith(second[equal:middle], equal):
+            equal = middle
+        else:
+            most = middle - 1
+    return equal
+
+
+def _equal_end(first: str, second: str, most: int) -> int:
+    equal = 0
+    while equal < most:
+        middle = (equal + most + 1) // 2
+        if first.startswith(second[len(second) - middle:len(second) - equal], len(first) - middle):
+            equal = middle
+        else:
+            most = middle - 1
+    return equal
+
+
+def _splice_text(text: bytearray, step: dict[str, JSON]) -> bool:
+    """Applies the step in place, and returns whether it fits."""
+    start = step["at"]
+    old = step["old"].encode()
+    if not 0 <= start <= len(text) or not text.startswith(old, start):
+        return False
+    # Only the later bytes of a code point start with the bits 10.
+    if start < len(text) and text[start] & 0xC0 == 0x80:
+        return False
+    text[start:start + len(old)] = step["new"].encode()
+    return True
+
+
+def _line_step(text: bytearray, step: dict[str, JSON]) -> dict[str, JSON]:
+    """The form in which programs see a step that fits `text`: it replaces whole lines, or the whole text."""
+    start = step["at"]
+    end = start + _utf8_length(step["old"])
+    line_start = text.rfind(b"\n", 0, start) + 1
+    head = text[line_start:start].decode()
+    old, new = head + step["old"], head + step["new"]
+    is_one_line = b"\n" not in text and "\n" not in step["new"]
+    if is_one_line or any(lines and not lines.endswith("\n") for lines in (old, new)):
+        tail = text[end:text.find(b"\n", end) + 1 or len(text)].decode()
+        old, new = old + tail, new + tail
+    if is_one_line:
+        return {"path": step["path"], "old": old, "new": new}
+    return {"path": step["path"], "line": text.count(b"\n", 0, line_start) + 1, "old": old, "new": new}
+
+
+# _patches.py: Finds and applies exact patches between frozen values (docs/internals/CopyProtocol.md, "Patches").
+
+_Step = dict[str, JSON]
+
+# A plain loop compares fewer fields faster than `_distinct_indexes` does.
+_FEW_FIELDS = 16
+
+
+class _PatchMisfit(Exception):
+    """The value does not have what a step replaces."""
+
+
+def _is_same(first: JSON, second: JSON) -> bool:
+    """Python considers True, 1 and 1.0 equal, but the hub does not."""
+    return first is second or (first == second and _has_same_types(first, second))
+
+
+def _has_same_types(first: JSON, second: JSON) -> bool:
+    if first is second:
+        return True
+    if isinstance(first, dict):
+        return all(_has_same_types(item, second[name]) for name, item in first.items())
+    if isinstance(first, list):
+        return all(map(_has_same_types, first, second))
+    return type(first) is type(second)
+
+
+def _distinct_indexes(first: Iterable[JSON], second: Iterable[JSON]) -> Iterator[int]:
+    """The indexes at which two lists do not have the same object. It skips the others without running Python code."""
+    are_distinct = map(operator.is_not, first, second)
+    index = -1
+    while True:
+        try:
+            index += operator.indexOf(are_distinct, True) + 1
+        except ValueError:
+            return
+        yield index
+
+
+def _changed_names(old: dict[str, JSON], new: dict[str, JSON]) -> list[str]:
+    """The fields that do not have the same object in both dicts. It thaws no item of a draft's dict."""
+    if len(new) > _FEW_FIELDS and (names := list(new)) == list(old):
+        return [names[index] for index in _distinct_indexes(dict.values(old), dict.values(new))]
+    changed = [name for name, item in dict.items(new) if old.get(name, _ABSENT) is not item]
+    return changed if old.keys() <= new.keys() else [*changed, *(old.keys() - new.keys())]
+
+
+def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, path: str = "") -> list[_Step]:
+    """Its cost depends on the containers that are not shared, and not on the size of the values.
+
+    `is_typed` tells whether the string at a path is a typed text.
+    """
+    if old is new:
+        return []
+    if isinstance(old, str) and isinstance(new, str):
+        if old == new:
+            return []
+        is_typed_text = is_typed is not None and is_typed(path)
+        if is_typed_text or _is_long_or_multiline(old):
+            return [_text_difference(path, old, new, is_typed=is_typed_text)]
+    elif isinstance(old, dict) and isinstance(new, dict):
+        steps = []
+        # The order of code points is that of UTF-8 bytes.
+        for name in sorted(_changed_names(old, new)):
+            steps += _diff(old.get(name, _ABSENT), new.get(name, _ABSENT), is_typed, f"{path}/{_escape_segment(name)}")
+        return steps
+    elif isinstance(old, list) and isinstance(new, list):
+        if len(old) == len(new):
+            return [
+                step for index in _distinct_indexes(old, new)
+                for step in _diff(old[index], new[index], is_typed, f"{path}/{index}")]
+        start, old_rest, new_rest = _without_equal_ends(old, new)
+        return [{"path": path, "index": start, "old": old_rest, "new": new_rest}]
+    elif _is_same(old, new):
+        return []
+    return [{"path": path} | {name: side for name, side in (("old", old), ("new", new)) if side is not _ABSENT}]
+
+
+def _without_equal_ends(old: list[JSON], new: list[JSON]) -> tuple[int, list[JSON], list[JSON]]:
+    """Returns the length of the equal start, and the two rests."""
+    start = _equal_length(old, new)
+    end = _equal_length(old[start:][::-1], new[start:][::-1])
+    return start, old[start:len(old) - end], new[start:len(new) - end]
+
+
+def _equal_length(first: list[JSON], second: list[JSON]) -> int:
+    different = (index for index in _distinct_indexes(first, second) if not _is_same(first[index], second[index]))
+    return next(different, min(len(first), len(second)))
+
+
+def _escape_segment(name: str) -> str:
+    return name.replace("~", "~0").replace("/", "~1")
+
+
+def _path_segments(path: str) -> list[str]:
+    segments = path.split("/")[1:]
+    return [segment.replace("~1", "/").replace("~0", "~") for segment in segments] if "~" in path else segments
+
+
+def _value_at(value: JSON, path: str) -> JSON:
+    """Returns _ABSENT if the path leads nowhere."""
+    for segment in _path_segments(path):
+        if isinstance(value, dict):
+            value = value.get(segment, _ABSENT)
+        elif isinstance(value, list) and re.fullmatch("0|[1-9][0-9]*", segment):
+            value = _child(value, int(segment))
+        else:
+            return _ABSENT
+    return value
+
+
+def _patched(value: JSON, patch: Sequence[_Step]) -> JSON:
+    """Returns a value that shares all but the containers on the steps' paths. The steps' values must be frozen.
+
+    Raises:
+        _PatchMisfit: A step does not fit.
+    """
+    if not patch:
+        return value
+    patcher = _Patcher(value)
+    for step in patch:
+        patcher.apply(step)
+    return patcher.finish()
+
+
+def _released_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
+    """Returns a patch that fits `value` in the form that programs see, which has no text steps."""
+    if not any("at" in step for step in patch):
+        return patch
+    patcher = _Patcher(value)
+    released = []
+    for step in patch:
+        released.append(_line_step(patcher.text_at(step["path"]), step) if "at" in step else step)
+        patcher.apply(step)
+    frozen: list[_Step] = _freeze(released)
+    return frozen
+
+
+@dataclass(eq=False)
+class _ReleasedPatch:
+    """Converts a patch on demand, because each key of a rejected run would otherwise hold its line twice."""
+
+    value: JSON
+    # The first `count` of these steps lead from `value` to the value that `patch` fits.
+    steps: list[_Step]
+    count: int
+    patch: list[_Step]
+
+    def __call__(self) -> list[_Step]:
+        return _released_patch(_patched(self.value, self.steps[:self.count]), self.patch)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return list, (self(),)
+
+
+class _Patcher:
+    """Copies each container once, and then changes the copy in place, which no other code can see yet."""
+
+    def __init__(self, value: JSON) -> None:
+        self._root: dict[str, JSON] = {"": value}
+        # By their ids, which stay unique because the containers are kept here.
+        self._copies: dict[int, JSON] = {}
+        self._unsorted: dict[int, dict[str, JSON]] = {}
+        # The text that the latest steps have changed, which is not stored yet: its path, parent, key and bytes.
+        self._text: tuple[str, JSON, Any, bytearray] | None = None
+
+    def apply(self, step: _Step) -> None:
+        if "at" in step:
+            if not _splice_text(self.text_at(step["path"]), step):
+                raise _PatchMisfit
+            return
+        parent, key = self._locate(step["path"])
+        if "index" in step:
+            _replace_items(self._writable(parent, key), step)
+        elif _is_same(_child(parent, key), step.get("old", _ABSENT)):
+            self._store(parent, key, step.get("new", _ABSENT))
+        else:
+            raise _PatchMisfit
+
+    def text_at(self, path: str) -> bytearray:
+        if self._text is None or self._text[0] != path:
+            parent, key = self._locate(path)
+            if not isinstance(text := _child(parent, key), str):
+                raise _PatchMisfit
+            self._text = (path, parent, key, bytearray(text, "utf-8"))
+        return self._text[3]
+
+    def finish(self) -> JSON:
+        self._store_text()
+        for fields in self._unsorted.values():
+            _sort_fields(fields)
+        return self._root.get("", _ABSENT)
+
+    def _store_text(self) -> None:
+        if self._text is not None:
+            _, parent, key, text = self._text
+            self._store(parent, key, text.decode())
+            self._text = None
+
+    def _locate(self, path: str) -> tuple[JSON, Any]:
+        """Returns the writable parent of a path, and the path's name or index in it."""
+        self._store_text()
+        parent: JSON = self._root
+        key: Any = ""
+        for segment in _path_segments(path):
+            parent = self._writable(parent, key)
+            key = segment if isinstance(parent, dict) else _list_index(segment, len(parent))
+        return parent, key
+
+    def _writable(self, parent: JSON, key: Any) -> JSON:
+        container = _child(parent, key)
+        if id(container) not in self._copies:
+            if not isinstance(container, (dict, list)):
+                raise _PatchMisfit
+            container = _FrozenDict(container) if isinstance(container, dict) else _FrozenList(container)
+            self._copies[id(container)] = container
+            self._store(parent, key, container)
+        return container
+
+    def _store(self, parent: JSON, key: Any, value: JSON) -> None:
+        if isinstance(parent, list):
+            list.__setitem__(parent, slice(key, key + 1), [] if value is _ABSENT else [value])
+        elif value is _ABSENT:
+            dict.pop(parent, key, None)
+        else:
+            if key not in parent:
+                self._unsorted[id(parent)] = parent
+            dict.__setitem__(parent, key, value)
+
+
+def _child(parent: JSON, key: Any) -> JSON:
+    if isinstance(parent, dict):
+        return parent.get(key, _ABSENT)
+    return parent[key] if key < len(parent) else _ABSENT
+
+
+def _list_index(segment: str, length: int) -> int:
+    if not (segment.isascii() and segment.isdigit()) or int(segment) > length:
+        raise _PatchMisfit
+    return int(segment)
+
+
+def _replace_items(items: JSON, step: _Step) -> None:
+    start = step["index"]
+    end = start + len(step["old"])
+    if not (isinstance(items, list) and 0 <= start <= len(items) and _is_same(items[start:end], step["old"])):
+        raise _PatchMisfit
+    list.__setitem__(items, slice(start, end), step["new"])
+
+
+# _copy_changes.py: The changes that a synchronized copy reports, and the bounded queue in which they wait for a reader.
+
+_MAX_QUEUED_CHANGES = 1000
+_MAX_LOST_EDITS = 100
+_MAX_COMBINED_PARTS = 100
+
+
+@dataclass(frozen=True)
+class CopyChange:
+    """A change of a synchronized copy, from its `on_change` or `changes`."""
+
+    # The author, or None for changes that the copy or the reader has caught up on.
+    agent: str | None
+    # Whether the hub has accepted or rejected an edit of this copy.
+    is_own: bool
+    # The change of the hub's value. Each step has `path`, and may have `index`, `line`, `old` and `new`.
+    patch: list[dict[str, JSON]]
+    cursor: str
+    # Accepted edits of this copy that the value does not show.
+    lost: list[dict[str, JSON]]
+    rejection: EditRejected | None
+    # The parts of a document at which the merge of this change had to guess.
+    combined: list[CombinedChange] = field(default_factory=list)
+
+
+class _ChangeQueue:
+    """The changes that one reader has yet to get. The caller locks.
+
+    They wait with their text steps, which are much smaller than the lines that the reader gets.
+    """
+
+    def __init__(self) -> None:
+        self._changes: collections.deque[CopyChange] = collections.deque()
+        # The confirmed value before the oldest change.
+        self._value = _ABSENT
+
+    def __len__(self) -> int:
+        return len(self._changes)
+
+    def take(self) -> CopyChange | None:
+        if not self._changes:
+            return None
+        change = self._changes.popleft()
+        patch = _released_patch(self._value, change.patch)
+        self._value = _patched(self._value, change.patch) if self._changes else _ABSENT
+        return change if patch is change.patch else replace(change, patch=patch)
+
+    def put(self, change: CopyChange, before: JSON, after: JSON) -> None:
+        """`before` and `after` are the confirmed values around the change."""
+        if not self._changes:
+            self._value = before
+        self._changes.append(change)
+        if len(self._changes) >= _MAX_QUEUED_CHANGES:
+            self._changes = collections.deque([_combine_changes(list(self._changes), self._value, after)])
+
+
+def _combine_changes(changes: list[CopyChange], before: JSON, after: JSON) -> CopyChange:
+    """Returns one change that replaces the whole value, with the newest losses and guesses and the first rejection."""
+    step = {"path": ""} | {name: value for name, value in (("old", before), ("new", after)) if value is not _ABSENT}
+    return CopyChange(
+        agent=None, is_own=any(change.is_own for change in changes), patch=_freeze([step]), cursor=changes[-1].cursor,
+        lost=[loss for change in changes for loss in change.lost][-_MAX_LOST_EDITS:],
+        rejection=next((change.rejection for change in changes if change.rejection), None),
+        combined=[part for change in changes for part in change.combined][-_MAX_COMBINED_PARTS:])
+
+
+# _copy_policy.py: The settings of a swarm that a copy must know: the size limit, and which strings are typed texts.
+
+# The limit of a swarm whose hub has not stated one.
+_DEFAULT_VALUE_BYTES = 512 << 10
+
+
+class _CopyPolicy:
+    def __init__(self, value_bytes: int = _DEFAULT_VALUE_BYTES, texts: Sequence[dict[str, JSON]] = ()) -> None:
+        self.value_bytes = value_bytes
+        self._texts = [(_path_segments(text["path"]), bool(text["typed"])) for text in texts]
+        # A run asks about one path many times.
+        self._last_answer: tuple[str | None, bool] = (None, False)
+
+    def is_typed(self, path: str) -> bool:
+        if path != self._last_answer[0]:
+            segments = _path_segments(path)
+            answers = (is_typed for pattern, is_typed in self._texts if _matches_pattern(segments, pattern))
+            self._last_answer = (path, next(answers, False))
+        return self._last_answer[1]
+
+    def is_typing(self, patch: Sequence[_Step] | None) -> bool:
+        """Returns whether the patch is one text step in a typed text."""
+        return patch is not None and len(patch) == 1 and "at" in patch[0] and self.is_typed(patch[0]["path"])
+
+
+def _matches_pattern(segments: list[str], pattern: list[str]) -> bool:
+    return len(segments) == len(pattern) and all(
+        wanted in ("*", segment) for segment, wanted in zip(segments, pattern, strict=True))
+
+
+# _held_paths.py: The paths at which a copy shows its own pending edits instead of the confirmed value.
+
+# The names of nested fields. It never leads into a list.
+_HeldPath = tuple[str, ...]
+
+
+def _held_paths(before: JSON, patch: Sequence[_Step]) -> frozenset[_HeldPath]:
+    """The path of each step, cut before the first list index."""
+    paths = set()
+    for step in patch:
+        names = []
+        value = before
+        for name in _path_segments(step["path"]):
+            if not isinstance(value, dict):
+                break
+            names.append(name)
+            value = value.get(name)
+        paths.add(tuple(names))
+    return frozenset(paths)
+
+
+def _overlay(value: JSON, source: JSON, paths: Iterable[_HeldPath]) -> JSON:
+    """Returns `value` with what `source` has at the paths, or at a parent that is not an object in both."""
+    below: dict[str, list[_HeldPath]] = {}
+    for path in paths:
+        if not (path and isinstance(value, dict) and isinstance(source, dict)):
+            return source
+        below.setdefault(path[0], []).append(path[1:])
+    if not below or value is source:
+        return value
+    fields = _FrozenDict(value)
+    for name, rests in below.items():
+        item = _overlay(value.get(name, _ABSENT), source.get(name, _ABSENT), rests)
+        if item is _ABSENT:
+            dict.pop(fields, name, None)
+        else:
+            dict.__setitem__(fields, name, item)
+    if not fields.keys() <= value.keys():
+        _sort_fields(fields)
+    return fields
+
+
+class _PathSet:
+    """Tells whether a path is at, above or below one of its own. It has a path until each addition is removed."""
+
+    def __init__(self, paths: Iterable[_HeldPath] = ()) -> None:
+        self._paths: dict[_HeldPath, int] = {}
+        self._parents: dict[_HeldPath, int] = {}
+        self.add(paths)
+
+    def __bool__(self) -> bool:
+        return bool(self._paths)
+
+    def __iter__(self) -> Iterator[_HeldPath]:
+        return iter(self._paths)
+
+    def add(self, paths: Iterable[_HeldPath]) -> None:
+        self._count(paths, 1)
+
+    def remove(self, paths: Iterable[_HeldPath]) -> None:
+        self._count(paths, -1)
+
+    def overlaps(self, paths: Iterable[_HeldPath]) -> bool:
+        return bool(self._paths) and any(
+            path in self._parents or any(path[:length] in self._paths for length in range(len(path) + 1))
+            for path in paths)
+
+    def _count(self, paths: Iterable[_HeldPath], change: int) -> None:
+        for path in paths:
+            for length in range(len(path) + 1):
+                counts = self._paths if length == len(path) else self._parents
+                if count := counts.pop(path[:length], 0) + change:
+                    counts[path[:length]] = count
+
+
+# _moves.py: Moves a copy's steps and foreign steps past each other (docs/internals/CopyProtocol.md, "Moving a step").
+
+class _Collision(Exception):
+    """Two steps change the same part, so only the hub can merge them."""
+
+    def __init__(self, contested_text: str | None = None) -> None:
+        super().__init__()
+        # The path of the text, if both steps remove a part of it.
+        self.contested_text = contested_text
+
+
+def _move_past(local: Sequence[_Step], foreign: _Step) -> tuple[list[_Step], _Step]:
+    """Both apply to one value. Returns `local` as it applies after `foreign`, and the reverse. Raises _Collision."""
+    moved = []
+    for step in local:
+        moved_step, foreign = _move_steps(step, foreign)
+        moved.append(moved_step)
+    return moved, foreign
+
+
+def _moved_patch(local: list[_Step], foreign: Sequence[_Step]) -> list[_Step] | None:
+    """Returns `local` as it applies after `foreign`, or None if steps collide."""
+    try:
+        for step in foreign:
+            local, _ = _move_past(local, step)
+    except _Collision:
+        return None
+    return local
+
+
+def _move_steps(local: _Step, foreign: _Step) -> tuple[_Step, _Step]:
+    if local["path"] == foreign["path"]:
+        return _move_ranges(local, foreign)
+    if local["path"].startswith(foreign["path"] + "/"):
+        return _move_below(local, foreign), foreign
+    if foreign["path"].startswith(local["path"] + "/"):
+        return local, _move_below(foreign, local)
+    return local, foreign
+
+
+def _move_ranges(local: _Step, foreign: _Step) -> tuple[_Step, _Step]:
+    position = "at" if "at" in local else "index"
+    if position not in local or position not in foreign:
+        raise _Collision
+    length = _utf8_length if position == "at" else len
+    local_length, foreign_length = length(local["old"]), length(foreign["old"])
+    is_local_first = local[position] + local_length <= foreign[position]
+    is_foreign_first = foreign[position] + foreign_length <= local[position]
+    if is_local_first and (not is_foreign_first or local.get("continues")):
+        return local, foreign | {position: foreign[position] + length(local["new"]) - local_length}
+    if is_foreign_first:
+        return local | {position: local[position] + length(foreign["new"]) - foreign_length}, foreign
+    raise _Collision(local["path"] if position == "at" and local_length and foreign_length else None)
+
+
+def _move_below(step: _Step, above: _Step) -> _Step:
+    segment, slash, rest = step["path"][len(above["path"]) + 1:].partition("/")
+    if "index" not in above or not segment.isdecimal():
+        raise _Collision
+    index = int(segment)
+    if index < above["index"]:
+        return step
+    if index < above["index"] + len(above["old"]):
+        raise _Collision
+    return step | {"path": f"{above['path']}/{index + len(above['new']) - len(above['old'])}{slash}{rest}"}
+
+
+# _operations.py: Turns an edited counter, set, map or register into operations, and applies operations to a frozen
+# value.
+
+_CopyKind = Literal["document", "counter", "set", "map", "register"]
+
+_MAX_OPERATIONS = 9999
+# The types of the set elements that equal only themselves.
+_PLAIN_ELEMENTS = frozenset([str, int])
+_EMPTY_VALUES: dict[_CopyKind, JSON] = {
+    "document": _FrozenDict(), "counter": 0, "set": _FrozenList(), "map": _FrozenDict(), "register": None}
+_VALUE_CLASSES: dict[_CopyKind, type] = {"counter": int, "set": list, "map": dict}
+
+
+def _difference(kind: _CopyKind, before: JSON, after: JSON) -> list[Operation]:
+    """Raises TypeError or ValueError if the hub could not accept the edit."""
+    if kind != "register" and (not isinstance(after, _VALUE_CLASSES[kind]) or isinstance(after, bool)):
+        actual = next(each for each in type(after).__mro__ if each.__module__ == "builtins")
+        raise TypeError(f"the value of a {kind} must be {_VALUE_CLASSES[kind].__name__}, not {actual.__name__}")
+    operations: list[Operation] = []
+    if kind == "set":
+        old = _by_identity(before)
+        new = _by_identity(after)
+        operations += [{"op": "remove", "element": old[key]} for key in old if key not in new]
+        operations += [{"op": "add", "element": new[key]} for key in new if key not in old]
+    elif kind == "map":
+        names = sorted(_changed_names(before, after))
+        operations += [{"op": "remove_field", "field": name} for name in names if name not in after]
+        operations += [
+            {"op": "put", "field": name, "value": after[name]} for name in names
+            if name in after and not (name in before and _is_same(before[name], after[name]))]
+    elif not _is_same(before, after):
+        operations.append(
+            {"op": "increment", "by": _int64(after - before)} if kind == "counter"
+            else {"op": "assign", "value": after})
+    if len(operations) > _MAX_OPERATIONS:
+        raise ValueError(f"the edit has {len(operations)} operations, but the limit is {_MAX_OPERATIONS}; split it")
+    return operations
+
+
+def _apply(kind: _CopyKind, value: JSON, operations: Sequence[Operation]) -> JSON:
+    """Returns a new value. New set elements come last, until the hub has ordered them."""
+    if not operations:
+        return value
+    if kind == "counter":
+        return value + sum(operation["by"] for operation in operations)
+    if kind == "register":
+        return operations[-1]["value"]
+    if kind == "set":
+        elements = _by_identity(value)
+        for operation in operations:
+            if operation["op"] == "add":
+                elements |= _by_identity([operation["element"]])
+            else:
+                elements.pop(_element_identity(operation["element"]), None)
+        return _FrozenList(elements.values())
+    fields = dict(value)
+    for operation in operations:
+        if operation["op"] == "put":
+            fields[operation["field"]] = operation["value"]
+        else:
+            fields.pop(operation["field"], None)
+    return _FrozenDict(sorted(fields.items()))
+
+
+def _int64(number: int) -> int:
+    if not -(1 << 63) <= number < 1 << 63:
+        raise ValueError(f"{number} does not fit into a 64-bit integer")
+    return number
+
+
+def _by_identity(elements: list[JSON]) -> dict[object, JSON]:
+    if _PLAIN_ELEMENTS.issuperset(map(type, elements)):
+        return dict(zip(elements, elements, strict=True))
+    return {_element_identity(element): element for element in elements}
+
+
+def _element_identity(element: JSON) -> object:
+    """Python considers True, 1 and 1.0 equal, but the hub does not."""
+    return element if type(element) in _PLAIN_ELEMENTS else _canonical_json(element)
+
+
+# _pending_edits.py: The records that a synchronized copy keeps of its open drafts and its pending edits.
+
+@dataclass(slots=True)
+class _RunEnd:
+    """The place in the shown value at which the copy's last edit ended, if that edit was one text step."""
+
+    path: str
+    offset: int
+    held: frozenset[_HeldPath]
+
+    def is_continued_by(self, patch: list[_Step]) -> bool:
+        step = patch[0]
+        return len(patch) == 1 and "at" in step and step["path"] == self.path and (
+            step["at"] == self.offset or step["at"] + _utf8_length(step["old"]) == self.offset)
+
+    def moved(self, patch: list[_Step]) -> _RunEnd | None:
+        moved = _moved_patch([{"path": self.path, "at": self.offset, "old": "", "new": "", "continues": True}], patch)
+        return None if moved is None else _RunEnd(moved[0]["path"], moved[0]["at"], self.held)
+
+
+@dataclass(eq=False, slots=True)
+class _OpenDraft:
+    """The state that a draft began with, and what has happened since then."""
+
+    before: JSON
+    base: str | None
+    run_end: _RunEnd | None
+    # The fields of a map, or the whole of a register, that other edits of the copy have changed.
+    changed: set[_HeldPath] = field(default_factory=set)
+    # The paths of the edits that were rejected or marked.
+    undone: set[_HeldPath] = field(default_factory=set)
+
+
+@dataclass(eq=False, slots=True)
+class _PendingEdit:
+    """It is sent as its patch if it has one, and otherwise as its operations."""
+
+    number: int
+    # The cursor at which the draft began, and the monotonic time at which it ended.
+    base: str | None
+    made_at: float
+    operations: list[Operation]
+    patch: list[_Step]
+    # Leads from the value that the previous patch edit left to the value that this draft began with.
+    lead: list[_Step]
+    paths: frozenset[_HeldPath] = frozenset()
+    # The patch as it applies after the confirmed value and the earlier previews.
+    preview: list[_Step] | None = None
+    has_numeric_strings: bool = False
+    continues_run: bool = False
+    is_contested: bool = False
+    follows_rejected: bool = False
+    is_decided: bool = False
+    rejection: EditRejected | None = None
+
+
+# _previews.py: The value that a map, register or document shows (docs/internals/CopyProtocol.md, "The value that a copy
+# shows").
+
+# One update moves at most this many pairs of steps, which takes about a second. Then the previews are dropped.
+_MAX_MOVES = 500_000
+
+
+@dataclass
+class _Previews:
+    """The confirmed value with the previews of the pending edits, and the paths that the other edits hold."""
+
+    value: JSON = _ABSENT
+    held: _PathSet = field(default_factory=_PathSet)
+
+    def shown(self, previous: JSON) -> JSON:
+        return _overlay(self.value, previous, self.held)
+
+    def add(self, edit: _PendingEdit, preview: list[_Step] | None, shown: JSON) -> None:
+        """`preview` leads to `shown` from the value that was shown before."""
+        if preview is not None and not self.held:
+            edit.preview = preview
+            self.value = shown
+            return
+        if preview is not None and not self.held.overlaps(edit.paths):
+            with contextlib.suppress(_PatchMisfit):
+                self.value = _patched(self.value, preview)
+                edit.preview = preview
+                return
+        self.held.add(edit.paths)
+
+    def release(self, edit: _PendingEdit) -> None:
+        """Lets go of the paths of an edit that is decided or about to be marked."""
+        if edit.preview is None and not edit.follows_rejected:
+            self.held.remove(edit.paths)
+
+    def move(self, pending: Sequence[_PendingEdit], foreign: list[_Step], policy: _CopyPolicy) -> list[_Step] | None:
+        """Moves the previews. Returns the foreign steps as they apply after them, or None if a preview was lost."""
+        edits = [edit for edit in pending if edit.preview is not None]
+        paths = _PathSet()
+        paths.add({path for edit in edits for path in edit.paths})
+        step_count = sum(len(edit.preview or ()) for edit in edits)
+        moves = 0
+        moved = []
+        for step in foreign:
+            if paths.overlaps([tuple(_path_segments(step["path"]))]):
+                moves += step_count
+                if moves > _MAX_MOVES:
+                    self.drop(edits)
+                    return None
+                moved.append(self._move_step(edits, step, policy))
+            else:
+                moved.append(step)
+        return moved if all(edit.preview is not None for edit in edits) else None
+
+    def _move_step(self, edits: list[_PendingEdit], foreign: _Step, policy: _CopyPolicy) -> _Step:
+        lost = _PathSet()
+        for edit in edits:
+            if edit.preview is None:
+                continue
+            if not lost.overlaps(edit.paths):
+                try:
+                    edit.preview, foreign = _move_past(edit.preview, foreign)
+                    continue
+                except _Collision as collision:
+                    text = collision.contested_text
+                    edit.is_contested = text is not None and policy.is_typed(text)
+            lost.add(edit.paths)
+            self.drop([edit])
+        return foreign
+
+    def drop(self, edits: Sequence[_PendingEdit]) -> None:
+        for edit in edits:
+            if edit.preview is not None:
+                edit.preview = None
+                self.held.add(edit.paths)
+
+    def rebuild(self, confirmed: JSON, pending: Sequence[_PendingEdit]) -> None:
+        try:
+            self.value = _with_previews(confirmed, pending)
+        except _PatchMisfit:
+            self.drop(pending)
+            self.value = confirmed
+
+
+def _with_previews(value: JSON, edits: Sequence[_PendingEdit]) -> JSON:
+    return _patched(value, [step for edit in edits for step in edit.preview or ()])
+
+
+# _value_sizes.py: Keeps the size of a copy's value in bytes of canonical JSON, without encoding the whole value for
+# each edit.
+
+class _SizeMeter:
+    """It measures only when asked, so a copy that makes no edits pays nothing."""
+
+    def __init__(self) -> None:
+        self._value = _ABSENT
+        self._size = 0
+
+    def size_of(self, value: JSON) -> int:
+        """Its cost depends on the difference from the previous value."""
+        if value is not self._value:
+            self.note(value, self._size + _growth(self._value, value, _diff(self._value, value)))
+        return self._size
+
+    def note(self, value: JSON, size: int) -> None:
+        self._value = value
+        self._size = size
+
+
+def _json_size(value: JSON) -> int:
+    """Raises ValueError if a string is not valid Unicode."""
+    if type(value) is str and value.isascii():
+        return len(encode_basestring(value))
+    return 0 if value is _ABSENT else len(_encode_json(value))
+
+
+def _growth(before: JSON, after: JSON, patch: Sequence[_Step]) -> int:
+    """The paths of `patch` must lead to the same places in both values, as those of a diff do."""
+    growth = 0
+    resized = set()
+    for step in patch:
+        if "at" in step:
+            growth += _json_size(step["new"]) - (_json_size(step["old"]) if step["old"] else len('""'))
+        elif "index" in step:
+            growth += _items_size(step["new"]) - _items_size(step["old"])
+            resized.add(step["path"])
+        else:
+            growth += _json_size(step.get("new", _ABSENT)) - _json_size(step.get("old", _ABSENT))
+            if step["path"] and (added := ("new" in step) - ("old" in step)):
+                # A field also has a name, a colon and a comma.
+                growth += added * (_json_size(_path_segments(step["path"])[-1]) + 2)
+                resized.add(step["path"].rpartition("/")[0])
+    # The last item or field has no comma.
+    for path in resized:
+        growth += bool(_value_at(before, path)) - bool(_value_at(after, path))
+    return growth
+
+
+def _items_size(items: list[JSON]) -> int:
+    """With a comma after each item."""
+    return _json_size(items) - 1 if items else 0
+
+
+# _edits.py: The values of a synchronized copy: the confirmed value, the pending edits, and the value that the copy
+# shows.
+
+_MAX_PENDING_EDITS = 10_000
+
+
+class _EditLog:
+    """Keeps only a few whole values for its pending edits, however many there are. The caller locks."""
+
+    def __init__(self, key: str, kind: _CopyKind) -> None:
+        self._key = key
+        self._kind: _CopyKind = kind
+        self._drafts: set[_OpenDraft] = set()
+        self._previews = _Previews()
+        self._shown = _ABSENT
+        self._meter = _SizeMeter()
+        self._run_end: _RunEnd | None = None
+        # The value that the oldest pending patch edit began with, and the value that the newest one left.
+        self._first_before = _ABSENT
+        self._last_after = _ABSENT
+        self.policy = _CopyPolicy()
+        self.pending: collections.deque[_PendingEdit] = collections.deque()
+        self.newest = 0
+        self.confirmed = _ABSENT
+        self.cursor: str | None = None
+
+    @property
+    def value(self) -> JSON:
+        return self.or_empty(self._shown)
+
+    @property
+    def decided(self) -> int:
+        """The edits up to this number have an outcome."""
+        return self.newest - len(self.pending)
+
+    def or_empty(self, value: JSON) -> JSON:
+        return _EMPTY_VALUES[self._kind] if value is _ABSENT else value
+
+    def diff(self, old: JSON, new: JSON) -> list[_Step]:
+        return _diff(old, new, self.policy.is_typed)
+
+    def first_lead(self, *, has_base: bool) -> list[_Step]:
+        """Leads to the value that the oldest patch edit began with, from the confirmed value or an absent value."""
+        return self.diff(self.confirmed if has_base else _ABSENT, self._first_before)
+
+    # Drafts
+
+    def begin_draft(self) -> _OpenDraft:
+        draft = _OpenDraft(self._shown, self.cursor, self._run_end)
+        self._drafts.add(draft)
+        return draft
+
+    def end_draft(self, draft: _OpenDraft) -> None:
+        self._drafts.discard(draft)
+
+    def make_edit(self, draft: _OpenDraft, after: JSON, now: float, step: _Step | None = None) -> _PendingEdit | None:
+        """Returns None if the frozen value is unchanged. Raises TypeError or ValueError if the hub cannot accept it.
+
+        `step` is the exact text step that leads to `after`, if the caller knows it.
+        """
+        edit = _PendingEdit(self.newest + 1, draft.base, now, [], [], [])
+        if self._kind != "document":
+            edit.operations = _difference(self._kind, self.or_empty(draft.before), after)
+            edit.paths = self._changed_fields(edit.operations)
+            if not edit.operations:
+                return None
+            if not (self._has_patch_edit or draft.changed & edit.paths):
+                return edit
+        elif draft.before is _ABSENT and _is_same(self.or_empty(draft.before), after):
+            return None
+        edit.patch = self.diff(draft.before, after) if step is None else [step]
+        if not edit.patch:
+            return None
+        if draft.run_end is not None and draft.run_end.is_continued_by(edit.patch):
+            edit.continues_run = True
+            edit.paths = draft.run_end.held
+            if self.policy.is_typed(draft.run_end.path):
+                edit.patch[0]["continues"] = True
+        else:
+            edit.paths = _held_paths(draft.before, edit.patch)
+        edit.follows_rejected = bool(draft.undone) and _PathSet(draft.undone).overlaps(edit.paths)
+        return edit
+
+    def add(self, edit: _PendingEdit, draft: _OpenDraft, after: JSON) -> None:
+        """Takes the result and the arguments of `make_edit`. Raises ValueError if the value would be too large."""
+        if len(self.pending) >= _MAX_PENDING_EDITS:
+            raise RuntimeError(f"the copy of {self._key} has {_MAX_PENDING_EDITS} unsent edits; call flush() first")
+        if self._shown is not draft.before and edit.patch:
+            # Content that is not valid Unicode must raise here, also if the copy will not show it.
+            _growth(draft.before, after, edit.patch)
+        shown, steps = self._shown_with(edit, draft.before, after)
+        self._check_size(shown, steps if self._shown is draft.before else None)
+        if edit.patch:
+            self._chain(edit, draft.before, after)
+        self._run_end = None
+        if not edit.follows_rejected:
+            self._show(edit, shown, steps if self._kind == "document" else None)
+        if edit.operations:
+            for other in self._drafts:
+                other.changed |= self._changed_fields(edit.operations)
+        self.pending.append(edit)
+        self.newest = edit.number
+
+    @property
+    def _has_patch_edit(self) -> bool:
+        # All edits after a pending patch edit are patch edits.
+        return bool(self.pending and self.pending[-1].patch)
+
+    def _changed_fields(self, operations: list[Operation]) -> frozenset[_HeldPath]:
+        if self._kind == "map":
+            return frozenset((operation["field"],) for operation in operations)
+        return frozenset([()] if self._kind == "register" else [])
+
+    def _shown_with(self, edit: _PendingEdit, before: JSON, after: JSON) -> tuple[JSON, list[_Step] | None]:
+        """Returns the shown value with the edit, and the edit's steps as they apply to the shown value, if they do."""
+        if not edit.patch:
+            return _apply(self._kind, self.value, edit.operations), None
+        if self._shown is before:
+            return after, edit.patch
+        if (steps := _moved_patch(edit.patch, self.diff(before, self._shown))) is not None:
+            return _patched(self._shown, steps), steps
+        return _overlay(self._shown, after, edit.paths), None
+
+    def _check_size(self, shown: JSON, steps: list[_Step] | None) -> None:
+        if self._kind == "counter":
+            return
+        before = self._meter.size_of(self._shown)
+        size = self._meter.size_of(shown) if steps is None else before + _growth(self._shown, shown, steps)
+        if size > self.policy.value_bytes and size > before:
+            raise ValueError(
+                f"with this edit, {self._key} would have {size} bytes, but the limit is {self.policy.value_bytes}; "
+                "use several keys, or raise the swarm's limits.value_bytes")
+        self._meter.note(shown, size)
+
+    def _chain(self, edit: _PendingEdit, before: JSON, after: JSON) -> None:
+        if not self._has_patch_edit:
+            self._first_before = before
+        elif before is not self._last_after:
+            edit.lead = self.diff(self._last_after, before)
+        self._last_after = after
+
+    def _show(self, edit: _PendingEdit, shown: JSON, preview: list[_Step] | None) -> None:
+        self._shown = shown
+        self._previews.add(edit, preview, shown)
+        if preview is not None and len(preview) == 1 and "at" in (step := preview[0]):
+            self._run_end = _RunEnd(step["path"], step["at"] + _utf8_length(step["new"]), edit.paths)
+
+    # Outcomes
+
+    def advance(
+        self, confirmed: JSON, decided: int, rejection: dict[str, JSON] | None, patch: list[_Step] | None = None
+    ) -> dict[int, EditRejected]:
+        """Takes a new confirmed value and the outcomes up to `decided`. Returns the rejections by their numbers.
+
+        `patch` leads to the new value from the previous one, if the caller has it.
+        """
+        was_run_held = self._is_run_held
+        edits = self._take_decided(decided, rejection)
+        rejections = {edit.number: edit.rejection for edit in edits if edit.rejection is not None}
+        has_marked = self._mark_followers([edit for edit in edits if edit.rejection is not None or edit.is_contested])
+        shown = self._shown
+        if self._kind in ("counter", "set"):
+            operations = [operation for edit in self.pending for operation in edit.operations]
+            self._shown = _apply(self._kind, self.or_empty(confirmed), operations) if operations else confirmed
+        elif self._kind == "document" and (self.pending or self._run_end is not None):
+            foreign = patch if patch is not None and not edits else self._foreign_steps(edits, confirmed)
+            moved = self._move_previews(confirmed, foreign, has_undone=has_marked)
+            self._shown = self._previews.shown(shown)
+            if self._run_end is not None:
+                is_exact = moved is not None and not (was_run_held or self._is_run_held)
+                self._run_end = self._run_end.moved(moved or [] if is_exact else self.diff(shown, self._shown))
+        else:
+            self._previews.value = confirmed
+            self._shown = self._previews.shown(shown)
+        self.confirmed = confirmed
+        return rejections
+
+    @property
+    def _is_run_held(self) -> bool:
+        return self._run_end is not None and self._previews.held.overlaps(self._run_end.held)
+
+    def _take_decided(self, decided: int, rejection: dict[str, JSON] | None) -> list[_PendingEdit]:
+        edits: list[_PendingEdit] = []
+        # They lead from the value that the first of the edits began with to the value that the next one began with.
+        steps: list[_Step] = []
+        while self.pending and self.pending[0].number <= decided:
+            edit = self.pending.popleft()
+            edits.append(edit)
+            self._previews.release(edit)
+            if rejection is not None and rejection["first"] <= edit.number <= rejection["n"]:
+                edit.rejection = _rejection_of(edit, rejection)
+                edit.rejection._patch = _ReleasedPatch(self._first_before, steps, len(steps), edit.patch)
+            edit.is_decided = True
+            if edit.patch and self.pending:
+                steps += edit.patch
+                steps += self.pending[0].lead
+        if self.pending:
+            self._first_before = _patched(self._first_before, steps)
+        else:
+            self._first_before = self._last_after = _ABSENT
+        return edits
+
+    def _mark_followers(self, undone_edits: list[_PendingEdit]) -> bool:
+        """Returns whether any of the edits was shown."""
+        # The edits that build on a marked edit were marked with it. Later edits never saw it.
+        undone = _PathSet({path for edit in undone_edits if not edit.follows_rejected for path in edit.paths})
+        if not undone:
+            return False
+        for edit in self.pending:
+            if edit.patch and not edit.follows_rejected and undone.overlaps(edit.paths):
+                self._previews.release(edit)
+                edit.follows_rejected = True
+                edit.preview = None
+                undone.add(edit.paths)
+        for draft in self._drafts:
+            draft.undone.update(undone)
+        return True
+
+    def _foreign_steps(self, decided: list[_PendingEdit], confirmed: JSON) -> list[_Step] | None:
+        """The part of an update that the accepted edits' previews do not explain, or None if they do not fit."""
+        accepted = [edit for edit in decided if edit.rejection is None]
+        if not self.pending and len(accepted) == len(decided):
+            return self.diff(self._previews.value, confirmed)
+        try:
+            return self.diff(_with_previews(self.confirmed, accepted), confirmed)
+        except _PatchMisfit:
+            return None
+
+    def _move_previews(self, confirmed: JSON, foreign: list[_Step] | None, *, has_undone: bool) -> list[_Step] | None:
+        """Returns the steps by which the previewed value has changed, or None if it had to be rebuilt."""
+        previews = self._previews
+        if foreign is None:
+            previews.drop(self.pending)
+        moved = foreign and previews.move(self.pending, foreign, self.policy)
+        if moved is not None and not has_undone:
+            with contextlib.suppress(_PatchMisfit):
+                previews.value = _patched(previews.value, moved) if self.pending else confirmed
+                return moved
+        previews.rebuild(confirmed, self.pending)
+        return None
+
+
+def _rejection_of(edit: _PendingEdit, rejection: dict[str, JSON]) -> EditRejected:
+    error = EditRejected(rejection["code"], rejection["detail"], edit.operations)
+    error.conflict_id = rejection.get("conflict_id")
+    error.conflicts = rejection.get("conflicts", [])
+    error.violations = rejection.get("violations", [])
+    return error
+
+
+# _copy_state.py: One copy's side of the protocol (docs/internals/CopyProtocol.md). It has no I/O and no clock. The
+# caller locks.
+
+_MAX_REQUEST_EDITS = 1000
+_MAX_REQUEST_BYTES = 1 << 20
+_MAX_SYNC_REQUESTS = 1000
+# The seconds between the requests of a run, in which its edits gather.
+_RUN_PAUSE = 0.015
+# The bytes of an edit with one text step, without its strings.
+_TEXT_EDIT_BYTES = 100
+# The statuses for a body that the hub does not read, for example because a value is nested too deeply.
+_UNREADABLE = (400, 413, 422)
+
+
+class _MustReconnect(Exception):
+    """The copy cannot continue on its stream."""
+
+
+@dataclass(eq=False)
+class _Flush:
+    # The number of the last edit that it waits for.
+    edit: int
+    # The revision that it waits for, once the hub has responded.
+    revision: int | None = None
+    is_complete: bool = False
+
+
+@dataclass
+class _EditRequest:
+    """The body has no `agent_id`. A request without edits serves `flushes`."""
+
+    body: dict[str, JSON]
+    # The number of times that the copy had been opened. A response is outdated after a further opening.
+    opening: int
+    flushes: list[_Flush] = field(default_factory=list)
+
+
+@dataclass
+class _Effects:
+    """The effects of an update or a failed request."""
+
+    patch: list[_Step] = field(default_factory=list)
+    has_decided: bool = False
+    rejections: dict[int, EditRejected] = field(default_factory=dict)
+    lost: list[JSON] = field(default_factory=list)
+    combined: list[CombinedChange] = field(default_factory=list)
+
+
+class _CopyState:
+    def __init__(self, key: str, kind: _CopyKind) -> None:
+        self._key = key
+        self._kind: _CopyKind = kind
+        self.edits = _EditLog(key, kind)
+        # Whether the current stream has opened the copy.
+        self.is_open = False
+        self._openings = 0
+        self._needs_whole = False
+        self._has_stale_base = False
+        # The numbers of the last edit that was sent, that the hub has, and that must be sent alone.
+        self._sent = 0
+        self._accepted = 0
+        self._alone_until = 0
+        # The time of the latest request, and the number of the last edit that a caller or a full sync has waited for.
+        self._sent_at = -math.inf
+        self._awaited = 0
+        self._flushes: list[_Flush] = []
+        # The newest edit at the time of each sync request, and the requests that await a confirmation.
+        self._sync_edits: dict[str, int] = {}
+        self._unconfirmed: dict[str, int] = {}
+
+    # The stream
+
+    def disconnect(self) -> None:
+        self.is_open = False
+        self._sync_edits.clear()
+        self._unconfirmed.clear()
+
+    def open_entry(self) -> dict[str, JSON]:
+        """The copy's item in an open request, without its ID and key."""
+        entry: dict[str, JSON] = {}
+        if self.edits.cursor is not None:
+            entry["cursor"] = self.edits.cursor
+        if self._needs_whole:
+            entry["whole"] = True
+        if self._sent > self.edits.decided:
+            entry["sent"] = self._sent
+        return entry
+
+    def receive_update(self, update: dict[str, JSON]) -> _Effects:
+        """Raises _MustReconnect if the patch does not fit, and HubError if the key has another type."""
+        self._check_type(update.get("crdt_type"))
+        patch = _freeze(update["patch"])
+        try:
+            confirmed = _patched(_ABSENT if update.get("reset") else self.edits.confirmed, patch)
+        except _PatchMisfit:
+            self._needs_whole = True
+            self.is_open = False
+            raise _MustReconnect(f"a change of {self._key} does not fit its copy") from None
+        if policy := update.get("policy"):
+            self.edits.policy = _CopyPolicy(policy["value_bytes"], policy["texts"])
+        if update.get("reset"):
+            patch = _freeze(self.edits.diff(self.edits.confirmed, confirmed))
+        if update.get("opened"):
+            self._open()
+        decided = self.edits.decided
+        rejections = self.edits.advance(confirmed, update.get("decided", 0), update.get("rejection"), patch)
+        self.edits.cursor = update["cursor"]
+        self._complete_flushes()
+        return _Effects(
+            patch, self.edits.decided > decided, rejections, update.get("lost", []), update.get("combined", []))
+
+    def _open(self) -> None:
+        self.is_open = True
+        self._openings += 1
+        self._needs_whole = False
+        self._accepted = 0
+        for flush in self._flushes:
+            flush.revision = None
+
+    def _check_type(self, actual: str | None) -> None:
+        if actual is not None and actual not in (("map", "register") if self._kind == "document" else (self._kind,)):
+            detail = f"{self._key} is a {actual}, not a {self._kind}; open a copy with that type"
+            raise HubError(409, {"code": "type_mismatch", "detail": detail})
+
+    # Requests
+
+    @property
+    def has_request(self) -> bool:
+        return self.is_open and (self._can_send_edits or bool(self._flushes and self._unasked_flushes()))
+
+    @property
+    def _can_send_edits(self) -> bool:
+        return bool(self.edits.pending) and self.edits.decided >= self._accepted
+
+    @property
+    def pause_end(self) -> float:
+        """The time before which the next request must not be sent."""
+        oldest = self.edits.pending[0] if self.edits.pending else None
+        if oldest is None or not oldest.continues_run or oldest.number <= self._awaited or self._flushes:
+            return -math.inf
+        return self._sent_at + _RUN_PAUSE
+
+    def hurry(self, number: int) -> None:
+        """Lets the edits up to this number go without a pause."""
+        self._awaited = max(self._awaited, number)
+
+    def next_request(self, now: float) -> _EditRequest | None:
+        """The caller reports the outcome of each request before it asks for the next."""
+        if not self.has_request or now < self.pause_end:
+            return None
+        self._sent_at = now
+        # A flush goes first, so that it also ends while other threads keep editing.
+        if flushes := self._unasked_flushes():
+            return _EditRequest({"edits": []}, self._openings, flushes)
+        body: dict[str, JSON] = {"edits": self._next_edits(now)}
+        if self.edits.pending[0].patch and not self._has_stale_base:
+            body["base"] = self.edits.cursor
+        self._sent = max(self._sent, body["edits"][-1]["n"])
+        return _EditRequest(body, self._openings)
+
+    def _next_edits(self, now: float) -> list[dict[str, JSON]]:
+        count = 1 if self.edits.pending[0].number <= self._alone_until else _MAX_REQUEST_EDITS
+        candidates = itertools.islice(self._edits_of_one_form(now), count)
+        edits = [next(candidates)]
+        size = 0
+        for fields in candidates:
+            size = (size or _request_size(edits[0])) + _request_size(fields)
+            if size > _MAX_REQUEST_BYTES:
+                break
+            edits.append(fields)
+        return edits
+
+    def _edits_of_one_form(self, now: float) -> Iterator[dict[str, JSON]]:
+        """Yields the oldest pending edits that can share a request."""
+        pending = self.edits.pending
+        first = pending[0]
+        is_typing = self.edits.policy.is_typing
+        if is_typing(first.preview) and not self._has_stale_base:
+            for edit in itertools.takewhile(lambda edit: is_typing(edit.preview), pending):
+                yield {"n": edit.number, "patch": edit.preview}
+            return
+        lead = self.edits.first_lead(has_base=not self._has_stale_base) if first.patch else []
+        for edit in itertools.takewhile(lambda edit: bool(edit.patch) == bool(first.patch), pending):
+            yield self._edit_fields(edit, lead if edit is first else edit.lead, now)
+
+    def _edit_fields(self, edit: _PendingEdit, lead: list[_Step], now: float) -> dict[str, JSON]:
+        if not edit.patch:
+            age_ms = max(0, int((now - edit.made_at) * 1000))
+            return {"n": edit.number, "ops": edit.operations, "base": edit.base, "age_ms": age_ms}
+        fields: dict[str, JSON] = {"n": edit.number, "patch": edit.patch}
+        if lead:
+            fields["from"] = lead
+        if edit.follows_rejected:
+            fields["follows_rejected"] = True
+        if self._kind != "document":
+            fields["overwrites"] = True
+        elif edit.has_numeric_strings:
+            fields["same_change"] = "numeric_strings"
+        return fields
+
+    def receive_response(self, request: _EditRequest, response: dict[str, JSON]) -> None:
+        if request.opening != self._openings:
+            return
+        if request.body["edits"]:
+            self._accepted = response["accepted"]
+            self._has_stale_base = False
+        for flush in request.flushes:
+            flush.revision = _cursor_revision(response["cursor"])
+        self._complete_flushes()
+
+    def receive_error(self, request: _EditRequest, error: HubError | Unreachable) -> _Effects | None:
+        """Returns None if the request must be retried after a backoff.
+
+        Raises _MustReconnect, or the error itself if it fails the copy.
+        """
+        if not isinstance(error, HubError) or _is_transient(error):
+            return None
+        if error.code == "unknown_copy":
+            if request.opening != self._openings:
+                return None
+            self.is_open = False
+            raise _MustReconnect(f"the hub does not know the copy of {self._key}")
+        edits = request.body["edits"]
+        if error.code == "stale_base" and "base" in request.body:
+            self._has_stale_base = True
+            return _Effects()
+        if error.status not in _UNREADABLE or not edits:
+            raise error
+        if len(edits) > 1:
+            self._alone_until = edits[-1]["n"]
+            return _Effects()
+        number = edits[0]["n"]
+        rejection = {"first": number, "n": number, "code": error.code, "detail": error.detail}
+        rejections = self.edits.advance(self.edits.confirmed, number, rejection, [])
+        return _Effects(has_decided=bool(rejections), rejections=rejections)
+
+    # Flushes
+
+    def begin_flush(self) -> _Flush:
+        flush = _Flush(self.edits.newest)
+        self._flushes.append(flush)
+        return flush
+
+    def end_flush(self, flush: _Flush) -> None:
+        self._flushes.remove(flush)
+
+    def _unasked_flushes(self) -> list[_Flush]:
+        return [
+            flush for flush in self._flushes
+            if flush.revision is None and not flush.is_complete and flush.edit <= self.edits.decided]
+
+    def _complete_flushes(self) -> None:
+        for flush in self._flushes:
+            if flush.revision is not None and flush.revision <= _cursor_revision(self.edits.cursor or ""):
+                flush.is_complete = True
+
+    # Full syncs
+
+    def receive_sync(self, request_id: str) -> None:
+        self._unconfirmed[request_id] = self._sync_edits.setdefault(request_id, self.edits.newest)
+        self.hurry(self._unconfirmed[request_id])
+        if len(self._sync_edits) > _MAX_SYNC_REQUESTS:
+            oldest = next(iter(self._sync_edits))
+            del self._sync_edits[oldest]
+            self._unconfirmed.pop(oldest, None)
+
+    def take_confirmations(self) -> list[str]:
+        """The IDs of the sync requests that the copy can confirm now."""
+        if not (self._unconfirmed and self.is_open):
+            return []
+        due = [request_id for request_id, edit in self._unconfirmed.items() if edit <= self.edits.decided]
+        for request_id in due:
+            del self._unconfirmed[request_id]
+        return due
+
+
+def _request_size(edit: dict[str, JSON]) -> int:
+    """The approximate bytes that an edit takes in a request. It does not encode the many edits of a run."""
+    patch = edit.get("patch", ())
+    if len(patch) == 1 and "at" in patch[0] and "from" not in edit:
+        step = patch[0]
+        return _TEXT_EDIT_BYTES + _json_size(step["path"] + step["old"] + step["new"])
+    return _json_size(edit)
+
+
+def _cursor_revision(cursor: str) -> int:
+    return int(cursor.rpartition("-")[2])
+
+
+# _live_copy.py: Reports what happens to one copy: to the log, to its waiting callers and to the readers of its changes.
+
+_MAX_OTHER_REJECTIONS = 100
+
+
+class _LiveCopy:
+    """The part of a copy that the program's calls and the background loops share. The caller locks."""
+
+    def __init__(self, agent: str, key: str, kind: _CopyKind, *, is_read_only: bool = False) -> None:
+        self.id = secrets.token_hex(8)
+        self.agent = agent
+        self.key = key
+        self.is_read_only = is_read_only
+        self.state = _CopyState(key, kind)
+        # The permanent error that has stopped the copy.
+        self.error: Exception | None = None
+        # Why the latest attempt to connect has failed, until the copy is first opened.
+        self.connection_error: Exception | None = None
+        self.has_ended = False
+        # Whether the client is done telling the hub that the copy has ended.
+        self.is_released = False
+        self.lost: collections.deque[JSON] = collections.deque(maxlen=_MAX_LOST_EDITS)
+        # Each is called after anything that a caller may wait for.
+        self.watchers: set[Callable[[], None]] = set()
+        # An iterator that the program has dropped leaves this set.
+        self.queues: weakref.WeakSet[_ChangeQueue] = weakref.WeakSet()
+        self._rejection: EditRejected | None = None
+
+    @property
+    def is_new(self) -> bool:
+        return self.state.edits.cursor is None
+
+    def receive_update(self, update: dict[str, JSON]) -> None:
+        shown, confirmed = self.state.edits.value, self.state.edits.confirmed
+        self._report(self.state.receive_update(update), shown, confirmed, update.get("agent_id"))
+
+    def receive_error(self, request: _EditRequest, error: HubError | Unreachable) -> bool:
+        """Returns whether the copy can continue without a backoff."""
+        shown = self.state.edits.value
+        effects = self.state.receive_error(request, error)
+        if effects is not None:
+            self._report(effects, shown, self.state.edits.confirmed, self.agent)
+        return effects is not None
+
+    def end(self, error: Exception | None) -> None:
+        if error is not None and not self.is_new:
+            _log.warning("the copy of %s has stopped: %s", self.key, error)
+        self.error = error
+        self.has_ended = True
+        self.state.disconnect()
+        self.notify()
+
+    def take_rejection(self) -> EditRejected | None:
+        rejection = self._rejection
+        self._rejection = None
+        return rejection
+
+    def notify(self) -> None:
+        for watcher in list(self.watchers):
+            watcher()
+
+    def _keep_rejection(self, rejection: EditRejected) -> None:
+        if self._rejection is None:
+            self._rejection = rejection
+            return
+        self._rejection.other_count += 1
+        if len(self._rejection.others) < _MAX_OTHER_REJECTIONS:
+            self._rejection.others.append(rejection)
+
+    def _report(self, effects: _Effects, shown: JSON, confirmed: JSON, agent: str | None) -> None:
+        """`shown` and `confirmed` are the values before the effects."""
+        first_rejection = next(iter(effects.rejections.values()), None)
+        if first_rejection is not None:
+            count = len(effects.rejections)
+            edits_name = "an edit" if count == 1 else f"{count} edits"
+            _log.warning("the hub rejected %s of %s: %s", edits_name, self.key, first_rejection)
+        for rejection in effects.rejections.values():
+            self._keep_rejection(rejection)
+        for loss in effects.lost:
+            _log.warning("an edit of %s was lost: %s", self.key, loss["detail"])
+            self.lost.append(loss)
+        edits = self.state.edits
+        has_news = effects.patch or effects.lost or effects.rejections or effects.combined
+        if self.queues and (has_news or not _is_same(shown, edits.value)):
+            change = CopyChange(
+                agent, effects.has_decided, effects.patch, edits.cursor or "", effects.lost, first_rejection,
+                effects.combined)
+            for changes in self.queues:
+                changes.put(change, confirmed, edits.confirmed)
+        self.notify()
+
+
+# _sync/copy_callbacks.py: Calls the change callbacks of a client's copies, away from the loops that those callbacks may
+# wait for.
+
+@dataclass(eq=False)
+class _Subscription:
+    copy: _LiveCopy
+    callback: Callable[[CopyChange], object]
+    queue: _ChangeQueue = field(default_factory=_ChangeQueue)
+
+
+class _Dispatcher:
+    """Runs one callback at a time. Its thread or task starts with the first change, and ends with the last copy."""
+
+    def __init__(self, runtime: _Runtime, lock: threading.RLock) -> None:
+        self._runtime = runtime
+        self._lock = lock
+        self._inbox = _Inbox()
+        self._subscriptions: set[_Subscription] = set()
+        # The subscriptions that have changes, in the order of their turns.
+        self._turns: dict[_Subscription, None] = {}
+        self._is_running = False
+        self._is_idle = False
+
+    def subscribe(self, copy: _LiveCopy, callback: Callable[[CopyChange], object]) -> Callable[[], None]:
+        subscription = _Subscription(copy, callback)
+
+        def watch() -> None:
+            if subscription.queue:
+                self._turns[subscription] = None
+                self._wake()
+            if copy.has_ended:
+                self._subscriptions.discard(subscription)
+                self._wake()
+
+        def unsubscribe() -> None:
+            with self._lock:
+                copy.queues.discard(subscription.queue)
+                copy.watchers.discard(watch)
+                self._subscriptions.discard(subscription)
+                self._turns.pop(subscription, None)
+                self._wake()
+
+        with self._lock:
+            if not copy.has_ended:
+                copy.queues.add(subscription.queue)
+                copy.watchers.add(watch)
+                self._subscriptions.add(subscription)
+        return unsubscribe
+
+    def _wake(self) -> None:
+        if self._turns and not self._is_running:
+            self._is_running = True
+            self._runtime.background("moaiflow-copy-callbacks", self._run)
+        elif self._is_idle:
+            self._is_idle = False
+            self._inbox.wake()
+
+    def _run(self) -> None:
+        while True:
+            with self._lock:
+                turn = self._take_turn()
+                self._is_idle = turn is None
+                if turn is None and not self._subscriptions:
+                    self._is_running = False
+                    return
+            if turn is None:
+                self._inbox.wait(60.0)
+                continue
+            subscription, change = turn
+            try:
+                subscription.callback(change)
+            except (Exception, WaitEnded, SystemExit):  # noqa: BLE001, because the other callbacks must still run
+                _log.exception("a change callback of the copy of %s has failed", subscription.copy.key)
+            except BaseException:
+                # The task was cancelled, or the callback awaited a cancelled one. The next change starts another.
+                self._is_running = False
+                raise
+
+    def _take_turn(self) -> tuple[_Subscription, CopyChange] | None:
+        subscription = next(iter(self._turns), None)
+        if subscription is None:
+            return None
+        del self._turns[subscription]
+        change = subscription.queue.take()
+        if subscription.queue:
+            self._turns[subscription] = None
+        return None if change is None else (subscription, change)
+
+
+# _copy_roster.py: The copies that share one stream, and the requests that are due for them. It has no I/O and no clock.
+
+_MAX_COPIES_PER_REQUEST = 1000
+
+
+@dataclass
+class _CopyRequest:
+    """A POST below /copies."""
+
+    path: str
+    body: dict[str, JSON]
+    # A field that the hub's response has.
+    has: str
+    copies: list[_LiveCopy] = field(default_factory=list)
+    edits: _EditRequest | None = None
+
+    @property
+    def opens(self) -> bool:
+        return self.path in ("/open", "/watch")
+
+    @property
+    def closes(self) -> bool:
+        return self.path in ("/close", "/unwatch")
+
+
+class _CopyRoster:
+    """Its requests are sent one at a time, so an opening cannot overtake the copy's closing. The caller locks."""
+
+    def __init__(self) -> None:
+        self.copies: dict[str, _LiveCopy] = {}
+        # The ID of the stream, once it is ready.
+        self.stream: str | None = None
+        # Dicts without values are ordered sets.
+        self._to_open: dict[_LiveCopy, None] = {}
+        self._to_close: dict[_LiveCopy, None] = {}
+        self._turns: dict[_LiveCopy, None] = {}
+        # The time at which each copy that pauses within a run gets its turn.
+        self._paused: dict[_LiveCopy, float] = {}
+        # The IDs of the copies that confirm each sync request.
+        self._to_confirm: dict[str, dict[str, None]] = {}
+        # The copies of a rejected open request. Opening each alone shows which of them is at fault.
+        self._suspects: set[_LiveCopy] = set()
+        # The time by which the stream must open each copy, earliest first.
+        self._deadlines: dict[_LiveCopy, float] = {}
+
+    @property
+    def is_empty(self) -> bool:
+        return not (self.copies or self._to_close)
+
+    @property
+    def has_request(self) -> bool:
+        return bool(self._turns or self._to_confirm or self._to_open or self._to_close)
+
+    @property
+    def next_turn_at(self) -> float:
+        return min(self._paused.values(), default=math.inf)
+
+    @property
+    def is_all_open(self) -> bool:
+        return all(copy.state.is_open for copy in reversed(self.copies.values()))
+
+    def add(self, copy: _LiveCopy) -> None:
+        self.copies[copy.id] = copy
+        if self.stream is not None:
+            self._to_open[copy] = None
+
+    def remove(self, copy: _LiveCopy, error: Exception | None = None) -> None:
+        if self.copies.pop(copy.id, None) is None:
+            return
+        self._to_open.pop(copy, None)
+        self._turns.pop(copy, None)
+        self._paused.pop(copy, None)
+        self._deadlines.pop(copy, None)
+        self._suspects.discard(copy)
+        self._to_close[copy] = None
+        copy.end(error)
+        if copy.is_read_only and self.stream is None:
+            self.release([copy])
+
+    def release(self, copies: Iterable[_LiveCopy] | None = None) -> None:
+        """Stops telling the hub that these copies, or all removed copies, have closed."""
+        for copy in list(self._to_close if copies is None else copies):
+            self._to_close.pop(copy, None)
+            copy.is_released = True
+            copy.notify()
+
+    def schedule(self, copy: _LiveCopy) -> None:
+        """Queues the requests that a change of the copy has made due."""
+        is_pausing = copy in self._paused and self._paused[copy] == copy.state.pause_end
+        if not (is_pausing or copy in self._turns) and copy.state.has_request:
+            self._turns[copy] = None
+        for request_id in copy.state.take_confirmations():
+            self._to_confirm.setdefault(request_id, {})[copy.id] = None
+
+    # The stream
+
+    def connect(self, stream: str) -> None:
+        self.stream = stream
+        self._to_open = dict.fromkeys(self.copies.values())
+
+    def disconnect(self) -> None:
+        self.stream = None
+        for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines):
+            due.clear()
+        # A read-only copy ends with its stream.
+        self.release([copy for copy in self._to_close if copy.is_read_only])
+        for copy in self.copies.values():
+            copy.state.disconnect()
+
+    def receive_event(self, name: str, event: dict[str, JSON]) -> None:
+        """Raises _MustReconnect if a patch does not fit."""
+        for copy_id in event["copies"]:
+            if (copy := self.copies.get(copy_id)) is None:
+                continue
+            if name == "sync":
+                copy.state.receive_sync(event["request_id"])
+            else:
+                try:
+                    copy.receive_update(event)
+                except HubError as error:
+                    self.remove(copy, error)
+                if event.get("opened"):
+                    self._deadlines.pop(copy, None)
+            self.schedule(copy)
+
+    def check_openings(self, now: float) -> None:
+        for copy, deadline in itertools.islice(self._deadlines.items(), 1):
+            if now > deadline:
+                raise _MustReconnect(f"the stream did not open the copy of {copy.key} in time")
+
+    # Requests
+
+    def next_request(self, now: float) -> _CopyRequest | None:
+        if self._to_open:
+            return self._open_request()
+        if self._to_confirm:
+            return self._confirm_request()
+        if self._to_close:
+            return self._close_request()
+        for copy in [copy for copy, end in self._paused.items() if end <= now]:
+            del self._paused[copy]
+            self._turns[copy] = None
+        while self._turns:
+            copy = next(iter(self._turns))
+            del self._turns[copy]
+            self._paused.pop(copy, None)
+            if now < copy.state.pause_end:
+                self._paused[copy] = copy.state.pause_end
+            elif edits := copy.state.next_request(now):
+                body = {"agent_id": copy.agent} | edits.body
+                return _CopyRequest(f"/{copy.id}/edits", body, "accepted", [copy], edits)
+        return None
+
+    def _open_request(self) -> _CopyRequest:
+        first = next(iter(self._to_open))
+        copies = [first] if first in self._suspects else _of_first_agent(self._to_open)
+        entries = [{"copy_id": copy.id, "state_key": copy.key} | copy.state.open_entry() for copy in copies]
+        if first.is_read_only:
+            return _CopyRequest("/watch", {"stream": self.stream, "copies": entries}, "watching", copies)
+        body = {"agent_id": first.agent, "stream": self.stream, "copies": entries}
+        return _CopyRequest("/open", body, "opened", copies)
+
+    def _close_request(self) -> _CopyRequest:
+        copies = _of_first_agent(self._to_close)
+        ids = [copy.id for copy in copies]
+        if copies[0].is_read_only:
+            return _CopyRequest("/unwatch", {"stream": self.stream, "copies": ids}, "watching", copies)
+        return _CopyRequest("/close", {"agent_id": copies[0].agent, "copies": ids}, "closed", copies)
+
+    def _confirm_request(self) -> _CopyRequest:
+        request_id, due = next(iter(self._to_confirm.items()))
+        ids = list(itertools.islice(due, _MAX_COPIES_PER_REQUEST))
+        for copy_id in ids:
+            del due[copy_id]
+        if not due:
+            del self._to_confirm[request_id]
+        return _CopyRequest("/confirm", {"request_id": request_id, "stream": self.stream, "copies": ids}, "confirmed")
+
+    def receive_response(self, request: _CopyRequest, response: dict[str, JSON], open_deadline: float) -> bool:
+        """Returns whether the next request can follow without a backoff."""
+        if request.edits is not None:
+            copy = request.copies[0]
+            copy.state.receive_response(request.edits, response)
+            copy.notify()
+            self.schedule(copy)
+            edits = request.body["edits"]
+            return not edits or bool(response["accepted"] >= edits[0]["n"])
+        if request.closes:
+            self.release(request.copies)
+        elif request.opens and request.body["stream"] == self.stream:
+            for copy in request.copies:
+                self._to_open.pop(copy, None)
+                self._suspects.discard(copy)
+                if not (copy.state.is_open or copy.has_ended):
+                    self._deadlines[copy] = open_deadline
+        return True
+
+    def receive_error(self, request: _CopyRequest, error: HubError | Unreachable) -> bool:
+        """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
+        if request.edits is not None:
+            return self._receive_edits_error(request.copies[0], request.edits, error)
+        is_transient = _is_transient(error)
+        if request.closes and not (is_transient and self.copies):
+            self.release(request.copies)
+        elif request.opens and is_transient:
+            self.report_outage(error)
+        elif request.opens and len(request.copies) > 1:
+            self._suspects.update(copy for copy in request.copies if not copy.has_ended)
+        elif request.opens:
+            self.remove(request.copies[0], error)
+        return not is_transient
+
+    def _receive_edits_error(self, copy: _LiveCopy, edits: _EditRequest, error: HubError | Unreachable) -> bool:
+        if copy.has_ended:
+            return True
+        try:
+            can_continue = copy.receive_error(edits, error)
+        except HubError:
+            self.remove(copy, error)
+            return True
+        self.schedule(copy)
+        return can_continue
+
+    def report_outage(self, error: Exception) -> None:
+        """Tells the copies that have never been opened, because their callers wait only for a limited time."""
+        for copy in self.copies.values():
+            if copy.is_new:
+                copy.connection_error = error
+                copy.notify()
+
+
+def _of_first_agent(copies: dict[_LiveCopy, None]) -> list[_LiveCopy]:
+    """The copies that can share a request with the first one."""
+    first = next(iter(copies))
+    alike = (copy for copy in copies if (copy.agent, copy.is_read_only) == (first.agent, first.is_read_only))
+    return list(itertools.islice(alike, _MAX_COPIES_PER_REQUEST))
+
+
+# _consistency.py: Session consistency: in a cluster, a client reads its own writes on whichever hub it reaches.
+
+_SWARM_PATH = re.compile(r"/v1/swarms/([^/?]+)")
+_CURSOR = re.compile(r"([0-9a-f]{16})-([0-9]{1,19})")
+# One lock per process, because a fork can copy a lock that another thread holds.
+_POSITION_LOCKS: dict[int, threading.RLock] = {}
+
+
+class _Consistency:
+    """Remembers the latest position that a client has seen in each swarm."""
+
+    def __init__(self, level: str) -> None:
+        if level not in ("session", "linearizable", "stale"):
+            raise ValueError(f"consistency must be session, linearizable or stale, not {level!r}")
+        self.level = level
+        # The epoch and revision for each swarm. Only hubs in a cluster report positions.
+        self.positions: dict[str, tuple[str, int]] = {}
+
+    def headers(self, method: str, path: str) -> dict[str, str]:
+        """The headers that make a hub wait until it has everything that this client has seen."""
+        headers = {}
+        if method == "GET" and self.level != "session":
+            headers["Moai-Consistency"] = self.level
+        if self.positions and (swarm := _SWARM_PATH.match(path)) and (seen := self.positions.get(swarm[1])):
+            headers["Moai-Cursor"] = f"{seen[0]}-{seen[1]}"
+        return headers
+
+    def record(self, path: str, cursor: str | None) -> None:
+        if cursor is None or not (swarm := _SWARM_PATH.match(path)) or not (parts := _CURSOR.fullmatch(cursor)):
+            return
+        epoch, revision = parts[1], int(parts[2])
+        with _POSITION_LOCKS.setdefault(os.getpid(), threading.RLock()):
+            known = self.positions.get(swarm[1])
+            # Another epoch means that the swarm has been replaced.
+            if known is None or known[0] != epoch or known[1] < revision:
+                self.positions[swarm[1]] = (epoch, revision)
+
+
+# _sync/client.py: Sends requests with retries and failover.
+
+_PAGE_SIZE = 1000
+# The most bytes that are read of a response that was expected to be a stream, but is not.
+_MAX_ERROR_BYTES = 1 << 20
+
+
+class _Client:
+    """The configuration of a client, and the request methods on which its API is built."""
+
+    def __init__(
+        self, url: str | None = None, *, token: str | None = None, timeout: float = 30.0,
+        patience: float = 30.0, consistency: _ConsistencyLevel = "session",
+    ) -> None:
+        self._consistency = _Consistency(consistency)
+        self._endpoints = _default_endpoints() if url is None else _parse_endpoints(url)
+        # The hub that gets the next request.
+        self._endpoint = self._endpoints[0]
+        self._folder: _FolderHub | None = None
+        self._token = _clean_token(token)
+        # Seconds that a hub may be silent, in addition to a request's `wait_ms`.
+        self.timeout = timeout
+        # Seconds for which a request is retried, counted from its first failure.
+        self.patience = patience
+        self._runtime = _Runtime(can_fail_over=len(self._endpoints) > 1)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {name: value for name, value in vars(self).items() if name != "_runtime"}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        self._runtime = _Runtime(can_fail_over=len(self._endpoints) > 1)
+
+    def _call(
+        self, method: str, path: str, body: JSON = None, *, query: dict[str, Any] | None = None,
+        key: str | None = None, timeout: float | None = None, patience: float | None = None, wait_ms: int = 0,
+        waits: _Waits | None = None, is_read_only: bool = False, is_idempotent: bool = False,
+        is_interruptible: bool = False, has: str | None = None,
+    ) -> JSON:
+        """Sends a request, and retries it until the hub responds.
+
+        `body` is a value, or bytes that are already encoded. `has` names a field that a hub's response contains.
+        `wait_ms` is the time that the request asks the hub to wait, and `waits` is the group that can interrupt it.
+        A request that does not wait is interrupted only if it `is_interruptible`.
+
+        A POST is retried if it has an idempotency `key`, is read-only or is idempotent. Any other POST is retried only
+        if it certainly had no effect, so it uses a new connection instead of an idle one that the hub may be about to
+        close.
+        """
+        path += _query_string(query)
+        headers = {}
+        data = None
+        if body is not None:
+            data = body if isinstance(body, bytes) else _encode_json(body)
+            headers["Content-Type"] = "application/json"
+        if key is not None:
+            headers["Idempotency-Key"] = key
+        is_idempotent = is_idempotent or is_read_only or key is not None or method != "POST"
+        is_write = method != "GET" and not is_read_only
+        waits = (waits or self._runtime.waits) if wait_ms or is_interruptible else None
+        timeout = (timeout or self.timeout) + wait_ms / 1000
+        patience = self.patience if patience is None else patience
+        backoff = _Backoff(patience)
+        may_be_applied = is_ambiguous = False
+        while True:
+            endpoint = self._endpoint
+            try:
+                return self._attempt(
+                    endpoint, method, path, data, headers, timeout=timeout, waits=waits, reuse=is_idempotent, has=has)
+            except _AttemptFailed as failure:
+                may_be_applied = may_be_applied or not failure.had_no_effect
+                is_ambiguous = is_ambiguous or (is_write and failure.is_ambiguous)
+                is_final = self._is_permanent(failure) or not (is_idempotent or failure.had_no_effect)
+                try:
+                    if waits:
+                        waits.check()
+                    should_retry = not is_final and self._fail_over(endpoint, failure, backoff, waits)
+                except WaitEnded as ended:
+                    ended._may_be_applied = may_be_applied
+                    raise
+                if not should_retry:
+                    raise failure.final_error(
+                        method, endpoint, path, patience=0.0 if is_final else patience, timeout=self.timeout,
+                        is_ambiguous=is_ambiguous) from failure.error
+            except HubError as error:
+                error._was_retried = may_be_applied
+                if is_ambiguous:
+                    error._note_lost_response()
+                raise
+
+    def _pages(
+        self, path: str, name: str, query: dict[str, Any] | None = None, limit: int | None = None
+    ) -> Generator[JSON, None, None]:
+        """Yields the items of a paginated list, which each page has in its field `name`."""
+        query = dict(query or {})
+        remaining = math.inf if limit is None else limit
+        while remaining > 0:
+            page = self._call("GET", path, query=query | {"limit": int(min(remaining, _PAGE_SIZE))}, has=name)
+            for item in page[name]:
+                yield item
+            remaining -= len(page[name])
+            query["after"] = page["next"]
+            if page["next"] is None:
+                return
+
+    def _long_poll(self, wait_ms: float) -> _LongPoll:
+        return _LongPoll(wait_ms, self._runtime.waits)
+
+    def _fail_over(
+        self, failed: _Endpoint, failure: _AttemptFailed, backoff: _Backoff, waits: _Waits | None, *,
+        is_endless: bool = False,
+    ) -> bool:
+        """Sleeps after a failed attempt and switches to the next hub. Returns False if there is no time left."""
+        if self._folder is not None:
+            return self._reopen(self._folder, failed, failure, backoff, waits, is_endless=is_endless)
+        attempt = backoff.next_attempt(self._endpoints, failed, failure.retry_after, is_endless=is_endless)
+        if attempt is None or not self._runtime.sleep(attempt[1], waits):
+            return False
+        # A concurrent call may have switched already.
+        if self._endpoint is failed:
+            self._endpoint = attempt[0]
+        return True
+
+    def _reopen(
+        self, folder: _FolderHub, failed: _Endpoint, failure: _AttemptFailed, backoff: _Backoff, waits: _Waits | None,
+        *, is_endless: bool,
+    ) -> bool:
+        """Finds or starts the folder's hub after a failed attempt. Returns False if there is no time left."""
+        # Even a client that never retries gets one attempt at a new hub.
+        delay = backoff.next_delay(failure.retry_after or 0.0, is_endless=is_endless or not backoff.has_started)
+        if delay is None or not self._runtime.sleep(delay, waits):
+            return False
+        error = failure.error
+        if not isinstance(error, HubError) or error.code in ("misdirected", "not_the_hub"):
+            self._runtime.run_blocking(functools.partial(folder.refresh, failed, time.monotonic()))
+        self._endpoint = folder.endpoint
+        return True
+
+    def _is_permanent(self, failure: _AttemptFailed) -> bool:
+        """Another server at the address is a configuration error, unless a folder's hub has moved away from there."""
+        return failure.is_permanent and self._folder is None
+
+    def _final_error(self, method: str, endpoint: _Endpoint, path: str, failure: _AttemptFailed) -> Exception:
+        return failure.final_error(
+            method, endpoint, path, patience=self.patience, timeout=self.timeout, is_ambiguous=False)
+
+    def _attempt(
+        self, endpoint: _Endpoint, method: str, path: str, data: bytes | None, headers: dict[str, str], *,
+        timeout: float, has: str | None, waits: _Waits | None = None, reuse: bool = True,
+    ) -> dict[str, JSON]:
+        """Sends a request once. Raises HubError if the hub rejects it, and _AttemptFailed for any other failure."""
+        try:
+            response = self._exchange(method, path, data, headers, endpoint, timeout, waits, reuse)
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+        return response.result(method, endpoint.url, path, has)
+
+    def _exchange(
+        self, method: str, path: str, data: bytes | None, headers: dict[str, str], endpoint: _Endpoint, timeout: float,
+        waits: _Waits | None, reuse: bool,
+    ) -> _Response:
+        head, body = self._runtime.transport.request(
+            endpoint, method, path, data, headers | self._common_headers(endpoint, method, path), timeout=timeout,
+            connect_timeout=self._connect_timeout(timeout), waits=waits, reuse=reuse)
+        response = _Response.decode(head, body)
+        self._record(path, head)
+        return response
+
+    def _download(
+        self, endpoint: _Endpoint, method: str, path: str, content_type: str, headers: dict[str, str], timeout: float,
+        waits: _Waits | None = None,
+    ) -> _Download:
+        """Sends a request once, and returns a response of `content_type` that the caller must read and close."""
+        try:
+            download = self._runtime.transport.open(
+                endpoint, method, path, headers | self._common_headers(endpoint, method, path), timeout=timeout,
+                connect_timeout=self._connect_timeout(timeout), waits=waits or self._runtime.waits)
+            head = download.head
+            self._record(path, head)
+            if head.status == 200 and head.content_type == content_type and head.is_decodable:
+                return download
+            body = b""
+            with contextlib.closing(download):
+                while len(body) < _MAX_ERROR_BYTES and (chunk := download.read(timeout)):
+                    body += chunk
+            # Only the expected content type counts as success, so JSON is accepted only as an error.
+            response = _Response.decode(head, body, expects_json=head.status >= 300)
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+        raise response.error(method, endpoint.url, path)
+
+    def _connect_timeout(self, timeout: float) -> float:
+        return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
+
+    def _common_headers(self, endpoint: _Endpoint, method: str, path: str) -> dict[str, str]:
+        headers = _IDENTITY_HEADERS | self._consistency.headers(method, path)
+        if endpoint.hub_id:
+            headers["Moai-Hub"] = endpoint.hub_id
+        if self._token:
+            headers["Authorization"] = f"Bearer {self._token}"
+        return headers
+
+    def _record(self, path: str, head: _Head) -> None:
+        stale_ms = head.header("Moai-Stale") or ""
+        self._runtime.transport.staleness = int(stale_ms) / 1000 if stale_ms.isdecimal() else None
+        self._consistency.record(path, head.header("Moai-Cursor"))
+
+
+# _sync/streams.py: Reads long responses: event streams that resume after a failure, and backups.
+
+# Seconds that a stream may be silent. The hub sends a keep-alive every 15 s.
+_MAX_STREAM_SILENCE = 45.0
+# Seconds that the hub may take to make a backup. It sends nothing until the copy is complete.
+_BACKUP_TIMEOUT = 600.0
+
+
+class _StreamingClient(_Client):
+    """A client that can also read streams."""
+
+    def _events(
+        self, route: str, query: dict[str, Any], *, resumes: bool, since: str | None = None,
+        waits: _Waits | None = None,
+    ) -> Generator[_Event, None, None]:
+        """Yields the events of a stream, and reconnects after failures. If `resumes`, it continues after the last id.
+
+        A stream that never opens fails after `patience`. Once it has been open, it waits for its hub without a limit.
+        If another server responds, or a hub that lags behind, it waits for `patience`.
+
+        Missed changes that span several events are fetched as pages instead. Each page has a position to resume from,
+        whereas a stream that broke between two such events would repeat the first.
+        """
+        waits = waits or self._runtime.waits
+        last_id = since
+        path = route + _query_string(query)
+        was_open = is_down = was_permanent = is_paging = False
+        backoff = _Backoff(self.patience)
+        while True:
+            waits.check()
+            opened_at = math.inf
+            endpoint = self._endpoint
+            try:
+                if is_paging:
+                    page_query = query | {"limit": _PAGE_SIZE} | ({} if last_id is None else {"since": last_id})
+                    page = self._attempt(
+                        endpoint, "GET", route + _query_string(page_query), None, {}, timeout=self.timeout,
+                        has="changes")
+                    is_down, is_paging, backoff = False, page["more"], _Backoff(self.patience)
+                    last_id = page["next"] if is_paging else page["cursor"]
+                    yield "snapshot" if page["snapshot"] else "change", page.get("cursor"), page
+                    continue
+                headers = {"Accept": "text/event-stream"}
+                if last_id is not None and resumes:
+                    headers["Last-Event-ID"] = last_id
+                download = self._download(
+                    endpoint, "GET", path, "text/event-stream", headers, self.timeout, waits)
+                process, opened_at = os.getpid(), time.monotonic()
+                was_open, is_down = True, False
+                with contextlib.closing(_BodyReader(download, max(self.timeout, _MAX_STREAM_SILENCE))) as reader:
+                    # After a fork, the parent keeps this connection and the child opens its own.
+                    while os.getpid() == process:
+                        name, event_id, data = reader.next_event()
+                        # Many events may be buffered, and the caller may be slow to process them.
+                        waits.check()
+                        if name == "end":
+                            if _is_last_event(data, endpoint.url + route):
+                                return
+                            break
+                        backoff = _Backoff(self.patience)
+                        is_paging = name in ("change", "snapshot") and event_id is None
+                        if is_paging:
+                            break
+                        last_id = event_id or last_id
+                        if self._consistency.positions:
+                            self._consistency.record(path, event_id)
+                        yield name, event_id, data
+                if not is_paging:
+                    self._back_off(backoff, waits)
+            except _AttemptFailed as failure:
+                waits.check()
+                if self._is_permanent(failure) and not was_open:
+                    raise self._final_error("GET", endpoint, path, failure) from failure.error
+                if not is_down:
+                    is_down = True
+                    _log.warning("%s is unreachable (%s); retrying", endpoint.url, failure)
+                # A stream that stayed open this long was healthy, even if it had no events.
+                if time.monotonic() - opened_at > self.patience or failure.is_permanent != was_permanent:
+                    backoff = _Backoff(self.patience)
+                was_permanent = failure.is_permanent
+                is_endless = was_open and not failure.is_permanent
+                if not self._fail_over(endpoint, failure, backoff, waits, is_endless=is_endless):
+                    raise self._final_error("GET", endpoint, path, failure) from failure.error
+            except HubError as error:
+                if was_open and error.code == "unknown_swarm":
+                    return
+                if was_open and (error.code == "future_revision" or error.field == "/since"):
+                    # This hub has not yet caught up with the previous one.
+                    if not was_permanent:
+                        backoff, was_permanent = _Backoff(self.patience), True
+                    if self._back_off(backoff, waits):
+                        continue
+                # A server error may be temporary, but a rejection is final.
+                if not was_open or error.status < 500:
+                    raise
+                _log.warning("%s; retrying", error)
+                self._back_off(backoff, waits, is_endless=True)
+
+    def _back_off(self, backoff: _Backoff, waits: _Waits, *, is_endless: bool = False) -> bool:
+        """Sleeps before reconnecting to the same hub. Returns False if there is no time left."""
+        delay = backoff.next_delay(is_endless=is_endless)
+        return delay is not None and self._runtime.sleep(delay, waits)
+
+    def _download_backup(self, file: IO[bytes]) -> int:
+        """Writes a complete backup to `file`, and returns its size."""
+        path, timeout = "/v1/backup", max(self.timeout, _BACKUP_TIMEOUT)
+        backoff = _Backoff(self.patience)
+        while True:
+            self._runtime.waits.check()
+            endpoint = self._endpoint
+            try:
+                download = self._download(endpoint, "POST", path, "application/vnd.sqlite3", {}, timeout)
+                with contextlib.closing(_BodyReader(download, timeout)) as reader:
+                    while (chunk := reader.next_chunk()) is not None:
+                        file.write(chunk)
+                return self._runtime.run_blocking(functools.partial(_finish_backup, file))
+            except _AttemptFailed as failure:
+                self._runtime.waits.check()
+                is_final = self._is_permanent(failure)
+                if is_final or not self._fail_over(endpoint, failure, backoff, self._runtime.waits):
+                    raise self._final_error("POST", endpoint, path, failure) from failure.error
+                file.seek(0)
+                file.truncate()
+
+
+class _BodyReader:
+    """Reads a body as decompressed chunks or as events. Raises _AttemptFailed if the connection breaks."""
+
+    def __init__(self, download: _Download, timeout: float) -> None:
+        self._download = download
+        self._timeout = timeout
+        self._decompress = download.head.decompressor()
+        self._parser = _EventParser()
+        self._parsed = self._parser.feed(b"")
+
+    def next_chunk(self) -> bytes | None:
+        """Returns None at the end of the body."""
+        try:
+            chunk = self._download.read(self._timeout)
+            return self._decompress(chunk) if chunk else None
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+
+    def next_event(self) -> _Event:
+        while (event := next(self._parsed, None)) is None:
+            chunk = self.next_chunk()
+            if chunk is None:
+                raise _AttemptFailed(http.client.HTTPException("the stream ended unexpectedly"))
+            self._parsed = self._parser.feed(chunk)
+        return event
+
+    def close(self) -> None:
+        self._download.close()
+
+
+def _is_last_event(end: dict[str, Any], url: str) -> bool:
+    """Whether an `end` event means that the client must not reconnect."""
+    # A revoked session may have been replaced by a newer one, which a reconnect would replace in turn. Other streams
+    # reconnect, so that the hub reports what is wrong with the token.
+    if end.get("reason") == "revoked" and re.search(r"/agents/[^/]+/events$", url):
+        cause = "" if end.get("replaced") else "its token was revoked or has expired, or "
+        _log.warning("%s has ended: %sanother session replaced it", url, cause)
+        return True
+    return end.get("reason") == "deleted"
+
+
+def _finish_backup(file: IO[bytes]) -> int:
+    """Syncs a backup to disk, and checks its size against its header (SQLite's file format, section 1.3)."""
+    file.flush()
+    os.fsync(file.fileno())
+    size = file.seek(0, os.SEEK_END)
+    file.seek(0)
+    header = file.read(100)
+    page_size = int.from_bytes(header[16:18], "big")
+    pages = int.from_bytes(header[28:32], "big")
+    if header[:16] != b"SQLite format 3\0" or size != pages * (65_536 if page_size == 1 else page_size):
+        raise _AttemptFailed(http.client.HTTPException(f"the backup is truncated after {size} bytes"))
+    return size
+
+
+# _sync/copy_link.py: The two background loops that serve all copies of one client in one swarm. One loop reads the
+# event stream, and applies each update itself. The other sends the requests.
+
+_MIN_HEARTBEAT_MS = 100
+_MAX_HEARTBEAT_MS = 60_000
+_BUFFERED = (
+    "the hub responds to other requests, but its event stream does not arrive; turn off response buffering in the "
+    "proxy in front of it")
+
+
+class _CopyLink:
+    """Runs from its first copy until it has none. `lock` guards it and its copies, and is never held during I/O."""
+
+    def __init__(self, client: _StreamingClient, swarm: str, lock: threading.RLock) -> None:
+        self._client = client
+        self._swarm = swarm
+        self._path = f"/v1/swarms/{_quote(swarm)}/copies"
+        self._lock = lock
+        self._roster = _CopyRoster()
+        # Independent of `end_waits`, after which a program must still be able to deliver its edits.
+        self._waits = _Waits()
+        # Ending this group ends the current stream.
+        self._stream_waits = _Waits(self._waits)
+        # When a stream breaks, the other connections may be dead too. These two end the busy and the idle ones.
+        self._request_waits: _Waits | None = None
+        self._has_suspect_connections = False
+        self._stream_backoff = _Backoff(0)
+        # The number of failed attempts since a stream was last ready.
+        self._failures = 0
+        # Whether the latest stream has had its `ready` event.
+        self._was_ready = False
+        self._inbox = _Inbox()
+        self._is_idle = False
+        self._request_backoff = _Backoff(0)
+        self._retry_at = 0.0
+        self._resources = contextlib.ExitStack()
+
+    @property
+    def has_stopped(self) -> bool:
+        return self._waits.is_ended
+
+    def start(self, at_shutdown: Callable[[], None]) -> None:
+        """`at_shutdown` must close the copies. Both loops continue while it runs."""
+        for name, step in (("stream", self._follow_stream), ("requests", self._send_next)):
+            loop = functools.partial(self._repeat, step)
+            self._resources.callback(self._client._runtime.background(f"moaiflow-copy-{name}", loop, at_shutdown))
+
+    def add(self, copy: _LiveCopy) -> None:
+        with self._lock:
+            self._roster.add(copy)
+            self._send_now()
+
+    def schedule(self, copy: _LiveCopy) -> None:
+        with self._lock:
+            self._roster.schedule(copy)
+            self._wake_sender()
+
+    def remove(self, copy: _LiveCopy) -> None:
+        """Ends the copy, and tells the hub in the background."""
+        with self._lock:
+            self._roster.remove(copy)
+            self._send_now()
+
+    def stop_if_unused(self) -> None:
+        with self._lock:
+            if not self._roster.copies and not self.has_stopped:
+                self._roster.release()
+                self._waits.end()
+                self._inbox.wake()
+                self._resources.close()
+
+    def _repeat(self, step: Callable[[], None]) -> None:
+        while not self.has_stopped:
+            try:
+                step()
+            except WaitEnded:
+                pass
+            except Exception as error:  # noqa: BLE001, because the copies' methods raise it
+                with self._lock:
+                    for copy in list(self._roster.copies.values()):
+                        self._roster.remove(copy, error)
+                    self.stop_if_unused()
+
+    # The stream
+
+    def _follow_stream(self) -> None:
+        """Reads one stream until it ends, and then waits for the time of the next attempt."""
+        client = self._client
+        endpoint = client._endpoint
+        self._was_ready = False
+        try:
+            self._read_stream(endpoint)
+        except _AttemptFailed as failure:
+            self._waits.check()
+            if not self._stream_waits.is_ended:
+                if self._is_buffered(endpoint, failure):
+                    failure = _AttemptFailed(http.client.HTTPException(_BUFFERED))
+                    error: Exception = Unreachable(f"GET {endpoint.url}{self._path}/events: {_BUFFERED}")
+                else:
+                    error = client._final_error("GET", endpoint, f"{self._path}/events", failure)
+                self._report_failure(error, f"{endpoint.url}: {failure}", is_permanent=client._is_permanent(failure))
+                client._fail_over(endpoint, failure, self._stream_backoff, self._waits, is_endless=True)
+                return
+        except HubError as error:
+            if not _is_transient(error):
+                raise
+            self._report_failure(error, str(error), is_permanent=False)
+        except _MustReconnect as reason:
+            _log.warning("%s; reconnecting", reason)
+        client._back_off(self._stream_backoff, self._waits, is_endless=True)
+
+    def _is_buffered(self, endpoint: _Endpoint, failure: _AttemptFailed) -> bool:
+        """Returns whether the stream timed out before its first event, although a plain request gets a response."""
+        if self._was_ready or failure.had_no_effect or not isinstance(failure.error, TimeoutError):
+            return False
+        try:
+            response = self._client._exchange(
+                "GET", "/readyz", None, {}, endpoint, _PROBE_TIMEOUT, self._waits, reuse=False)
+        except (_AttemptFailed, *_TRANSPORT_ERRORS):
+            return False
+        # A proxy that does not forward /readyz still responds.
+        return response.head.status < 500
+
+    def _read_stream(self, endpoint: _Endpoint) -> None:
+        timeout = self._client.timeout
+        stream = secrets.token_hex(8)
+        heartbeat_ms = int(max(_MIN_HEARTBEAT_MS, min(timeout * 1000 / 3, _MAX_HEARTBEAT_MS)))
+        path = f"{self._path}/events" + _query_string({"version": 2, "stream": stream, "heartbeat_ms": heartbeat_ms})
+        self._stream_waits = _Waits(self._waits)
+        with _needing_copies():
+            download = self._client._download(
+                endpoint, "GET", path, "text/event-stream", {"Accept": "text/event-stream"}, timeout,
+                self._stream_waits)
+        parser = _EventParser()
+        try:
+            with contextlib.closing(_BodyReader(download, timeout)) as reader:
+                while (chunk := reader.next_chunk()) is not None:
+                    with self._lock:
+                        for name, _, event in parser.feed(chunk):
+                            if name == "end":
+                                self._check_end(event.get("reason"))
+                                return
+                            self._receive_event(stream, name, event)
+                        self._roster.check_openings(time.monotonic())
+                        self._wake_sender()
+            raise _AttemptFailed(http.client.HTTPException("the stream ended unexpectedly"))
+        finally:
+            with self._lock:
+                self._roster.disconnect()
+                if self._request_waits is not None:
+                    self._request_waits.end()
+                self._request_waits = None
+                self._has_suspect_connections = True
+                self._wake_sender()
+
+    def _receive_event(self, stream: str, name: str, event: dict[str, JSON]) -> None:
+        if name == "ready":
+            self._was_ready = True
+            self._failures = 0
+            self._request_waits = _Waits(self._waits)
+            self._roster.connect(stream)
+            self._send_now()
+        elif name in ("update", "sync") and not self._stream_waits.is_ended:
+            if self._client._consistency.positions:
+                self._client._consistency.record(self._path, event.get("cursor"))
+            self._roster.receive_event(name, event)
+            if self._stream_backoff.has_started and self._roster.is_all_open:
+                self._stream_backoff = _Backoff(0)
+
+    def _check_end(self, reason: str | None) -> None:
+        if reason == "deleted":
+            raise HubError(404, {"code": "unknown_swarm", "detail": f"the swarm {self._swarm} was deleted"})
+        if reason == "revoked":
+            detail = "the client's token was revoked or has expired; open the copy with a valid token"
+            raise HubError(401, {"code": "unauthorized", "detail": detail})
+
+    def _report_failure(self, error: Exception, summary: str, *, is_permanent: bool) -> None:
+        """A copy that has been open waits for its hub without a limit. A new copy may give up."""
+        self._failures += 1
+        if self._failures == 1:
+            _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, summary)
+        with self._lock:
+            if is_permanent:
+                for copy in [copy for copy in self._roster.copies.values() if copy.is_new]:
+                    self._roster.remove(copy, error)
+                self.stop_if_unused()
+            elif self._failures >= len(self._client._endpoints) + (self._client._folder is not None):
+                # Every hub has been tried, and a folder's hub has had the chance to start again.
+                self._roster.report_outage(error)
+
+    # Requests
+
+    def _wake_sender(self) -> None:
+        if self._is_idle and self._roster.has_request:
+            self._is_idle = False
+            self._inbox.wake()
+
+    def _send_now(self) -> None:
+        """Ends the backoff of the requests."""
+        self._retry_at = 0.0
+        self._wake_sender()
+
+    def _send_next(self) -> None:
+        with self._lock:
+            now = time.monotonic()
+            delay = self._retry_at - now
+            request = None if delay > 0 else self._roster.next_request(now)
+            waits = self._request_waits or self._waits
+            self._is_idle = request is None
+            if request is None and delay <= 0:
+                delay = min(self._roster.next_turn_at - now, 60.0)
+            if self._roster.is_empty:
+                self.stop_if_unused()
+        if request is None:
+            self._inbox.wait(delay)
+        elif self._send(request, waits):
+            self._request_backoff = _Backoff(0)
+        else:
+            self._retry_at = time.monotonic() + (self._request_backoff.next_delay(is_endless=True) or 0.0)
+
+    def _send(self, request: _CopyRequest, waits: _Waits) -> bool:
+        """Returns whether the next request can follow without a backoff."""
+        if self._has_suspect_connections:
+            self._has_suspect_connections = False
+            self._client._runtime.transport.discard_idle()
+        try:
+            response = self._client._call(
+                "POST", self._path + request.path, request.body, has=request.has, patience=0, is_idempotent=True,
+                waits=waits, is_interruptible=True)
+        except (HubError, Unreachable) as error:
+            if _is_transient(error) and not (self._request_backoff.has_started or self._failures or self.has_stopped):
+                _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, error)
+            with self._lock:
+                try:
+                    return self._roster.receive_error(request, error)
+                except _MustReconnect as reason:
+                    _log.info("%s; reconnecting", reason)
+                    self._stream_waits.end()
+                    return False
+        with self._lock:
+            return self._roster.receive_response(request, response, time.monotonic() + self._client.timeout)
+
+
+# _sync/copy_registry.py: Keeps the open copies of one client in one process, and closes them together.
+
+class _CopyRegistry:
+    """Tasks belong to an event loop, so each loop has its own links and dispatcher. Threads all have the loop None."""
+
+    def __init__(self, client: _StreamingClient) -> None:
+        self.lock = threading.RLock()
+        self._client = client
+        self._runtime = client._runtime
+        # The loop of each copy.
+        self._copies: dict[SynchronizedCopy[Any], object] = {}
+        self._links: dict[tuple[object, str], _CopyLink] = {}
+        self._dispatchers: dict[object, _Dispatcher] = {}
+        self._cancel_exit_handler: Callable[[], object] | None = None
+
+    @staticmethod
+    def of(client: _StreamingClient) -> _CopyRegistry:
+        return client._runtime.attachment(_CopyRegistry, functools.partial(_CopyRegistry, client))
+
+    def add(self, copy: SynchronizedCopy[Any], swarm: str) -> tuple[_CopyLink, _Dispatcher]:
+        # Unlike atexit, this also runs when a multiprocessing child ends. The import is slow.
+        from multiprocessing.util import Finalize
+
+        loop = self._runtime.current_loop()
+        with self.lock:
+            if self._cancel_exit_handler is None:
+                self._cancel_exit_handler = Finalize(None, self._at_exit, exitpriority=0).cancel
+            self._copies[copy] = loop
+            link = self._links.get((loop, swarm))
+            if link is None or link.has_stopped:
+                link = _CopyLink(self._client, swarm, self.lock)
+                link.add(copy._live)
+                link.start(functools.partial(self._close_copies_of, loop))
+                self._links[loop, swarm] = link
+            else:
+                link.add(copy._live)
+            if loop not in self._dispatchers:
+                self._dispatchers[loop] = _Dispatcher(self._runtime, self.lock)
+            return link, self._dispatchers[loop]
+
+    def forget(self, copy: SynchronizedCopy[Any]) -> None:
+        with self.lock:
+            loop = self._copies.pop(copy, None)
+            self._links = {key: link for key, link in self._links.items() if not link.has_stopped}
+            if all(key[0] is not loop for key in self._links):
+                self._dispatchers.pop(loop, None)
+            if not self._copies and self._cancel_exit_handler is not None:
+                self._cancel_exit_handler()
+                self._cancel_exit_handler = None
+
+    def close_all(self) -> None:
+        _close_copies(list(self._copies))
+
+    def _close_copies_of(self, loop: object) -> None:
+        # Rejected and undelivered edits have been logged already.
+        with contextlib.suppress(Exception):
+            _close_copies([copy for copy, owner in list(self._copies.items()) if owner is loop])
+
+    def _at_exit(self) -> None:
+        self._runtime.call_if_sync(functools.partial(self._close_copies_of, None))
+        for copy in list(self._copies):
+            copy._abandon()
+
+
+def _close_copies(copies: Sequence[SynchronizedCopy[Any]]) -> None:
+    """Closes copies, and raises the first error. It waits only once for a hub that is down."""
+    errors: list[Exception] = []
+    is_slow = False
+    try:
+        for copy in copies:
+            is_down = any(isinstance(error, Unreachable) for error in errors)
+            # If the hub has all edits of a copy, an outage is neither worth a long wait nor an error.
+            has_edits = copy._stop_editing()
+            patience = copy._patience if has_edits else min(copy._patience, 0 if is_slow else _EXIT_TIMEOUT)
+            try:
+                copy._synchronize(0 if is_down else patience)
+            except Exception as error:  # noqa: BLE001, because it is raised below
+                is_slow = is_slow or isinstance(error, Unreachable)
+                if copy._edits.pending and not copy._has_stopped:
+                    errors.append(error)
+            if rejection := copy._take_rejection():
+                errors.append(rejection)
+        for copy in copies:
+            copy._stop()
+        # The wait is short, because the hub also lets a copy expire.
+        for copy in copies:
+            if not copy._wait_for_release(_EXIT_TIMEOUT if is_slow else 5 * _EXIT_TIMEOUT):
+                break
+    finally:
+        for copy in copies:
+            copy._abandon()
+    if errors:
+        raise errors[0]
+
+
+# _policies.py: Turns a model and the merge rules in its annotations into a key policy.
+
+def policy_for(pattern: str, model: type[Any]) -> Policy:
+    """Returns the policy that gives keys the schema and the `MergeRule` annotations of a model. It needs pydantic 2.
+
+    `model` is a pydantic model or a dataclass. A `set` field merges as a set. Pass the result to `Swarm.set_policy`.
+
+    The schema accepts what the model reads and what it writes. A warning names each field that the model may not read
+    back as it wrote it, and each pattern that the hub cannot check. A field with a one-way alias has its schema and
+    its rule under both names.
+
+    Raises:
+        TypeError: A rule does not fit its field, or a policy cannot express it.
+    """
+    try:
+        pydantic = importlib.import_module("pydantic")
+        generator = importlib.import_module("pydantic.json_schema").GenerateJsonSchema
+    except ImportError as error:
+        raise ImportError(f"policy_for needs pydantic 2 ({error}); run: pip install 'pydantic>=2'") from error
+    # The validation schema describes the values that the model can read, so fields with defaults may be absent.
+    schema = pydantic.TypeAdapter(model).json_schema(
+        mode="validation", schema_generator=type("Generator", (_PolicySchemas, generator), {}))
+    rules = _RuleFinder(model.__name__, schema).rules()
+    _warn_of_lossy_fields(model)
+    standard = _SchemaStandardizer(schema, _core_schema(model)).standardize(schema, model.__name__)
+    return cast(Policy, {"pattern": pattern, "merge": rules, "schema": standard})
+
+
+def _warn_of_drops(policy: Policy, dropped: list[str]) -> None:
+    if dropped:
+        _log.warning(
+            "the new policy for %s has dropped %s; to prevent this, pass refuse_drops=True", policy["pattern"],
+            ", ".join(dropped))
+
+
+class _RuleFinder:
+    def __init__(self, model: str, schema: dict[str, JSON]) -> None:
+        self._model = model
+        self._root = schema
+        # The definitions that enclose the current path, and those that were found inside themselves.
+        self._enclosing: list[str] = []
+        self._recursive: set[str] = set()
+        self._annotated: list[str] = []
+        self._keyed: set[str] = set()
+        # The paths that end in the second name of a field, each with a final slash.
+        self._other_names: list[str] = []
+
+    def rules(self) -> dict[str, JSON]:
+        return {path: rule for path, rule in self._find(self._root, "").items() if rule is not None}
+
+    def _find(self, schema: JSON, path: str) -> dict[str, JSON]:
+        """Returns every path that the schema declares, with its rule or None."""
+        if not isinstance(schema, dict) or schema.get("type") == "null":
+            return {}
+        rule = schema.get(_RULE_KEYWORD)
+        if rule is None:
+            return {path: "set"} if schema.get("uniqueItems") else self._find_inside(schema, path)
+        self._check(rule, schema, path)
+        self._annotated.append(path)
+        if rule == "lines":
+            return self._find_below_lines(schema, path)
+        if not _is_key_rule(rule):
+            return {path: rule}
+        # Only the items of a keyed list merge further.
+        self._keyed.add(path)
+        return self._find_inside(schema, path) | {path: rule}
+
+    def _find_below_lines(self, schema: dict[str, JSON], path: str) -> dict[str, JSON]:
+        found = self._find(schema | {_RULE_KEYWORD: None}, path)
+        own = found.get(path)
+        if isinstance(own, dict):
+            raise self._error(path, "its type has another rule", 'give "lines" to an enclosing field')
+        # The other named rules never guess, so they need no "lines".
+        return found | {path: own or "lines"}
+
+    def _find_inside(self, schema: dict[str, JSON], path: str) -> dict[str, JSON]:
+        if "$ref" in schema:
+            return self._find_in_definition(schema["$ref"], path)
+        if choices := _schema_choices(schema):
+            return self._combine([self._find(choice, path) for choice in choices])
+        count = len(self._annotated)
+        found = self._find_in_parts(schema, path)
+        if schema.get("type") != "array" or path in self._keyed or self._has_item_ids(schema):
+            return found | {path: None}
+        if len(self._annotated) > count:
+            raise self._error(
+                self._annotated[count], "the hub cannot tell the items of its list apart",
+                'give the items an id field, or give the list MergeRule(key="FIELD")')
+        return {path: None}
+
+    def _has_item_ids(self, schema: dict[str, JSON]) -> bool:
+        return all("id" in item.get("properties", ()) for item in self._variants(schema.get("items")))
+
+    def _find_in_parts(self, schema: dict[str, JSON], path: str) -> dict[str, JSON]:
+        named = [*schema.get("properties", {}).items(), *enumerate(schema.get("prefixItems", []))]
+        others = [schema.get("items"), schema.get("additionalProperties")]
+        others += schema.get("patternProperties", {}).values()
+        found = self._combine([self._find(other, f"{path}/*") for other in others])
+        if named and any(found.values()):
+            raise self._error(path, "its rules for extra fields would also apply to its named fields", "use a dict")
+        for name, part in named:
+            inner_path = f"{path}/{_escape_segment(str(name))}"
+            if isinstance(part, dict) and _OTHER_NAME_KEYWORD in part:
+                self._other_names.append(f"{inner_path}/")
+            inner = self._find(part, inner_path)
+            if name == "*" and any(inner.values()):
+                raise self._error(path, "a rule for its field * would apply to all fields", "rename the field")
+            found |= inner
+        return found
+
+    def _find_in_definition(self, reference: str, path: str) -> dict[str, JSON]:
+        if reference in self._enclosing:
+            self._recursive.add(reference)
+            return {}
+        count = len(self._annotated)
+        self._enclosing.append(reference)
+        found = self._find(self._definition(reference), path)
+        self._enclosing.pop()
+        if reference in self._recursive and len(self._annotated) > count:
+            name = reference.rpartition("/")[2]
+            raise self._error(
+                self._annotated[count], f"{name} contains itself, so the rule has no fixed path",
+                "remove the rule, or move its field to a model that is not recursive")
+        self._recursive.discard(reference)
+        return found
+
+    def _combine(self, choices: list[dict[str, JSON]]) -> dict[str, JSON]:
+        found: dict[str, JSON] = {}
+        for choice in choices:
+            for path, rule in choice.items():
+                if found.setdefault(path, rule) == rule:
+                    continue
+                if path in self._annotated and not f"{path}/".startswith(tuple(self._other_names)):
+                    raise self._error(
+                        path, "the members of a union merge it differently",
+                        'give it one rule in all of them, or give the union MergeRule("whole")')
+                # Only one member has a set here, and the rule would also apply to the other's list.
+                found[path] = None
+        return found
+
+    def _check(self, rule: JSON, schema: dict[str, JSON], path: str) -> None:
+        variants = self._variants(schema)
+        kinds = {variant.get("type") for variant in variants}
+        adds_up = all(each.get("type") in ("integer", "number") or _QUANTITY_KEYWORD in each for each in variants)
+        if rule == "sum" and not adds_up:
+            raise self._error(path, "only numbers add up", "make it an int, a float, a Decimal or a timedelta")
+        if rule == "sum" and not _is_zero(schema.get("default")):
+            raise self._error(path, "each agent's first edit would add the default again", "make the default 0")
+        if isinstance(rule, dict) and "format" in rule and kinds != {"string"}:
+            raise self._error(path, "only texts have a format", "make it a str, or remove the rule")
+        if rule == "text" and kinds != {"string"}:
+            raise self._error(path, "only strings merge by characters", "make it a str, or remove the rule")
+        if (rule == "set" or _is_key_rule(rule)) and kinds != {"array"}:
+            raise self._error(path, "its rule is for lists", "make it a list, or remove the rule")
+        if _is_key_rule(rule):
+            for item in (item for variant in variants for item in self._variants(variant.get("items", {}))):
+                if rule["key"] not in (names := item.get("properties", [rule["key"]])):
+                    raise self._error(path, f"its items store no field {rule['key']}", f"use one of {', '.join(names)}")
+
+    def _variants(self, schema: JSON, visited: tuple[str, ...] = ()) -> list[dict[str, JSON]]:
+        """The members of a union, without None."""
+        if not isinstance(schema, dict):
+            return [{}]
+        if reference := schema.get("$ref"):
+            return [] if reference in visited else self._variants(self._definition(reference), (*visited, reference))
+        if choices := _schema_choices(schema):
+            return [variant for choice in choices for variant in self._variants(choice, visited)]
+        return [] if schema.get("type") == "null" else [schema]
+
+    def _definition(self, reference: str) -> JSON:
+        return self._root.get("$defs", {}).get(reference.removeprefix("#/$defs/"), {})
+
+    def _error(self, path: str, problem: str, advice: str) -> TypeError:
+        return TypeError(f"{self._model} cannot have a merge rule at {path or 'its root'}, because {problem}; {advice}")
+
+
+def _is_key_rule(rule: JSON) -> bool:
+    return isinstance(rule, dict) and "key" in rule
+
+
+def _schema_choices(schema: dict[str, JSON]) -> list[JSON]:
+    return [choice for keyword in ("anyOf", "oneOf", "allOf") for choice in schema.get(keyword, [])]
+
+
+def _is_zero(default: JSON) -> bool:
+    for parse in (_parse_decimal, _parse_duration) if isinstance(default, str) else ():
+        with contextlib.suppress(ValueError):
+            return not parse(default)
+    return not default
+
+
+# _task_retries.py: Decides when a task is retried after its handler has failed.
+
+# Seconds by which the hub's clock may fall behind the worker's during a retry delay.
+_CLOCK_MARGIN = 0.25
+
+
+def _check_duration(name: str, milliseconds: float, minimum: int = 0) -> float:
+    if not isinstance(milliseconds, (int, float)) or not milliseconds >= minimum:
+        raise ValueError(f"{name} must be a number of milliseconds, at least {minimum}, not {milliseconds!r}")
+    return milliseconds
+
+
+def _failure_fields(error: BaseException, backoff_ms: int = 0) -> dict[str, JSON]:
+    """The arguments of `fail` for an exception."""
+    failure = error if isinstance(error, TaskFailure) else TaskFailure("")
+    after_ms = backoff_ms if failure.after_ms is None else failure.after_ms
+    return {"reason": _failure_reason(error), "retry": failure.retry, "after_ms": after_ms if failure.retry else 0}
+
+
+class _TaskRetries:
+    """A worker's backoff, and the retries that it waits for before it considers the queue empty."""
+
+    def __init__(self, delay_ms: float, max_delay_ms: float) -> None:
+        self._delay_ms = _check_duration("retry_delay_ms", delay_ms)
+        self._max_delay_ms = min(_check_duration("max_retry_delay_ms", max_delay_ms), _MAX_RETRY_DELAY_MS)
+        # When each task is ready again at the latest, by task id, in the order of the failures.
+        self._due_at: dict[str, float] = {}
+
+    def backoff_ms(self, attempt: int, jitter: float) -> int:
+        """The delay after an attempt. It doubles each time, and a `jitter` from 0 to 1 takes off up to half."""
+        delay_ms = min(self._delay_ms * 2.0 ** min(attempt - 1, 64), self._max_delay_ms)
+        return math.ceil(delay_ms * (1 - jitter / 2))
+
+    def expect(self, task: str, after_ms: int, now: float) -> None:
+        """Records a retry, unless the handler postponed it beyond the longest backoff."""
+        self._drop_overdue(now)
+        if after_ms <= self._max_delay_ms:
+            self._due_at[task] = now + after_ms / 1000 + _CLOCK_MARGIN
+
+    def claimed(self, task: str) -> None:
+        self._due_at.pop(task, None)
+
+    def are_pending(self, now: float) -> bool:
+        self._drop_overdue(now)
+        return bool(self._due_at)
+
+    def _drop_overdue(self, now: float) -> None:
+        while (oldest := next(iter(self._due_at), None)) is not None and self._due_at[oldest] <= now:
+            del self._due_at[oldest]
+
+
+# _frames.py: Reads the stacks of running threads. In CPython 3.11 and 3.12, a read of a frame holds a raw pointer into
+# the other thread's stack. If the read runs a finalizer, that can release the GIL. The other thread then reuses the
+# memory, and the read returns an arbitrary object or crashes. So no read here may run a finalizer.
+
+_READ_VALUES = "__moaiflow_read_values__"
+
+
+def _thread_stacks() -> dict[int, list[FrameType]]:
+    """The frames of each thread, innermost first. Without the GIL, no read is safe, so there are no stacks."""
+    if not getattr(sys, "_is_gil_enabled", lambda: True)():
+        return {}
+    stacks: dict[int, list[FrameType]] = {}
+    (tops,) = _read_atomically(sys._current_frames)
+    for ident, frame in tops.items():
+        stacks[ident] = []
+        while frame is not None:
+            stacks[ident].append(frame)
+            (frame,) = _read_atomically(functools.partial(getattr, frame, "f_back"))
+    return stacks
+
+
+def _local_variable(frame: FrameType, name: str) -> object:
+    """Returns None if the variable has no value."""
+    if sys.version_info[:2] not in ((3, 11), (3, 12)):
+        return frame.f_locals.get(name)
+    copies = map(dict.copy, map(operator.attrgetter("f_locals"), [frame]))
+    snapshot, values = _read_atomically(functools.partial(getattr, frame, "f_locals"), copies.__next__)
+    # The next read replaces the values in the frame's snapshot. A second reference keeps it from finalizing them.
+    values.pop(_READ_VALUES, None)
+    snapshot.setdefault(_READ_VALUES, {}).update({id(value): value for value in values.values()})
+    return values.get(name)
+
+
+def _read_atomically(*reads: Callable[[], Any]) -> list[Any]:
+    """Calls functions that are written in C, without a garbage collection or a thread switch.
+
+    `map` calls them without bytecode in between, so no other thread can run or see that the collector is off.
+    """
+    call = operator.methodcaller("__call__")
+    # A read allocates a frame object or a dict. Since 3.12, an allocation no longer starts a collection.
+    if sys.version_info[:2] != (3, 11) or not gc.isenabled():
+        return list(map(call, reads))
+    try:
+        return list(map(call, (gc.disable, *reads, gc.enable)))[1:-1]
+    except BaseException:
+        gc.enable()
+        raise
+
+
+# _thread_waits.py: Finds out whether another thread is waiting for the current one. A new thread does not inherit
+# context variables, and Python does not record which thread started it. Only the stacks show that one thread cannot
+# continue until another has finished.
+
+# The functions that wait for threads or futures, by module and name, with the variable that holds them.
+_WAITING_FUNCTIONS = {
+    ("threading", "join"): "self",
+    ("concurrent.futures._base", "result"): "self",
+    ("concurrent.futures._base", "exception"): "self",
+    ("concurrent.futures._base", "wait"): "fs",
+    ("concurrent.futures._base", "as_completed"): "fs",
+    ("concurrent.futures._base", "result_iterator"): "fs",
+    ("concurrent.futures.thread", "shutdown"): "self",
+}
+# The function in which a pool's thread runs one job.
+_POOL_JOB = ("concurrent.futures.thread", "run")
+
+
+def _threads_awaiting_current() -> Iterator[int]:
+    """Yields the ids of the threads that wait for this thread or its pool job, directly or not, the nearest first."""
+    stacks = _thread_stacks()
+    threads = {thread.ident: thread for thread in threading.enumerate()}
+    awaited = {ident: _awaited_objects(stack) for ident, stack in stacks.items()}
+    found = [threading.get_ident()]
+    for ident in found:
+        jobs = [_local_variable(frame, "self") for frame in stacks.get(ident, []) if _function_of(frame) == _POOL_JOB]
+        work = [threads.get(ident), *(getattr(job, "future", None) for job in jobs)]
+        identities = {id(part) for part in work if part is not None}
+        for other, objects in awaited.items():
+            if other not in found and not identities.isdisjoint(map(id, objects)):
+                found.append(other)
+                yield other
+
+
+def _awaited_objects(stack: list[FrameType]) -> list[object]:
+    objects: list[object] = []
+    for frame in stack:
+        if variable := _WAITING_FUNCTIONS.get(_function_of(frame)):
+            value = _local_variable(frame, variable)
+            # A pool that shuts down waits for all of its threads.
+            value = getattr(value, "_threads", value)
+            objects += value if isinstance(value, (list, tuple, set, dict)) else [value]
+    return objects
+
+
+def _function_of(frame: FrameType) -> tuple[str, str]:
+    return frame.f_globals.get("__name__", ""), frame.f_code.co_name
+
+
+# _scopes.py: Tells the handlers and `locked` blocks of one agent apart, so that their reservations exclude each other.
+# Two reservations of one agent conflict unless one scope is a prefix of the other.
+
+_MAX_SCOPE_DEPTH = 32
+# The first and the longest interval between checks whether a block's thread has begun to wait for this thread.
+_FIRST_RECHECK_MS = 25
+_MAX_RECHECK_MS = 500
+
+
+@dataclass(frozen=True)
+class _Scope:
+    """The place in a program from which a reservation is requested."""
+
+    # In a handler: one element for each `locked` block around its worker, and then its lease token.
+    handler: tuple[str, ...] = ()
+    # One element for each other enclosing `locked` block.
+    blocks: tuple[str, ...] = ()
+    # Whether one of `blocks` has reserved files.
+    has_files: bool = False
+
+    @staticmethod
+    def current() -> _Scope:
+        return _CURRENT_SCOPE.get(_Scope())
+
+    @staticmethod
+    def around_worker() -> _Scope:
+        """The blocks whose reservations a worker's handlers share."""
+        scope = _Scope.current()
+        scope = scope if scope.elements else scope._within_awaiting_block()
+        # Under another task's token, a handler would wait for the files of its own task.
+        return _Scope() if scope.handler else scope
+
+    @property
+    def elements(self) -> tuple[str, ...]:
+        return self.handler + self.blocks
+
+    def for_handler(self, token: str) -> _Scope:
+        return _Scope(handler=(*self.blocks[:_MAX_SCOPE_DEPTH - 1], token))
+
+    def nested(self, id: str | None, *, has_files: bool) -> _Scope:
+        """The scope of a new block. It is random, except that a repeated `id` must send the same request."""
+        element = hashlib.sha256(_idempotency_key(id).encode()).hexdigest()[:16]
+        return _Scope(blocks=(element,), has_files=has_files)._within(self)
+
+    def candidates(self) -> _ScopeCandidates:
+        """The scopes with which a new block asks for its reservation.
+
+        If a thread waits for this one from inside a block, the new block counts as nested in that block. Otherwise
+        the two would wait for each other.
+        """
+        recheck_ms = _FIRST_RECHECK_MS
+        while self._may_be_awaited():
+            adopted = self._within_awaiting_block()
+            if adopted != self and len(self.blocks) > 1:
+                # This thread's own outer blocks share their reservations only with the original scope.
+                yield self, 0
+            yield adopted, recheck_ms
+            recheck_ms = min(2 * recheck_ms, _MAX_RECHECK_MS)
+        while True:
+            yield self, None
+
+    @contextlib.contextmanager
+    def entered(self) -> Iterator[None]:
+        token = _CURRENT_SCOPE.set(self)
+        if self.blocks:
+            _OPEN_BLOCKS[id(token)] = threading.get_ident(), self
+        try:
+            yield
+        finally:
+            _OPEN_BLOCKS.pop(id(token), None)
+            with contextlib.suppress(ValueError):  # The block ends in another task or thread.
+                _CURRENT_SCOPE.reset(token)
+
+    def _may_be_awaited(self) -> bool:
+        threads = {thread for thread, _ in _OPEN_BLOCKS.copy().values()}
+        return not self.handler and bool(threads - {threading.get_ident()})
+
+    def _within_awaiting_block(self) -> _Scope:
+        if self._may_be_awaited():
+            innermost = dict(_OPEN_BLOCKS.copy().values())
+            for thread in _threads_awaiting_current():
+                if outer := innermost.get(thread):
+                    # A thread that has the block's context is nested already.
+                    return self if outer.blocks[-1] in self.blocks else self._within(outer)
+        return self
+
+    def _within(self, outer: _Scope) -> _Scope:
+        blocks = (outer.blocks + self.blocks)[:_MAX_SCOPE_DEPTH - len(outer.handler)]
+        return _Scope(outer.handler, blocks, outer.has_files or self.has_files)
+
+
+# For each request of a waiting call: its scope, and any limit for its wait in milliseconds.
+_ScopeCandidates = Iterator[tuple[_Scope, int | None]]
+
+_CURRENT_SCOPE: contextvars.ContextVar[_Scope] = contextvars.ContextVar("moaiflow_scope")
+# The thread and the scope of each open `locked` block in this process, oldest first.
+_OPEN_BLOCKS: dict[int, tuple[int, _Scope]] = {}
+
+
+# _sync/agent.py: The base of the classes that make up a member's API.
+
+class _Agent:
+    """Sends requests on behalf of one agent."""
+
+    def __init__(self, swarm: Swarm, agent: str) -> None:
+        self.swarm = swarm
+        self.agent = agent
+
+    @property
+    def _agent_path(self) -> str:
+        return f"/agents/{_quote(self.agent)}"
+
+    def _post(
+        self, path: str, fields: dict[str, JSON], id: str | None = None, *, has: str | None, **options: Any
+    ) -> JSON:
+        """Sends a command with this agent's name and an idempotency key."""
+        body = {"agent_id": self.agent} | fields
+        key = _idempotency_key(id)
+        try:
+            return self.swarm._call("POST", path, body, key=key, has=has, **options)
+        except HubError as error:
+            if (reduced := _for_older_hub(body, error)) is None:
+                raise
+        return self.swarm._call("POST", path, reduced, key=key, has=has, **options)
+
+    def _post_and_wait(
+        self, path: str, fields: dict[str, JSON], id: str | None, *, wait_ms: int, waits: _Waits, has: str
+    ) -> JSON:
+        """Sends a command that waits for something that only one agent gets, such as a task.
+
+        If the wait is interrupted without a response, the hub may have granted the request. Repeating it with the same
+        idempotency key returns that grant.
+        """
+        key = _idempotency_key(id)
+        # Only a request without `wait_ms` takes the hub's fast path.
+        waiting = fields | {"wait_ms": wait_ms} if wait_ms else fields
+        try:
+            return self._post(path, waiting, key, has=has, wait_ms=wait_ms, waits=waits)
+        except WaitEnded as ended:
+            if not ended._may_be_applied:
+                raise
+            return self._post(path, fields, key, has=has, patience=_EXIT_TIMEOUT, timeout=_EXIT_TIMEOUT)
+
+
+# _sync/locks.py: Reservations: advisory locks on files and names.
+
+# How long a call without `wait_ms` waits for another handler or block of the same agent.
+_OWN_LOCK_WAIT_MS = 300_000
+
+
+class _Locks(_Agent):
+    """A member's calls for reservations."""
+
+    def lock(
+        self, *files: str, names: list[str] | None = None, shared: bool = False, purpose: str = "",
+        lease_ms: int | None = None, lease: str | None = None, wait_ms: int | None = None, id: str | None = None,
+    ) -> Reservation:
+        """Reserves all of `files` (patterns as in `.gitignore`) and `names`, or none of them.
+
+        It waits up to `wait_ms` if another agent holds one. It then raises a `HubError` with the code `reserved`, which
+        names the holder and its purpose. A cancelled call reserves nothing.
+
+        In a worker's handler, it also excludes this agent's other handlers. Without `wait_ms`, it waits for them for
+        up to five minutes.
+
+        `token` in the result proves the reservation, and can be the `lease` of a write. The reservation ends after
+        `lease_ms`, or with the task whose token is `lease`, or else when this agent leaves or fails.
+        """
+        fields = _without_none(
+            files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
+        scope = _Scope(handler=_Scope.current().handler)
+        reservation, _ = self._lock(fields, itertools.repeat((scope, None)), wait_ms, id)
+        return reservation
+
+    def renew_lock(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> str:
+        """Extends a reservation to `lease_ms` from now, and returns its new end. `locked` does this for you."""
+        response = self._post("/reservations/renew", {"token": token, "lease_ms": lease_ms}, id, has="expires_at")
+        return str(response["expires_at"])
+
+    def unlock(self, token: str, *, force: bool = False, id: str | None = None) -> None:
+        """Releases a reservation. With `force`, a person can release another agent's reservation."""
+        self._post("/reservations/release", _without_none(token=token, force=force or None), id, has="released")
+
+    @contextlib.contextmanager
+    def locked(
+        self, *files: str, names: list[str] | None = None, shared: bool = False, purpose: str = "",
+        lease_ms: int = 60_000, lease: str | None = None, wait_ms: int | None = None, id: str | None = None,
+    ) -> Iterator[Reservation]:
+        """Holds and renews a reservation for the duration of a block. Takes the arguments of `lock`.
+
+        Concurrent blocks exclude each other, even those of one agent, and nested blocks do not. A worker that runs in
+        the block counts as nested, and so does a thread or a pool's job that the block waits for. Without `wait_ms`, a
+        block waits up to five minutes for this agent's other blocks, and does not wait for other agents.
+
+        If the reservation was lost, the end of the block raises a `HubError` with the code `reservation_lost`. A
+        process that is forked within the block does not release it.
+        """
+        runtime = self.swarm.hub._runtime
+        scopes = _Scope.current().nested(id, has_files=bool(files)).candidates()
+        fields = _without_none(
+            files=list(files), names=names, shared=shared, purpose=purpose, lease_ms=lease_ms, lease=lease)
+        reservation, scope = self._lock(fields, scopes, wait_ms, id)
+        token = reservation["token"]
+        interval = lease_ms / 3000
+        process = os.getpid()
+
+        def renew() -> float | None:
+            try:
+                self._post(
+                    "/reservations/renew", {"token": token, "lease_ms": lease_ms}, None, has="expires_at",
+                    **_renewal_limits(interval, self.swarm.hub.timeout))
+            except (HubError, Unreachable) as error:
+                return min(1.0, interval / 4) if _is_transient(error) else None
+            return interval
+
+        def release_after(error: BaseException) -> None:
+            with contextlib.suppress(HubError, Unreachable):
+                self._post(
+                    "/reservations/release", {"token": token}, None, has="released", **_cleanup_limits(error))
+
+        with runtime.repeating(f"moaiflow-{self.agent}-lock", interval, renew):
+            try:
+                with scope.entered():
+                    yield reservation
+            except BaseException as error:
+                if os.getpid() == process:
+                    runtime.finish(functools.partial(release_after, error))
+                raise
+        if os.getpid() == process:
+            runtime.finish(functools.partial(self.unlock, token))
+
+    def _lock(
+        self, fields: dict[str, JSON], scopes: _ScopeCandidates, wait_ms: int | None, id: str | None
+    ) -> tuple[Reservation, _Scope]:
+        def request(waits: _Waits, limit_ms: int) -> tuple[Reservation, _Scope]:
+            poll = _LongPoll(limit_ms, waits)
+            while True:
+                scope, longest_ms = next(scopes)
+                body = fields | _without_none(scope=scope.elements or None)
+                next_ms = poll.next_wait_ms() if longest_ms is None else min(longest_ms, poll.next_wait_ms())
+                try:
+                    reservation = self._post_and_wait(
+                        "/reservations", body, id, wait_ms=next_ms, waits=waits, has="token")
+                    return reservation, scope
+                except HubError as error:
+                    if error.code != "reserved" or poll.is_over:
+                        raise
+
+        def attempt(waits: _Waits) -> tuple[Reservation, _Scope]:
+            try:
+                return request(waits, wait_ms or 0)
+            except HubError as error:
+                if wait_ms is not None or error.code != "reserved" or error.problem.get("agent_id") != self.agent:
+                    raise
+            return request(waits, _OWN_LOCK_WAIT_MS)
+
+        return self.swarm.hub._runtime.acquire(attempt, lambda granted: self.unlock(granted[0]["token"]))
+
+
+# _sync/mail.py: Messages between agents, and questions to people.
+
+class _Mail(_Agent):
+    """A member's calls for messages and questions.
+
+    A message stays in the mailbox until it is acknowledged. It is delivered at most five times.
+    """
+
+    def send(
+        self, to: str, body: JSON, *, reply_to: str | None = None, reply_within_ms: int | None = None,
+        routed: bool | None = None, id: str | None = None,
+    ) -> str:
+        """Sends a message and returns its id. `to` is an agent, or `*` for all other registered agents.
+
+        A reply that arrives within `reply_within_ms` is kept for `receive(reply_to=…)`, as in `request`. A `routed`
+        message follows the topology's links, avoids failed agents, and records its `path`.
+        """
+        fields = _without_none(to=to, reply_to=reply_to, reply_within_ms=reply_within_ms, routed=routed)
+        sent = self._post("/messages", fields | {"body": body}, id, has="id")
+        return str(sent["id"])
+
+    def receive(
+        self, max: int = 10, *, wait_ms: int = 0, visibility_ms: int = 30_000, reply_to: str | None = None,
+        id: str | None = None,
+    ) -> list[Message]:
+        """Receives the oldest messages and hides them for `visibility_ms`. Waits up to `wait_ms` if there are none.
+
+        Each has an `id`, `from`, `body`, `sent_at`, `delivery` (starting at 1) and, if it is a reply, `reply_to`.
+        Acknowledge each message after you have processed it. `reply_to` selects the replies to one message.
+
+        If a call is cancelled just as the hub delivers messages, this client's next `receive` returns them. Other
+        clients get them after `visibility_ms`.
+        """
+        mailbox = self.swarm.name, self.agent, reply_to
+        undelivered = self.swarm.hub._runtime.undelivered
+        if id is None and (kept := undelivered.take(mailbox, max)):
+            return kept
+        fields = _without_none(max=max, visibility_ms=visibility_ms, reply_to=reply_to)
+
+        def attempt(waits: _Waits) -> list[Message]:
+            poll = _LongPoll(wait_ms, waits)
+            while True:
+                # Retries share an idempotency key, so they get the messages of a lost response.
+                response = self._post_and_wait(
+                    f"{self._agent_path}/inbox/receive", fields, id, wait_ms=poll.next_wait_ms(), waits=waits,
+                    has="messages")
+                if response["messages"] or poll.is_over:
+                    return list(response["messages"])
+
+        def undo(messages: list[Message]) -> None:
+            undelivered.keep(mailbox, messages, visibility_ms / 1000)
+
+        return self.swarm.hub._runtime.acquire(attempt, undo)
+
+    def acknowledge(self, *ids: str, id: str | None = None) -> int:
+        """Removes processed messages from the mailbox, and returns how many of them were still there."""
+        if not ids:
+            return 0
+        response = self._post(f"{self._agent_path}/inbox/ack", {"ids": list(ids)}, id, has="acknowledged")
+        return int(response["acknowledged"])
+
+    def reply(self, message: Message, body: JSON, *, id: str | None = None) -> str:
+        """Replies to a message, and returns the reply's id."""
+        return self.send(message["from"], body, reply_to=message["id"], id=id)
+
+    def request(self, to: str, body: JSON, *, within_ms: int) -> Message | None:
+        """Sends a message and returns its reply, which no other `receive` gets.
+
+        Returns None if no reply arrives in time. A later reply is delivered as an ordinary message.
+        """
+        sent = self.send(to, body, reply_within_ms=within_ms)
+        replies = self.receive(1, wait_ms=within_ms, reply_to=sent)
+        if not replies:
+            return None
+        self.acknowledge(replies[0]["id"])
+        return replies[0]
+
+    def inbox(self, *, dead: bool = False, limit: int | None = None) -> Generator[Message, None, None]:
+        """Yields messages without receiving them. `dead` selects those that were never acknowledged in five tries."""
+        return self.swarm._pages(f"{self._agent_path}/inbox", "messages", {"dead": "true" if dead else None}, limit)
+
+    def ask_person(
+        self, question: str, *, choices: list[str] | None = None, default: str | None = None,
+        person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
+        on_answer: dict[str, list[Write]] | None = None, wait_ms: int = 0, id: str | None = None,
+    ) -> Question:
+        """Asks a person, waits up to `wait_ms` for the `answer`, and returns the question.
+
+        Without `choices`, any answer is allowed. `default` applies if there is no answer within `timeout_ms`, which
+        defaults to one day. `on_answer` maps a choice to the writes that are applied atomically with that answer.
+        """
+        fields = _without_none(
+            question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
+            on_answer=on_answer)
+        asked: Question = self._post("/questions", fields, id, has="state")
+        if wait_ms <= 0 or asked["state"] != "open":
+            return asked
+        return self.swarm.question(str(asked["id"]), wait_ms=wait_ms)
+
+    def answer_question(self, question: str, answer: str, *, id: str | None = None) -> Question:
+        """Answers a question, as a person."""
+        return self._post(f"/questions/{_quote(question)}/answer", {"answer": answer}, id, has="state")
+
+    def withdraw_question(self, question: str, *, id: str | None = None) -> None:
+        """Withdraws one of this agent's questions."""
+        self._post(f"/questions/{_quote(question)}/withdraw", {}, id, has="state")
+
+
+# _sync/memory.py: Reads and writes named values in namespaces.
+
+class MemoryReader:
+    """Reads named values in namespaces. Get it from `Swarm.memory`."""
+
+    def __init__(self, swarm: Swarm) -> None:
+        self._swarm = swarm
+
+    def retrieve(self, namespace: str, key: str, default: JSON = None) -> JSON:
+        """Returns a value, or `default` if it is absent."""
+        entry = self._swarm._find(f"/memory/{_quote(namespace)}/{_quote(key)}", "unknown_key", has="value")
+        return default if entry is None else entry["value"]
+
+    def list(self, namespace: str, pattern: str = "*") -> Generator[tuple[str, JSON], None, None]:
+        """Yields the keys that match `pattern`, with their values."""
+        for entry in self._swarm._pages(f"/memory/{_quote(namespace)}", "entries", {"pattern": pattern}):
+            yield entry["key"], entry["value"]
+
+    def statistics(self) -> builtins.list[NamespaceStatistics]:
+        """Returns the namespaces with their sizes."""
+        response = self._swarm._call("GET", "/memory", has="namespaces")
+        return list(response["namespaces"])
+
+
+class Memory(MemoryReader):
+    """Reads and writes named values in namespaces as an agent. Get it from `Member.memory`."""
+
+    def __init__(self, swarm: Swarm, agent: str) -> None:
+        super().__init__(swarm)
+        self.agent = agent
+
+    def store(
+        self, namespace: str, key: str, value: JSON, *, persistent: bool = True, id: str | None = None
+    ) -> None:
+        """Stores a value."""
+        self._swarm._call(
+            "PUT", f"/memory/{_quote(namespace)}/{_quote(key)}", {"value": value, "agent_id": self.agent},
+            query={"persistent": _query_flag(bool(persistent))}, key=_idempotency_key(id), has="namespace")
+
+    def delete(self, namespace: str, key: str, *, id: str | None = None) -> bool:
+        """Deletes a value. Returns False if it was absent. After a lost response, an absent value counts as deleted."""
+        try:
+            self._swarm._call(
+                "DELETE", f"/memory/{_quote(namespace)}/{_quote(key)}", query={"agent_id": self.agent},
+                key=_idempotency_key(id), has="deleted")
+        except HubError as error:
+            if error.code == "unknown_key":
+                return error._was_retried
+            raise
+        return True
+
+    def clear(self, namespace: str) -> int:
+        """Deletes all values in a namespace, and returns their number.
+
+        After a lost response, the namespace is cleared again, and the result counts only the values added in between.
+        """
+        response = self._swarm._call(
+            "DELETE", f"/memory/{_quote(namespace)}", query={"agent_id": self.agent}, has="deleted")
+        return int(response["deleted"])
+
+
+# _sync/presence.py: An agent's registration, heartbeats and notifications.
+
+class _Presence(_Agent):
+    """A member's calls for registration, heartbeats and notifications."""
+
+    def register(
+        self, *, capabilities: list[str] | None = None, weight: int | None = None, capacity: int | None = None,
+        heartbeat_interval_ms: int | None = None, public_key: str | None = None,
+        metadata: dict[str, JSON] | None = None,
+    ) -> int:
+        """Registers this agent, and returns its new incarnation number. Omitted fields keep their previous values."""
+        profile = _without_none(
+            capabilities=capabilities, weight=weight, capacity=capacity, heartbeat_interval_ms=heartbeat_interval_ms,
+            public_key=public_key, metadata=metadata)
+        agent = self.swarm._call("PUT", self._agent_path, profile, key=_idempotency_key(), has="incarnation")
+        return int(agent["incarnation"])
+
+    def unregister(self) -> None:
+        """Leaves the swarm."""
+        self.swarm._call("DELETE", self._agent_path, key=_idempotency_key(), has="unregistered")
+
+    def heartbeat(
+        self, *, busy_for_ms: int | None = None, progress: JSON = None, status: JSON = None,
+    ) -> AgentStatus:
+        """Sends a heartbeat, and returns the agent's health. Every other request also counts as a heartbeat.
+
+        `busy_for_ms` pauses failure detection during a long call. `progress` is any value that changes with the work.
+        """
+        return self._heartbeat(_without_none(busy_for_ms=busy_for_ms, progress=progress, status=status))
+
+    @contextlib.contextmanager
+    def alive(
+        self, *, capabilities: list[str] | None = None, weight: int | None = None, capacity: int | None = None,
+        heartbeat_interval_ms: int | None = None, public_key: str | None = None,
+        metadata: dict[str, JSON] | None = None,
+    ) -> Iterator[int]:
+        """Registers this agent, and sends heartbeats in the background until the block ends.
+
+        It takes the arguments of `register`, and yields the incarnation number. The agent stays registered after the
+        block. If it is removed from the swarm during the block, or a backup is restored, the client logs a warning. The
+        agent then gets no tasks until it registers again.
+        """
+        incarnation = self.register(
+            capabilities=capabilities, weight=weight, capacity=capacity, heartbeat_interval_ms=heartbeat_interval_ms,
+            public_key=public_key, metadata=metadata)
+        interval = 5.0
+
+        def beat() -> float | None:
+            nonlocal interval
+            try:
+                health = self._heartbeat({}, **_renewal_limits(interval, self.swarm.hub.timeout))
+                interval = float(health["heartbeat_interval_ms"]) / 3000
+            except HubError as error:
+                if error.code == "unknown_agent":
+                    _log.warning("%s is no longer registered, so its heartbeats have stopped", self.agent)
+                    return None
+                return min(5.0, interval)
+            except Unreachable:
+                return min(1.0, interval)
+            return interval
+
+        # The first heartbeat is sent at once, because its response contains the interval.
+        with self.swarm.hub._runtime.repeating(f"moaiflow-{self.agent}", 0.0, beat):
+            yield incarnation
+
+    def catch_up(self, *, ack: str | None = None, max_bytes: int | None = None) -> CatchUp:
+        """Returns this agent's unacknowledged notifications, the most urgent first.
+
+        The result has the `items`, whether there are `more`, and a `cursor`. Pass the cursor as `ack` once you have
+        processed the items. Until then, they are returned again, even after a restart.
+        """
+        body = _without_none(ack=ack, max_bytes=max_bytes)
+        return self.swarm._call("POST", f"{self._agent_path}/catch-up", body, key=_idempotency_key(), has="items")
+
+    def notice(self) -> Notice:
+        """Returns the numbers of `messages`, `votes` and `tasks` that are waiting for this agent."""
+        return self.swarm._call("GET", f"{self._agent_path}/notice", has="messages")
+
+    def wait(
+        self, *, since: str | None = None, key: str | None = None, wait_ms: int = 60_000, events: bool = False
+    ) -> Concerns:
+        """Waits for a notification for this agent, or for a change to a key that starts with `key`.
+
+        `kinds` in the result says what happened, and is empty after a timeout. Pass the result's `cursor` as `since` to
+        get only newer notifications. With `events`, the result also lists the events, as `catch_up` does.
+        """
+        query = {"since": since, "key": key, "include": "events" if events else None}
+        return self.swarm._poll(f"{self._agent_path}/concerns", wait_ms, "kinds", bool, query)
+
+    def session(self, since: str | None = None) -> Generator[_Event, None, None]:
+        """Opens this agent's session, and yields the name, id and data of each event.
+
+        `agent` reports that an agent registered, left, failed or recovered, and `health` reports its health. `message`
+        is a message, which stays in the mailbox. `lease` reports a lost task. `vote_wanted` is a proposal that needs
+        this agent's vote, and `decision` is its outcome. `progress` only marks the start of the session.
+
+        To resume after an event that has an id, pass that id as `since`.
+        """
+        return self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=True, since=since)
+
+    def _heartbeat(self, body: dict[str, JSON], **limits: float) -> AgentStatus:
+        return self.swarm._call(
+            "POST", f"{self._agent_path}/heartbeat", body, key=_idempotency_key(), has="heartbeat_interval_ms",
+            **limits)
+
+
+# _sync/replicas.py: Offline replicas and full syncs.
+
+class _Replicas(_Agent):
+    """A member's calls for offline replicas and full syncs."""
+
+    def reserve(
+        self, replica: str, key: str, amount: int = 0, up: int = 0, *, id: str | None = None
+    ) -> dict[str, JSON]:
+        """Reserves part of a bounded counter's range for offline use, and returns the replica's total reservation."""
+        fields = {"replica": replica, "amount": amount, "up": up}
+        response = self._post(f"/state/{_quote(key)}/rights", fields, id, has="reserved")
+        return dict(response["reserved"])
+
+    def send_deltas(self, replica: str, deltas: list[dict[str, JSON]]) -> dict[str, JSON]:
+        """Uploads the writes of one of this agent's offline replicas. A delta that is sent twice is applied once.
+
+        `replica` is a random id of 16 hexadecimal digits. Each delta is applied atomically:
+
+            {"n": 1, "previous_hash": "0" * 16, "timestamp": "2026-01-01T00:00:00.000Z",
+             "ops": [{"state_key": "seen", "ops": [{"op": "add", "element": "x"}]}]}
+
+        In the next request, `n` is the response's `accepted_to` plus 1, and `previous_hash` is its `hash`.
+        """
+        return self._post(f"/replicas/{_quote(replica)}/deltas", {"deltas": deltas}, has="accepted_to")
+
+    def announce(self, replica: str, n: int) -> None:
+        """Reports that this agent has seen a replica's writes up to delta `n`, which the hub may not have."""
+        self._post(f"/replicas/{_quote(replica)}/announce", {"n": n}, has="announced")
+
+    def resolve_delta(self, replica: str, n: int) -> None:
+        """Removes a delta from the replica's list of rejected deltas."""
+        self._post(f"/replicas/{_quote(replica)}/resolve", {"n": n}, has="resolved")
+
+    def close_replica(self, replica: str) -> None:
+        """Closes one of this agent's offline replicas, and frees its reservations."""
+        self.swarm._call(
+            "DELETE", f"/replicas/{_quote(replica)}", query={"agent_id": self.agent}, key=_idempotency_key(),
+            has="closed")
+
+    def answer(self, handler: Callable[[str], Answer | None]) -> None:
+        """Opens this agent's session, and answers each full sync with the result of `handler(key)`.
+
+        Prefer `State.copy`, which tracks its own base, applies each sync's result and is listening once it is
+        open. With this low-level call, you must read the key again to get the result and your next base.
+
+        It returns when the swarm is deleted, the token is revoked, or the agent opens another session. If the hub
+        rejects an answer, the client logs a warning and continues.
+        """
+        handler = _Executor.adapt(handler)
+        events = self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=False)
+        with contextlib.closing(events):
+            for name, _, request in events:
+                if name != "state_request":
+                    continue
+                try:
+                    # The handler's own requests may fail too.
+                    answer = handler(request["state_key"]) or Answer()
+                    self._post(f"/sync/{request['request_id']}/responses", _answer_fields(answer), has=None)
+                except (HubError, Unreachable) as error:
+                    if not isinstance(error, HubError) or error.code != "unknown_request":
+                        _log.warning("%s's answer for %s was not accepted: %s", self.agent, request["state_key"], error)
+
+
+def _answer_fields(answer: Answer) -> dict[str, JSON]:
+    fields = _without_none(base=answer.base, ops=_stored_value(answer.ops))
+    if answer.ops is not None:
+        # Operations without a base count from the key's creation.
+        fields.setdefault("base", 0)
+    elif answer.has_value:
+        fields["value"] = _stored_value(answer.value)
+    return fields
+
+
+# _edit_outcomes.py: The handle with which a program follows one edit of a synchronized copy.
+
+class _EditOwner(Protocol):
+    def _wait_for_edit(self, edit: _PendingEdit | None, timeout: float | None) -> Any: ...
+
+
+class EditOutcome:
+    """Tells whether the hub has accepted one edit. Get it from `Draft.outcome`."""
+
+    __slots__ = ("_copy", "_edit")
+
+    def __init__(self, copy: _EditOwner, edit: _PendingEdit | None) -> None:
+        self._copy = copy
+        # None if the draft changed nothing.
+        self._edit = edit
+
+    def __repr__(self) -> str:
+        return f"<EditOutcome {self.status}>"
+
+    @property
+    def status(self) -> Literal["pending", "accepted", "rejected"]:
+        """A draft that changed nothing counts as accepted."""
+        if self._edit is not None and not self._edit.is_decided:
+            return "pending"
+        return "accepted" if self.rejection is None else "rejected"
+
+    @property
+    def rejection(self) -> EditRejected | None:
+        return None if self._edit is None else self._edit.rejection
+
+    def wait(self, timeout: float | None = None) -> Any:
+        """Waits until the hub has accepted the edit. With asyncio, await the result.
+
+        Raises:
+            EditRejected: The hub has rejected the edit. The next `flush` or `close` also raises it.
+            TimeoutError: The edit is still pending after `timeout` seconds. The copy keeps it and retries.
+            Unreachable: There is no `timeout`, and there was no progress for the client's `patience`.
+        """
+        return self._copy._wait_for_edit(self._edit, timeout)
+
+
+# _thawed.py: The editable lists and dicts of a draft. Each is a shallow copy that thaws a child when code first reaches
+# it. Code that bypasses their methods, as `heapq` does, can get a child that is still frozen. Changing that child
+# raises TypeError, so the change is neither lost nor visible in the copy's value.
+
+_FROZEN_TYPES = (_FrozenDict, _FrozenList)
+
+
+def _thaw(value: JSON) -> JSON:
+    if type(value) not in _FROZEN_TYPES:
+        return value
+    thawed: JSON = _ThawedDict(value) if type(value) is _FrozenDict else _ThawedList(value)
+    thawed._origin = value
+    return thawed
+
+
+class _ThawedDict(dict[str, JSON]):
+    # The frozen container that this one was copied from.
+    __slots__ = ("_origin",)
+
+    def __getitem__(self, name: str) -> JSON:
+        item = dict.__getitem__(self, name)
+        if type(item) in _FROZEN_TYPES:
+            item = _thaw(item)
+            self[name] = item
+        return item
+
+    def __iter__(self) -> Iterator[str]:
+        # With this override, `dict(x)`, `{**x}`, `x.copy()` and `x | y` get each item through `__getitem__`.
+        return dict.__iter__(self)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self),)
+
+    def get(self, name: str, default: JSON = None, /) -> JSON:
+        return self[name] if name in self else default  # noqa: SIM401, because this is `get`
+
+    def setdefault(self, name: str, default: JSON = None, /) -> JSON:
+        dict.setdefault(self, name, default)
+        return self[name]
+
+    def pop(self, name: str, /, *default: JSON) -> JSON:
+        self.get(name)
+        return dict.pop(self, name, *default)
+
+    def popitem(self) -> tuple[str, JSON]:
+        name, item = dict.popitem(self)
+        return name, _thaw(item)
+
+    def items(self) -> Any:
+        self._thaw_all()
+        return dict.items(self)
+
+    def values(self) -> Any:
+        self._thaw_all()
+        return dict.values(self)
+
+    def _thaw_all(self) -> None:
+        for name, item in dict.items(self):
+            if type(item) in _FROZEN_TYPES:
+                self[name] = _thaw(item)
+
+
+class _ThawedList(list[JSON]):
+    __slots__ = ("_origin",)
+
+    def __getitem__(self, index: Any) -> JSON:
+        if isinstance(index, slice):
+            return [self[each] for each in range(*index.indices(len(self)))]
+        item = list.__getitem__(self, index)
+        if type(item) in _FROZEN_TYPES:
+            item = _thaw(item)
+            self[index] = item
+        return item
+
+    def __iter__(self) -> Iterator[JSON]:
+        for index, item in enumerate(list.__iter__(self)):
+            yield self[index] if type(item) in _FROZEN_TYPES else item
+
+    def __reversed__(self) -> Iterator[JSON]:
+        for index in range(len(self) - 1, -1, -1):
+            if index >= len(self):
+                return
+            yield self[index]
+
+    def __add__(self, other: list[Any]) -> list[JSON]:
+        return self.copy() + other
+
+    def __radd__(self, _other: list[Any]) -> Any:
+        # The other list does the work, because `other += self` must change it in place.
+        self.copy()
+        return NotImplemented
+
+    def __mul__(self, count: Any) -> Any:
+        return self.copy() * count
+
+    def __rmul__(self, count: Any) -> Any:
+        return self.copy() * count
+
+    def __imul__(self, count: Any) -> _ThawedList:  # noqa: PYI034, because Python 3.10 has no Self
+        self[:] = self.copy() * count
+        return self
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return list, (self.copy(),)
+
+    def copy(self) -> list[JSON]:
+        return list(self)
+
+    def pop(self, index: Any = -1, /) -> JSON:
+        return _thaw(list.pop(self, index))
+
+
+class _ClosedDict(dict[str, JSON]):
+    """The class that a thawed dict gets when its draft has ended."""
+
+    __slots__ = ("_origin",)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self),)
+
+
+class _ClosedList(list[JSON]):
+    __slots__ = ("_origin",)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return list, (list(self),)
+
+
+_disable_mutation(_ClosedDict)
+_disable_mutation(_ClosedList)
+
+
+def _close_thawed(container: JSON) -> None:
+    """Makes a later change raise TypeError, because it would no longer reach the copy."""
+    container.__class__ = _ClosedDict if isinstance(container, dict) else _ClosedList
+
+
+# _drafts.py: The draft of an edit, and the conversion of its value to a frozen value.
+
+_Value = TypeVar("_Value")
+
+_FINAL_TYPES = (str, bool, type(None), _FrozenDict, _FrozenList)
+
+
+class Draft(Generic[_Value]):
+    """The editable value within `with copy.edit() as draft`. It becomes read-only when the block ends."""
+
+    __slots__ = ("_is_open", "_outcome", "_value")
+
+    def __init__(self, value: _Value) -> None:
+        self._value = value
+        self._is_open = True
+        self._outcome: EditOutcome | None = None
+
+    @property
+    def value(self) -> _Value:
+        if self._is_open:
+            self._value = _thaw(self._value)
+        return self._value
+
+    @value.setter
+    def value(self, value: _Value) -> None:
+        if not self._is_open:
+            raise AttributeError(_READ_ONLY)
+        self._value = value
+
+    @property
+    def outcome(self) -> EditOutcome:
+        """Tells whether the hub has accepted this edit. It exists once the block has ended without an exception."""
+        if self._outcome is None:
+            raise RuntimeError("the draft has no outcome until its 'with' block has ended without an exception")
+        return self._outcome
+
+    def _edited(self) -> JSON:
+        return self._value
+
+    def _has_numeric_strings(self) -> bool:
+        """Whether the edited value had decimals or durations before `_edited` converted it."""
+        return False
+
+    def _close(self, frozen: _Value) -> None:
+        self._value = frozen
+        self._is_open = False
+
+
+class _Sealer:
+    """Freezes an edited value as the hub would store it.
+
+    The result shares its unchanged parts with the value that the draft began with, and shares no editable object.
+    """
+
+    def __init__(self) -> None:
+        self._thawed: list[JSON] = []
+        self._encoder = _StateEncoder()
+
+    @property
+    def has_numeric_strings(self) -> bool:
+        return self._encoder.has_numeric_strings
+
+    def seal(self, value: object) -> JSON:
+        """Raises TypeError or ValueError if the value is not JSON."""
+        try:
+            return self._seal(value)
+        except RecursionError:
+            raise ValueError("cannot send a value that is circular or nested too deeply as JSON") from None
+
+    def close_containers(self) -> None:
+        """Makes the draft's containers read-only, except those that the edit removed from the value."""
+        for container in self._thawed:
+            _close_thawed(container)
+
+    def _seal(self, value: JSON) -> JSON:
+        kind = type(value)
+        if kind in _FINAL_TYPES:
+            return value
+        if kind is int:
+            return _int64(value)
+        if kind is float and math.isfinite(value):
+            # Adding zero turns -0.0 into 0.0.
+            return value + 0.0
+        if kind is _ThawedDict or kind is _ThawedList:
+            self._thawed.append(value)
+        if kind is _ThawedDict or kind is dict:
+            return self._seal_fields(value, getattr(value, "_origin", None))
+        if kind is _ThawedList or kind is list:
+            return self._seal_items(value, getattr(value, "_origin", None))
+        return self._seal_converted(value)
+
+    def _seal_converted(self, value: object) -> JSON:
+        return self._seal(json.loads(_encode_json(self._encoder.encode(value))))
+
+    def _seal_fields(self, edited: dict[str, JSON], origin: dict[str, JSON] | None) -> JSON:
+        old = origin or {}
+        fields = _FrozenDict(old)
+        is_changed = origin is None
+        has_new_field = False
+        for name in _changed_names(old, edited):
+            if type(name) is not str:
+                return self._seal_converted(edited)
+            item = dict.get(edited, name, _ABSENT)
+            if item is _ABSENT:
+                dict.__delitem__(fields, name)
+            else:
+                item = self._seal(item)
+                dict.__setitem__(fields, name, item)
+            is_changed = is_changed or item is not old.get(name, _ABSENT)
+            has_new_field = has_new_field or name not in old
+        if has_new_field:
+            _sort_fields(fields)
+        return fields if is_changed else origin
+
+    def _seal_items(self, edited: list[JSON], origin: list[JSON] | None) -> JSON:
+        old = origin or []
+        items = list.copy(edited)
+        # The items of an equal end are sealed already, although an insertion or removal has moved them.
+        end = len(items) - next(_distinct_indexes(reversed(items), reversed(old)), min(len(items), len(old)))
+        for index in [*_distinct_indexes(items[:end], old), *range(len(old), end)]:
+            items[index] = self._seal(items[index])
+        if origin is not None and len(items) == len(old) and all(map(operator.is_, items, old)):
+            return origin
+        return _FrozenList(items)
+
+
+# _model_parts.py: A snapshot of a model instance, which links each of its objects to that object's JSON.
+
+class _Shape(enum.Enum):
+    SCALAR = enum.auto()
+    # A model or a dataclass, whose stored form can have fields that it does not know.
+    MODEL = enum.auto()
+    DICT = enum.auto()
+    LIST = enum.auto()
+    SET = enum.auto()
+
+
+class _Part:
+    """One value in an instance. Where a custom serializer hides the objects, `instance` is None."""
+
+    __slots__ = (
+        "_defaults", "children", "content", "dumped", "fields", "instance", "item_key", "place", "shape", "stored")
+
+    def __init__(self, instance: Any, dumped: JSON, item_key: str = "id") -> None:
+        while getattr(instance, "__pydantic_root_model__", False):
+            instance = instance.root
+        if hasattr(instance, "get_secret_value") and dumped != instance.get_secret_value():
+            raise TypeError(f"a copy would store a {type(instance).__name__} as asterisks; use a str")
+        self.instance = instance
+        self.dumped = dumped
+        self.item_key = item_key
+        # By their names or indexes in `dumped`.
+        self.children: dict[Any, _Part] = {}
+        self.fields: dict[str, _ModelField] = {}
+        self._defaults: Container[str] = ()
+        # The part of the stored value that this was read from, and its name or index there.
+        self.stored = _ABSENT
+        self.place: Any = None
+        # It is equal for equal values, whatever the order of a set or the spelling of a number.
+        self.content: Hashable
+        self.shape: _Shape
+        if isinstance(dumped, dict):
+            self._add_fields()
+            self.content = frozenset((name, child.content) for name, child in self.children.items())
+        elif isinstance(dumped, list):
+            self._add_items()
+            contents = tuple(child.content for child in self.children.values())
+            self.content = ("set", frozenset(contents)) if self.shape is _Shape.SET else ("list", contents)
+        else:
+            self.shape = _Shape.SCALAR
+            self.content = (isinstance(dumped, bool), dumped)
+
+    @property
+    def is_container(self) -> bool:
+        """Whether the identity of its instance shows where the program has moved it."""
+        return self.shape is _Shape.MODEL or isinstance(self.instance, (dict, list, set))
+
+    def stored_name(self, name: str, stored: Mapping[str, JSON]) -> str:
+        """The name under which the model reads a child from `stored`."""
+        names = self.fields[name].stored_names if name in self.fields else (name,)
+        return next((each for each in (*names, *self.written_names(name)) if each in stored), names[0])
+
+    def written_names(self, name: str) -> tuple[str, ...]:
+        """The names under which a write of the whole model stores a child."""
+        return self.fields[name].written_names if name in self.fields else ()
+
+    def has_default(self, name: str) -> bool:
+        return name in self._defaults
+
+    def descendants(self) -> Iterator[_Part]:
+        yield self
+        for child in self.children.values():
+            yield from child.descendants()
+
+    def _add_fields(self) -> None:
+        model: Any = type(self.instance)
+        fields = _model_fields(model)
+        self.shape = _Shape.DICT if fields is None else _Shape.MODEL
+        self.fields = {each.dumped_name: each for each in fields or ()}
+        for each in (each for each in self.fields.values() if each.has_alias_path):
+            raise TypeError(
+                f"a copy cannot write {model.__name__}.{each.attribute}, because it has an AliasPath; "
+                "use a nested model")
+        self._defaults = {name for name, each in self.fields.items() if each.has_default(self.instance)}
+        objects = {name: getattr(self.instance, each.attribute, None) for name, each in self.fields.items()}
+        if isinstance(self.instance, Mapping) and len(self.instance) == len(self.dumped):
+            objects = dict(zip(self.dumped, self.instance.values(), strict=True))
+        for name, item in self.dumped.items():
+            item_key = self.fields[name].item_key if name in self.fields else self.item_key
+            self.children[name] = _Part(objects.get(name), item, item_key)
+
+    def _add_items(self) -> None:
+        self.shape = _Shape.SET if isinstance(self.instance, (set, frozenset)) else _Shape.LIST
+        is_sequence = self.shape is _Shape.SET or isinstance(self.instance, (list, tuple, collections.deque))
+        objects = self.instance if is_sequence and len(self.instance) == len(self.dumped) else [None] * len(self.dumped)
+        items = [_Part(each, item, self.item_key) for each, item in zip(objects, self.dumped, strict=True)]
+        if self.shape is _Shape.SET:
+            items.sort(key=lambda item: json.dumps(item.dumped, sort_keys=True))
+        self.children = dict(enumerate(items))
+
+
+# _dataclass_loading.py: Builds dataclasses from JSON and checks their types, with only the standard library.
+
+# Takes a value and its path, and raises ValueError if the value does not fit.
+_Loader = Callable[[JSON, str], Any]
+
+_TEXT_PARSERS: dict[object, Callable[[str], object]] = {
+    # Python 3.10 does not read the suffix Z.
+    datetime.datetime: lambda text: datetime.datetime.fromisoformat(text.replace("Z", "+00:00")),
+    datetime.time: lambda text: datetime.time.fromisoformat(text.replace("Z", "+00:00")),
+    datetime.date: datetime.date.fromisoformat,
+    datetime.timedelta: _parse_duration,
+    decimal.Decimal: _parse_decimal,
+    uuid.UUID: uuid.UUID,
+}
+
+
+class _DataclassLoaders:
+    def __init__(self) -> None:
+        # A dataclass can contain itself.
+        self._classes: dict[type, _Loader] = {}
+
+    def loader(self, hint: Any) -> _Loader:
+        """Raises TypeError if the type is not supported."""
+        kind = typing.get_origin(hint) or hint
+        arguments = get_args(hint)
+        if hint is Any or hint is object:
+            return lambda value, _: deepcopy(value)
+        if isinstance(hint, typing.NewType):
+            return self.loader(hint.__supertype__)
+        if kind is typing.Union or kind is UnionType:
+            return _union_loader([self.loader(argument) for argument in arguments])
+        if kind is Literal or isinstance(hint, enum.EnumMeta):
+            return _choice_loader(arguments or list(hint))
+        if hint in (str, int, float, bool, type(None)) or hint in _TEXT_PARSERS:
+            return lambda value, path: _load_scalar(hint, value, path)
+        if kind is tuple and arguments and arguments[-1] is not Ellipsis:
+            return _tuple_loader([self.loader(argument) for argument in arguments])
+        if kind in (list, tuple, set, frozenset, Sequence):
+            return _items_loader(list if kind is Sequence else kind, self.loader(arguments[0] if arguments else Any))
+        if kind in (dict, Mapping):
+            names, values = arguments or (str, Any)
+            return _dict_loader(self.loader(names), self.loader(values))
+        if isinstance(hint, type) and dataclasses.is_dataclass(hint):
+            return self._classes.get(hint) or self._class_loader(hint)
+        raise TypeError(f"a dataclass in a copy cannot have a field of type {hint!r}; use a pydantic model")
+
+    def _class_loader(self, model: type[Any]) -> _Loader:
+        loaders: dict[str, _Loader] = {}
+        fields = dataclasses.fields(model)
+
+        def load(value: JSON, path: str) -> Any:
+            if not isinstance(value, dict):
+                raise _misfit(value, path, "an object")
+            for each in fields:
+                is_required = each.default is dataclasses.MISSING and each.default_factory is dataclasses.MISSING
+                if each.init and is_required and each.name not in value:
+                    raise ValueError(f"{path}/{each.name}: the field is required")
+            found = {name: each(value[name], f"{path}/{name}") for name, each in loaders.items() if name in value}
+            late = {each.name: found.pop(each.name) for each in fields if not each.init and each.name in found}
+            instance = model(**found)
+            for name, item in late.items():
+                object.__setattr__(instance, name, item)
+            return instance
+
+        self._classes[model] = load
+        try:
+            hints = typing.get_type_hints(model)
+        except NameError as error:
+            raise TypeError(f"the types of {model.__name__} must be defined at module level: {error}") from error
+        loaders.update({each.name: self.loader(hints[each.name]) for each in fields})
+        return load
+
+
+def _load_scalar(kind: type, value: JSON, path: str) -> object:
+    if type(value) is kind:
+        return value
+    if (kind is float and type(value) is int) or (kind is int and type(value) is float and value.is_integer()):
+        return kind(value)
+    if kind is decimal.Decimal and type(value) in (int, float):
+        return decimal.Decimal(str(value))
+    if kind in _TEXT_PARSERS and isinstance(value, str):
+        with contextlib.suppress(ValueError):
+            return _TEXT_PARSERS[kind](value)
+    raise _misfit(value, path, "None" if kind is type(None) else kind.__name__)
+
+
+def _choice_loader(choices: Sequence[Any]) -> _Loader:
+    stored = [choice.value if isinstance(choice, enum.Enum) else choice for choice in choices]
+
+    def load(value: JSON, path: str) -> Any:
+        for choice, each in zip(choices, stored, strict=True):
+            if _is_same(each, value):
+                return choice
+        raise _misfit(value, path, f"one of {stored!r}")
+
+    return load
+
+
+def _union_loader(loaders: list[_Loader]) -> _Loader:
+    def load(value: JSON, path: str) -> Any:
+        fitting = []
+        problems = []
+        for each in loaders:
+            try:
+                fitting.append(each(value, path))
+            except ValueError as error:
+                problems.append(str(error))
+        if not fitting:
+            raise ValueError(", or ".join(problems))
+        return max(fitting, key=lambda loaded: _closeness(loaded, value))
+
+    return load
+
+
+def _closeness(loaded: Any, value: JSON) -> int:
+    """Prefers the dataclass that knows the most fields, and a value that needs no conversion."""
+    if dataclasses.is_dataclass(loaded):
+        return sum(each.name in value for each in dataclasses.fields(loaded))
+    return type(loaded) is type(value)
+
+
+def _items_loader(kind: Callable[[Any], object], item: _Loader) -> _Loader:
+    def load(value: JSON, path: str) -> object:
+        if not isinstance(value, list):
+            raise _misfit(value, path, "a list")
+        return kind(item(each, f"{path}/{index}") for index, each in enumerate(value))
+
+    return load
+
+
+def _tuple_loader(items: list[_Loader]) -> _Loader:
+    def load(value: JSON, path: str) -> object:
+        if not isinstance(value, list) or len(value) != len(items):
+            raise _misfit(value, path, f"a list of {len(items)} items")
+        return tuple(item(value[index], f"{path}/{index}") for index, item in enumerate(items))
+
+    return load
+
+
+def _dict_loader(name_loader: _Loader, item: _Loader) -> _Loader:
+    def load_name(name: str, path: str) -> object:
+        try:
+            return name_loader(name, path)
+        except ValueError:
+            # JSON stores a number as a string when it is a name.
+            with contextlib.suppress(ValueError):
+                return name_loader(json.loads(name), path)
+            raise
+
+    def load(value: JSON, path: str) -> object:
+        if not isinstance(value, dict):
+            raise _misfit(value, path, "an object")
+        paths = {name: f"{path}/{_escape_segment(name)}" for name in value}
+        return {load_name(name, paths[name]): item(each, paths[name]) for name, each in value.items()}
+
+    return load
+
+
+def _misfit(value: JSON, path: str, expected: str) -> ValueError:
+    return ValueError(f"{path or 'the value'}: expected {expected}, but found {value!r:.60}")
+
+
+# _model_sources.py: Finds the part of a stored value that each part of a model instance was read from.
+
+# A field's value that more items share says little about any of them. The limit keeps the pairing linear.
+_MAX_SHARING_ITEMS = 16
+
+
+def _bind_stored(part: _Part, stored: JSON) -> None:
+    """Sets `stored` and `place` in the part and its descendants. A part that came from a default gets neither."""
+    part.stored = stored
+    if isinstance(part.dumped, dict) and isinstance(stored, dict):
+        places: dict[JSON, JSON] = _stored_names(part, stored)
+    elif isinstance(part.dumped, list) and isinstance(stored, list):
+        places = _stored_indexes(part, stored)
+    else:
+        return
+    for name, place in places.items():
+        part.children[name].place = place
+        _bind_stored(part.children[name], stored[place])
+
+
+def _stored_names(part: _Part, stored: dict[str, JSON]) -> dict[str, str]:
+    is_converted = isinstance(part.instance, dict) and any(type(name) is not str for name in part.instance)
+    if is_converted and len(stored) == len(part.children) and stored.keys() != part.children.keys():
+        # A name such as a datetime has several spellings, but a dict keeps its order.
+        return dict(zip(part.children, stored, strict=True))
+    names = {name: part.stored_name(name, stored) for name in part.children}
+    return {name: place for name, place in names.items() if place in stored}
+
+
+def _stored_indexes(part: _Part, stored: list[JSON]) -> dict[int, int]:
+    """A set has no order, and a validator can sort or filter a list."""
+    items = list(part.children.values())
+    is_ordered = part.shape is _Shape.LIST and len(items) == len(stored)
+    if _agrees_with_stored(part, stored):
+        return {index: index for index in part.children}
+    kinds = {type(item.instance) for item in items} & _TEXT_PARSERS.keys()
+    pairs = _pair_by_traits(list(map(_loaded_traits, items)), [_stored_traits(item, kinds) for item in stored])
+    # Items without a rare trait are paired in order.
+    loaded_rest = [index for index in part.children if index not in pairs]
+    stored_rest = sorted(set(range(len(stored))) - set(pairs.values()))
+    if len(loaded_rest) == len(stored_rest) and (is_ordered or len(loaded_rest) == 1):
+        pairs.update(zip(loaded_rest, stored_rest, strict=True))
+    return pairs
+
+
+def _agrees_with_stored(item: _Part, stored: JSON) -> bool:
+    if isinstance(item.dumped, dict) and isinstance(stored, dict):
+        names = _stored_names(item, stored)
+        return all(
+            _agrees_with_stored(child, stored[names[name]]) if name in names else item.has_default(name)
+            for name, child in item.children.items())
+    if isinstance(item.dumped, list) and isinstance(stored, list):
+        return len(item.children) == len(stored) and all(map(_agrees_with_stored, item.children.values(), stored))
+    kinds = {type(item.instance)} & _TEXT_PARSERS.keys()
+    return bool(item.dumped == stored or (kinds and item.instance in _stored_traits(stored, kinds)))
+
+
+def _loaded_traits(item: _Part) -> set[Hashable]:
+    if isinstance(item.dumped, dict):
+        names = (name for name in item.children if not item.has_default(name))
+        return {
+            (place, item.children[name].content) for name in names
+            for place in (item.stored_name(name, {}), *item.written_names(name))}
+    return {item.instance if type(item.instance) in _TEXT_PARSERS else item.content}
+
+
+def _stored_traits(stored: JSON, kinds: set[type]) -> set[Hashable]:
+    traits = _loaded_traits(_Part(None, stored))
+    for kind in kinds if isinstance(stored, str) else ():
+        with contextlib.suppress(ValueError):
+            traits.add(_TEXT_PARSERS[kind](stored))
+    return traits
+
+
+def _pair_by_traits(firsts: Sequence[set[Hashable]], seconds: Sequence[set[Hashable]]) -> dict[int, int]:
+    """Pairs the indexes of items that share a trait. Those that share the most go first, and then the nearest."""
+    owners = collections.defaultdict(list)
+    for index, traits in enumerate(seconds):
+        for trait in traits:
+            owners[trait].append(index)
+    candidates = {
+        (first, second) for first, traits in enumerate(firsts) for trait in traits
+        if len(owners[trait]) <= _MAX_SHARING_ITEMS for second in owners[trait]}
+    pairs: dict[int, int] = {}
+    taken: set[int] = set()
+    ranked = ((-len(firsts[one] & seconds[other]), abs(one - other), one, other) for one, other in candidates)
+    for *_, first, second in sorted(ranked):
+        if first not in pairs and second not in taken:
+            pairs[first] = second
+            taken.add(second)
+    return pairs
+
+
+# _model_types.py: Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass.
+
+_ModelClass = type[Any]
+_SHOWN_PROBLEMS = 5
+
+
+class _ModelType:
+    """Does not import pydantic. A program that has a model has imported it already."""
+
+    def __init__(self, key: str, model: Any) -> None:
+        self._key = key
+        self.model: _ModelClass = model
+        self._adapter = None
+        self.declares_numeric_strings = False
+        self.has_other_names = False
+        if _is_pydantic_type(model):
+            self._adapter = _adapter_for(model)
+            self.declares_numeric_strings = _can_hold_numeric_strings(model)
+            self._names = _name_reader(model)
+            self.has_other_names = self._names.has_other_names
+            _warn_once_of_lossy_fields(model)
+        elif dataclasses.is_dataclass(model):
+            self._load_dataclass = _DataclassLoaders().loader(model)
+        else:
+            raise TypeError(f"the type of a copy must be a pydantic 2 model or a dataclass, not {model.__name__}")
+
+    def read(self, stored: JSON) -> Any:
+        """Returns a new instance, or raises InvalidDocument."""
+        try:
+            return self.load(stored)
+        except (TypeError, ValueError) as error:
+            message = (
+                f"the value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)}); "
+                "assign a valid one to draft.value in an edit, or correct the key")
+            raise InvalidDocument(message, self._key, stored) from _printable_cause(error)
+
+    def refusal(self, error: Exception, stored: JSON) -> InvalidDocument:
+        message = (
+            f"the edit of {self._key} was discarded, because it is not a valid {self.model.__name__} "
+            f"({_describe_invalid(error)})")
+        return InvalidDocument(message, self._key, stored)
+
+    def invalid_initial(self, error: Exception) -> InvalidDocument:
+        message = f"the initial value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)})"
+        return InvalidDocument(message, self._key, None)
+
+    def load(self, value: JSON) -> Any:
+        if self._adapter is None:
+            return self._load_dataclass(value, "")
+        model: Any = self.model
+        readable = self._names.readable(value)
+        for place, used, ignored in readable.hidden:
+            _warn_of_field(
+                model, place,
+                f"has different values under {used!r} and {ignored!r} in {self._key}, and the copy ignores "
+                f"{ignored!r}; assign the correct value in an edit, and give the field one alias for both")
+        # A strict model accepts a string for a datetime only from JSON.
+        return self._adapter.validate_json(_encode_json(readable.value))
+
+    def dump(self, instance: Any, *, checks_types: bool) -> JSON:
+        """`load` checks the rest, but pydantic's would convert a field of the wrong type instead of refusing it."""
+        if not isinstance(instance, self.model):
+            raise TypeError(f"draft.value is a {type(instance).__name__}")
+        if self._adapter is None:
+            return _dump_dataclass(instance)
+        return self._adapter.dump_python(
+            instance, mode="json", by_alias=True, round_trip=True, warnings="error" if checks_types else False)
+
+
+def _dump_dataclass(value: Any) -> JSON:
+    if isinstance(value, enum.Enum):
+        return _dump_dataclass(value.value)
+    if value is None or isinstance(value, (str, int, float)):
+        return value
+    if isinstance(value, datetime.datetime):
+        return value.isoformat()
+    if isinstance(value, (list, tuple, set, frozenset)):
+        return list(map(_dump_dataclass, value))
+    if isinstance(value, Mapping):
+        names = [name if isinstance(name, str) else json.dumps(name) for name in map(_dump_dataclass, value)]
+        return dict(zip(names, map(_dump_dataclass, value.values()), strict=True))
+    if dataclasses.is_dataclass(type(value)):
+        return {each.name: _dump_dataclass(getattr(value, each.name)) for each in dataclasses.fields(value)}
+    return _to_json(value)
+
+
+def _describe_invalid(error: Exception) -> str:
+    if not isinstance(error, getattr(sys.modules.get("pydantic_core"), "ValidationError", ())):
+        return " ".join(str(error).split())
+    invalid: Any = error
+    problems = [
+        ("".join(f"/{_escape_segment(str(name))}" for name in each["loc"]) or "the value") + f": {each['msg']}"
+        for each in invalid.errors()]
+    rest = len(problems) - _SHOWN_PROBLEMS
+    return "; ".join(problems[:_SHOWN_PROBLEMS]) + (f"; and {rest} more" if rest > 0 else "")
+
+
+# _model_edits.py: The draft of a typed copy. It repeats in the stored value what the program has changed in an
+# instance.
+
+class _TypedDraft(Draft[_Value]):
+    """`_value` stays the stored value, so the copy treats both kinds of draft alike."""
+
+    __slots__ = ("_before", "_checks_types", "_instance", "_type")
+
+    def __init__(self, model: _ModelType, stored: JSON) -> None:
+        super().__init__(stored)
+        self._type = model
+        self._instance: Any = _ABSENT
+        self._before: _Part | None = None
+        self._checks_types = True
+
+    @property
+    def value(self) -> _Value:
+        if self._instance is _ABSENT:
+            self._read()
+        instance: _Value = self._instance
+        return instance
+
+    @value.setter
+    def value(self, value: _Value) -> None:
+        if not self._is_open:
+            raise AttributeError(_READ_ONLY)
+        # An assignment can create the document, or repair it.
+        with contextlib.suppress(InvalidDocument):
+            if self._instance is _ABSENT:
+                self._read()
+        self._instance = value
+
+    def _read(self) -> None:
+        instance = self._type.read(self._value)
+        try:
+            self._before = self._snapshot(instance)
+        except ValueError:
+            # The model itself gives a field a value of another type, in a default or a validator.
+            self._checks_types = False
+            self._before = self._snapshot(instance)
+        self._instance = instance
+
+    def _edited(self) -> JSON:
+        if self._instance is _ABSENT:
+            return self._value
+        try:
+            after = self._snapshot(self._instance)
+            before = self._before or _Part(None, self._value)
+            _bind_stored(before, self._value)
+            rewriter = _Rewriter(before, after, omits_defaults=True)
+            value = _Sealer().seal(rewriter.write(after, before))
+            with contextlib.suppress(TypeError, ValueError):
+                loaded = self._type.load(value)
+                if not rewriter.has_omitted or _model_classes(self._snapshot(loaded)) == _model_classes(after):
+                    _warn_of_changed_fields(self._instance, loaded)
+                    return value
+            # A union can need defaults to select its member, and a repair can need unknown fields to go.
+            value = _Sealer().seal(_Rewriter(before, after, omits_defaults=False).write(after, self._before))
+            _warn_of_changed_fields(self._instance, self._type.load(value))
+            return value
+        except (TypeError, ValueError, RecursionError) as error:
+            raise self._type.refusal(error, self._value) from _printable_cause(error)
+
+    def _has_numeric_strings(self) -> bool:
+        return self._type.declares_numeric_strings or _holds_numeric_strings(self._instance)
+
+    def _snapshot(self, instance: object) -> _Part:
+        return _Part(instance, self._type.dump(instance, checks_types=self._checks_types))
+
+    def _close(self, frozen: _Value) -> None:
+        super()._close(frozen)
+        self._instance = _ABSENT
+        self._before = None
+
+
+def _initial_document(model: _ModelType, initial: object) -> JSON:
+    """Has all fields, so that defaults are a shared starting point. Raises TypeError or InvalidDocument."""
+    if not isinstance(initial, model.model):
+        raise TypeError(f"the initial value must be a {model.model.__name__}, not a {type(initial).__name__}")
+    try:
+        # A default can have another type than its field, so only loading checks the types.
+        part = _Part(initial, model.dump(initial, checks_types=False))
+        value = _Sealer().seal(_Rewriter(_Part(None, None), part, omits_defaults=False).write(part, None))
+        loaded = model.load(value)
+        # With the names of a write of the whole model, later writes and copies change the same fields.
+        with contextlib.suppress(TypeError, ValueError):
+            whole = _Sealer().seal(initial) if model.has_other_names else value
+            if whole is not value and model.load(whole) == loaded:
+                value = whole
+        _warn_of_changed_fields(initial, loaded)
+    except (TypeError, ValueError, RecursionError) as error:
+        raise model.invalid_initial(error) from _printable_cause(error)
+    return value
+
+
+class _Rewriter:
+    """Compares an instance with its earlier snapshot, and changes only the differing parts of the stored value."""
+
+    def __init__(self, before: _Part, after: _Part, *, omits_defaults: bool) -> None:
+        self._omits_defaults = omits_defaults
+        self.has_omitted = False
+        self._origins = {id(part.instance): part for part in before.descendants() if part.is_container}
+        self._kept = {id(part.instance) for part in after.descendants() if part.shape is _Shape.MODEL}
+
+    def write(self, new: _Part, replaced: _Part | None) -> JSON:
+        """`replaced` was in this place before. Returns _ABSENT if that was a default, and is unchanged."""
+        old = self._origin(new, replaced)
+        if old is not None and old.stored is _ABSENT and old is replaced and old.content == new.content:
+            return _ABSENT
+        # A validator can build a container from any JSON value.
+        if old is not None and old.stored is not _ABSENT and not _is_stored_alike(old):
+            if old.content == new.content:
+                return old.stored
+            old = None
+        if new.shape is _Shape.SCALAR:
+            return new.dumped
+        if isinstance(new.dumped, dict):
+            return self._write_fields(new, old)
+        if old is None or old.stored is _ABSENT:
+            return [self.write(item, None) for item in new.children.values()]
+        return self._write_items(new, old)
+
+    def _origin(self, new: _Part, replaced: _Part | None) -> _Part | None:
+        is_in_place = replaced is not None and replaced.instance is new.instance
+        if not is_in_place and new.is_container and id(new.instance) in self._origins:
+            return self._origins[id(new.instance)]
+        # An object that has moved elsewhere takes its unknown fields with it.
+        if replaced is None or (not is_in_place and id(replaced.instance) in self._kept):
+            return None
+        return replaced if _can_replace(new, replaced) else None
+
+    def _write_fields(self, new: _Part, old: _Part | None) -> JSON:
+        olds = old.children if old else {}
+        is_stored = old is not None and old.stored is not _ABSENT
+        stored = old.stored if old and is_stored else {}
+        fields = dict(stored)
+        # Without an instance, the old part is raw JSON, so a name that the model lacks is an unknown field.
+        is_raw = old is not None and old.shape is not new.shape
+        for name in () if is_raw else olds.keys() - new.children.keys():
+            for each in (olds[name].place, *(old.written_names(name) if old else ())):
+                fields.pop(each, None)
+        for name, child in new.children.items():
+            place = new.stored_name(name, stored)
+            before = olds.get(place if is_raw else name)
+            value = self.write(child, before or (_empty_object() if is_raw else None))
+            if value is _ABSENT and is_stored:
+                continue
+            if value is _ABSENT or before is None:
+                if old is not None and self._omits_defaults and new.has_default(name):
+                    self.has_omitted = True
+                    continue
+                value = self.write(child, None) if value is _ABSENT else value
+            place = before.place if before and before.place is not None else place
+            fields[place] = value
+            if value is not stored.get(place, _ABSENT):
+                # A merge can have stored the field under two names, and each name can have readers.
+                fields.update({each: value for each in new.written_names(name) if each in stored})
+        is_same = is_stored and len(fields) == len(stored) and all(
+            stored.get(name, _ABSENT) is value for name, value in fields.items())
+        return stored if is_same else fields
+
+    def _write_items(self, new: _Part, old: _Part) -> JSON:
+        sources = self._item_sources(new, old)
+        changed: dict[int, JSON] = {}
+        items = []
+        for index, item in new.children.items():
+            source = sources.get(index)
+            value = self.write(item, source if source and source.stored is not _ABSENT else None)
+            items.append(value)
+            if source and source.place is not None:
+                changed[source.place] = value
+        if new.shape is _Shape.SET and old.content == new.content:
+            return old.stored
+        if new.shape is _Shape.SET:
+            added = [item for index, item in enumerate(items) if index not in sources or sources[index].place is None]
+            return [changed[place] for place in sorted(changed)] + added
+        if list(map(sources.get, new.children)) != list(old.children.values()):
+            return items
+        # No item has moved, so the stored order stays, even if a validator sorts the list.
+        if old.content == new.content and all(value is old.stored[place] for place, value in changed.items()):
+            return old.stored
+        if len(changed) < len(items):
+            return items
+        return [changed.get(place, item) for place, item in enumerate(old.stored)]
+
+    def _item_sources(self, new: _Part, old: _Part) -> dict[int, _Part]:
+        """Finds the earlier version of each item: the same object, or else the removed item that it was made from."""
+        news = dict(new.children)
+        olds = dict(old.children)
+        sources: dict[int, _Part] = {}
+
+        def pair_equal(identify: Callable[[_Part], Hashable]) -> None:
+            waiting = collections.defaultdict[Hashable, collections.deque[int]](collections.deque)
+            for index, item in olds.items():
+                waiting[identify(item)].append(index)
+            waiting.pop(None, None)
+            for index, item in list(news.items()):
+                if indexes := waiting.get(identify(item)):
+                    sources[index] = olds.pop(indexes.popleft())
+                    del news[index]
+
+        pair_equal(lambda item: id(item.instance) if item.is_container else None)
+        pair_equal(lambda item: item.content)
+        pair_equal(lambda item: _key_of_item(item, new.item_key))
+        unkeyed = [
+            {index: item for index, item in side.items() if _key_of_item(item, new.item_key) is None}
+            for side in (news, olds)]
+        return sources | _similar_items(*unkeyed)
+
+
+def _empty_object() -> _Part:
+    part = _Part(None, {})
+    part.stored = {}
+    return part
+
+
+def _model_classes(root: _Part) -> collections.Counter[type]:
+    return collections.Counter(type(part.instance) for part in root.descendants() if part.shape is _Shape.MODEL)
+
+
+def _is_stored_alike(part: _Part) -> bool:
+    """Whether the part and its stored value are both objects or both lists."""
+    return any(isinstance(part.dumped, kind) and isinstance(part.stored, kind) for kind in (dict, list))
+
+
+def _can_replace(new: _Part, old: _Part) -> bool:
+    """Another member of a union does not take over the unknown fields."""
+    if new.shape is _Shape.MODEL and old.shape is _Shape.MODEL:
+        return isinstance(new.instance, type(old.instance)) or isinstance(old.instance, type(new.instance))
+    if old.instance is not None and _Shape.MODEL in (new.shape, old.shape):
+        return False
+    return all(isinstance(new.dumped, kind) == isinstance(old.dumped, kind) for kind in (dict, list))
+
+
+def _key_of_item(item: _Part, key: str) -> Hashable:
+    if not isinstance(item.dumped, dict):
+        return None
+    children = (child for name, child in item.children.items() if item.stored_name(name, {}) == key)
+    return next((child.content for child in children if child.dumped is not None), None)
+
+
+def _similar_items(news: dict[int, _Part], olds: dict[int, _Part]) -> dict[int, _Part]:
+    """`model_copy` and `replace` make new objects. Such an item keeps at least half of the values that were set."""
+    known = {name for item in news.values() for name in item.children}
+
+    def traits(item: _Part) -> set[Hashable]:
+        names = (name for name in item.children if name in known and not item.has_default(name))
+        return {(name, item.children[name].content) for name in names}
+
+    new_indexes = list(news)
+    old_items = list(olds.values())
+    new_traits = list(map(traits, news.values()))
+    old_traits = list(map(traits, old_items))
+    return {
+        new_indexes[first]: old_items[second] for first, second in _pair_by_traits(new_traits, old_traits).items()
+        if 2 * len(new_traits[first] & old_traits[second]) >= len(old_traits[second])}
+
+
+# _sync/copies.py: A local copy of one key, which stays synchronized in the background.
+
+_DRAFT_TIMEOUT = 30
+
+
+class SynchronizedCopy(Generic[_Value]):
+    """A local copy of one key, which follows its changes and takes part in full syncs. Get it from `State.copy`.
+
+    Each edit counts exactly once, even across disconnects and hub restarts. Any thread can read and edit the copy.
+    After a permanent error, such as a deleted swarm, `value`, `edit` and `flush` raise that error.
+    """
+
+    def __init__(
+        self, client: _StreamingClient, swarm: str, agent: str, key: str, type: _CopyKind | _ModelClass, *,
+        read_only: bool = False,
+    ) -> None:
+        self._model = _ModelType(key, type) if inspect.isclass(type) else None
+        kind = "document" if self._model else cast(_CopyKind, type)
+        if kind not in get_args(_CopyKind):
+            raise ValueError(f"the type must be document, counter, set, map or register, or a model, not {type!r}")
+        if not isinstance(key, str):
+            raise TypeError(f"a key must be a string, not {key!r}")
+        if client._consistency.level == "stale":
+            raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
+        # A request that cannot be encoded would stop the client's other copies.
+        _encode_json([agent, key])
+        self.key = key
+        self.type: _CopyKind = kind
+        self._client = client
+        self._process = os.getpid()
+        self._live = _LiveCopy(agent, key, kind, is_read_only=read_only)
+        self._edits = self._live.state.edits
+        self._is_closing = False
+        self._has_stopped = False
+        # Held for a whole `edit` block, so that each thread starts from the edits of the others.
+        self._draft_lock = threading.RLock()
+        self._registry = _CopyRegistry.of(client)
+        self._lock = self._registry.lock
+        self._link, self._dispatcher = self._registry.add(self, swarm)
+
+    def __enter__(self) -> SynchronizedCopy[_Value]:
+        return self
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        # Rejected and undelivered edits are also logged, so they need not replace the block's error.
+        with contextlib.nullcontext() if error is None else contextlib.suppress(Exception):
+            self.close()
+
+    if not TYPE_CHECKING:
+        # Type checkers would take this method, or a setter, as permission to assign.
+        def __setattr__(self, name, value):
+            if name == "value":
+                raise AttributeError(_READ_ONLY)
+            super().__setattr__(name, value)
+
+    @property
+    def id(self) -> str:
+        """The copy's `copy_id` in the report of a full sync."""
+        return self._live.id
+
+    @property
+    def value(self) -> _Value:
+        """The latest known value with your own edits, without a request. It is read-only, so use `edit`.
+
+        A typed copy returns a new instance each time, and changing that instance has no effect. It raises
+        `InvalidDocument` while the value does not fit the type.
+        """
+        self._check_error()
+        value: _Value = self._model.read(self._edits.value) if self._model else self._edits.value
+        return value
+
+    @property
+    def is_read_only(self) -> bool:
+        return self._live.is_read_only
+
+    @property
+    def lost_edits(self) -> list[dict[str, JSON]]:
+        """The newest 100 edits of this copy that the hub accepted, but that another agent's write has displaced."""
+        self._check_process()
+        with self._lock:
+            return list(self._live.lost)
+
+    @contextlib.contextmanager
+    def edit(self) -> Iterator[Draft[_Value]]:
+        """Lets you change `draft.value` in a plain `with` block. The difference is sent in the background.
+
+        An exception discards the draft. So does a value that is invalid or passes the swarm's size limit, for which the
+        end of the block raises TypeError or ValueError. With 10,000 unsent edits, it raises RuntimeError. Threads edit
+        one at a time, so keep the block short. The blocks of asyncio tasks can overlap, and the hub then merges their
+        edits. After the block, `draft.outcome` tells whether the hub has accepted the edit.
+        """
+        opened = self._begin_draft()
+        try:
+            before = self._edits.or_empty(opened.before)
+            draft: Draft[_Value] = _TypedDraft(self._model, before) if self._model else Draft(before)
+            try:
+                yield draft
+                edited = draft._edited()
+                if self.type == "set" and isinstance(edited, (set, frozenset)):
+                    edited = list(edited)
+                sealer = _Sealer()
+                after = sealer.seal(edited)
+                has_numeric_strings = sealer.has_numeric_strings or draft._has_numeric_strings()
+                draft._outcome = self._record(opened, after, has_numeric_strings=has_numeric_strings)
+                # Released programs may reuse parts of the other kinds' drafts.
+                if self.type == "document":
+                    sealer.close_containers()
+            finally:
+                draft._close(self._edits.value)
+        finally:
+            self._end_draft(opened)
+
+    def replace_text(self, path: str, start: int, end: int, text: str) -> EditOutcome:
+        """Replaces the characters from `start` to `end` of a document's string, whose JSON Pointer is `path`.
+
+        Unlike `edit`, it tells the hub exactly where a repeated letter was typed. Use it for the keys of an editor.
+        """
+        if self.type != "document":
+            raise TypeError(f"only a document has texts, but {self.key} is open as a {self.type}; use edit()")
+        if not (type(text) is str and type(start) is int and type(end) is int):
+            raise TypeError(f"replace_text needs two integers and a string, not {start!r}, {end!r} and {text!r}")
+        opened = self._begin_draft()
+        try:
+            old = _value_at(opened.before, path) if path[:1] in ("", "/") else None
+            if not isinstance(old, str):
+                raise ValueError(f"{self.key} has no string at {path!r}; create it with edit()")  # noqa: TRY004
+            if not 0 <= start <= end <= len(old):
+                raise ValueError(f"the string at {path!r} has {len(old)} characters, so no range from {start} to {end}")
+            if old[start:end] == text:
+                return EditOutcome(self, None)
+            step = _text_step(path, old, start, end, text)
+            after = _patched(opened.before, [step])
+            if self._model:
+                self._model.read(after)
+            return self._record(opened, after, step)
+        finally:
+            self._end_draft(opened)
+
+    def _begin_draft(self) -> _OpenDraft:
+        self._check_open()
+        if self._live.is_read_only:
+            raise RuntimeError(
+                f"the copy of {self.key} is read-only; to edit it, open it with member.state.copy(), without read_only")
+        if not self._draft_lock.acquire(timeout=_DRAFT_TIMEOUT):
+            raise TimeoutError(f"another thread has been editing {self.key} for {_DRAFT_TIMEOUT} s; keep edits short")
+        try:
+            with self._lock:
+                return self._edits.begin_draft()
+        except BaseException:
+            self._draft_lock.release()
+            raise
+
+    def _record(
+        self, opened: _OpenDraft, after: JSON, step: _Step | None = None, *, has_numeric_strings: bool = False
+    ) -> EditOutcome:
+        self._check_process()
+        with self._lock:
+            if edit := self._edits.make_edit(opened, after, time.monotonic(), step):
+                if self._is_closing or self._live.error is not None:
+                    self._check_open()
+                edit.has_numeric_strings = has_numeric_strings
+                self._edits.add(edit, opened, after)
+                self._link.schedule(self._live)
+        return EditOutcome(self, edit)
+
+    def _end_draft(self, opened: _OpenDraft) -> None:
+        try:
+            if os.getpid() == self._process:
+                with self._lock:
+                    self._edits.end_draft(opened)
+        finally:
+            self._draft_lock.release()
+
+    def flush(self) -> None:
+        """Waits until the hub has all earlier edits, and `value` has all changes from before this call.
+
+        For a read-only copy, it returns at once.
+
+        Raises:
+            EditRejected: The hub has rejected an edit since the previous flush.
+            Unreachable: There was no progress for the client's `patience`. The copy keeps its edits and retries.
+        """
+        self._check_open()
+        self._synchronize(self._patience)
+        if rejection := self._take_rejection():
+            raise rejection
+
+    def close(self) -> None:
+        """Flushes and stops the copy. Raises if edits were rejected or could not be delivered."""
+        if os.getpid() == self._process and not self._has_stopped:
+            _close_copies([self])
+
+    # Changes
+
+    def on_change(self, callback: Callable[[CopyChange], object]) -> Callable[[], None]:
+        """Calls `callback` with each later change, and returns a function that unsubscribes it.
+
+        The callbacks of a client run one at a time in the background. They can read, edit and flush copies, and their
+        exceptions are logged. `value` may already have later changes. With asyncio, a callback can be a coroutine
+        function.
+        """
+        self._check_error()
+        return self._dispatcher.subscribe(self._live, _Executor.adapt(callback))
+
+    def changes(self) -> Generator[CopyChange, None, None]:
+        """Yields each change after this call, until the copy closes. Raises the error that stops the copy.
+
+        A reader that falls 1,000 changes behind gets one change that replaces the whole value.
+        """
+        self._check_error()
+        queue = _ChangeQueue()
+        with self._lock:
+            self._live.queues.add(queue)
+        return self._read_changes(queue)
+
+    def _read_changes(self, queue: _ChangeQueue) -> Generator[CopyChange, None, None]:
+        waits = self._client._runtime.waits
+        while True:
+            self._check_process()
+            with self._lock:
+                change = queue.take()
+                has_ended = self._live.has_ended
+            if change is not None:
+                yield change
+            elif has_ended:
+                self._check_error()
+                return
+            else:
+                waits.check()
+                self._wait_until(lambda: bool(queue) or self._live.has_ended, 60.0, waits)
+
+    # Opening and closing
+
+    @property
+    def _patience(self) -> float:
+        # A client that does not retry still needs time for one attempt.
+        return self._client.patience or self._client.timeout
+
+    def _open(self) -> None:
+        live = self._live
+
+        def has_outcome() -> bool:
+            return live.has_ended or not live.is_new
+
+        try:
+            self._wait_until(has_outcome, self._client.patience)
+            # An attempt that times out is followed by a probe, which finds the cause.
+            attempt = self._client.timeout + 2 * _PROBE_TIMEOUT
+            self._wait_until(lambda: has_outcome() or live.connection_error is not None, attempt)
+            if not has_outcome():
+                raise live.connection_error or self._unreachable(self._client.patience + attempt)
+            self._check_open()
+        except BaseException as error:
+            self._stop()
+            try:
+                if isinstance(error, Exception):
+                    self._wait_for_release(_EXIT_TIMEOUT)
+            finally:
+                self._abandon()
+            raise
+
+    def _stop_editing(self) -> bool:
+        """Returns whether edits are pending."""
+        with self._lock:
+            self._is_closing = True
+            return bool(self._edits.pending)
+
+    def _stop(self) -> None:
+        with self._lock:
+            if self._has_stopped:
+                return
+            self._is_closing = True
+            self._has_stopped = True
+            self._link.remove(self._live)
+        if count := len(self._edits.pending):
+            _log.error("the copy of %s has closed with %d edits that may not have reached the hub", self.key, count)
+
+    def _wait_for_release(self, timeout: float) -> bool:
+        return self._wait_until(lambda: self._live.is_released, timeout)
+
+    def _abandon(self) -> None:
+        """Stops the copy without waiting for the hub."""
+        self._stop()
+        self._link.stop_if_unused()
+        self._registry.forget(self)
+
+    def _check_process(self) -> None:
+        if os.getpid() != self._process:
+            raise RuntimeError(f"the copy of {self.key} belongs to the parent process; open another one")
+
+    def _check_error(self) -> None:
+        self._check_process()
+        if self._live.error is not None:
+            raise self._live.error.with_traceback(None)
+
+    def _check_open(self) -> None:
+        self._check_error()
+        if self._is_closing:
+            raise RuntimeError(f"the copy of {self.key} is closed; open another one")
+
+    # Waiting
+
+    def _synchronize(self, patience: float) -> None:
+        if self._live.is_read_only:
+            return
+        with self._lock:
+            flush = self._live.state.begin_flush()
+            decided = self._edits.decided
+            self._link.schedule(self._live)
+
+        def has_progress() -> bool:
+            return flush.is_complete or self._live.has_ended or min(self._edits.decided, flush.edit) > decided
+
+        try:
+            while not flush.is_complete:
+                if self._live.has_ended:
+                    self._check_open()
+                if not self._wait_until(has_progress, patience):
+                    raise self._unreachable(patience)
+                decided = self._edits.decided
+        finally:
+            with self._lock:
+                self._live.state.end_flush(flush)
+
+    def _wait_for_edit(self, edit: _PendingEdit | None, timeout: float | None) -> None:
+        if edit is None:
+            return
+        self._check_process()
+        with self._lock:
+            decided = self._edits.decided
+            self._live.state.hurry(edit.number)
+            self._link.schedule(self._live)
+
+        def has_progress() -> bool:
+            return edit.is_decided or self._live.has_ended or (timeout is None and self._edits.decided > decided)
+
+        while not edit.is_decided:
+            if self._live.has_ended:
+                self._check_open()
+            if not self._wait_until(has_progress, self._patience if timeout is None else timeout):
+                if timeout is None:
+                    raise self._unreachable(self._patience)
+                raise TimeoutError(f"the edit of {self.key} is still pending after {timeout:g} s; the copy keeps it")
+            decided = self._edits.decided
+        if edit.rejection is not None:
+            raise edit.rejection.with_traceback(None)
+
+    def _wait_until(self, condition: Callable[[], bool], timeout: float, waits: _Waits | None = None) -> bool:
+        """Returns False if the time is up or `waits` has ended."""
+        deadline = time.monotonic() + timeout
+        inbox = _Inbox()
+
+        def watch() -> None:
+            if condition():
+                inbox.wake()
+
+        with self._lock:
+            self._live.watchers.add(watch)
+        try:
+            with waits.on_end(inbox.wake) if waits else contextlib.nullcontext():
+                while not condition():
+                    remaining = deadline - time.monotonic()
+                    if remaining <= 0 or (waits and waits.is_ended):
+                        return False
+                    inbox.wait(min(remaining, 60.0))
+            return True
+        finally:
+            self._live.watchers.discard(watch)
+
+    def _unreachable(self, seconds: float) -> Unreachable:
+        return Unreachable(
+            f"could not synchronize {self.key} within {seconds:g} s, and {len(self._edits.pending)} edits are "
+            f"undelivered; check that the hub at {self._client._endpoint.url} is running")
+
+    def _take_rejection(self) -> EditRejected | None:
+        with self._lock:
+            return self._live.take_rejection()
+
+
+# _sync/documents.py: Writes maps and registers as documents, and settles their conflicts.
+
+# The longest pause of `update`, in seconds, after its first attempt and after any attempt. Longer pauses waste fewer
+# attempts on a contended part, but leave the key idle.
+_FIRST_UPDATE_PAUSE = 0.01
+_MAX_UPDATE_PAUSE = 0.5
+
+
+class _ConflictReader:
+    """Reads the document writes that wait to be settled."""
+
+    _swarm: Swarm
+
+    def conflicts(self, key: str | None = None, *, limit: int | None = None) -> Generator[KeptWrite, None, None]:
+        """Yields the refused writes that the hub keeps, newest first, each with up to 20 shortened conflicts."""
+        remaining = math.inf if limit is None else limit
+        before = None
+        while remaining > 0:
+            query = {"state_key": key, "limit": int(min(remaining, _PAGE_SIZE)), "before": before}
+            with _needing_documents():
+                page = self._swarm._call("GET", "/conflicts", query=query, has="conflicts")
+            for kept in page["conflicts"]:
+                yield kept
+            remaining -= len(page["conflicts"])
+            before = page["next"]
+            if before is None:
+                return
+
+    def conflict(self, conflict: int | MergeConflict) -> KeptWrite | None:
+        """Returns a refused write with all its conflicts in full. Returns None if it was settled or has expired."""
+        with _needing_documents():
+            return self._swarm._find(_conflict_path(conflict), "unknown_conflict", has="conflicts")
+
+
+class _DocumentWriter:
+    """An agent's document writes, which never replace or remove anything that the agent had not seen."""
+
+    _swarm: Swarm
+    agent: str
+
+    def merge(
+        self, key: str, value: JSON, *, base: _Base | None = None, base_value: JSON = _OMITTED,
+        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
+        if_revision: str | int | None = None, type: _DocumentType | None = None, lease: str | None = None,
+        id: str | None = None,
+    ) -> Merged:
+        """Merges a whole value, at any depth, with what other agents have written since its base.
+
+        Args:
+            base: The result of your last read or document write of the key, or the `base` field of that result. Omit it
+                if you have not seen the key.
+            base_value: The value that you started from, instead of `base`. It works even if history was trimmed.
+            prefer: The side that wins each conflict, "stored" or "written". The result lists what was `dropped`.
+            same_change: What happens if both sides made the same change. By default it counts once, but is a conflict
+                for a number. With "accept" it always counts once, and with "refuse" it is always a conflict. With
+                "numeric_strings", a string that holds a decimal or a duration counts as a number. That is the default
+                for a value or a model with a `Decimal` or a `timedelta`.
+            keep: Whether the hub keeps the write after a conflict, so that you can `settle` it.
+            if_revision: As in `set`.
+            type: The type of a new key. By default, an object becomes a map and any other value a register.
+
+        Raises:
+            MergeConflict: Nothing was written.
+        """
+        write = DocumentWrite.merge(
+            key, value, base=base, base_value=base_value, prefer=prefer, same_change=same_change, keep=keep,
+            if_revision=if_revision, type=type)
+        return self._write_document(key, write, lease, id)
+
+    def edit(
+        self, key: str, *edits: Mapping[str, JSON], base: _Base | None = None, base_value: JSON = _OMITTED,
+        prefer: _Side | None = None, same_change: _SameChange | None = None, keep: bool = True,
+        if_revision: str | int | None = None, type: _DocumentType | None = None, lease: str | None = None,
+        id: str | None = None,
+    ) -> Merged:
+        """Applies operations at paths, in order and atomically. Build them with `Edit`.
+
+        Setting or removing an existing value needs a `base`, or the edit's `old` value. With a base, an index means the
+        item that you saw there. The other arguments work as in `merge`.
+
+        Raises:
+            MergeConflict: An edit conflicts or does not fit the value, so nothing was written.
+        """
+        write = DocumentWrite.edit(
+            key, *edits, base=base, base_value=base_value, prefer=prefer, same_change=same_change, keep=keep,
+            if_revision=if_revision, type=type)
+        return self._write_document(key, write, lease, id)
+
+    def update(
+        self, key: str, function: Callable[[JSON], JSON], *, default: JSON = None, attempts: int = 100,
+        lease: str | None = None,
+    ) -> Merged:
+        """Reads a document, calls `function(value)`, and merges the result.
+
+        If another write has changed the same part, even in the same way, it pauses and starts again. So `function` must
+        be safe to call more than once. A change to a part that `function` only reads does not repeat it.
+
+        `function` gets its own copy of the value, or of `default` if the key is absent. It returns the new value, or
+        changes a dict or list in place and returns None. This method never writes a None that `function` returns. With
+        asyncio, `function` can be async.
+
+        Raises:
+            MergeConflict: All `attempts` met a conflict. The hub does not keep these writes.
+            HubError: With the code `already_applied` or `trimmed`, a response was lost and the history was then
+                trimmed. The write is not repeated. Read the key to see whether it was applied.
+            TypeError: `function` returned None for a value that is not a dict or list.
+        """
+        if attempts < 1:
+            raise ValueError(f"attempts must be at least 1, not {attempts}")
+        call = _Executor.adapt(function)
+        longest_pause = _FIRST_UPDATE_PAUSE
+        while True:
+            reading = self._swarm.state.read(key)
+            draft = deepcopy(default) if reading is None else reading.value
+            value = _updated_value(key, draft, call(draft))
+            try:
+                # Without the condition, the hub would merge two values that both contain `default`, and would bring
+                # back what one of them had removed from it.
+                return self.merge(
+                    key, value, base=reading, same_change="refuse", keep=False,
+                    if_revision=0 if reading is None else None, lease=lease)
+            except HubError as error:
+                attempts -= 1
+                is_outdated = error.code in ("merge_conflict", "trimmed", "condition_failed")
+                if not is_outdated or error._may_have_applied or attempts < 1:
+                    raise
+                if not self._swarm.hub._runtime.sleep(random.uniform(0, longest_pause)):
+                    raise
+            longest_pause = min(longest_pause * 2, _MAX_UPDATE_PAUSE)
+
+    def settle(
+        self, conflict: int | MergeConflict, *, prefer: _Side | None = None, choices: Sequence[_Side] | None = None,
+        discard: bool = False, id: str | None = None,
+    ) -> BatchOutcome:
+        """Applies or discards a refused write. With tokens, settling another agent's write needs the admin role.
+
+        Pass one of these: `prefer`, the side that wins every conflict; `choices`, one side for each item in the kept
+        write's `conflicts`; or `discard=True`. Unless you discard the write, its other changes are applied too.
+
+        Raises:
+            MergeConflict: The write has a conflict that was not reported before. It is now kept under a new id.
+        """
+        body = _without_none(agent_id=self.agent, prefer=prefer, choices=choices, discard=discard or None)
+        with _needing_documents():
+            return self._swarm._call(
+                "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
+
+    def _write_document(self, key: str, write: Write, lease: str | None, id: str | None) -> Merged:
+        body = _without_none(agent_id=self.agent, lease=lease) | dict(write)
+        path = f"/state/{_quote(key)}/merge"
+        del body["state_key"]
+        with _needing_documents():
+            return Merged._from_json(self._swarm._post_writes(path, body, id, has="merged"))
+
+
+def _conflict_path(conflict: int | MergeConflict) -> str:
+    id = conflict.id if isinstance(conflict, MergeConflict) else conflict
+    if id is None:
+        raise ValueError("the hub did not keep this write, so it has no conflict id; read the key and write again")
+    return f"/conflicts/{_quote(str(id))}"
+
+
+def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
+    """The value to write after the function of `update` was called with `draft`."""
+    if returned is not None:
+        return returned
+    if isinstance(draft, (dict, list)):
+        return draft
+    raise TypeError(
+        f"the function for {key!r} returned None, and cannot have changed a {type(draft).__name__} in place; "
+        "return the new value, or use merge to write null")
+
+
+# _sync/state.py: Reads and writes the shared state.
+
+class StateReader(_ConflictReader):
+    """Reads the shared state. Get it from `Swarm.state`."""
+
+    def __init__(self, swarm: Swarm) -> None:
+        self._swarm = swarm
+
+    def read(
+        self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None,
+        path: str | None = None, section: str | None = None,
+    ) -> Reading | None:
+        """Returns a key's value and metadata, now or `at` a revision. Returns None if the key is absent.
+
+        With `at_least`, it first waits up to `wait_ms` for the swarm to reach that revision.
+
+        With `path`, the value is only that part of a document, and the result is None if the part is absent.
+
+        With `section`, the value is only the section of a text that has this heading, such as "Setup", "## Setup" or
+        "Linux > Setup". It includes the heading and the subsections. The result is None if there is no such section.
+        """
+        if section == "":
+            raise ValueError("section is empty; pass a heading, or None to read the whole text")
+        poll = self._swarm.hub._long_poll(wait_ms or 0)
+        while True:
+            wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
+            query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path, "section": section}
+            try:
+                with _needing_documents() if path else contextlib.nullcontext():
+                    return Reading._from_json(self._swarm._call(
+                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
+            except HubError as error:
+                if error.code in ("unknown_key", "unknown_path"):
+                    return None
+                if error.code != "not_reached" or poll.is_over:
+                    raise
+
+    def value(
+        self, key: str, default: JSON = None, *, path: str | None = None, section: str | None = None
+    ) -> JSON:
+        """Returns a key's value, its part at `path` or a `section` of its text, or `default` if that is absent."""
+        reading = self.read(key, path=path, section=section)
+        return default if reading is None else reading.value
+
+    def keys(self, prefix: str = "") -> Generator[str, None, None]:
+        """Yields the keys that start with `prefix`, in byte order."""
+        for item in self._swarm._pages("/state", "keys", {"prefix": prefix}):
+            yield item["state_key"]
+
+    def items(self, prefix: str = "") -> Generator[tuple[str, JSON], None, None]:
+        """Yields the keys that start with `prefix` with their values, in byte order."""
+        for item in self._swarm._pages("/state", "keys", {"prefix": prefix, "include": "value"}):
+            yield item["state_key"], item["value"]
+
+    def changes(self, since: str | int | None = None, prefix: str = "", *, whole: bool = False) -> Batch:
+        """Returns each key that changed since a cursor once, in the order of its last change.
+
+        With `whole`, the changes have values instead of operations.
+        """
+        changes: dict[str, Change] = {}
+        snapshot_start: int | None = None
+        while True:
+            query = {"since": since, "prefix": prefix, "limit": _PAGE_SIZE, "as": "value" if whole else None}
+            page = self._swarm._call("GET", "/changes", query=query, has="changes")
+            # If history is pruned between two pages, the hub starts a new snapshot.
+            start = page.get("began", 0) if page["snapshot"] else None
+            if start != snapshot_start:
+                changes, snapshot_start = {}, start
+            for change in map(Change._from_json, page["changes"]):
+                # A key that changes between two pages appears again, as a whole value or as deleted.
+                changes.pop(change.key, None)
+                changes[change.key] = change
+            if not page["more"]:
+                return Batch(list(changes.values()), page["cursor"], page["snapshot"])
+            since = page["next"]
+
+    def follow(self, since: str | int | None = None, prefix: str = "") -> Generator[Batch, None, None]:
+        """Yields the changes since a cursor, then each new change. Ends when the swarm is deleted."""
+        if since == "head":
+            # Resolve the position now, so that a reconnect before the first event misses nothing.
+            status = self._swarm.status()
+            since = status["cursor"]
+        snapshot: dict[str, Change] = {}
+        snapshot_start: int | None = None
+        events = self._swarm.hub._events(
+            f"{self._swarm._path}/changes", {"since": since, "prefix": prefix}, resumes=True)
+        with contextlib.closing(events):
+            for name, _, data in events:
+                if name not in ("change", "snapshot"):
+                    continue
+                changes = [Change._from_json(change) for change in data["changes"]]
+                if name == "snapshot":
+                    # Hold a snapshot back until it is complete. If history is pruned, the hub starts a new one.
+                    if data.get("began") != snapshot_start:
+                        snapshot, snapshot_start = {}, data.get("began")
+                    snapshot |= {change.key: change for change in changes}
+                    if data.get("cursor") is None:
+                        continue
+                    changes, snapshot = list(snapshot.values()), {}
+                yield Batch(changes, data.get("cursor"), name == "snapshot", data.get("agent_id"))
+
+    def history(
+        self, key: str, limit: int = 50, before: str | int | None = None, *, as_patch: bool = False
+    ) -> KeyHistory:
+        """Returns a page of a key's changes with their authors, newest first.
+
+        A document write has a `patch`. With `as_patch`, it has no `delta`, which can be as large as the value.
+        """
+        query = {"limit": limit, "before": before, "as": "patch" if as_patch else None}
+        with _needing_documents() if as_patch else contextlib.nullcontext():
+            return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+
+    def explain(self, key: str, *, path: str | None = None, limit: int | None = None) -> Explanation:
+        """Returns the writes that make up a key's current value. Each list has at most `limit` items.
+
+        For a document, `authors` names the last author of each path or line, or of those at and below `path`.
+        """
+        query = {"path": path, "limit": limit}
+        with _needing_documents() if path else contextlib.nullcontext():
+            return self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
+
+    def sync(
+        self, key: str, timeout_ms: int = 5000, quorum: int | None = None, *, all: bool = False
+    ) -> SyncReport:
+        """Merges the edits of a key's synchronized copies, and the answers of agents with an open session.
+
+        The report's `copies` says which copies have the result. With `all`, the sync fails with `quorum_not_reached`
+        unless every copy that the hub knows has it.
+        """
+        body = _without_none(timeout_ms=timeout_ms, quorum=quorum, all=True if all else None)
+        with _needing_copies():
+            return self._swarm._call(
+                "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
+                timeout=self._swarm.hub.timeout + timeout_ms / 1000)
+
+    @overload
+    def copy(
+        self, key: str, type: Literal["counter"], *, initial: int = ..., read_only: bool = ...
+    ) -> SynchronizedCopy[int]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: Literal["set"], *, initial: Collection[JSON] = ..., read_only: bool = ...
+    ) -> SynchronizedCopy[list[JSON]]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: Literal["map"], *, initial: dict[str, JSON] = ..., read_only: bool = ...
+    ) -> SynchronizedCopy[dict[str, JSON]]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: Literal["document", "register"] = ..., *, initial: JSON = ..., read_only: bool = ...
+    ) -> SynchronizedCopy[JSON]: ...
+
+    @overload
+    def copy(
+        self, key: str, type: type[_Value], *, initial: _Value = ..., read_only: bool = ...
+    ) -> SynchronizedCopy[_Value]: ...
+
+    def copy(
+        self, key: str, type: _CopyKind | _ModelClass = "document", *, initial: JSON = _OMITTED,
+        read_only: bool = False,
+    ) -> SynchronizedCopy[JSON]:
+        """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
+
+        A document is any JSON value, and the hub merges concurrent edits of its fields, lists and texts. An absent key
+        reads as {}, or for the other types as 0, [], {} or None. A key of another type raises `HubError`. Close the
+        copy when you are done, or use it as a context manager.
+
+        Pass a pydantic model or a dataclass as the type to get a document whose value is an instance of it. An edit
+        sends only what you changed, and keeps the stored fields that the type does not know.
+
+        With `initial`, an absent key is first created with that value. If several agents do this at once, exactly one
+        of their values is stored. An existing key stays as it is.
+
+        A copy with `read_only` needs only the right to read, and takes no part in full syncs. The copies of
+        `Swarm.state` are always read-only, because they have no agent.
+        """
+        swarm = self._swarm
+        agent = self.agent if isinstance(self, State) else None
+        if initial is not _OMITTED:
+            if read_only or not isinstance(self, State):
+                raise ValueError(f"a read-only copy cannot create {key}; pass initial to member.state.copy() instead")
+            self._create(key, type, initial)
+        copy: SynchronizedCopy[JSON] = SynchronizedCopy(
+            swarm.hub, swarm.name, "" if agent is None else agent, key, type, read_only=read_only or agent is None)
+        copy._open()
+        return copy
+
+
+class State(StateReader, _DocumentWriter):
+    """Reads and writes the shared state as an agent. Get it from `Member.state`.
+
+    A write that you repeat with the same `id` is applied once. If you pass a task's token as `lease`, the write is
+    applied only while you hold the task, and otherwise raises `LeaseLost`.
+    """
+
+    def __init__(self, swarm: Swarm, agent: str) -> None:
+        super().__init__(swarm)
+        self.agent = agent
+
+    def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
+        """Adds to a counter."""
+        return self.perform(key, [{"op": "increment", "by": by}], lease=lease, id=id)
+
+    def add(self, key: str, element: JSON, *, lease: str | None = None, id: str | None = None) -> Written:
+        """Adds an element to a set."""
+        return self.perform(key, [{"op": "add", "element": element}], lease=lease, id=id)
+
+    def remove(
+        self, key: str, element: JSON, *, base: str | int | None = None, lease: str | None = None, id: str | None = None
+    ) -> Written:
+        """Removes an element from a set."""
+        return self.perform(key, [{"op": "remove", "element": element}], base=base, lease=lease, id=id)
+
+    def put(
+        self, key: str, name: str, value: JSON, *, base: str | int | None = None, lease: str | None = None,
+        id: str | None = None,
+    ) -> Written:
+        """Sets one field of a map."""
+        return self.perform(key, [{"op": "put", "field": name, "value": value}], base=base, lease=lease, id=id)
+
+    def remove_field(
+        self, key: str, name: str, *, base: str | int | None = None, lease: str | None = None, id: str | None = None
+    ) -> Written:
+        """Removes one field of a map."""
+        return self.perform(key, [{"op": "remove_field", "field": name}], base=base, lease=lease, id=id)
+
+    def perform(
+        self, key: str, ops: Sequence[Operation], *, base: str | int | None = None,
+        if_revision: str | int | None = None, lease: str | None = None, id: str | None = None,
+    ) -> Written:
+        """Applies several operations to one key atomically. `if_revision` works as in `set`."""
+        body = _without_none(
+            agent_id=self.agent, ops=_stored_value(ops), base=base, if_revision=if_revision, lease=lease)
+        return Written._from_json(self._swarm._call(
+            "POST", f"/state/{_quote(key)}/ops", body, key=_idempotency_key(id), has="overwrote"))
+
+    def set(
+        self, key: str, value: JSON, *, type: CRDTType | None = None, strategy: KeyStrategy | None = None,
+        base: str | int | None = None, if_revision: str | int | None = None, replace: bool = False,
+        lease: str | None = None, id: str | None = None,
+    ) -> Written:
+        """Writes a whole value.
+
+        For a set or map, this adds the value's elements or fields. With `base`, it also removes those that the key had
+        at that cursor and that the value lacks.
+
+        With `if_revision`, the write succeeds only if the key is still at that `Reading.revision`. Use 0 for an absent
+        key. Do not pass a `cursor`, which counts the writes to all keys.
+        """
+        body = _without_none(
+            agent_id=self.agent, crdt_type=type, strategy=strategy, base=base, if_revision=if_revision, lease=lease)
+        body["value"] = _stored_value(value)
+        if replace:
+            body["replace"] = True
+        return Written._from_json(self._swarm._call(
+            "PUT", f"/state/{_quote(key)}", body, key=_idempotency_key(id), has="overwrote"))
+
+    def delete(
+        self, key: str, *, base: str | int | None = None, if_revision: str | int | None = None,
+        lease: str | None = None, id: str | None = None,
+    ) -> bool:
+        """Deletes a key. Returns False if it was absent. `if_revision` works as in `set`."""
+        if lease is not None:
+            # Only a batch accepts a lease for a deletion.
+            write = _without_none(state_key=key, delete=True, base=base, if_revision=if_revision)
+            response = self.batch([cast(Write, write)], lease=lease, id=id)
+            return bool(response["keys"][0]["changed"] or response["keys"][0]["revision"] > 0)
+        query = {"agent_id": self.agent, "base": base, "if_revision": if_revision}
+        try:
+            self._swarm._call(
+                "DELETE", f"/state/{_quote(key)}", query=query, key=_idempotency_key(id), has="revision")
+        except HubError as error:
+            if error.code == "unknown_key":
+                return False
+            raise
+        return True
+
+    def batch(
+        self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
+    ) -> BatchOutcome:
+        """Applies several writes atomically. Build document writes with `DocumentWrite`."""
+        body = _without_none(agent_id=self.agent, writes=_prepared_writes(writes), lease=lease)
+        with _needing_documents(writes):
+            return self._swarm._post_writes("/batch", body, id, has="keys")
+
+    def _create(self, key: str, kind: _CopyKind | _ModelClass, initial: JSON) -> None:
+        """Stores the initial value of a copy, unless the key exists."""
+        if inspect.isclass(kind):
+            initial, kind = _initial_document(_ModelType(key, kind), initial), "document"
+        elif kind == "set" and isinstance(initial, (set, frozenset)):
+            initial = list(initial)
+        # Most copies find their key, and an agent may be allowed to read a key that it must not write.
+        if self.read(key) is not None:
+            return
+        try:
+            if kind == "document":
+                self.merge(key, initial, if_revision=0, keep=False)
+            else:
+                self.set(key, initial, type=cast(CRDTType, kind), if_revision=0)
+        except HubError as error:
+            if error.code != "condition_failed":
+                raise
+
+    def rewind(
+        self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
+        keys: list[str] | None = None, partial: bool = False, dry_run: bool = False, id: str | None = None,
+    ) -> RewindReport:
+        """Reverts an agent's writes since a revision, or the writes of one journal entry.
+
+        Each item in `changes` has `before` and `after`. They are None for an absent key, and are omitted for a value of
+        more than 4,096 bytes. For a document, the item has a `patch`. A part that another agent has changed since then
+        stays, and is listed in `conflicts`.
+        """
+        body = _without_none(
+            agent_id=agent, since=since, revision=revision, keys=keys, author=self.agent, partial=partial,
+            dry_run=dry_run)
+        return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
+
+
+# _tracing.py: Carries a W3C trace context from a task's producer to its handler, if OpenTelemetry's API is installed.
+
+_MAX_TRACE_FIELD_BYTES = 512
+
+
+class _OpenTelemetry:
+    """The parts of the API that the client uses."""
+
+    def __init__(self) -> None:
+        trace = importlib.import_module("opentelemetry.trace")
+        w3c = importlib.import_module("opentelemetry.trace.propagation.tracecontext")
+        self.context = importlib.import_module("opentelemetry.context")
+        # The hub stores the W3C format, whichever propagators the program has configured.
+        self.propagator = w3c.TraceContextTextMapPropagator()
+        self.tracer = trace.get_tracer("moaiflow")
+        self.consumer = trace.SpanKind.CONSUMER
+
+
+@functools.cache
+def _open_telemetry() -> _OpenTelemetry | None:
+    try:
+        return _OpenTelemetry()
+    except ImportError:
+        return None
+
+
+def _trace_fields() -> dict[str, JSON]:
+    """The fields that link a new task to the current span."""
+    carrier: dict[str, str] = {}
+    if api := _open_telemetry():
+        api.propagator.inject(carrier)
+    context = {name: value for name, value in carrier.items() if len(value.encode()) <= _MAX_TRACE_FIELD_BYTES}
+    return {"trace_context": context} if "traceparent" in context else {}
+
+
+def _consumer_span(lease: Lease) -> contextlib.AbstractContextManager[object]:
+    """A span for one attempt. Its parent is the producer's span, or else the worker's."""
+    api = _open_telemetry()
+    if api is None:
+        return contextlib.nullcontext()
+    parent = api.propagator.extract(lease.trace_context or {}, api.context.get_current())
+    attributes = {"messaging.system": "moaiflow", "messaging.message.id": lease.id, "moaiflow.attempt": lease.attempt}
+    span: contextlib.AbstractContextManager[object] = api.tracer.start_as_current_span(
+        "process task", parent, api.consumer, attributes)
+    return span
+
+
+# _sync/tasks.py: Adds, claims and ends tasks.
+
+@dataclass(frozen=True)
+class _Claimed:
+    """The response to a claim. It has an outlook if it has no leases."""
+
+    leases: list[Lease]
+    outlook: Outlook | None
+
+    def awaits_files_of(self, agent: str) -> bool:
+        """Whether a ready task waits for files that the agent itself holds."""
+        return self.outlook is not None and self.outlook.get("file_holder") == agent
+
+
+class _Tasks(_Agent):
+    """A member's calls for tasks. A call with the token of a lease that has ended raises `LeaseLost`."""
+
+    def add_task(
+        self, payload: JSON, *, priority: Priority | None = None, required_capabilities: list[str] | None = None,
+        depends_on: Sequence[_TaskRef] | None = None, not_before: str | datetime.datetime | None = None,
+        deadline: str | datetime.datetime | None = None, max_attempts: int | None = None, id: str | None = None,
+        title: str | None = None, assigned_to: str | None = None, files: list[str] | None = None,
+        approval: str | None = None, lease_ms: int | None = None, name: str | None = None, plan: str | None = None,
+    ) -> Task:
+        """Adds a task and returns it. Other calls accept its `id`, its `number` or its `name`.
+
+        Args:
+            priority: critical, high, medium (the default), low or background.
+            depends_on: The tasks that must be completed first.
+            not_before: An RFC 3339 string, or a datetime with a time zone.
+            deadline: The time at which the task becomes dead, even if an agent holds it.
+            max_attempts: How often the task can be claimed. The default is 3.
+            assigned_to: The only agent that may claim it.
+            files: Patterns as in `.gitignore`, which are reserved for the task's holder.
+            approval: The id of a proposal that must be approved first.
+            lease_ms: Claims the task in the same step. Pass the result to `working`, or use the token in its `lease`.
+            name: A name that is unique within the task's `plan`.
+        """
+        fields = _without_none(
+            priority=priority, required_capabilities=required_capabilities, depends_on=depends_on,
+            not_before=_timestamp(not_before), deadline=_timestamp(deadline), max_attempts=max_attempts, title=title,
+            assigned_to=assigned_to, files=files, approval=approval, lease_ms=lease_ms, name=name, plan=plan)
+        fields |= _trace_fields() | {"payload": payload}
+        if lease_ms is None:
+            return self._post("/tasks", fields, id, has="id")
+        return self.swarm.hub._runtime.acquire(
+            lambda _: self._post("/tasks", fields, id, has="id"),
+            lambda task: self.release(Lease._from_json(task).token))
+
+    def add_plan(
+        self, tasks: Sequence[NewTask], *, plan: str | None = None, id: str | None = None
+    ) -> list[str]:
+        """Adds several tasks atomically, and returns their ids.
+
+        Each task has a `payload` and any arguments of `add_task`. Its `depends_on` can use the `name` of another task
+        in the list. `plan` names the group, so that `Swarm.overview` shows its progress.
+        """
+        trace = _trace_fields()
+        fields = _without_none(tasks=[trace | _with_timestamps(task) for task in tasks], plan=plan)
+        response = self._post("/tasks/plan", fields, id, has="tasks")
+        return [str(task["id"]) for task in response["tasks"]]
+
+    def change_task(
+        self, task: _TaskRef, changes: TaskChanges, *, if_revision: int | None = None, id: str | None = None
+    ) -> Task:
+        """Changes a task that no agent holds. `changes` uses the names of `add_task`, and None clears a field.
+
+        With `if_revision`, the call fails if the task has changed since that revision.
+        """
+        body = _with_timestamps(changes) | _without_none(agent_id=self.agent, if_revision=if_revision)
+        return self.swarm._call("PATCH", _task_path(task), body, key=_idempotency_key(id), has="id")
+
+    def claim(
+        self, count: int = 1, *, lease_ms: int = 60_000, wait_ms: int = 0, id: str | None = None
+    ) -> list[Lease]:
+        """Claims up to `count` tasks that this agent can do, the most urgent first.
+
+        It waits up to `wait_ms` if no task is ready, or if the agent holds as many as its registered `capacity`. A
+        cancelled call takes nothing, or releases its tasks without using an attempt.
+
+        All leases start now, so claim only as many tasks as you start at once. `lease_ms` is 100 ms to one day. A short
+        lease passes a crashed worker's tasks on sooner, but needs more renewals. The same `id` returns the same leases.
+        """
+        return self._claim(count, lease_ms, wait_ms, id)
+
+    def claims(self, *, lease_ms: int = 60_000, wait_ms: int | None = None) -> Generator[Lease, None, None]:
+        """Claims and yields one task per iteration. Ends if no task arrives within `wait_ms`, by default never."""
+        while leases := self._claim(1, lease_ms, math.inf if wait_ms is None else wait_ms, None):
+            yield leases[0]
+
+    def take(self, task: _TaskRef, *, lease_ms: int = 60_000, id: str | None = None) -> Lease:
+        """Claims a specific task, which must be ready."""
+        def attempt(_: _Waits) -> Lease:
+            requested_at = _clocks()
+            claimed = self._post(f"{_task_path(task)}/claim", {"lease_ms": lease_ms}, id, has="lease")
+            return Lease._from_json(claimed, requested_at)
+
+        return self.swarm.hub._runtime.acquire(attempt, lambda lease: self.release(lease.token))
+
+    def leases(self) -> list[Lease]:
+        """Returns this agent's leases, including those from before a restart. Reads all leased tasks to find them."""
+        tasks = self.swarm.tasks("leased")
+        return [
+            Lease._from_json(task) for task in tasks if task["lease"] and task["lease"]["agent_id"] == self.agent]
+
+    def outlook(self) -> Outlook:
+        """Explains why a claim finds nothing.
+
+        The result has a sentence in `detail`, the number of tasks in each state, the number of tasks for each of the
+        `reasons`, and in `holdings` the held tasks that others depend on.
+        """
+        return self.swarm._call("GET", f"{self._agent_path}/outlook", has="detail")
+
+    def renew(self, token: str, *, lease_ms: int = 60_000, id: str | None = None) -> Renewal:
+        """Extends a lease to `lease_ms` from now. `expires_at` in the result is its new end."""
+        return self._lease_command(token, "renew", {"lease_ms": lease_ms}, id)
+
+    def complete(
+        self, token: str, result: JSON = None, *, writes: Sequence[Write] | None = None,
+        messages: Sequence[NewMessage] | None = None, id: str | None = None,
+    ) -> TaskOutcome:
+        """Completes a task, applies `writes` (as in `State.batch`) and sends `messages`, all atomically.
+
+        A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
+        `MergeConflict`, you still hold the task.
+        """
+        fields = _without_none(result=result, writes=_prepared_writes(writes), messages=messages)
+        with _needing_documents(writes or ()):
+            return self._lease_command(token, "complete", fields, id)
+
+    def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
+        """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
+
+        Each item has a `token`, and optionally the `result`, `writes` and `messages` of `complete`. Items succeed or
+        fail independently. A failed item's outcome has an `error` with a `code`, such as `lease_lost`. A malformed item
+        raises `HubError`, and then no task is completed. The call is safe to repeat. It needs a hub of version 0.3.0 or
+        later.
+        """
+        if not completions:
+            return []
+        items = [
+            _without_none(**{**completion, "writes": _prepared_writes(completion.get("writes"))})
+            for completion in completions]
+        with _needing_documents(write for item in items for write in item.get("writes", ())):
+            response = self._post("/tasks/complete", {"completions": items}, has="results")
+        return list(response["results"])
+
+    def fail(
+        self, token: str, reason: str, *, retry: bool = True, after_ms: int = 0, id: str | None = None
+    ) -> TaskOutcome:
+        """Reports a failed attempt, with a reason of at most 1,024 bytes.
+
+        The task is ready again after `after_ms`. It becomes dead if this was its last attempt or `retry` is False.
+        """
+        fields = _without_none(reason=reason, retry=retry, after_ms=after_ms)
+        return self._lease_command(token, "fail", fields, id)
+
+    def release(self, token: str, *, id: str | None = None) -> TaskOutcome:
+        """Returns a task to the queue without using an attempt."""
+        return self._lease_command(token, "release", {}, id)
+
+    def requeue(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
+        """Makes a dead or cancelled task ready again, with all its attempts."""
+        return self._post(f"{_task_path(task)}/requeue", {}, id, has="state")
+
+    def cancel(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
+        """Cancels a task. Its holder loses the lease."""
+        return self._post(f"{_task_path(task)}/cancel", {}, id, has="state")
+
+    def unassign(self, task: _TaskRef, *, id: str | None = None) -> TaskOutcome:
+        """Takes a task from its holder and clears its assignee, so that any agent can claim it. No attempt is used."""
+        return self._post(f"{_task_path(task)}/unassign", {}, id, has="state")
+
+    def add_note(self, task: _TaskRef, text: str, *, id: str | None = None) -> TaskOutcome:
+        """Adds a note of at most 2,000 bytes to a task that is not completed. A claim includes the last ten notes."""
+        return self._post(f"{_task_path(task)}/notes", {"text": text}, id, has="state")
+
+    def prune(
+        self, ended_by: str | datetime.datetime, *, dead: bool = False, dry_run: bool = False, id: str | None = None
+    ) -> int:
+        """Removes the completed and cancelled tasks that ended by a time, and returns their number.
+
+        With `dead`, it removes dead tasks too. It keeps the tasks of unfinished plans and the dependencies of
+        unfinished tasks. `dry_run` only counts. Needs the admin role.
+        """
+        fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run, dead=dead or None)
+        response = self._post("/prune", fields, id, has="tasks")
+        return int(response["tasks"])
+
+    def _claim(self, count: int, lease_ms: int, wait_ms: float, id: str | None) -> list[Lease]:
+        def attempt(waits: _Waits) -> list[Lease]:
+            poll = _LongPoll(wait_ms, waits)
+            while True:
+                claimed = self._claim_once(count, lease_ms, poll.next_wait_ms(), waits, id)
+                if claimed.leases or poll.is_over:
+                    return claimed.leases
+
+        def undo(leases: list[Lease]) -> None:
+            for lease in leases:
+                with contextlib.suppress(LeaseLost):
+                    self.release(lease.token)
+
+        return self.swarm.hub._runtime.acquire(attempt, undo)
+
+    def _claim_once(
+        self, count: int, lease_ms: int, wait_ms: int, waits: _Waits, id: str | None, *, separate_files: bool = False
+    ) -> _Claimed:
+        """Sends one claim. Its retries share an idempotency key, so they get the leases of a lost response."""
+        requested_at = _clocks()
+        fields = _without_none(count=count, lease_ms=lease_ms, separate_files=separate_files or None)
+        response = self._post_and_wait("/tasks/claim", fields, id, wait_ms=wait_ms, waits=waits, has="tasks")
+        return _Claimed([Lease._from_json(task, requested_at) for task in response["tasks"]], response.get("outlook"))
+
+    def _lease_command(
+        self, token: str, command: str, fields: dict[str, JSON], id: str | None, **limits: Any
+    ) -> JSON:
+        # A token starts with its task's id.
+        path = f"{_task_path(token.partition('.')[0])}/{command}"
+        return self._post(path, {"token": token} | fields, id, has="state", **limits)
+
+
+# _sync/votes.py: Proposals and votes.
+
+_Algorithm = Literal["quorum", "weighted", "byzantine"]
+_Threshold = Literal["simple", "supermajority", "strong", "unanimous"] | list[int]
+
+
+class _Votes(_Agent):
+    """A member's calls for proposals and votes."""
+
+    def propose(
+        self, body: JSON, *, algorithm: _Algorithm | None = None, f: int | None = None,
+        threshold: _Threshold | None = None, participation: _Threshold | None = None,
+        electorate: list[str] | None = None, timeout_ms: int | None = None, about: ProposalSubject | None = None,
+        on_approval: Sequence[Write] | None = None, fallback: Strategy | None = None, id: str | None = None,
+        options: list[str] | None = None, late_voters: bool = False,
+    ) -> Proposal:
+        """Opens a proposal and returns it. Agents vote on it by its `id`.
+
+        Args:
+            algorithm: quorum (the default), weighted, or byzantine, where votes are signed and `f` agents may lie.
+            threshold: simple (more than half of the votes for and against), supermajority, strong, unanimous, or a
+                ratio such as [3, 5].
+            participation: The share of the electorate that must vote for or against, written like `threshold`.
+            about: The key that the proposal is about, as {"state_key": …, "revision": …}.
+            on_approval: Writes as in `State.batch`. They are applied atomically with the approval, unless the key
+                in `about` has changed.
+            fallback: lww, vector or crdt. After a timeout, this strategy merges the values proposed for that key.
+            options: 2 to 16 named alternatives. The proposal is approved if one option alone reaches the threshold, and
+                `winner` then names it.
+            late_voters: Also lets agents vote that register after the proposal has opened.
+        """
+        fields = _without_none(
+            algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
+            timeout_ms=timeout_ms, about=about, on_approval=_stored_value(on_approval), fallback=fallback,
+            options=options, late_voters=late_voters or None)
+        return self._post("/proposals", fields | {"body": body}, id, has="decision")
+
+    def vote(
+        self, proposal: str, vote: Vote, *, sign: Callable[[bytes], bytes] | None = None, id: str | None = None,
+        option: str | None = None, reason: str | None = None,
+    ) -> Tally:
+        """Casts or changes a vote (for, against or abstain), and returns the updated tally.
+
+        If votes are signed, `sign` must make an Ed25519 signature that matches the agent's registered public key. An
+        example is `Ed25519PrivateKey.sign` from the package cryptography.
+
+        A vote for a proposal with options must name one as `option`. `reason` is a text of at most 1,000 bytes that
+        others can read. A signed vote can have neither.
+        """
+        path = f"/proposals/{_quote(proposal)}"
+        fields = _without_none(vote=vote, option=option, reason=reason)
+        if sign is not None:
+            current = self.swarm._call("GET", path, has="body")
+            fields["signature"] = base64.b64encode(sign(ballot(self.swarm.name, current, self.agent, vote))).decode()
+        return self._post(f"{path}/votes", fields, id, has="decision")
+
+
+# _sync/work.py: Renews the lease of one task and ends the task.
+
+class Work:
+    """A task in progress. `Member.working` creates it and renews its lease. It is safe for concurrent use."""
+
+    def __init__(self, member: Member, lease: Lease) -> None:
+        self.lease = lease
+        self._member = member
+        # The local clocks when the latest successful claim or renewal was sent.
+        self._confirmed_at = lease._requested_at
+        self._lost: LeaseLost | None = None
+        # Whether a request to end the task was sent. From then on, a rejected renewal is expected.
+        self._is_ending = False
+        # The process that renews the lease. Other processes can get this object by a fork or as an argument.
+        self._process = os.getpid()
+
+    @property
+    def token(self) -> str:
+        """The fencing token for writes: `alice.state.set(…, lease=work.token)`."""
+        return self.lease.token
+
+    @property
+    def lost(self) -> bool:
+        """Whether the hub has reported that the lease has ended.
+
+        While a hub is reachable, this is at most a third of the lease out of date. It sends no request, except in
+        another process than that of `working`. There, the sync client asks the hub that often, and the async client
+        relies on `check`.
+        """
+        if self._lost is None and self._process != os.getpid() and self._renewal_delay() == 0:
+            with contextlib.suppress(HubError, Unreachable):
+                _Runtime.call_if_sync(lambda: self._renew(patience=0))
+        return self._lost is not None
+
+    def check(self) -> None:
+        """Raises unless the lease is still held. Call it in long loops, and before actions that cannot be undone.
+
+        It sends a request only if the renewals have not been getting through.
+
+        Raises:
+            LeaseLost: Another agent may hold the task by now.
+            Unreachable: The state of the lease is unknown. If the hub is down, the lease resumes when it is back.
+        """
+        if self._lost is None and not self._is_confirmed():
+            self._renew()
+        if self._lost is not None:
+            raise self._lost
+
+    def complete(
+        self, result: JSON = None, *, writes: Sequence[Write] | None = None,
+        messages: Sequence[NewMessage] | None = None,
+    ) -> TaskOutcome:
+        """Completes the task. See `Member.complete`."""
+        return self._end(lambda: self._member.complete(self.token, result, writes=writes, messages=messages))
+
+    def fail(self, reason: str, *, retry: bool = True, after_ms: int = 0) -> TaskOutcome:
+        """Reports a failed attempt. See `Member.fail`."""
+        return self._end(lambda: self._member.fail(self.token, reason, retry=retry, after_ms=after_ms))
+
+    def release(self) -> TaskOutcome:
+        """Returns the task to the queue. See `Member.release`."""
+        return self._end(lambda: self._member.release(self.token))
+
+    def _end(self, request: Callable[[], TaskOutcome]) -> TaskOutcome:
+        # Renewals continue, because the response may take long.
+        self._is_ending = True
+        try:
+            return request()
+        except LeaseLost as error:
+            self._lost = error
+            raise
+        except Unreachable:
+            # The request may have been applied, so the task must not be ended in another way.
+            raise
+        except BaseException:
+            self._is_ending = False
+            raise
+
+    def _complete_after_block(self) -> None:
+        """Completes the task, unless the block ended it, or another process with the same lease completed it."""
+        if self._is_ending:
+            return
+        try:
+            self.complete()
+        except HubError as error:
+            task = self._member.swarm.task(self.lease.id) if error.code == "wrong_state" else None
+            if task is None or task["state"] != "completed":
+                raise
+
+    def _end_after(self, error: BaseException) -> None:
+        """Fails or releases the task after an exception. If that fails too, the lease is left to expire."""
+        if self._is_ending or self._lost is not None:
+            return
+        command = "fail" if isinstance(error, Exception) else "release"
+        fields = _failure_fields(error) if command == "fail" else {}
+        try:
+            self._end(
+                lambda: self._member._lease_command(self.token, command, fields, None, **_cleanup_limits(error)))
+        except (HubError, Unreachable) as failure:
+            # An interrupted request may have ended the task before its response arrived.
+            if not isinstance(failure, HubError) or failure.code not in ("lease_lost", "wrong_state"):
+                _log.warning("could not %s task %s (%s); its lease will expire", command, self.lease.id, failure)
+
+    @property
+    def _interval(self) -> float:
+        return self.lease.lease_ms / 3000
+
+    def _renewal_delay(self) -> float:
+        return max(0.0, self._confirmed_at[0] + self._interval - time.monotonic())
+
+    def _keep_alive(self) -> float | None:
+        """Renews the lease. Returns the seconds until the next renewal, or None if the lease has ended."""
+        if self._lost is not None:
+            return None
+        try:
+            self._renew(**_renewal_limits(self._interval, self._member.swarm.hub.timeout))
+            return self._renewal_delay()
+        except LeaseLost as error:
+            if not self._is_ending:
+                _log.warning("lost the lease of task %s: %s", self.lease.id, error)
+            return None
+        except (HubError, Unreachable) as error:
+            _log.debug("could not renew the lease of task %s (%s); retrying", self.lease.id, error)
+            return min(1.0, self._interval / 4)
+
+    def _renew(self, **limits: float) -> None:
+        requested_at = _clocks()
+        try:
+            self._member._lease_command(self.token, "renew", {"lease_ms": self.lease.lease_ms}, None, **limits)
+        except HubError as error:
+            if _is_transient(error):
+                raise
+            # Any other rejection, such as for a deleted task or a revoked token, also ends the lease.
+            lost = error if isinstance(error, LeaseLost) else LeaseLost(error.status, error.problem)
+            if not self._is_ending:
+                self._lost = lost
+            raise lost from None
+        self._confirmed_at = max(self._confirmed_at, requested_at)
+
+    def _is_confirmed(self) -> bool:
+        clocks = zip(_clocks(), self._confirmed_at, strict=True)
+        return all(now < confirmed + self.lease.lease_ms / 1000 for now, confirmed in clocks)
+
+
+# _handler_exits.py: Decides whether a handler's `sys.exit` is the fault of its task or of the program.
+
+# After this many tasks in a row have exited, the worker stops. A lower number lets a few adjacent bad tasks stop it. A
+# higher number calls a broken handler more often.
+_MAX_EXITS_IN_A_ROW = 10
+
+
+class _HandlerExit(Exception):
+    """Carries a SystemExit or KeyboardInterrupt out of a handler, because either would stop an event loop."""
+
+    def __init__(self, reason: BaseException, *, has_attempts_left: bool) -> None:
+        self.reason = reason
+        self.has_attempts_left = has_attempts_left
+
+    @property
+    def failure(self) -> RuntimeError:
+        """The error with which the attempt fails."""
+        error = RuntimeError(f"the handler tried to exit with {self.reason!r}")
+        error.__cause__ = self.reason
+        return error
+
+
+_Exited = tuple[Lease, _HandlerExit]
+
+
+class _HandlerExits:
+    """The tasks whose handler has exited. The worker keeps their leases until other tasks show where the fault is.
+
+    The methods that return tasks hand them back to the worker, which must fail or release them.
+    """
+
+    def __init__(self) -> None:
+        self.undecided: list[_Exited] = []
+        # Whether any call of the handler has ended without an exit.
+        self.handler_has_worked = False
+        # The ids of the tasks that have exited since the last such call.
+        self._in_a_row: set[str] = set()
+
+    @property
+    def are_too_many(self) -> bool:
+        return bool(self.undecided) and len(self._in_a_row) >= _MAX_EXITS_IN_A_ROW
+
+    def exited(self, lease: Lease, error: _HandlerExit) -> list[_Exited]:
+        """Returns the tasks that are at fault."""
+        if self.handler_has_worked and lease.attempt > 1:
+            # The retries of bad tasks gather at the end of a queue, so they are no evidence against the handler.
+            return [(lease, error)]
+        self.undecided.append((lease, error))
+        self._in_a_row.add(lease.id)
+        return []
+
+    def ended_without_exit(self) -> list[_Exited]:
+        """Returns the tasks that are at fault."""
+        self.handler_has_worked = True
+        self._in_a_row.clear()
+        return self.take()
+
+    def take(self) -> list[_Exited]:
+        exited = self.undecided
+        self.undecided = []
+        return exited
+
+
+# _sync/handlers.py: Runs a worker's handlers, and enforces their time limit.
+
+# The most handlers that run on after their time limit without occupying a slot.
+_MAX_ABANDONED = 100
+# The most seconds between two checks that count toward a time limit. A longer gap means that the worker was blocked,
+# and one handler that blocks it must not use up the time of the others.
+_MAX_CLOCK_STEP = 0.2
+# How long a claimed task waits for the handlers that use its files: one day.
+_TASK_FILES_WAIT_MS = 86_400_000
+
+
+@dataclass
+class _Run:
+    """One call of the handler."""
+
+    done: Callable[[bytes, BaseException | None], None]
+    # The end of the time limit, and after that the end of the time to clean up.
+    deadline: float
+    cancel: Callable[[], bool] = field(init=False)
+    has_started: bool = False
+    has_timed_out: bool = False
+
+
+class _Handlers:
+    """The running handlers of one worker."""
+
+    def __init__(
+        self, member: Member, executor: _Executor, handler: Callable[[Lease], JSON], timeout_ms: int | None
+    ) -> None:
+        self._member = member
+        self._executor = executor
+        self._handler = executor.adapt_blocking(handler)
+        self._timeout_ms = math.inf if timeout_ms is None else _check_duration("timeout_ms", timeout_ms, 1)
+        # The handlers whose outcome is still open, by lease token.
+        self._runs: dict[str, _Run] = {}
+        self._abandoned = 0
+        self._process = os.getpid()
+        # The seconds that count toward time limits.
+        self._clock = 0.0
+        self._clock_read_at = time.monotonic()
+
+    @property
+    def are_running(self) -> bool:
+        return bool(self._runs)
+
+    @property
+    def have_deadlines(self) -> bool:
+        """Whether the worker must call `enforce_time_limit` about ten times per second."""
+        return self.are_running and self._timeout_ms < math.inf
+
+    @property
+    def occupied_slots(self) -> int:
+        return len(self._runs) + max(0, self._abandoned - _MAX_ABANDONED)
+
+    def start(
+        self, lease: Lease, enclosure: _Scope, done: Callable[[bytes, BaseException | None], None]
+    ) -> Callable[[], bool]:
+        """Starts a handler, and later calls `done` once with the encoded completion or the error.
+
+        Returns a function that tries to cancel the handler, and returns whether that is possible.
+        """
+        run = _Run(done, self._read_clock() + self._timeout_ms / 1000)
+        self._runs[lease.token] = run
+        run.cancel = self._executor.start(
+            functools.partial(self._handle, lease, enclosure, run), functools.partial(self._finished, lease))
+        return run.cancel
+
+    def enforce_time_limit(self) -> None:
+        if not self.have_deadlines:
+            return
+        now = self._read_clock()
+        for token in [token for token, run in self._runs.items() if run.has_started and run.deadline <= now]:
+            run = self._runs[token]
+            if not run.has_timed_out and run.cancel():
+                # The handler gets a moment to clean up, so that it does not overlap with the next attempt.
+                run.has_timed_out = True
+                run.deadline = now + _EXIT_TIMEOUT
+            else:
+                self._abandon(token)
+
+    def close(self) -> None:
+        self._executor.close()
+
+    def _handle(self, lease: Lease, enclosure: _Scope, run: _Run) -> bytes:
+        """Runs the handler. Encoding the result here makes an invalid one fail only its own task."""
+        try:
+            with enclosure.for_handler(lease.token).entered():
+                if enclosure.blocks and lease.files:
+                    # Inside a block, the hub keeps handlers apart by their reservations, but not by their tasks' files.
+                    self._member.lock(*lease.files, lease=lease.token, wait_ms=_TASK_FILES_WAIT_MS)
+                    run.deadline = self._clock + self._timeout_ms / 1000
+                run.has_started = True
+                with _consumer_span(lease):
+                    result = self._handler(lease)
+        except (SystemExit, KeyboardInterrupt) as error:
+            if _is_interrupt(error) or os.getpid() != self._process:
+                raise
+            raise _HandlerExit(error, has_attempts_left=self._has_attempts_left(lease)) from error
+        return _encode_json({"token": lease.token} if result is None else {"token": lease.token, "result": result})
+
+    def _has_attempts_left(self, lease: Lease) -> bool:
+        try:
+            task = self._member.swarm.task(lease.id)
+        except (HubError, Unreachable):
+            return False
+        return task is not None and lease.attempt < task["max_attempts"]
+
+    def _finished(self, lease: Lease, completion: bytes, error: BaseException | None) -> None:
+        run = self._runs.pop(lease.token, None)
+        if run is None:
+            self._abandoned -= 1
+        else:
+            run.done(completion, self._timeout_error() if run.has_timed_out else error)
+
+    def _abandon(self, token: str) -> None:
+        self._abandoned += 1
+        if self._abandoned == _MAX_ABANDONED + 1:
+            _log.warning(
+                "%d handlers are still running after their time limit, so further ones keep their slots; add timeouts "
+                "to the calls that they make", _MAX_ABANDONED)
+        self._runs.pop(token).done(b"", self._timeout_error())
+
+    def _timeout_error(self) -> TimeoutError:
+        return TimeoutError(f"the handler exceeded its time limit of {self._timeout_ms} ms")
+
+    def _read_clock(self) -> float:
+        now = time.monotonic()
+        self._clock += min(now - self._clock_read_at, _MAX_CLOCK_STEP)
+        self._clock_read_at = now
+        return self._clock
+
+
+# _sync/reporter.py: Sends a worker's renewals and task outcomes to the hub.
+
+# The hub's limit for the tasks in one claim or batch completion.
+_MAX_BATCH_TASKS = 1000
+# The hub accepts bodies of 4 MiB, but proxies commonly accept only 1 MiB.
+_MAX_BATCH_BYTES = 1_000_000
+# The most concurrent requests for single tasks in one queue.
+_MAX_PARALLEL_REQUESTS = 16
+# Seconds between a request whose retries ran out and the next try.
+_OUTAGE_DELAY = 1.0
+
+_Done = Callable[[Any, BaseException | None], None]
+
+
+def _is_outage(error: BaseException | None) -> bool:
+    """Whether the hub is down or overloaded, as opposed to rejecting one request."""
+    return isinstance(error, Unreachable) or (isinstance(error, HubError) and error.status in (408, 429, 503))
+
+
+class _RequestQueue:
+    """Starts requests in order, with a limit on how many are in flight."""
+
+    def __init__(self, executor: _Executor) -> None:
+        self._executor = executor
+        self._queued: collections.deque[tuple[Callable[[], Any], _Done]] = collections.deque()
+        self._in_flight = 0
+
+    def add(self, request: Callable[[], Any], done: _Done) -> None:
+        self._queued.append((request, done))
+        self._start_next()
+
+    def _start_next(self) -> None:
+        if self._queued and self._in_flight < _MAX_PARALLEL_REQUESTS:
+            request, done = self._queued.popleft()
+            self._in_flight += 1
+            self._executor.start(request, functools.partial(self._finished, done))
+
+    def _finished(self, done: _Done, result: Any, error: BaseException | None) -> None:
+        self._in_flight -= 1
+        self._start_next()
+        done(result, error)
+
+
+class _Reporter:
+    """Completes, fails and releases tasks. Calls `settled` with each lease once nothing more will be sent for it.
+
+    One batch of completions is in flight at a time. The next batch holds the results that accumulated meanwhile, so a
+    single result is sent without delay. During an outage, requests are repeated until the worker exits.
+    """
+
+    def __init__(
+        self, member: Member, executor: _Executor, retries: _TaskRetries, settled: Callable[[Lease], None]
+    ) -> None:
+        self._member = member
+        self._executor = executor
+        self._retries = retries
+        self._settled = settled
+        self._singles = _RequestQueue(executor)
+        # Each lease with its encoded item for the batch request.
+        self._completions: collections.deque[tuple[Lease, bytes]] = collections.deque()
+        self._is_batch_in_flight = False
+        self._hub_has_batches = True
+
+    def complete(self, lease: Lease, item: bytes) -> None:
+        """Queues a completion for the next `flush`. `item` is the JSON object with its token and result."""
+        if self._hub_has_batches:
+            self._completions.append((lease, item))
+        else:
+            self._complete_alone(lease, item)
+
+    def fail(self, lease: Lease, error: BaseException) -> None:
+        fields = _failure_fields(error, self._retries.backoff_ms(lease.attempt, random.random()))
+        _log.warning("task %s failed on attempt %d: %s", lease.id, lease.attempt, fields["reason"], exc_info=error)
+        self._end(lease, functools.partial(self._member.fail, lease.token, **fields), fields["after_ms"])
+
+    def release(self, lease: Lease) -> None:
+        self._end(lease, functools.partial(self._member.release, lease.token))
+
+    def flush(self) -> None:
+        """Sends the queued completions, unless a batch is in flight."""
+        if self._is_batch_in_flight or not self._completions:
+            return
+        batch = [self._completions.popleft()]
+        size = len(batch[0][1])
+        while self._completions and len(batch) < _MAX_BATCH_TASKS:
+            size += len(self._completions[0][1]) + 1
+            if size > _MAX_BATCH_BYTES:
+                break
+            batch.append(self._completions.popleft())
+        items = b",".join([item for _, item in batch])
+        body = b'{"agent_id":%s,"completions":[%s]}' % (_encode_json(self._member.agent), items)
+        request = functools.partial(
+            self._member.swarm._call, "POST", "/tasks/complete", body, key=_idempotency_key(), has="results")
+        self._is_batch_in_flight = True
+        self._executor.start(functools.partial(self._persist, request), functools.partial(self._batch_sent, batch))
+
+    def _batch_sent(self, batch: list[tuple[Lease, bytes]], response: JSON, error: BaseException | None) -> None:
+        self._is_batch_in_flight = False
+        if error is None:
+            for (lease, item), outcome in zip(batch, response["results"], strict=True):
+                if "error" not in outcome:
+                    self._settled(lease)
+                elif _is_outage(rejection := HubError(outcome["error"]["status"], outcome["error"])):
+                    self._complete_alone(lease, item)
+                else:
+                    self._completion_sent(lease, None, rejection)
+            return
+        if isinstance(error, HubError) and not isinstance(error, NotTheHub) and error.status in (404, 405):
+            # Hubs before 0.3.0 do not have the route.
+            self._hub_has_batches = False
+            batch += self._completions
+            self._completions.clear()
+        # One invalid result rejects the whole batch. Sending each alone finds it.
+        for lease, item in batch:
+            self._complete_alone(lease, item)
+
+    def _complete_alone(self, lease: Lease, item: bytes) -> None:
+        def request() -> TaskOutcome:
+            return self._member.complete(**json.loads(item))
+
+        self._singles.add(functools.partial(self._persist, request), functools.partial(self._completion_sent, lease))
+
+    def _completion_sent(self, lease: Lease, _: object, error: BaseException | None) -> None:
+        if isinstance(error, HubError) and error.code in ("lease_lost", "wrong_state", "unknown_task"):
+            _log.warning("the result of task %s was discarded: %s", lease.id, error)
+        elif isinstance(error, Exception):
+            self.fail(lease, error)
+            return
+        self._settled(lease)
+
+    def _end(
+        self, lease: Lease, command: Callable[..., TaskOutcome], after_ms: int = 0
+    ) -> None:
+        def done(response: JSON, error: BaseException | None) -> None:
+            if error is None and response["state"] == "waiting":
+                self._retries.expect(lease.id, after_ms, time.monotonic())
+            if error is not None and not (isinstance(error, HubError) and error.code in ("lease_lost", "wrong_state")):
+                _log.warning("could not end task %s (%r); its lease will expire", lease.id, error)
+            self._settled(lease)
+
+        request = functools.partial(command, id=_idempotency_key())
+        self._singles.add(functools.partial(self._persist, request), done)
+
+    def _persist(self, request: Callable[[], TaskOutcome]) -> TaskOutcome:
+        while True:
+            try:
+                return request()
+            except (HubError, Unreachable) as error:
+                if not _is_outage(error) or not self._member.swarm.hub._runtime.sleep(_OUTAGE_DELAY):
+                    raise
+
+
+# _sync/worker.py: Runs a handler for each claimed task. One loop owns all state. Handlers and requests run
+# concurrently, and report their outcomes to the loop through an inbox.
+
+# Seconds between checks of the stop event, time limits and pending retries.
+_STOP_CHECK_INTERVAL = 0.1
+# Seconds after the grace period for which the worker waits for the hub to acknowledge another outcome.
+_REPORT_TIMEOUT = 5.0
+# Seconds between claims while the last tasks need files that this agent holds outside the worker.
+_SKIPPED_TASKS_DELAY = 0.25
+
+
+class _StopEvent(Protocol):
+    def is_set(self) -> bool: ...
+
+
+@dataclass
+class _HeldTask:
+    """A task from its claim until the hub has acknowledged its outcome."""
+
+    work: Work
+    # Infinite while a renewal is in flight, and after the lease has ended.
+    renew_at: float
+    # Cancels the handler. None if the worker no longer needs the handler's outcome.
+    cancel: Callable[[], bool] | None = None
+
+
+@dataclass
+class _Claim:
+    """A claim request. After an outage it is repeated unchanged, to get any leases whose response was lost."""
+
+    count: int
+    key: str
+    # Whether the worker held no tasks and expected no retries when it first sent the claim.
+    was_idle: bool
+    # The `locked` blocks that the worker runs in.
+    enclosure: _Scope
+    # Whether the worker was waiting for another task to explain a handler's exit.
+    tests_exits: bool
+    is_repeated: bool = False
+    # The claim's wait. None while the claim is not in flight.
+    waits: _Waits | None = None
+
+
+class _Worker:
+    """One call of `Member.work`."""
+
+    def __init__(
+        self, member: Member, handler: Callable[[Lease], JSON], *, concurrency: int, lease_ms: int,
+        until_empty: bool, stop: _StopEvent | None, grace_ms: int, retries: _TaskRetries, timeout_ms: int | None,
+    ) -> None:
+        if not callable(handler):
+            raise TypeError(f"the handler must be a function, not {handler!r}")
+        if not isinstance(concurrency, int) or concurrency < 1:
+            raise ValueError(f"concurrency must be an integer of at least 1, not {concurrency!r}")
+        self._member = member
+        self._runtime = member.swarm.hub._runtime
+        self._concurrency = concurrency
+        self._lease_ms = lease_ms
+        self._scan_interval = min(lease_ms / 12_000, 1.0)
+        self._until_empty = until_empty
+        self._stop_event = stop
+        self._grace = grace_ms / 1000
+        self._retries = retries
+
+        self._inbox = _Inbox()
+        self._handlers = _Handlers(member, _Executor(self._runtime, self._inbox), handler, timeout_ms)
+        self._exits = _HandlerExits()
+        self._requests = _Executor(self._runtime, self._inbox)
+        self._renewals = _RequestQueue(self._requests)
+        self._reporter = _Reporter(member, self._requests, retries, self._settled)
+
+        # The held tasks by token.
+        self._held: dict[str, _HeldTask] = {}
+        self._next_renewal_scan = 0.0
+        self._last_settled_at = -math.inf
+
+        self._claim: _Claim | None = None
+        self._claim_not_before = 0.0
+        self._has_reached_hub = False
+        self._was_queue_empty = False
+
+        self._stop_requests = 0
+        # The end of the grace period. None until the shutdown starts.
+        self._grace_ends_at: float | None = None
+        # The error that `run` raises after the shutdown.
+        self._error: BaseException | None = None
+        self._has_cancelled_handlers = False
+
+    def run(self, *, handle_signals: bool) -> None:
+        with (
+            _on_stop_signal(self._request_stop) if handle_signals else contextlib.nullcontext(),
+            self._runtime.waits.on_end(self._inbox.wake),
+            self._runtime.watchdog(self._lease_keeper()),
+            contextlib.closing(self._requests),
+            contextlib.closing(self._handlers),
+        ):
+            while True:
+                try:
+                    timeout = self._advance()
+                    if timeout is None:
+                        break
+                    self._inbox.wait(timeout)
+                except (Exception, GeneratorExit):
+                    raise
+                except BaseException as interrupt:
+                    # Cancellation and KeyboardInterrupt are raised after the shutdown, or at once the third time.
+                    if self._stop_requests >= 2:
+                        raise
+                    self._stop_requests += 1
+                    self._error = interrupt
+        if self._error is not None:
+            raise self._error
+
+    def _request_stop(self) -> None:
+        self._stop_requests += 1
+        self._inbox.wake()
+
+    def _advance(self) -> float | None:
+        """Starts everything that is due. Returns the seconds until the next call is needed, or None to exit."""
+        now = time.monotonic()
+        self._handlers.enforce_time_limit()
+        if self._is_asked_to_stop():
+            self._begin_shutdown()
+        if self._exits.are_too_many and not self._handlers.are_running:
+            self._stop_after_exits()
+        if self._grace_ends_at is None:
+            self._claim_if_due(now)
+        elif self._continue_shutdown(now, self._grace_ends_at):
+            return None
+        self._reporter.flush()
+        if self._held and now >= self._next_renewal_scan:
+            self._renew_due_leases(now)
+        is_polling = self._stop_event is not None or self._grace_ends_at is not None or now < self._claim_not_before
+        awaits_retries = self._until_empty and self._retries.are_pending(now)
+        timeout = _STOP_CHECK_INTERVAL if is_polling or awaits_retries or self._handlers.have_deadlines else 60.0
+        return min(timeout, self._next_renewal_scan - now) if self._held else timeout
+
+    # Claiming
+
+    def _is_idle(self, now: float) -> bool:
+        return not self._held and not self._retries.are_pending(now)
+
+    def _claim_if_due(self, now: float) -> None:
+        claim = self._claim
+        if claim is not None and claim.waits is not None:
+            needs_final_check = self._until_empty and self._is_idle(now) and not claim.was_idle
+            if self._was_queue_empty and (needs_final_check or (self._must_test_exits and not claim.tests_exits)):
+                # Replace the waiting claim with one that reports an empty queue at once.
+                claim.waits.end()
+            return
+        if now < self._claim_not_before or self._exits.are_too_many:
+            return
+        if claim is None:
+            # Unacknowledged results do not occupy a slot, but they are limited too, in case the hub is slow.
+            free_slots = self._concurrency - self._handlers.occupied_slots
+            active = len(self._held) - len(self._exits.undecided)
+            count = min(free_slots, 2 * self._concurrency - active, _MAX_BATCH_TASKS)
+            if count <= 0:
+                return
+            claim = self._claim = _Claim(
+                count, _idempotency_key(), was_idle=self._is_idle(now), enclosure=_Scope.around_worker(),
+                tests_exits=self._must_test_exits)
+        claim.waits = _Waits(self._runtime.waits)
+        # The hub serves a claim faster if it does not ask to wait.
+        should_wait = self._was_queue_empty and not (self._until_empty and claim.was_idle) and not claim.tests_exits
+        self._requests.start(
+            functools.partial(self._send_claim, claim, claim.waits, should_wait),
+            functools.partial(self._claim_finished, claim))
+
+    def _send_claim(self, claim: _Claim, waits: _Waits, should_wait: bool) -> _Claimed:
+        wait_ms = _LongPoll(math.inf if should_wait else 0, waits).next_wait_ms()
+        # A claim that separates files would skip the tasks whose files an enclosing block holds.
+        return self._member._claim_once(
+            claim.count, self._lease_ms, wait_ms, waits, claim.key, separate_files=not claim.enclosure.has_files)
+
+    def _claim_finished(self, claim: _Claim, claimed: _Claimed, error: BaseException | None) -> None:
+        self._claim, claim.waits = None, None
+        if error is not None:
+            self._claim_failed(claim, error)
+            return
+        self._has_reached_hub = True
+        # A claim that gets fewer tasks than it asked for has emptied the queue, so the next one should wait.
+        self._was_queue_empty = len(claimed.leases) < claim.count
+        if not claimed.leases and claim.tests_exits and self._must_test_exits:
+            self._judge_exits_alone(claimed)
+        if not claimed.leases and self._until_empty and claim.was_idle:
+            if claimed.awaits_files_of(self._member.agent):
+                self._claim_not_before = time.monotonic() + _SKIPPED_TASKS_DELAY
+            else:
+                self._begin_shutdown()
+        if not self._held:
+            self._next_renewal_scan = time.monotonic() + self._scan_interval
+        for lease in claimed.leases:
+            self._retries.claimed(lease.id)
+            # A lease from a repeated claim may be old, so the next scan renews it.
+            renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
+            task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
+            if self._grace_ends_at is None and not self._is_asked_to_stop():
+                task.cancel = self._handlers.start(
+                    lease, claim.enclosure, functools.partial(self._handler_finished, task))
+            else:
+                self._reporter.release(lease)
+
+    def _claim_failed(self, claim: _Claim, error: BaseException) -> None:
+        if isinstance(error, WaitEnded) or self._grace_ends_at is not None:
+            return
+        if self._has_reached_hub and isinstance(error, (HubError, Unreachable)) and _is_transient(error):
+            if not claim.is_repeated:
+                _log.warning("%s cannot claim tasks (%s); retrying", self._member.agent, error)
+            claim.is_repeated = True
+            self._claim, self._claim_not_before = claim, time.monotonic() + _OUTAGE_DELAY
+        else:
+            self._begin_shutdown(error)
+
+    # Handling
+
+    def _handler_finished(self, task: _HeldTask, completion: bytes, error: BaseException | None) -> None:
+        if task.cancel is None:
+            return
+        task.cancel, task.work._is_ending = None, True
+        lease = task.work.lease
+        if isinstance(error, _HandlerExit):
+            self._fail_exited(self._exits.exited(lease, error))
+            if self._grace_ends_at is not None:
+                self._release_exited()
+            return
+        self._fail_exited(self._exits.ended_without_exit())
+        if error is None:
+            self._reporter.complete(lease, completion)
+        elif isinstance(error, (SystemExit, KeyboardInterrupt)):
+            self._begin_shutdown(error)
+            self._reporter.release(lease)
+        elif not isinstance(error, Exception) and (self._grace_ends_at is not None or self._is_asked_to_stop()):
+            # The shutdown interrupted the handler.
+            self._reporter.release(lease)
+        else:
+            self._reporter.fail(lease, error)
+
+    def _settled(self, lease: Lease) -> None:
+        del self._held[lease.token]
+        self._last_settled_at = time.monotonic()
+
+    # Handlers that exit
+
+    @property
+    def _must_test_exits(self) -> bool:
+        """Whether only another task can show if the exits so far are the fault of their tasks."""
+        return bool(self._exits.undecided) and (self._exits.handler_has_worked or not self._handlers.are_running)
+
+    def _judge_exits_alone(self, claimed: _Claimed) -> None:
+        """Decides about the exits when the worker can get no other task."""
+        # The leases of the exited tasks can keep others back, through their files or the agent's capacity.
+        has_ready_tasks = claimed.outlook is not None and claimed.outlook["ready"] > 0
+        can_retry = all(error.has_attempts_left for _, error in self._exits.undecided)
+        if self._exits.handler_has_worked or (has_ready_tasks and can_retry):
+            self._fail_exited(self._exits.take())
+        else:
+            self._stop_after_exits()
+
+    def _stop_after_exits(self) -> None:
+        _, first = self._exits.undecided[0]
+        _log.warning("%s stops, because its handler exits on every task: %r", self._member.agent, first.reason)
+        self._begin_shutdown(first.reason)
+
+    def _fail_exited(self, exited: list[_Exited]) -> None:
+        for lease, error in exited:
+            self._reporter.fail(lease, error.failure)
+
+    def _release_exited(self) -> None:
+        for lease, _ in self._exits.take():
+            self._reporter.release(lease)
+
+    # Renewing
+
+    def _lease_keeper(self) -> _LeaseKeeper:
+        member = self._member
+        fields = {"lease_ms": self._lease_ms}
+        return _LeaseKeeper(
+            member.agent, self._lease_ms, member.swarm.hub.timeout, self._holdings, member.leases,
+            renew=lambda token, limits: member._lease_command(token, "renew", fields, None, **limits))
+
+    def _holdings(self) -> tuple[list[str], bool]:
+        """The lease tokens, and whether a claim may add more. The watchdog calls this from its own thread."""
+        return list(self._held), self._claim is not None
+
+    def _renew_due_leases(self, now: float) -> None:
+        """One periodic scan serves all leases, so a short task needs neither a timer nor a request."""
+        self._next_renewal_scan = now + self._scan_interval
+        for task in self._held.values():
+            if task.renew_at <= now:
+                task.renew_at = math.inf
+                self._renewals.add(functools.partial(self._renew, task), functools.partial(self._renewed, task))
+
+    def _renew(self, task: _HeldTask) -> float | None:
+        # The task may have ended while this request was queued.
+        return task.work._keep_alive() if task.work.token in self._held else None
+
+    def _renewed(self, task: _HeldTask, delay: float | None, error: BaseException | None) -> None:
+        if delay is not None or error is not None:
+            task.renew_at = time.monotonic() + (delay or 0.0)
+        elif task.cancel is not None:
+            # The lease is lost. The handler keeps its slot until it has ended or timed out.
+            task.cancel()
+            task.cancel = None
+            self._settled(task.work.lease)
+
+    # Shutting down
+
+    def _is_asked_to_stop(self) -> bool:
+        is_event_set = self._stop_event is not None and self._stop_event.is_set()
+        return self._stop_requests > 0 or self._runtime.waits.is_ended or is_event_set
+
+    def _begin_shutdown(self, error: BaseException | None = None) -> None:
+        self._error = self._error or error
+        self._release_exited()
+        if self._grace_ends_at is None:
+            self._grace_ends_at = time.monotonic() + self._grace
+            if self._claim is not None and self._claim.waits is not None:
+                self._claim.waits.end()
+
+    def _continue_shutdown(self, now: float, grace_ends_at: float) -> bool:
+        """Cancels and releases the tasks that outlast the grace period. Returns whether the worker can exit."""
+        if self._stop_requests >= 2 or not (self._held or self._handlers.are_running):
+            self._grace_ends_at = grace_ends_at = min(grace_ends_at, now)
+        if now < grace_ends_at:
+            return False
+        if not self._held and (self._claim is None or self._claim.waits is None):
+            return True
+        for task in self._held.values():
+            if task.cancel is None:
+                continue
+            # A cancelled handler gets a moment to clean up, so that it does not overlap with the task's next holder.
+            is_ending = now < grace_ends_at + _EXIT_TIMEOUT if self._has_cancelled_handlers else task.cancel()
+            if not is_ending:
+                task.cancel, task.work._is_ending = None, True
+                self._reporter.release(task.work.lease)
+        self._has_cancelled_handlers = True
+        if now < max(grace_ends_at, self._last_settled_at) + _REPORT_TIMEOUT:
+            return False
+        if self._held:
+            _log.warning("could not report %d tasks to the hub; their leases will expire", len(self._held))
+        return True
+
+
+# _sync/member.py: An agent's complete API.
+
+class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
+    """An agent in a swarm. All its writes carry its name. Get it from `Swarm.join`.
+
+    `state` reads and writes the shared state, and `memory` reads and writes named values in namespaces.
+    """
+
+    def __init__(self, swarm: Swarm, agent: str) -> None:
+        super().__init__(swarm, agent)
+        self.state = State(swarm, agent)
+        self.memory = Memory(swarm, agent)
+
+    @contextlib.contextmanager
+    def working(self, lease: Lease | Task) -> Iterator[Work]:
+        """Renews a lease in the background, after each third of its length, and ends the task when the block ends.
+
+        It accepts a `Lease`, or the result of `add_task` with `lease_ms`.
+
+        The task is completed unless the block has ended it. An exception fails the task, and is raised again.
+        KeyboardInterrupt, SystemExit and cancellation release the task without using an attempt. So put a time limit
+        such as `asyncio.timeout` inside the block. Around the block, it would retry a slow task forever.
+
+        `lost` and `check` report a lost lease. At the latest, the end of the block raises `LeaseLost`. Hub downtime
+        does not count against the lease.
+        """
+        if isinstance(lease, dict):
+            if not lease.get("lease"):
+                raise ValueError(f"task {lease.get('id')} has no lease; claim it, or add it with lease_ms")
+            lease = Lease._from_json(lease)
+        runtime = self.swarm.hub._runtime
+        work = Work(self, lease)
+        # A process that is forked within the block also leaves the block, but must not end the task.
+        process = os.getpid()
+        with runtime.repeating(f"moaiflow-{self.agent}-{lease.id}", work._renewal_delay(), work._keep_alive):
+            try:
+                yield work
+                if os.getpid() == process:
+                    runtime.finish(work._complete_after_block)
+            except BaseException as error:
+                if os.getpid() == process:
+                    runtime.finish(functools.partial(work._end_after, error))
+                raise
+
+    def work(
+        self, handler: Callable[[Lease], JSON], *, concurrency: int = 1, lease_ms: int = 60_000,
+        until_empty: bool = False, stop: _StopEvent | None = None, grace_ms: int = 30_000, handle_signals: bool = True,
+        retry_delay_ms: int = 1000, max_retry_delay_ms: int = 30_000, timeout_ms: int | None = None,
+    ) -> None:
+        """Claims tasks and runs `handler(task)` for each, at most `concurrency` at a time, until it is stopped.
+
+        The handler's return value becomes the task's result, and an exception fails the attempt. The worker renews
+        leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
+        cancelled. A sync handler runs in a thread, and continues to its end.
+
+        A handler that calls `sys.exit` fails its own attempt. If it exits on every task, the worker releases those
+        tasks and raises the `SystemExit`.
+
+        SIGINT, SIGTERM, `stop`, `end_waits` and cancellation start a graceful shutdown. The worker stops claiming,
+        gives running handlers `grace_ms` to finish, and releases the remaining tasks without using an attempt. A second
+        signal or cancellation skips the grace period.
+
+        Args:
+            until_empty: Returns once no handler is running and no task is ready for this agent. The worker first waits
+                for the retries of its own failed attempts, unless their delay exceeds `max_retry_delay_ms`.
+            stop: A `threading.Event` or `asyncio.Event`, which is checked ten times per second.
+            handle_signals: Pass False to leave SIGINT and SIGTERM alone. The worker never replaces a handler that
+                your program has installed.
+            retry_delay_ms: The backoff after a task's first attempt. It doubles with each attempt up to
+                `max_retry_delay_ms`, and jitter takes off up to half. Raise `TaskFailure` to override it.
+            timeout_ms: The time limit for one call of the handler. After it, the attempt fails and an async handler
+                is cancelled. A thread runs on, but no longer counts toward `concurrency`.
+
+        Raises:
+            Unreachable: The hub did not respond to the first claim.
+            HubError: The hub rejected a claim, for example because the token was revoked.
+        """
+        worker = _Worker(
+            self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,
+            grace_ms=grace_ms, retries=_TaskRetries(retry_delay_ms, max_retry_delay_ms), timeout_ms=timeout_ms)
+        worker.run(handle_signals=handle_signals)
+
+
+# _sync/swarm.py: The calls that read a swarm or change its settings.
+
+_LogKind = Literal["conflict", "message"]
+_TopologyKind = Literal["mesh", "star", "ring", "hierarchical", "adaptive"]
+# The fields of a swarm's status that are settings.
+_SETTINGS = ("policies", "limits", "retention", "quorum", "topology")
+
+
+class Swarm:
+    """One swarm of a hub. To write to it, `join` it as an agent.
+
+    `state` reads the shared state, and `memory` reads named values in namespaces.
+    """
+
+    def __init__(self, hub: Hub, name: str) -> None:
+        self.hub = hub
+        self.name = name
+        self._path = f"/v1/swarms/{_quote(name)}"
+        self.state = StateReader(self)
+        self.memory = MemoryReader(self)
+
+    def join(self, agent: str) -> Member:
+        """Returns a handle that acts as `agent`, without sending a request."""
+        return Member(self, agent)
+
+    def status(self) -> SwarmStatus:
+        """Returns the swarm's position and settings."""
+        return self._call("GET", "", has="epoch")
+
+    def overview(self, limit: int = 20) -> Overview:
+        """Returns what `moai-flow status` shows. Each list has at most `limit` items.
+
+        The result has the `counts` of tasks by state, the open `questions`, the `failed`, `working`, `next` and
+        `blocked` tasks, and the progress of `plans`.
+        """
+        return self._call("GET", "/overview", query={"limit": limit}, has="counts")
+
+    def search(self, query: str, limit: int = 20, *, messages: bool = True) -> SearchResults:
+        """Finds the tasks, questions, proposals, messages and keys that contain all words of `query`, ignoring case.
+
+        `results` has at most `limit` matches of each kind, and `more` says whether any were omitted. With tokens, only
+        an admin's search includes messages.
+        """
+        parameters = {"q": query, "limit": limit, "messages": None if messages else "false"}
+        return self._call("GET", "/search", query=parameters, has="results")
+
+    def log(
+        self, since: str | int | None = None, limit: int = 100, *, before: str | int | None = None,
+        agent: str | None = None, task: _TaskRef | None = None, key: str | None = None, kind: _LogKind | None = None,
+        from_time: str | datetime.datetime | None = None, until: str | datetime.datetime | None = None,
+    ) -> tuple[list[LogEntry], str | None]:
+        """Returns a page of journal entries, and the cursor of the next page or None. Needs the admin role.
+
+        Entries are oldest first. With `before`, which can be "head", they are newest first. `agent`, `task`, `key`,
+        `kind` ("conflict" or "message"), `from_time` and `until` filter them. A filtered page can be empty although
+        more pages follow.
+        """
+        query = _log_filter(agent, task, key, kind, from_time, until)
+        query |= {"since": since, "before": before, "limit": limit}
+        page = self._call("GET", "/log", query=query, has="entries")
+        return page["entries"], page["next"]
+
+    def follow_log(
+        self, since: str | int | None = None, *, agent: str | None = None, task: _TaskRef | None = None,
+        key: str | None = None, kind: _LogKind | None = None, from_time: str | datetime.datetime | None = None,
+        until: str | datetime.datetime | None = None,
+    ) -> Generator[LogEntry, None, None]:
+        """Yields the journal entries after `since`, then each new entry. Takes the same filters as `log`."""
+        query = _log_filter(agent, task, key, kind, from_time, until) | {"since": since}
+        with contextlib.closing(self.hub._events(f"{self._path}/log", query, resumes=True)) as events:
+            for name, _, data in events:
+                if name == "entry":
+                    yield cast(LogEntry, data)
+
+    def skip(
+        self, revision: int, reason: str, *, dry_run: bool = False, even_if_intact: bool = False
+    ) -> dict[str, JSON]:
+        """Skips a journal entry that cannot be read. The entry's changes are lost."""
+        body = {"revision": revision, "reason": reason, "dry_run": dry_run, "even_if_intact": even_if_intact}
+        return self._call("POST", "/skip", body, is_read_only=dry_run, has="revision")
+
+    def replicas(self) -> list[ReplicaStatus]:
+        """Returns the offline replicas that the journal knows."""
+        return [replica for replica in self._pages("/replicas", "replicas")]
+
+    def replica(self, id: str) -> ReplicaStatus | None:
+        """Returns an offline replica, or None if it is unknown."""
+        return self._find(f"/replicas/{_quote(id)}", "unknown_replica", has="replica")
+
+    def agents(self) -> list[AgentStatus]:
+        """Returns the registered agents with their health, sorted by name."""
+        return [agent for agent in self._pages("/agents", "agents")]
+
+    def agent(self, name: str) -> AgentStatus | None:
+        """Returns an agent with its health, or None if it is not registered."""
+        return self._find(f"/agents/{_quote(name)}", "unknown_agent", has="agent_id")
+
+    def agent_history(self, name: str, limit: int = 50, before: str | int | None = None) -> AgentHistory:
+        """Returns a page of an agent's journal entries, newest first. Needs the admin role."""
+        query = {"limit": limit, "before": before}
+        return self._call("GET", f"/agents/{_quote(name)}/history", query=query, has="events")
+
+    def task_history(self, id: _TaskRef, limit: int = 50, before: str | int | None = None) -> TaskHistory:
+        """Returns a page of a task's changes, newest first."""
+        query = {"limit": limit, "before": before}
+        return self._call("GET", f"{_task_path(id)}/history", query=query, has="events")
+
+    def tasks(
+        self, state: TaskState | None = None, *, after: _TaskRef | None = None, limit: int | None = None,
+        plan: str | None = None,
+    ) -> Generator[Task, None, None]:
+        """Yields at most `limit` tasks that were added after the task `after`, oldest first.
+
+        Filter by `state` (waiting, ready, leased, completed, dead, cancelled or blocked) or by `plan`, but not by both.
+        Each task appears as it was when its page was read.
+        """
+        return self._pages("/tasks", "tasks", {"state": state, "plan": plan, "after": after}, limit)
+
+    def task(self, id: _TaskRef, *, wait_ms: int = 0) -> Task | None:
+        """Returns a task, after waiting up to `wait_ms` for it to be completed, dead or cancelled.
+
+        Returns None if the task does not exist, or, with a warning, if it has expired. See also `result`.
+        """
+        try:
+            return self._poll_task(id, wait_ms)
+        except TaskExpired:
+            _log.warning("task %s has expired; raise limits.finished_task_ms to keep results longer", id)
+            return None
+        except HubError as error:
+            if error.code == "unknown_task":
+                return None
+            raise
+
+    def result(self, task: _TaskRef, *, wait_ms: int = 0) -> JSON:
+        """Returns a completed task's result, after waiting up to `wait_ms` for the task to end.
+
+        Raises:
+            TaskNotCompleted: The task is dead, cancelled or unfinished.
+            TaskExpired: The task finished and was removed.
+            HubError: With the code `unknown_task`, there is no such task.
+        """
+        found = self._poll_task(task, wait_ms)
+        if found["state"] != "completed":
+            raise TaskNotCompleted(found)
+        return found.get("result")
+
+    def blockers(self, task: _TaskRef) -> list[TaskSummary]:
+        """Returns the root causes that keep a task from ever becoming ready, such as a dead indirect dependency.
+
+        Each has an `id`, a `number`, a `title`, a `state` and possibly a `reason`. The list is empty if the task only
+        has to wait.
+        """
+        response = self._call("GET", f"{_task_path(task)}/blockers", has="tasks")
+        return list(response["tasks"])
+
+    def reservations(self, file: str | None = None) -> Generator[Reservation, None, None]:
+        """Yields all reservations, oldest first, or those that cover `file`, a path from the project's root."""
+        return self._pages("/reservations", "reservations", {"file": file})
+
+    def questions(self, *, open: bool | None = None) -> Generator[Question, None, None]:
+        """Yields the agents' questions to people, oldest first. `open` selects only the open or the closed ones."""
+        return self._pages("/questions", "questions", {"open": _query_flag(open)})
+
+    def question(self, id: str, *, wait_ms: int = 0) -> Question:
+        """Returns a question, after waiting up to `wait_ms` for its answer.
+
+        Its `state` is open, answered, expired or withdrawn.
+        """
+        return self._poll(f"/questions/{_quote(id)}", wait_ms, "state", lambda state: state != "open")
+
+    def proposals(
+        self, *, open: bool | None = None, after: str | None = None
+    ) -> Generator[ProposalSummary, None, None]:
+        """Yields the proposals without their votes, oldest first. `open` selects only the open or the decided ones."""
+        return self._pages("/proposals", "proposals", {"open": _query_flag(open), "after": after})
+
+    def proposal(self, id: str, *, wait_ms: int = 0) -> Proposal | None:
+        """Returns a proposal, after waiting up to `wait_ms` for its decision.
+
+        Its `decision` is None, approved, rejected or timeout, and `applied` says whether its writes were made. Returns
+        None if the proposal does not exist or was decided long ago.
+        """
+        try:
+            return self._poll(f"/proposals/{_quote(id)}", wait_ms, "decision", bool)
+        except HubError as error:
+            if error.code == "unknown_proposal":
+                return None
+            raise
+
+    def topology(self) -> Topology:
+        """Returns the topology's `shape`, and the `agents` with their `links` and health."""
+        found: Topology = self._call("GET", "/topology", query={"limit": _PAGE_SIZE}, has="shape")
+        while found["next"] is not None:
+            query = {"limit": _PAGE_SIZE, "after": found["next"]}
+            page = self._call("GET", "/topology", query=query, has="shape")
+            found = page | {"agents": found["agents"] + page["agents"]}
+        return found
+
+    def set_topology(self, kind: _TopologyKind, *, center: str | None = None, width: int | None = None) -> None:
+        """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
+        self._change_settings(self.status(), topology=_without_none(kind=kind, center=center, width=width))
+
+    def set_policy(self, policy: Policy, *, refuse_drops: bool = False, id: str | None = None) -> list[str]:
+        """Adds a key policy, or replaces the one with the same pattern, atomically. Needs the admin role.
+
+        The policy goes before any with a broader pattern. Returns what the replaced policy had and this one lacks, such
+        as a merge rule that a newer program has added, and logs that as a warning.
+
+        Raises:
+            HubError: With `refuse_drops`, the code is `invalid` if anything would be dropped. Nothing was changed.
+        """
+        body = _without_none(policy=policy, refuse_drops=refuse_drops or None)
+        with _needing_policy_route():
+            response = self._call("PUT", "/policy", body, key=_idempotency_key(id), has="dropped")
+        dropped: list[str] = response["dropped"]
+        _warn_of_drops(policy, dropped)
+        return dropped
+
+    def path(self, sender: str, recipient: str) -> list[str] | None:
+        """Returns the route from one agent to another along the topology's links, or None if there is no route."""
+        query = {"from": sender, "to": recipient, "limit": 1}
+        response: Topology = self._call("GET", "/topology", query=query, has="shape")
+        return response.get("path")
+
+    def _change_settings(self, status: SwarmStatus, **changes: JSON) -> None:
+        settings = {name: value for name, value in status.items() if name in _SETTINGS}
+        self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
+
+    def _post_writes(self, path: str, body: dict[str, JSON], id: str | None, *, has: str) -> JSON:
+        key = _idempotency_key(id)
+        try:
+            return self._call("POST", path, body, key=key, has=has)
+        except HubError as error:
+            if (reduced := _for_older_hub(body, error)) is None:
+                raise
+        return self._call("POST", path, reduced, key=key, has=has)
+
+    def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
+        return self.hub._call(method, self._path + path, body, **options)
+
+    def _pages(
+        self, path: str, name: str, query: dict[str, Any] | None = None, limit: int | None = None
+    ) -> Generator[JSON, None, None]:
+        return self.hub._pages(self._path + path, name, query, limit)
+
+    def _find(self, path: str, missing_code: str, *, has: str) -> JSON:
+        """Reads a resource. Returns None if the hub responds with `missing_code`."""
+        try:
+            return self._call("GET", path, has=has)
+        except HubError as error:
+            if error.code == missing_code:
+                return None
+            raise
+
+    def _poll_task(self, task: _TaskRef, wait_ms: int) -> Task:
+        return self._poll(
+            _task_path(task), wait_ms, "state", lambda state: state in ("completed", "dead", "cancelled"))
+
+    def _poll(
+        self, path: str, wait_ms: int, name: str, is_final: Callable[[JSON], bool], query: dict[str, Any] | None = None
+    ) -> JSON:
+        """Reads a resource with long polls until its field `name` has a final value, or `wait_ms` has passed."""
+        poll = self.hub._long_poll(wait_ms)
+        while True:
+            wait = poll.next_wait_ms()
+            found = self._call("GET", path, query=(query or {}) | {"wait_ms": wait}, wait_ms=wait, has=name)
+            if is_final(found[name]) or poll.is_over:
+                return found
+
+
+def _log_filter(
+    agent: str | None, task: _TaskRef | None, key: str | None, kind: _LogKind | None,
+    from_time: str | datetime.datetime | None, until: str | datetime.datetime | None,
+) -> dict[str, Any]:
+    return {
+        "agent": agent, "task": task, "key": key, "kind": kind, "from": _timestamp(from_time),
+        "until": _timestamp(until),
+    }
+
+
+# _sync/hub.py: The entry point of the client, and the calls that do not belong to one swarm.
+
+class Hub(_StreamingClient):
+    """A client for the hub at a URL, which may have a path: `https://example.org/moai`.
+
+    The default is the environment variable MOAI_FLOW_HUB, or else `http://127.0.0.1:8420`.
+
+    For a cluster, separate the URLs with commas. If one hub does not respond, the client fails over to the next.
+
+    `timeout` is the number of seconds that a hub may be silent, in addition to a call's `wait_ms`. `patience` is the
+    number of seconds for which a failed request is retried.
+
+    `consistency` says what a read from a cluster reflects. With "session", that is everything that this client has
+    written or read, and all writes more than about 3 s old. With "linearizable", it is every acknowledged write, at the
+    cost of a write. With "stale", a hub responds even while it is cut off, and `staleness` says so.
+    """
+
+    @classmethod
+    def open(
+        cls, folder: str | os.PathLike[str], *, token: str | None = None, timeout: float = 30.0, patience: float = 30.0
+    ) -> Hub:
+        """Connects to the hub of a data folder. Creates the folder and starts the hub if necessary.
+
+        Processes that open the same folder share one hub. It exits after ten idle minutes, and the client starts it
+        again when needed. The binary is MOAI_FLOW, or else the installed wheel's, or else `moai-flow` on the PATH.
+
+        Raises:
+            FileNotFoundError: There is no binary.
+            Unreachable: The hub did not start.
+        """
+        found = _Runtime.run_blocking(functools.partial(_FolderHub, folder, _clean_token(token)))
+        hub = cls(found.endpoint.url, token=token, timeout=timeout, patience=patience)
+        hub._folder = found
+        hub._endpoint = found.endpoint
+        return hub
+
+    def __enter__(self) -> Hub:  # noqa: PYI034, because Python 3.10 has no Self
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @property
+    def staleness(self) -> float | None:
+        """The maximum age in seconds of the latest response in this thread or task, if the hub marked it as stale."""
+        return self._runtime.transport.staleness
+
+    def swarm(self, name: str = "default") -> Swarm:
+        """Returns a handle for a swarm, without sending a request."""
+        return Swarm(self, name)
+
+    def swarms(self) -> list[str]:
+        """Returns the names of all swarms."""
+        return [swarm["swarm"] for swarm in self._pages("/v1/swarms", "swarms")]
+
+    def create_swarm(self, name: str, settings: Settings | None = None) -> SwarmStatus:
+        """Creates a swarm. If it exists and you pass `settings`, they replace its settings."""
+        return self._call("PUT", f"/v1/swarms/{_quote(name)}", settings, key=_idempotency_key(), has="epoch")
+
+    def delete_swarm(self, name: str) -> None:
+        """Deletes a swarm with all its history."""
+        try:
+            self._call("DELETE", f"/v1/swarms/{_quote(name)}", key=_idempotency_key(), has="deleted")
+        except HubError as error:
+            # After a restart, the hub does not remember that an earlier attempt deleted the swarm.
+            if not (error._was_retried and error.code == "unknown_swarm"):
+                raise
+
+    def tokens(self) -> list[Token]:
+        """Returns the tokens that the caller may revoke, without their secrets. Needs the admin role."""
+        return [token for token in self._pages("/v1/tokens", "tokens")]
+
+    def create_token(
+        self, role: Role, *, swarm: str | None = None, agent: str | None = None, covers: str | None = None,
+        note: str | None = None, expires_in_ms: int | None = None, requests_per_s: int | None = None,
+    ) -> CreatedToken:
+        """Creates a token. `token` in the result is its secret, which is shown only once. Needs the admin role.
+
+        The request is not retried if its response is lost. In that case, find the token with `tokens` and revoke it.
+        """
+        body = _without_none(
+            role=role, swarm=swarm, agent=agent, covers=covers, note=note, expires_in_ms=expires_in_ms,
+            requests_per_s=requests_per_s)
+        return self._call("POST", "/v1/tokens", body, has="token")
+
+    def revoke_token(self, id: str) -> bool:
+        """Revokes a token and closes its streams. Returns False if there is no such token. Needs the admin role."""
+        try:
+            self._call("DELETE", "/v1/tokens", query={"id": id}, has="revoked")
+        except HubError as error:
+            if error.code == "unknown_token":
+                return error._was_retried
+            raise
+        return True
+
+    def backup(self, path: str | os.PathLike[str]) -> int:
+        """Saves all swarms to a new file, and returns its size in bytes. Needs the admin role.
+
+        If `path` is a folder or ends in a slash, the file is `swarms.sqlite` in it, and a hub can serve that folder.
+        An incomplete file is removed. Each attempt may take 10 minutes, however short `timeout` is.
+        """
+        path = _backup_path(os.fspath(path))
+        with _create_file(path) as file:
+            try:
+                return self._download_backup(file)
+            except BaseException:
+                file.close()
+                os.unlink(path)
+                raise
+
+    @overload
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[StateVersion], key: str | None = None
+    ) -> Resolution: ...
+
+    @overload
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[Mapping[str, JSON]], key: str | None = None
+    ) -> ResolvedVersion: ...
+
+    def resolve(
+        self, strategy: Strategy, versions: Sequence[StateVersion | Mapping[str, JSON]], key: str | None = None
+    ) -> Resolution | ResolvedVersion:
+        """Merges versions of one key, without a swarm. `key` defaults to the first key that a version names.
+
+        Pass `StateVersion` objects to get a `Resolution`. If you pass only dicts, the result is a dict too. A dict can
+        use the field names of `StateVersion` or those of the HTTP API.
+        """
+        versions = list(versions)
+        encoded = [_version_fields(version) for version in versions]
+        if key is None:
+            key = next((version["state_key"] for version in encoded if "state_key" in version), None)
+        body = _without_none(strategy=strategy, versions=encoded, state_key=key)
+        result: ResolvedVersion = self._call("POST", "/v1/resolve", body, is_read_only=True, has="value")
+        is_typed = any(isinstance(version, StateVersion) for version in versions)
+        return Resolution._from_json(result) if is_typed else result
+
+    def merge(
+        self, stored: JSON, written: JSON, *, base: JSON = _OMITTED, prefer: _Side | None = None,
+        same_change: _SameChange | None = None, rules: Mapping[str, JSON] | None = None,
+        format: _Format | None = None,
+    ) -> MergeOutcome:
+        """Merges two versions of a JSON value or a text, without a swarm. The result has a `value` or `conflicts`.
+
+        `base` is the value that both versions started from. Omit it if both created the value. `stored` is the earlier
+        version, whose insertions come first. `prefer` and `same_change` work as in `State.merge`. `rules` gives
+        paths a merge rule, as the `merge` of a key policy does. `format` says how to read a text, as a key's extension
+        does in a swarm. If the merge had to guess, the result lists those parts in `combined`.
+        """
+        body = _unless_omitted(base=base, stored=stored, written=written)
+        body |= _without_none(
+            prefer=prefer, same_change=same_change, merge=None if rules is None else dict(rules), format=format)
+        body = _stored_write(body, is_merged=True)
+        with _needing_documents():
+            try:
+                return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
+            except HubError as error:
+                if (reduced := _for_older_hub(body, error)) is None:
+                    raise
+            return self._call("POST", "/v1/merge", reduced, is_read_only=True, has="conflicts")
+
+    def conflicts(
+        self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None
+    ) -> list[str]:
+        """Returns the keys whose versions conflict."""
+        body = _without_none(versions=[_version_fields(version) for version in versions], strategy=strategy)
+        response = self._call("POST", "/v1/detect", body, is_read_only=True, has="conflicts")
+        return list(response["conflicts"])
+
+    def close(self) -> None:
+        """Closes the client's synchronized copies, which can raise, and then its connections.
+
+        The sync client closes the calling thread's connection, and reconnects for the next request. The async client
+        ends all waits, lets cancelled calls release what they acquired, and cannot be used afterwards.
+        """
+        try:
+            _CopyRegistry.of(self).close_all()
+        finally:
+            self._runtime.close()
+
+    def end_waits(self) -> None:
+        """Interrupts all waiting calls in this process, so that the program can exit. A signal handler may call this.
+
+        Current and future streams, backups and calls with `wait_ms` raise `WaitEnded`, and workers shut down. A call
+        that has just acquired something returns it. Calls that do not wait still work, so you can complete or release
+        tasks. A call that is connecting may continue to do so for `timeout`. To wait again, create another client.
+        """
+        self._runtime.waits.end()
+
+
+def _backup_path(path: str) -> str:
+    if path.endswith("/") or os.path.isdir(path):
+        os.makedirs(path, exist_ok=True)
+        return os.path.join(path, "swarms.sqlite")
+    return path
+
+
+def _create_file(path: str) -> IO[bytes]:
+    """Opens a new file, without a thread, so that a cancelled call cannot leave it behind."""
+    return open(path, "x+b")

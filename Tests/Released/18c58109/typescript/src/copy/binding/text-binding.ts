@@ -1,0 +1,225 @@
+import {after} from "../../abort.js";
+import type {CopySession} from "../session.js";
+import {isTextStep, Patch, PatchMismatch, spliceOf} from "../state/patch.js";
+import {editText} from "../text-edits.js";
+import {applySplices, Splices} from "../values/splices.js";
+import {checkPointer, textAt} from "../values/texts.js";
+import {BindOptions, checkField, Selection, selectionOf, showText, spliceOfInput, TextField} from "./field.js";
+import {LineEnds} from "./line-ends.js";
+import {findSplices, invert, moveChanges, movePosition, refine} from "./text-changes.js";
+import {Direction, UndoHistory} from "./undo-history.js";
+
+const HIDDEN_FRAME_MS = 250;
+const MAX_UNSHOWN_CHANGES = 1000;
+/** Adjacent inputs of one of these types are undone together. */
+const GROUPED_INPUTS = ["insertText", "deleteContentBackward", "deleteContentForward"];
+
+const boundFields = new WeakSet<TextField>();
+
+/** Keeps one field and one text of a copy equal. Its splices count in the field's value, which has no CR. */
+export class TextBinding {
+  private readonly field: HTMLTextAreaElement;
+  private readonly lineEnds: LineEnds;
+  private readonly history = new UndoHistory();
+  private readonly listening = new AbortController();
+  /** The copy's text, and the same text as a field shows it. */
+  private stored = "";
+  private text = "";
+  /** The field's value before the user's current input. */
+  private displayed = "";
+  /** Leads from `displayed` to `text`. Changes wait for the next frame, or for the end of an IME composition. */
+  private unshown: Splices[] = [];
+  private cancelRender: (() => void)|undefined;
+  private isComposing = false;
+  private selectedBeforeInput: Selection|undefined;
+  /** Set while the binding edits the copy. It takes the place of finding out what has changed. */
+  private onOwnEdit: (() => void)|undefined;
+  /** Set while the binding, and not the page, has made the field read-only. */
+  private isLocked = false;
+
+  constructor(
+      private readonly session: CopySession, field: TextField, private readonly path: string,
+      private readonly options: BindOptions) {
+    this.field = checkField(field);
+    checkPointer(path);
+    session.throwIfFailed();
+    if (boundFields.has(field)) throw new TypeError("the field is already bound; unbind it first");
+    boundFields.add(field);
+    this.lineEnds = new LineEnds(field.type === "textarea");
+    this.listen();
+    session.views.add(this.follow);
+    session.preferUnloadWarning();
+    this.follow(undefined);
+  }
+
+  unbind(): void {
+    if (this.listening.signal.aborted) return;
+    if (this.isComposing) this.endComposition();
+    this.render();
+    this.listening.abort();
+    this.session.views.delete(this.follow);
+    this.lock(false);
+    boundFields.delete(this.field);
+  }
+
+  private listen(): void {
+    const {field} = this;
+    const options = {signal: this.listening.signal};
+    field.addEventListener("beforeinput", event => this.prepareInput(event), options);
+    field.addEventListener(
+        "input", event => this.isComposing || this.takeInput((event as InputEvent).inputType), options);
+    field.addEventListener("compositionstart", () => this.beginComposition(), options);
+    field.addEventListener("compositionend", () => this.endComposition(), options);
+    // A browser does not always report the end of a composition that a script or a click has cut short.
+    field.addEventListener("blur", () => this.isComposing && this.endComposition(), options);
+    // Without a history of its own, a browser sends no input event for these keys.
+    field.addEventListener("keydown", event => this.travel(directionOfKey(event), event), options);
+  }
+
+  /** Takes a change of the copy. */
+  private readonly follow = (steps: Patch|undefined, source: "hub"|"program" = "program"): void => {
+    const {stored, text, onOwnEdit} = this;
+    const current = textAt(this.session.state.shownOrAbsent, this.path);
+    this.lock(current === undefined || !this.session.acceptsEdits);
+    this.stored = current ?? "";
+    if (this.stored !== stored) this.text = this.lineEnds.shown(this.stored);
+    this.onOwnEdit = undefined;
+    if (onOwnEdit) {
+      onOwnEdit();
+    } else if (this.text !== text) {
+      for (const splices of this.changesOf(steps ?? [], stored, text) ?? [findSplices(text, this.text)]) {
+        this.history.noteForeign(splices);
+        this.unshown.push(splices);
+      }
+      if (this.unshown.length > MAX_UNSHOWN_CHANGES) this.unshown = [findSplices(this.displayed, this.text)];
+    }
+    // Each change of the field costs a layout. One for each token of a stream could leave no time for typing.
+    if (source === "program") return this.render();
+    if (this.unshown.length > 0) this.cancelRender ??= beforeNextFrame(() => this.render());
+  };
+
+  /** Returns undefined unless the text steps at the path lead from the given texts to the current one. */
+  private changesOf(steps: Patch, stored: string, text: string): Splices[]|undefined {
+    const changes = [];
+    try {
+      for (const step of steps) {
+        if (step.path !== this.path || !isTextStep(step)) continue;
+        const splice = spliceOf(stored, step);
+        const splices = refine(text, this.lineEnds.shownSplice(stored, splice));
+        changes.push(splices);
+        stored = applySplices(stored, [splice]);
+        text = applySplices(text, splices);
+      }
+    } catch (error) {
+      if (!(error instanceof PatchMismatch)) throw error;
+    }
+    return text === this.text ? changes : undefined;
+  }
+
+  private render(): void {
+    this.cancelRender?.();
+    this.cancelRender = undefined;
+    if (this.isComposing) return;
+    showText(this.field, this.text, this.unshown);
+    this.displayed = this.text;
+    this.unshown = [];
+  }
+
+  private lock(isLocked: boolean): void {
+    if (isLocked === this.isLocked || (isLocked && this.field.readOnly)) return;
+    this.field.readOnly = this.isLocked = isLocked;
+  }
+
+  private prepareInput(event: InputEvent): void {
+    if (event.inputType === "historyUndo") return this.travel("undo", event);
+    if (event.inputType === "historyRedo") return this.travel("redo", event);
+    if (this.isComposing) return;
+    this.noteSelection();
+  }
+
+  private noteSelection(): void {
+    // A form's reset changes the value without an input event.
+    if (this.field.value !== this.displayed) this.render();
+    this.selectedBeforeInput = selectionOf(this.field);
+  }
+
+  private beginComposition(): void {
+    if (this.isComposing) return;
+    this.noteSelection();
+    this.isComposing = true;
+  }
+
+  private endComposition(): void {
+    this.isComposing = false;
+    this.takeInput("insertText");
+  }
+
+  private takeInput(inputType: string): void {
+    const {displayed, selectedBeforeInput, field: {value, selectionEnd}} = this;
+    this.selectedBeforeInput = undefined;
+    if (value === displayed) return this.render();
+    let splices: Splices = [spliceOfInput(displayed, value, selectedBeforeInput, selectionEnd)];
+    this.unshown = this.unshown.map(foreign => {
+      [splices, foreign] = moveChanges(splices, foreign);
+      return foreign;
+    });
+    const {text} = this;
+    const kind = GROUPED_INPUTS.includes(inputType) ? inputType : undefined;
+    const undoInField = () => this.unshown.push(invert(text, splices));
+    this.edit(splices, () => this.history.noteInput(text, splices, kind), undoInField);
+  }
+
+  /** Undoes or redoes the user's input. */
+  private travel(direction: Direction|undefined, event: Event): void {
+    if (!direction || this.isComposing || event.defaultPrevented) return;
+    event.preventDefault();
+    this.render();
+    const {field, text} = this;
+    const splices = this.history.peek(direction);
+    const last = splices?.at(-1);
+    if (!splices || !last || field.readOnly) return;
+    this.edit(splices, () => {
+      this.history.noteApplied(direction, text);
+      this.render();
+      const caret = movePosition(last.end, splices, "after");
+      field.setSelectionRange(caret, caret);
+    });
+  }
+
+  /** Applies splices of `text` to the copy. `onApplied` runs before the copy's subscribers, which may edit again. */
+  private edit(splices: Splices, onApplied: () => void, onRefused?: () => void): void {
+    const {session, path, stored} = this;
+    const {onError = error => session.warn(`the input at "${path}" was undone: ${String(error)}`)} = this.options;
+    this.onOwnEdit = onApplied;
+    try {
+      editText(session, path, splices.map(splice => this.lineEnds.storedSplice(stored, splice)));
+    } catch (error) {
+      this.onOwnEdit = undefined;
+      onRefused?.();
+      this.render();
+      return onError(error);
+    }
+    // The copy does not report an edit that changes nothing.
+    if (this.onOwnEdit === onApplied) this.follow([]);
+  }
+}
+
+/** A hidden page has no frames. Returns a function that cancels the call. */
+function beforeNextFrame(callback: () => void): () => void {
+  const frame = requestAnimationFrame(callback);
+  const cancelTimer = after(HIDDEN_FRAME_MS, callback);
+  return () => {
+    cancelAnimationFrame(frame);
+    cancelTimer();
+  };
+}
+
+function directionOfKey({key, code, ctrlKey, metaKey, altKey, shiftKey}: KeyboardEvent): Direction|undefined {
+  // On Apple's systems, Control-Y pastes.
+  const isApple = /Mac|iPhone|iPad/.test(navigator.userAgent);
+  if (altKey || !(isApple ? metaKey : ctrlKey)) return undefined;
+  // A layout without Latin letters has its shortcuts at the places of the US layout.
+  const letter = (/^[ -~]$/.test(key) ? key : code.replace("Key", "")).toLowerCase();
+  if (letter === "z") return shiftKey ? "redo" : "undo";
+  return letter === "y" && !isApple && !shiftKey ? "redo" : undefined;
+}

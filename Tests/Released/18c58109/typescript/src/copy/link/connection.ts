@@ -1,0 +1,138 @@
+import {onAbort} from "../../abort.js";
+import type {Api} from "../../api.js";
+import {errorFor, hasCode, HubError, MoaiFlowError} from "../../errors.js";
+import type {Endpoint} from "../../transport/endpoint.js";
+import type {ServerEvent} from "../../transport/events.js";
+import {Fault} from "../../transport/fault.js";
+import {decodeEvent, readEvents} from "../../transport/stream.js";
+import {describe, Request} from "../../transport/transport.js";
+import type {CopySession} from "../session.js";
+import type {Update} from "../state/messages.js";
+import {PatchMismatch} from "../state/patch.js";
+import {BufferingProbe} from "./buffering-probe.js";
+import {RequestLoop} from "./request-loop.js";
+import {Reconnect} from "./reconnect.js";
+import {SharedStream, StreamReader} from "./shared-stream.js";
+
+// The range of the hub's `heartbeat_ms`.
+const MIN_HEARTBEAT_MS = 100;
+const MAX_HEARTBEAT_MS = 60_000;
+
+/** The `end` events after which a new stream cannot help. */
+const FINAL_ENDS = {
+  deleted: {title: "Not Found", status: 404, code: "unknown_swarm", detail: "the swarm was deleted"},
+  revoked: {title: "Unauthorized", status: 401, code: "unauthorized", detail: "the token was revoked"},
+} as const;
+
+interface EventData extends Update {
+  copies: string[];
+  requestId: string;
+  reason: string;
+}
+
+/** One event stream, and the requests that belong to it. */
+export class Connection {
+  readonly requests: RequestLoop;
+  hasOpenedCopies = false;
+  private readonly running = new AbortController();
+  private readonly timeoutMs: number;
+  private readonly probe: BufferingProbe;
+
+  constructor(
+      private readonly api: Api, private readonly endpoint: Endpoint,
+      private readonly sessions: ReadonlyMap<string, CopySession>) {
+    this.timeoutMs = Math.max(api.transport.timeoutMs, 3 * MIN_HEARTBEAT_MS);
+    // The probe's result must arrive before a waiting call gives up.
+    this.probe = new BufferingProbe(endpoint, Math.min(this.timeoutMs, api.transport.patienceMs || Infinity) / 3);
+    this.requests = new RequestLoop(api, endpoint, sessions, this.running);
+    for (const session of sessions.values()) this.requests.open(session);
+  }
+
+  /** What the user should check if the copies make no progress. `previous` is the advice for the last connection. */
+  advise(previous: string|undefined): string|undefined {
+    const aboutStream = this.requests.hasStarted ? undefined : this.probe.advice ?? previous;
+    return aboutStream ?? this.endpoint.http.adviceFor?.("silence");
+  }
+
+  /** Runs until the connection ends, and rejects with the reason. */
+  async run(): Promise<void> {
+    const {transport, swarm} = this.api;
+    const reader: StreamReader = {
+      connect: (stream, signal) => readEvents(transport, this.endpoint, this.requestFor(stream), signal),
+      onReady: stream => {
+        this.probe.cancel();
+        this.requests.start(stream);
+      },
+      onEvent: event => this.receive(event),
+      hasCopies: () => this.sessions.size > 0,
+    };
+    try {
+      new SharedStream([this.endpoint.url, swarm, transport.token, this.timeoutMs], reader, this.running).start();
+      await new Promise((_, reject) => onAbort(this.running.signal, () => reject(this.running.signal.reason)));
+    } catch (error) {
+      throw this.requests.hasStarted ? error : this.explainFailedStart(error);
+    } finally {
+      this.probe.cancel();
+      this.running.abort();
+      for (const session of this.sessions.values()) session.outbox.isOpen = false;
+    }
+  }
+
+  end(reason: unknown): void {
+    this.running.abort(reason);
+  }
+
+  private explainFailedStart(error: unknown): unknown {
+    // A hub of 0.5.0 has the route, but not its parameter.
+    if (hasCode(error, "not_found") || (error instanceof HubError && error.problem.field === "/version")) {
+      const message = `the hub at ${this.endpoint.url} is too old for this client's copies; upgrade the hub`;
+      return new MoaiFlowError(message, {cause: error});
+    }
+    const {advice} = this.probe;
+    const hadNoResponse = error instanceof Fault && !error.isPermanent && !(error.error instanceof HubError);
+    return advice && hadNoResponse ? new Fault(error.error, {advice}) : error;
+  }
+
+  private requestFor(stream: string): Request {
+    const {timeoutMs} = this;
+    const query = {version: 2, stream, heartbeatMs: Math.min(Math.floor(timeoutMs / 3), MAX_HEARTBEAT_MS)};
+    return this.api.untypedRequest("GET ~/copies/events", {query}, {timeoutMs, isBackground: true});
+  }
+
+  private receive({name, data}: ServerEvent): void {
+    const event = decodeEvent<EventData>(data, true);
+    if (name === "update") this.update(event);
+    if (name === "sync") this.requests.confirm(event.requestId, event.copies);
+    if (name === "end") throw this.errorAtEnd(event.reason);
+  }
+
+  private update(update: EventData): void {
+    const {transport, swarm} = this.api;
+    // A single hub sends no Moai-Cursor header, and needs none.
+    if (transport.positions.cursor(swarm)) transport.positions.note(swarm, update.cursor);
+    let mismatch: PatchMismatch|undefined;
+    for (const id of update.copies) {
+      const session = this.sessions.get(id);
+      if (!session) continue;
+      try {
+        session.receive(update);
+        this.hasOpenedCopies = true;
+        this.requests.wake(session);
+      } catch (error) {
+        if (error instanceof PatchMismatch) {
+          mismatch = error;
+        } else {
+          session.stop(error);
+        }
+      }
+    }
+    if (mismatch) throw new Reconnect(mismatch.message);
+  }
+
+  private errorAtEnd(reason: string): HubError|Fault {
+    if (reason !== "deleted" && reason !== "revoked")
+      return new Fault(new Error(`the hub ended the stream: ${reason}`));
+    const request = describe(this.endpoint, this.requestFor(this.requests.stream));
+    return errorFor({type: "about:blank", ...FINAL_ENDS[reason]}, request);
+  }
+}

@@ -1,0 +1,131 @@
+import type {Api} from "../../api.js";
+import {HubError, mayRecover} from "../../errors.js";
+import {Backoff} from "../../transport/backoff.js";
+import type {Endpoint} from "../../transport/endpoint.js";
+import {Fault} from "../../transport/fault.js";
+import type {Transport} from "../../transport/transport.js";
+import type {CopySession} from "../session.js";
+import {Connection} from "./connection.js";
+import {Departures} from "./departures.js";
+import {Handover, Reconnect} from "./reconnect.js";
+
+const links = new WeakMap<Transport, Map<string|undefined, CopyLink>>();
+
+/** Keeps all copies of one client and swarm connected, across lost streams and hubs. It lets the process exit. */
+export class CopyLink {
+  private readonly sessions = new Map<string, CopySession>();
+  private readonly departures: Departures;
+  private connection: Connection|undefined;
+  /** Why the latest connection failed, until the next one works. */
+  private outage: Fault|undefined;
+  private pause: AbortController|undefined;
+  private isRunning = false;
+
+  static of(api: Api): CopyLink {
+    const bySwarm = links.get(api.transport) ?? new Map<string|undefined, CopyLink>();
+    const link = bySwarm.get(api.swarm) ?? new CopyLink(api);
+    links.set(api.transport, bySwarm.set(api.swarm, link));
+    return link;
+  }
+
+  private constructor(private readonly api: Api) {
+    this.departures = new Departures(api);
+  }
+
+  get lastError(): unknown {
+    return this.connection?.requests.lastError ?? this.outage?.error;
+  }
+
+  /** What the user should check if the copies make no progress. */
+  get advice(): string {
+    const previous = this.outage?.advice;
+    return (this.connection ? this.connection.advise(previous) : previous) ?? "check that the hub is running";
+  }
+
+  add(session: CopySession): void {
+    this.sessions.set(session.id, session);
+    this.connection?.requests.open(session);
+    if (!this.isRunning) void this.run();
+  }
+
+  /** Resolves once the hub has been told, or a brief attempt has failed. */
+  async remove(session: CopySession): Promise<void> {
+    if (!this.sessions.delete(session.id)) return;
+    const {connection} = this;
+    // A request that opens the copy must not arrive after the one that closes it.
+    const opening = connection?.requests.forget(session);
+    const {agentId} = session;
+    // A read-only copy ends with its stream.
+    const stream = connection?.requests.stream;
+    const owner = agentId !== undefined ? {agentId} : stream ? {stream} : undefined;
+    if (owner && (!session.isNew || opening)) await this.departures.add(owner, session.id, opening);
+    if (this.sessions.size > 0) return;
+    this.connection?.end(new Reconnect("it has no copies"));
+    this.pause?.abort();
+  }
+
+  /** The copy may have something to send. */
+  wake(session: CopySession): void {
+    this.connection?.requests.wake(session);
+  }
+
+  /** Like `wake`, but also ends the pause before a retry, because the program is waiting. */
+  hurry(session: CopySession): void {
+    this.wake(session);
+    this.connection?.requests.hurry();
+    this.pause?.abort();
+  }
+
+  private async run(): Promise<void> {
+    const {transport} = this.api;
+    this.isRunning = true;
+    let backoff: Backoff|undefined;
+    while (this.sessions.size > 0) {
+      const {endpoint} = transport;
+      let connection: Connection|undefined;
+      try {
+        connection = new Connection(this.api, endpoint, this.sessions);
+        this.connection = connection;
+        await connection.run();
+      } catch (error) {
+        this.connection = undefined;
+        if (connection?.hasOpenedCopies) this.outage = undefined;
+        // A hub that opens copies, and then makes the client reconnect at once, must not cause a busy loop.
+        if (connection?.hasOpenedCopies && !(error instanceof Reconnect)) backoff = undefined;
+        const fault = this.diagnose(error, endpoint);
+        if (!fault || this.sessions.size === 0) continue;
+        if (!backoff || backoff.signal.aborted) {
+          this.pause = new AbortController();
+          backoff = new Backoff(Infinity, this.pause.signal, {isBackground: true});
+        }
+        // After a handover, the tabs meet again at the same hub.
+        const pause = error instanceof Handover ? backoff.pause() : transport.failOver(endpoint, fault, backoff);
+        await pause.catch(() => {});
+      }
+    }
+    this.outage = undefined;
+    this.isRunning = false;
+  }
+
+  /** Stops the copies that a retry cannot help. Returns the fault if the others should reconnect. */
+  private diagnose(error: unknown, endpoint: Endpoint): Fault|undefined {
+    const {transport} = this.api;
+    const sessions = [...this.sessions.values()];
+    if (error instanceof Reconnect || error instanceof Handover) return new Fault(error);
+    const fault = error instanceof HubError && mayRecover(error) ? new Fault(error) : error;
+    if (!(fault instanceof Fault)) {
+      for (const session of sessions) session.stop(error);
+      return undefined;
+    }
+    if (fault.isPermanent || transport.patienceMs === 0) {
+      const failure = fault.toError(`opening a copy at ${endpoint.url}`, false);
+      for (const session of sessions.filter(each => each.isNew)) session.stop(failure);
+    }
+    if (!this.outage && sessions.some(session => !session.isNew)) {
+      const advice = fault.advice ? `; ${fault.advice}` : "";
+      transport.warn(`reconnecting the stream from ${endpoint.url}: ${fault.summary}${advice}`);
+    }
+    this.outage = fault;
+    return fault;
+  }
+}

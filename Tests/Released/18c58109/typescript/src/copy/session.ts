@@ -1,0 +1,297 @@
+import {abortable, after, Scope} from "../abort.js";
+import type {Api} from "../api.js";
+import {EditRejectedError, MoaiFlowError, UnreachableError} from "../errors.js";
+import {withPlainNumbers} from "../floats.js";
+import type {DocumentConflict} from "../generated/responses.js";
+import type {Json} from "../json.js";
+import {atExit} from "../platform/at-exit.js";
+import {randomId} from "../platform/random.js";
+import {UnloadWarning} from "../platform/unload-warning.js";
+import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
+import {EditHandle, EditHandles} from "./edit-handles.js";
+import {CopyLink} from "./link/link.js";
+import {UnreportedRejections} from "./rejections.js";
+import {SnapshotListeners} from "./snapshots.js";
+import type {Committed, CopyState, Outcome} from "./state/copy-state.js";
+import {Flushes} from "./state/flushes.js";
+import type {LostEdit, Rejection, Update} from "./state/messages.js";
+import {Outbox} from "./state/outbox.js";
+import type {Patch} from "./state/patch.js";
+import {isEqual} from "./values/tree.js";
+
+/** The life of one copy, from `open` until `close` or a permanent error. */
+export class CopySession {
+  readonly id = randomId();
+  readonly outbox: Outbox;
+  readonly flushes: Flushes;
+  readonly changes: ChangeDelivery;
+  readonly snapshots: SnapshotListeners;
+  /** Newest last. */
+  lostEdits: readonly LostEdit[] = [];
+  /**
+   * Called right after the shown value may have changed, and before the program can edit again. They get the steps, if
+   * those are known. They are also called when the copy stops accepting edits.
+   */
+  readonly views = new Set<(steps: Patch|undefined, source: "hub"|"program") => void>();
+  private readonly link: CopyLink;
+  private readonly handles = new EditHandles((decided, signal) => this.awaitOutcome(decided, signal));
+  private readonly running = new AbortController();
+  private readonly closed: MoaiFlowError;
+  private readonly cleanups: Array<() => void> = [];
+  private readonly rejections = new UnreportedRejections();
+  private readonly unloadWarning = new UnloadWarning();
+  private warnsBeforeUnload: boolean|undefined;
+  private awaitedOutcomes = 0;
+  private onOpened: (() => void)|undefined;
+  private closing: Promise<void>|undefined;
+  private leaving: Promise<void>|undefined;
+
+  /** A read-only copy has no agent. */
+  constructor(private readonly api: Api, readonly agentId: string|undefined, readonly state: CopyState) {
+    this.warnsBeforeUnload = api.transport.warnBeforeUnload;
+    this.outbox = new Outbox(state);
+    this.flushes = new Flushes(state);
+    this.link = CopyLink.of(api);
+    this.closed = new MoaiFlowError(`${this.label} is closed; open a new copy`);
+    const report = (error: unknown) =>
+        api.transport.warn(`a change callback of ${this.label} failed: ${String(error)}`);
+    this.changes = new ChangeDelivery(api.transport.exactFloats, report);
+    this.snapshots = new SnapshotListeners(() => state.shown, report);
+  }
+
+  /** Whether the program has never seen the copy. Its `open` call then reports errors as any other call would. */
+  get isNew(): boolean {
+    return this.state.cursor === undefined;
+  }
+
+  get acceptsEdits(): boolean {
+    return this.agentId !== undefined && !this.closing && !this.running.signal.aborted;
+  }
+
+  /** Whether the program is waiting for an edit. */
+  get isAwaited(): boolean {
+    return this.flushes.count > 0 || this.awaitedOutcomes > 0;
+  }
+
+  get exactFloats(): boolean {
+    return this.api.transport.exactFloats;
+  }
+
+  warn(message: string): void {
+    this.api.transport.warn(message);
+  }
+
+  /** Turns on the unload warning, unless the program has turned it off. */
+  preferUnloadWarning(): void {
+    this.warnsBeforeUnload ??= true;
+    this.updateUnloadWarning();
+  }
+
+  async open(signal: AbortSignal|undefined): Promise<void> {
+    const {transport} = this.api;
+    const opening = transport.scope(signal);
+    try {
+      opening.signal.throwIfAborted();
+      const opened = new Promise<void>(resolve => this.onOpened = resolve);
+      this.link.add(this);
+      await this.withPatience(opened, opening.signal);
+      opening.signal.throwIfAborted();
+    } catch (error) {
+      this.stop(error);
+      throw error;
+    } finally {
+      opening.dispose();
+    }
+    const beforeExit = () => void this.close().catch((error: unknown) => transport.warn(String(error)));
+    const exit = () => this.warnAboutPending("the process is exiting; await copy.close() first");
+    this.cleanups.push(transport.onClose(() => this.close()), atExit({beforeExit, exit}));
+  }
+
+  throwIfFailed(): void {
+    if (this.running.signal.reason !== this.closed) this.running.signal.throwIfAborted();
+  }
+
+  throwUnlessOpen(): void {
+    this.throwIfFailed();
+    if (this.closing) throw this.closed;
+  }
+
+  /** Call it after an edit. It sends the pending edits soon. */
+  submit(edit: Committed|undefined): EditHandle {
+    const handle = this.handles.add(edit?.n);
+    if (!edit) return handle;
+    this.link.wake(this);
+    this.updateUnloadWarning();
+    this.updateViews(edit.steps);
+    this.snapshots.notifyIfChanged();
+    return handle;
+  }
+
+  async flush(signal: AbortSignal|undefined): Promise<void> {
+    await this.catchUp(signal);
+    this.rejections.report();
+  }
+
+  /** Only the first call reports an error. */
+  close(): Promise<void> {
+    if (this.closing) return this.closing.catch(() => {});
+    this.closing = this.finish();
+    this.updateViews([]);
+    return this.closing;
+  }
+
+  /** Stops the copy for good. */
+  stop(reason: unknown): void {
+    if (this.running.signal.aborted) return;
+    this.running.abort(reason);
+    this.updateUnloadWarning();
+    this.handles.abandon();
+    this.updateViews([]);
+    this.leaving = this.api.transport.track(this.link.remove(this));
+    this.changes.end(reason === this.closed ? undefined : reason);
+    this.warnAboutPending(String(reason));
+    // The value now throws.
+    if (reason !== this.closed) this.snapshots.notify();
+  }
+
+  /** Throws like `CopyState.receive`. */
+  receive(update: Update): void {
+    this.advance(update, () => {
+      const outcome = this.state.receive(update);
+      if (update.opened) this.outbox.noteOpened();
+      if (update.opened || update.reset) this.flushes.askAgain();
+      return outcome;
+    });
+    this.snapshots.notifyIfChanged();
+    if (update.opened) this.onOpened?.();
+  }
+
+  /** Rejects the oldest pending edit, which the hub cannot even read. */
+  reject(rejection: Rejection): void {
+    this.advance({patch: []}, () => this.state.decide(rejection.n, rejection));
+    this.snapshots.notifyIfChanged();
+  }
+
+  private get label(): string {
+    return `the copy of "${this.state.key}"`;
+  }
+
+  /** Changes the state, and then tells the program. */
+  private advance(update: Omit<Update, "cursor">, change: () => Outcome): void {
+    const {patch, reset, agentId, lost = [], combined = []} = update;
+    const {state, changes} = this;
+    const before = state.confirmed;
+    const mayBeSilent = changes.hasListeners && (patch.length === 0 || reset);
+    const shown = mayBeSilent ? state.shown : undefined;
+    const {decidedCount, rejected, steps: shownSteps} = change();
+    this.updateViews(shownSteps, "hub");
+    this.updateUnloadWarning();
+    const rejection = rejected && this.noteRejection(rejected);
+    this.handles.acceptBefore(state.pending[0]?.n ?? Infinity);
+    this.noteLosses(lost);
+    this.flushes.settle();
+    const isOwn = decidedCount > 0;
+    if (!changes.hasListeners) return;
+    // A listener's previous value is the confirmed one, also after a reset.
+    const steps = reset ? state.diff(before, state.confirmed) : patch;
+    const hasNews = steps.length > 0 || lost.length > 0 || combined.length > 0 || rejection;
+    if (!hasNews && isEqual(shown, state.shown)) return;
+    const {cursor = "", confirmed} = state;
+    changes.publish({agentId, isOwn, patch: steps, cursor, lost, rejection, combined}, before, confirmed);
+  }
+
+  private async finish(): Promise<void> {
+    const {pending} = this.state;
+    try {
+      // A copy that has nothing to deliver closes at once, even if the hub is down.
+      if (pending.length > 0 || this.flushes.count > 0) await this.catchUp(undefined);
+    } catch (error) {
+      if (pending.length > 0) throw error;
+    } finally {
+      this.stop(this.closed);
+      await this.leaving;
+      for (const cleanup of this.cleanups) cleanup();
+    }
+    this.rejections.report();
+  }
+
+  private async catchUp(signal: AbortSignal|undefined): Promise<void> {
+    this.running.signal.throwIfAborted();
+    let cancel: (() => void)|undefined;
+    const done = new Promise<void>(resolve => cancel = this.flushes.add(resolve));
+    this.link.hurry(this);
+    await this.withPatience(done, signal).finally(cancel);
+  }
+
+  private async awaitOutcome(decided: Promise<void>, signal: AbortSignal|undefined): Promise<void> {
+    this.awaitedOutcomes++;
+    this.link.hurry(this);
+    await this.withPatience(decided, signal).finally(() => this.awaitedOutcomes--);
+  }
+
+  /** Gives up after a period in which no earlier edit was decided. The timer also keeps the process alive. */
+  private async withPatience(step: Promise<void>, signal: AbortSignal|undefined): Promise<void> {
+    const {patienceMs, timeoutMs} = this.api.transport;
+    // A client that never retries still waits for one attempt.
+    const limitMs = patienceMs || timeoutMs;
+    const scope = new Scope(signal, this.running.signal);
+    const {pending, newest} = this.state;
+    let oldest = pending[0];
+    const giveUp = () => {
+      // The hub is working through a backlog.
+      if (oldest && oldest.n <= newest && oldest !== pending[0]) {
+        oldest = pending[0];
+        cancel = after(limitMs, giveUp);
+        return;
+      }
+      const message = `${this.label} was not synchronized within ${limitMs} ms; ${this.link.advice}`;
+      scope.abort(new UnreachableError(message, pending.length > 0, this.link.lastError));
+    };
+    let cancel = after(limitMs, giveUp);
+    try {
+      await abortable(step, scope.signal);
+    } finally {
+      cancel();
+      scope.dispose();
+    }
+  }
+
+  /** Returns the error of the first rejected edit. */
+  private noteRejection({rejection, edits}: NonNullable<Outcome["rejected"]>): EditRejectedError {
+    const {transport} = this.api;
+    const {code, detail, conflictId, conflicts: exact = [], violations} = rejection;
+    const plain = () => withPlainNumbers(exact as unknown as Json) as unknown as DocumentConflict[];
+    const conflicts = transport.exactFloats ? exact : plain();
+    const errors = edits.map(({n, operations}) => {
+      const error = new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations);
+      this.rejections.add(error);
+      this.handles.reject(n, error);
+      return error;
+    });
+    const first = errors[0] as EditRejectedError;
+    transport.warn(first.message);
+    return first;
+  }
+
+  private noteLosses(lost: readonly LostEdit[]): void {
+    if (lost.length === 0) return;
+    this.lostEdits = Object.freeze([...this.lostEdits, ...lost].slice(-MAX_LOST_EDITS));
+    for (const {detail} of lost) this.api.transport.warn(`an edit of "${this.state.key}" was lost: ${detail}`);
+  }
+
+  private updateViews(steps: Patch|undefined, source: "hub"|"program" = "program"): void {
+    for (const view of this.views) view(steps, source);
+  }
+
+  /** A stopped copy cannot deliver its edits, however long the page stays open. */
+  private updateUnloadWarning(): void {
+    const isDelivering = this.state.pending.length > 0 && !this.running.signal.aborted;
+    this.unloadWarning.set(isDelivering && this.warnsBeforeUnload === true);
+  }
+
+  private warnAboutPending(cause: string): void {
+    const {length} = this.state.pending;
+    const edits = length === 1 ? "1 edit" : `${length} edits`;
+    if (length > 0) this.api.transport.warn(`${edits} of "${this.state.key}" may be lost: ${cause}`);
+  }
+}

@@ -1,0 +1,124 @@
+import {stringify} from "../../json.js";
+import {utf8Length} from "../../platform/utf8.js";
+import type {CopyState} from "./copy-state.js";
+import type {EditRequest, Opening, OperationsEdit, PatchEdit} from "./messages.js";
+import {Patch, soleTextStep} from "./patch.js";
+import type {PendingEdit} from "./pending-edits.js";
+
+const MAX_BATCH_EDITS = 1000;
+const MAX_BATCH_BYTES = 1024 * 1024;
+/** The edits of a run wait this long after the previous request, so that they share the next one. */
+const RUN_PAUSE_MS = 15;
+/** With these statuses, the hub refuses a whole request for one of its edits. */
+const UNACCEPTABLE = [400, 413, 422];
+
+/** What to do after a refusal: send another request, reconnect, reject the request's only edit, or stop the copy. */
+export type Remedy = "resend"|"reconnect"|"reject"|"fail";
+
+/** Decides when a copy sends which of its pending edits. It has no I/O and no clock. */
+export class Outbox {
+  /** Whether the hub has opened the copy on the current stream. */
+  isOpen = false;
+  private sent = 0;
+  /** The next request waits until this edit is decided. */
+  private accepted = 0;
+  /** The edits up to this number are sent one at a time. */
+  private aloneUpTo = 0;
+  /** Set from `stale_base` until a request succeeds. */
+  private omitsBase = false;
+  private requestedAt = -Infinity;
+
+  constructor(private readonly state: CopyState) {}
+
+  get hasRequest(): boolean {
+    return this.isOpen && (this.state.pending[0]?.n ?? 0) > this.accepted;
+  }
+
+  /** How long the next request should wait, unless the program or a full sync is waiting. */
+  pauseMs(now: number): number {
+    return this.state.pending[0]?.continuesRun ? Math.max(0, this.requestedAt + RUN_PAUSE_MS - now) : 0;
+  }
+
+  opening(): Opening {
+    const {cursor, needsWhole} = this.state;
+    const sent = this.state.isDecided(this.sent) ? undefined : this.sent;
+    return {cursor, whole: needsWhole || undefined, sent};
+  }
+
+  noteOpened(): void {
+    this.isOpen = true;
+    this.accepted = 0;
+  }
+
+  /** Returns the oldest pending edits, and counts them as sent. `now` is by the clock that timed the edits. */
+  request(now: number): EditRequest {
+    const {state} = this;
+    const oldest = state.pending[0];
+    if (!oldest) return {edits: []};
+    const hasBase = oldest.form === "patch" && !this.omitsBase;
+    const limit = oldest.n <= this.aloneUpTo ? 1 : MAX_BATCH_EDITS;
+    const edits: EditRequest["edits"] = [];
+    let bytes = 0;
+    this.requestedAt = now;
+    for (const message of oldest.form === "patch" ? this.patchEdits(hasBase) : this.operationEdits(now)) {
+      bytes += utf8Length(stringify(message));
+      if (edits.length > 0 && bytes > MAX_BATCH_BYTES) break;
+      edits.push(message);
+      this.sent = Math.max(this.sent, message.n);
+      if (edits.length === limit) break;
+    }
+    return {base: hasBase ? state.cursor : undefined, edits};
+  }
+
+  noteAccepted(n: number): void {
+    this.accepted = n;
+    this.omitsBase = false;
+  }
+
+  /** Takes an error that the same request would get again. */
+  noteRefusal({base, edits}: EditRequest, status: number, code: string): Remedy {
+    if (code === "unknown_copy") return "reconnect";
+    if (code === "stale_base" && base !== undefined) {
+      this.omitsBase = true;
+      return "resend";
+    }
+    const last = edits.at(-1);
+    if (!last || !UNACCEPTABLE.includes(status)) return "fail";
+    if (edits.length === 1) return "reject";
+    this.aloneUpTo = last.n;
+    return "resend";
+  }
+
+  private * patchEdits(hasBase: boolean): Generator<PatchEdit, void> {
+    const {state} = this;
+    const [oldest] = state.pending;
+    const isTyping = hasBase && this.typedPreviewOf(oldest) !== undefined;
+    for (const edit of state.pending) {
+      const patch = isTyping ? this.typedPreviewOf(edit) : edit.patch;
+      if (!patch || edit.form !== "patch") return;
+      const first = () => state.diff(hasBase ? state.confirmed : undefined, state.oldestBegan);
+      const from = isTyping ? [] : edit === oldest ? first() : edit.from;
+      yield {
+        n: edit.n,
+        patch,
+        from: from.length > 0 ? from : undefined,
+        followsRejected: edit.followsRejected || undefined,
+        overwrites: state.kind !== "document" || undefined,
+      };
+    }
+  }
+
+  /** Returns undefined unless the edit's preview is one step in a typed text. */
+  private typedPreviewOf(edit: PendingEdit|undefined): Patch|undefined {
+    const step = soleTextStep(edit?.preview);
+    return step && this.state.policy.isTyped(step.path) ? [step] : undefined;
+  }
+
+  private * operationEdits(now: number): Generator<OperationsEdit, void> {
+    for (const replayed of this.state.replay()) {
+      const {n, form, base, madeAt} = replayed.edit;
+      if (form !== "operations") return;
+      yield {n, ops: this.state.operationsOf(replayed), base, ageMs: Math.max(0, Math.round(now - madeAt))};
+    }
+  }
+}

@@ -1,0 +1,136 @@
+// Prepares and sends document writes. The hub does all merging.
+
+import {sleep} from "../abort.js";
+import {Api, split} from "../api.js";
+import {hasCode, mayHaveApplied} from "../errors.js";
+import type {EditFields, Write} from "../generated/requests.js";
+import type {KeyResult, MergeOutcome, Reading} from "../generated/responses.js";
+import type {Json} from "../json.js";
+import {restoreOperations} from "../plain-writes.js";
+import {Original, Originals, partsOf, valueOf} from "./originals.js";
+import type {DocumentBase, DocumentOptions, DocumentResult, MergeOptions, MergeVersions, UpdateOptions} from "./types.js";
+
+const DEFAULT_ATTEMPTS = 100;
+// The pause after a conflict is random, up to a limit that doubles. Longer pauses waste fewer requests on a contended
+// key, but delay the agents that have lost most often.
+const FIRST_PAUSE_MS = 10;
+const MAX_PAUSE_MS = 500;
+
+type Content = Pick<Write, "merge"|"edits">;
+
+interface Prepared<T> {
+  fields: T&Pick<Write, "base">;
+  /** The floats of the value that the write sends. */
+  sent: Original|undefined;
+}
+
+/** Turns the base into the text that the hub expects, and restores the floats that the write has not changed. */
+function prepare<T extends Content&{base?: DocumentBase, baseValue?: unknown}>(
+    originals: Originals, key: string, write: T): Prepared<Omit<T, "base">> {
+  const original = originals.ofBase(write.base) ?? originals.ofValue(write.baseValue);
+  const partAt = partsOf(original);
+  const restoreEdit = (edit: EditFields): EditFields => {
+    if (edit?.op !== "set" && edit?.op !== "remove") return edit;
+    const before = partAt(edit.path ?? "");
+    return {...edit, value: originals.restore(edit.value, before), old: originals.restore(edit.old, before)};
+  };
+  const merge = originals.restore(write.merge, partAt(""));
+  const edits = write.edits?.map(restoreEdit);
+  const fields =
+      {...write, merge, edits, base: baseText(key, write.base), baseValue: originals.restore(write.baseValue)};
+  return {fields, sent: edits ? original && {...original, isOutdated: true} : originals.describe(merge)};
+}
+
+function preparePlain(api: Api, write: Write): Write {
+  if (write?.ops !== undefined) return {...write, ops: restoreOperations(api, write.stateKey, write.ops)};
+  if (write?.value === undefined) return write;
+  return {...write, value: api.transport.originals.restoreAt([api.swarm, write.stateKey], write.value)};
+}
+
+function baseText(key: string, base: DocumentBase|undefined): string|number|undefined {
+  if (typeof base !== "object" || base === null) return base;
+  if (typeof base.base === "string") return base.base;
+  throw new TypeError(
+      `the base for "${key}" must be a reading of a map or a register, or the result of a document write that had ` +
+      `a base or a whole value; read the key, and pass that reading`);
+}
+
+export async function writeDocument(
+    api: Api, agentId: string, stateKey: string, content: Content, options: DocumentOptions): Promise<DocumentResult> {
+  const {originals} = api.transport;
+  const [call, {include, ...given}] = split(options);
+  const {fields, sent} = prepare(originals, stateKey, {...given, ...content});
+  const parts = {path: {stateKey}, query: {include}, body: {...fields, agentId}};
+  const written = await api.call("POST ~/state/{state_key}/merge", parts, call);
+  const result = Object.assign(written, {combined: written.combined ?? [], combinedCount: written.combinedCount ?? 0});
+  originals.remember(result, sent);
+  return result;
+}
+
+/** The writes of a batch or a completion. */
+export class PreparedWrites<Writes extends readonly Write[]|undefined> {
+  readonly writes: Writes;
+  private readonly originals: Originals;
+  private readonly sent = new Map<string, Original|undefined>();
+
+  constructor(api: Api, writes: Writes) {
+    this.originals = api.transport.originals;
+    this.writes = writes?.map(write => {
+      if (write?.merge === undefined && write?.edits === undefined) return preparePlain(api, write);
+      const {fields, sent} = prepare(this.originals, write.stateKey, write);
+      this.sent.set(write.stateKey, sent);
+      return fields;
+    }) as Writes;
+  }
+
+  /** Makes the results usable as the bases of later writes. */
+  remember(results: readonly KeyResult[] = []): void {
+    for (const result of results) this.originals.remember(result, this.sent.get(result.stateKey));
+  }
+}
+
+export async function updateDocument(
+    api: Api, agentId: string, key: string, read: () => Promise<Reading|undefined>,
+    change: (value: Json|undefined) => unknown, options: UpdateOptions): Promise<DocumentResult> {
+  const {attempts = DEFAULT_ATTEMPTS, ...fields} = options;
+  if (!Number.isInteger(attempts) || attempts < 1) {
+    throw new RangeError(`attempts must be an integer, at least 1, not ${String(attempts)}`);
+  }
+  if ((fields as DocumentOptions).idempotencyKey !== undefined) {
+    throw new TypeError("state.update cannot take an idempotencyKey, because its writes differ; use merge or edit");
+  }
+  for (let attempt = 1;; attempt++) {
+    const base = await read();
+    if (base?.crdtType === "counter" || base?.crdtType === "set") {
+      throw new TypeError(`cannot update "${key}", because it is a ${base.crdtType}; use state.apply`);
+    }
+    const merge = await change(base?.value);
+    if (merge === undefined) {
+      throw new TypeError(`the function that updates "${key}" returned undefined; return the new value`);
+    }
+    // Two first writers both start from the function's default. Merging them would bring back what either removed.
+    const start = base ? {base} : {ifRevision: 0};
+    try {
+      return await writeDocument(api, agentId, key, {merge}, {...fields, ...start, sameChange: "refuse", keep: false});
+    } catch (error) {
+      const isOutdated = hasCode(error, "merge_conflict", "trimmed", "condition_failed");
+      if (!isOutdated || mayHaveApplied(error) || attempt === attempts) throw error;
+    }
+    const scope = api.transport.scope(options.signal);
+    const pauseMs = Math.random() * Math.min(FIRST_PAUSE_MS * 2 ** (attempt - 1), MAX_PAUSE_MS);
+    await sleep(pauseMs, scope.signal).finally(() => scope.dispose());
+  }
+}
+
+export async function mergeVersions(api: Api, versions: MergeVersions, options: MergeOptions): Promise<MergeOutcome> {
+  const {originals} = api.transport;
+  const {signal, rules, ...fields} = options;
+  const body = {
+    ...fields,
+    merge: rules,
+    base: originals.restore(versions.base),
+    stored: originals.restore(versions.stored),
+    written: originals.restore(versions.written, valueOf(originals.ofValue(versions.base))),
+  };
+  return originals.present(await api.call("POST /v1/merge", {body}, {signal, exactFloats: true}));
+}

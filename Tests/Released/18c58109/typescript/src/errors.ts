@@ -1,0 +1,179 @@
+import type {AppliedOperation, DocumentConflict, ErrorCode, Problem, TaskRecord, Violation} from "./generated/responses.js";
+import {printable} from "./printable.js";
+
+// The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts.
+const CONCLUSIVE_STATUSES = [409, 412, 422];
+
+const inconclusive = new WeakSet<HubError>();
+
+/** The base class of the client's errors. An aborted call rejects with its signal's `reason` instead. */
+export class MoaiFlowError extends Error {
+  override name = "MoaiFlowError";
+
+  /** The message is made safe to print, because it can contain text from other agents. */
+  constructor(message?: string, options?: ErrorOptions) {
+    super(message && printable(message), options);
+  }
+}
+
+/** The hub rejected the request. Check `code`, which is stable, rather than the message. */
+export class HubError extends MoaiFlowError {
+  override name = "HubError";
+  readonly status: number;
+  readonly code: ErrorCode;
+
+  /** @param problem The hub's problem document (RFC 9457), with details such as `field` or `current`. */
+  constructor(readonly problem: Problem, request: string) {
+    const field = problem.field && !problem.detail.includes(problem.field) ? `${problem.field}: ` : "";
+    super(`${problem.status} ${problem.code}: ${field}${problem.detail} (${request})`);
+    this.status = problem.status;
+    this.code = problem.code;
+  }
+}
+
+/** The lease has ended, and another agent may have the task. The rejected request changed nothing. */
+export class LeaseLostError extends HubError {
+  override name = "LeaseLostError";
+}
+
+/** A document write collides with changes that its author had not seen. The rejected request changed nothing. */
+export class MergeConflict extends HubError {
+  override name = "MergeConflict";
+  /** Pass it to `state.settle`. It is undefined if the hub has not kept the write. */
+  readonly conflictId = this.problem.conflictId;
+  /** The first 20 conflicts, with long values shortened. `state.conflict` returns all of them in full. */
+  readonly conflicts: readonly DocumentConflict[] = this.problem.conflicts ?? [];
+  readonly conflictCount = this.problem.conflictCount ?? this.conflicts.length;
+}
+
+/** The value after a write would break the schema of its key's policy. The rejected request changed nothing. */
+export class SchemaViolation extends HubError {
+  override name = "SchemaViolation";
+  readonly key = this.problem.stateKey ?? "";
+  readonly violations: readonly Violation[] = this.problem.violations ?? [];
+}
+
+/** The task has finished, but the hub has since removed it and its result. */
+export class TaskExpiredError extends HubError {
+  override name = "TaskExpiredError";
+}
+
+/** The task has no result, because it is dead, cancelled or unfinished. Check `task.state`. */
+export class TaskNotCompletedError extends MoaiFlowError {
+  override name = "TaskNotCompletedError";
+
+  constructor(readonly task: TaskRecord) {
+    super(`task ${task.number ?? task.id} has no result, because ${whyNoResult(task)}`);
+  }
+}
+
+function whyNoResult({state, failures}: TaskRecord): string {
+  if (state === "dead") return `it is dead: ${failures.at(-1)?.reason ?? "no reason was recorded"}`;
+  if (state === "cancelled") return "it was cancelled";
+  if (state === "blocked") return "it is blocked; call tasks.blockers for the cause";
+  return `it is still ${state}; pass a longer waitMs`;
+}
+
+/** The hub rejected an edit of a synchronized copy. The copy has undone that edit, and keeps working. */
+export class EditRejectedError extends MoaiFlowError {
+  override name = "EditRejectedError";
+  /** The number of later edits that were also rejected since the previous `flush`. */
+  otherCount = 0;
+  /** The first 100 of those rejections. */
+  others: readonly EditRejectedError[] = [];
+
+  /**
+   * @param operations The edit of a counter, set, map or register. It is empty for a document.
+   * @param conflictId Pass it to `state.settle`. It is undefined if the hub has not kept the edit.
+   * @param violations The parts of the merged value that would have broken the key's schema.
+   */
+  constructor(
+      readonly key: string, readonly code: ErrorCode, readonly detail: string,
+      readonly operations: readonly AppliedOperation[], readonly conflictId?: number,
+      readonly conflicts: readonly DocumentConflict[] = [], readonly violations: readonly Violation[] = []) {
+    super(`the hub rejected an edit of "${key}" with ${code}: ${detail}`);
+  }
+}
+
+/** Another server responded at the hub's address, for example with a redirect or a login page. */
+export class NotTheHubError extends MoaiFlowError {
+  override name = "NotTheHubError";
+
+  constructor(message: string, readonly status: number) {
+    super(message);
+  }
+}
+
+/** No hub responded before the client's patience ran out. */
+export class UnreachableError extends MoaiFlowError {
+  override name = "UnreachableError";
+
+  /** @param mayHaveApplied Whether the write may have taken effect. A retry with the same `idempotencyKey` is safe. */
+  constructor(message: string, readonly mayHaveApplied: boolean, cause: unknown) {
+    super(message, {cause});
+  }
+}
+
+/** @internal */
+export function errorFor(problem: Problem, request: string): HubError {
+  if (problem.code === "unknown_task" && problem.expired) return new TaskExpiredError(problem, request);
+  if (problem.code === "merge_conflict") return new MergeConflict(problem, request);
+  if (problem.code === "schema_violation") return new SchemaViolation(problem, request);
+  return problem.code === "lease_lost" ? new LeaseLostError(problem, request) : new HubError(problem, request);
+}
+
+/** @internal */
+export function hasCode(error: unknown, ...codes: ErrorCode[]): boolean {
+  return error instanceof HubError && codes.includes(error.code);
+}
+
+/**
+ * Records that the error is the response to a retry, and that an earlier attempt of the write has an unknown outcome.
+ * @internal
+ */
+export function noteLostResponse(error: HubError): void {
+  if (CONCLUSIVE_STATUSES.includes(error.status) || mayHaveApplied(error)) return;
+  inconclusive.add(error);
+  extendMessage(error, "; an earlier attempt may have been applied, so check before you repeat it");
+}
+
+/** @internal */
+export function extendMessage(error: Error, suffix: string): void {
+  const {message} = error;
+  error.message += suffix;
+  error.stack = error.stack?.replace(message, () => error.message);
+}
+
+/**
+ * Whether a write may have been applied despite the hub's error. It must then not be repeated under a new key.
+ * @internal
+ */
+export function mayHaveApplied(error: unknown): boolean {
+  if (!(error instanceof HubError)) return false;
+  const {code, horizon, stateKey}: {code: string, horizon?: number, stateKey?: string} = error.problem;
+  // Hubs up to 0.5.0 report `already_applied` as `trimmed`, with a horizon and without a key.
+  const isOlderForm = code === "trimmed" && horizon !== undefined && stateKey === undefined;
+  return code === "already_applied" || isOlderForm || inconclusive.has(error);
+}
+
+/**
+ * Whether the same request may succeed later. Only the hub can say that a lease or a registration has ended.
+ * @internal
+ */
+export function mayRecover(error: unknown): boolean {
+  if (error instanceof HubError) return error.status === 408 || error.status === 429 || error.status >= 500;
+  return error instanceof UnreachableError || error instanceof NotTheHubError;
+}
+
+/**
+ * Resolves to undefined if the hub rejects the request with `code`.
+ * @internal
+ */
+export async function unlessMissing<T>(code: ErrorCode, request: Promise<T>): Promise<T|undefined> {
+  try {
+    return await request;
+  } catch (error) {
+    if (hasCode(error, code)) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,66 @@
+// Two locks of one agent exclude each other unless the scope of one is a prefix of the other's. So nested blocks share
+// a lock, and concurrent blocks do not.
+
+import {isNode, nodeModule} from "./platform/node-modules.js";
+
+const MAX_LEVELS = 32;
+
+interface Scopes {
+  /** Inside a worker's handler: the blocks around the worker, and then the lease token. */
+  handler?: readonly string[];
+  block: readonly string[];
+  /** What a worker that starts here would run in. Undefined inside a handler, or a block with an explicit scope. */
+  enclosure?: Enclosure;
+}
+
+/** The blocks around a worker. Its handlers share their locks. */
+export interface Enclosure {
+  block: readonly string[];
+  /** Whether one of the blocks has locked files. */
+  hasFiles: boolean;
+}
+
+const NO_ENCLOSURE: Enclosure = {
+  block: [],
+  hasFiles: false
+};
+
+const current = isNode() ? new (nodeModule("node:async_hooks").AsyncLocalStorage)<Scopes>() : undefined;
+
+export function currentEnclosure(): Enclosure {
+  return current?.getStore()?.enclosure ?? NO_ENCLOSURE;
+}
+
+export function newHandlerScope(enclosure: Enclosure, leaseToken: string): readonly string[] {
+  return [...enclosure.block.slice(0, MAX_LEVELS - 1), leaseToken];
+}
+
+export function runInHandlerScope<T>(scope: readonly string[], handler: () => T): T {
+  return run({handler: scope, block: scope}, handler);
+}
+
+export function runInBlockScope<T>(
+    block: readonly string[], request: {files?: readonly string[], scope?: unknown}, body: () => T): T {
+  // These scopes can start with another task's token, under which a handler would wait for its own task's files.
+  const outer = current?.getStore();
+  if (request.scope || (outer && !outer.enclosure)) return run({handler: outer?.handler, block}, body);
+  const hasFiles = currentEnclosure().hasFiles || Boolean(request.files?.length);
+  return run({block, enclosure: {block, hasFiles}}, body);
+}
+
+function run<T>(scopes: Scopes, body: () => T): T {
+  return current ? current.run(scopes, body) : body();
+}
+
+export function handlerScope(): readonly string[]|undefined {
+  return current?.getStore()?.handler;
+}
+
+/** The scope of a new block. A call that is repeated with its idempotency key gets the same scope. */
+export function newBlockScope(idempotencyKey: string|undefined): readonly string[] {
+  // Only Node can tell a nested block from a concurrent one.
+  const {createHash, randomUUID} = nodeModule("node:crypto", "locks.hold without a scope");
+  const outer = current?.getStore()?.block ?? [];
+  if (outer.length >= MAX_LEVELS) return outer;
+  return [...outer, idempotencyKey ? createHash("sha256").update(idempotencyKey).digest("hex") : randomUUID()];
+}

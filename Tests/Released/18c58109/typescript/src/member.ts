@@ -1,0 +1,94 @@
+import {Api, split} from "./api.js";
+import type {Agent} from "./generated/responses.js";
+import type {Handler, WorkOptions, WorkSummary} from "./job.js";
+import type {Json} from "./json.js";
+import {Locks} from "./locks.js";
+import {Memory} from "./memory.js";
+import {Messages} from "./messages.js";
+import type {WriteOptions} from "./options.js";
+import {requireNode} from "./platform/node-modules.js";
+import {Questions} from "./questions.js";
+import {Renewal} from "./renewal.js";
+import type {Fields} from "./route-types.js";
+import {State} from "./state.js";
+import {Tasks} from "./tasks.js";
+import type {Delivery} from "./transport/transport.js";
+import {Votes} from "./votes.js";
+import {Worker} from "./worker.js";
+
+export type RegisterOptions = Fields<"PUT ~/agents/{agent}">;
+
+/** One agent in a swarm. The agent is the author of everything that is written through this object. */
+export class Member {
+  readonly agentId: string;
+  readonly state: State;
+  readonly memory: Memory;
+  readonly tasks: Tasks;
+  readonly locks: Locks;
+  readonly messages: Messages;
+  readonly votes: Votes;
+  readonly questions: Questions;
+
+  /** @internal */
+  constructor(private readonly api: Api, agentId: string) {
+    this.agentId = agentId;
+    this.state = new State(api, agentId);
+    this.memory = new Memory(api, agentId);
+    this.tasks = new Tasks(api, agentId);
+    this.locks = new Locks(api, agentId);
+    this.messages = new Messages(api, agentId);
+    this.votes = new Votes(api, agentId);
+    this.questions = new Questions(api, agentId);
+  }
+
+  /** Registers the agent, so that it can receive messages and vote. Omitted fields keep their earlier values. */
+  async register(options: RegisterOptions = {}): Promise<Agent> {
+    const [call, body] = split(options);
+    return this.api.call("PUT ~/agents/{agent}", {path: {agent: this.agentId}, body}, call);
+  }
+
+  async unregister(options: WriteOptions = {}): Promise<void> {
+    await this.api.call("DELETE ~/agents/{agent}", {path: {agent: this.agentId}}, options);
+  }
+
+  /** Sends one heartbeat. A registered agent that stays silent is marked as failed, and loses its tasks and locks. */
+  async heartbeat(options: Fields<"POST ~/agents/{agent}/heartbeat"> = {}): Promise<Agent> {
+    const [call, body] = split(options);
+    const parts = {path: {agent: this.agentId}, body};
+    return this.api.call("POST ~/agents/{agent}/heartbeat", parts, {...call, isUrgent: true});
+  }
+
+  /**
+   * Registers the agent, and sends heartbeats while `body` runs. The agent stays registered afterwards. The signal that
+   * `body` receives is aborted if the agent is unregistered, or if your own signal is aborted.
+   */
+  async withHeartbeats<T>(options: RegisterOptions, body: (signal: AbortSignal) => T | Promise<T>): Promise<T> {
+    const {transport} = this.api;
+    const requestedAt = performance.now();
+    const {heartbeatIntervalMs} = await this.register(options);
+    const scope = transport.scope(options.signal);
+    const beat = (delivery: Delivery) =>
+        this.api.call("POST ~/agents/{agent}/heartbeat", {path: {agent: this.agentId}, body: {}}, delivery);
+    const heartbeats = new Renewal(transport, heartbeatIntervalMs, requestedAt, beat, error => {
+      transport.warn(`the heartbeats of ${this.agentId} have stopped: ${String(error)}`);
+      scope.abort(error);
+    });
+    try {
+      return await body(scope.signal);
+    } finally {
+      heartbeats.stop();
+      scope.dispose();
+    }
+  }
+
+  /**
+   * Claims tasks and runs `handler` for each, until `options.signal` is aborted. The worker renews leases, batches its
+   * claims and completions, and outlasts a hub's restart. It rejects if its first claim fails, or if the hub refuses a
+   * claim, for example because the token was revoked.
+   */
+  async work<Payload = Json>(handler: Handler<Payload>, options: WorkOptions<Payload> = {}): Promise<WorkSummary> {
+    requireNode("work");
+    const worker = new Worker(this.api, this.tasks, this.locks, this.agentId, handler, options);
+    return this.api.transport.track(worker.run());
+  }
+}

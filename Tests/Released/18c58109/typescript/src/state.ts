@@ -1,0 +1,339 @@
+import {Api, paginate, paginateBack, split} from "./api.js";
+import {ChangeFeed, readChanges} from "./changes.js";
+import {openSession, ReadOnlyCopy, SynchronizedCopy} from "./copy/copy.js";
+import type {CopyKind} from "./copy/state/operations.js";
+import type {DocumentEdit, DocumentOptions, DocumentResult, Settlement, UpdateOptions} from "./documents/types.js";
+import {PreparedWrites, updateDocument, writeDocument} from "./documents/writes.js";
+import {unlessMissing} from "./errors.js";
+import type {Operation, Write} from "./generated/requests.js";
+import type {BatchResult, Change, KeySummary, Reading, Written} from "./generated/responses.js";
+import type {Explanation, KeptWrite, KeyEvent, RewindReport} from "./generated/responses.js";
+import {Json, JsonObject, stringify} from "./json.js";
+import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
+import {removalsOf, restoreOperations} from "./plain-writes.js";
+import type {Fields, Result} from "./route-types.js";
+import {fromWire} from "./wire.js";
+
+// The hub's default.
+const SYNC_TIMEOUT_MS = 5000;
+
+/** A cursor from an earlier response, or a revision. */
+export type Position = string|number;
+
+export interface ChangeBatch {
+  changes: Change[];
+  /** Pass it as `since` to continue after this batch. It is undefined if more pages of a backlog follow. */
+  cursor: string|undefined;
+  /** Whether the batch is the whole state, which replaces everything that you have. */
+  snapshot: boolean;
+  /** The author, if the batch is one write. */
+  agentId?: string;
+}
+
+export interface ChangesOptions extends ReadOptions {
+  /** Where to start. The default is the beginning. With "head", a stream starts when you first read from it. */
+  since?: Position;
+  prefix?: string;
+}
+
+export interface ReadKeyOptions extends WaitOptions {
+  /** Reads the key as it was at this position. */
+  at?: Position;
+  /** Waits up to `waitMs` for the swarm to reach this position, or else rejects with `not_reached`. */
+  atLeast?: Position;
+  /** Reads one part of a document, such as "/steps/id=3". The reading's base holds only for edits within that part. */
+  path?: string;
+  /**
+   * Reads one section of a text, with its heading and its subsections. Pass the heading: "Setup", "## Setup" or
+   * "Linux > Setup". The reading's base holds only for edits of that section.
+   */
+  section?: string;
+}
+
+export interface CopyOptions<Value = unknown> extends ReadOptions {
+  /** Creates the key with this value if it is absent. Of several agents that do this at once, exactly one succeeds. */
+  initial?: Value;
+}
+
+export type OperationOptions = Fields<"POST ~/state/{state_key}/ops", "ops">;
+
+export interface ExplainOptions extends ReadOptions {
+  /** Explains only this field of a map. */
+  field?: string;
+  /** Explains only this element of a set. */
+  element?: unknown;
+  /** Lists only the authors of this part of a document. */
+  path?: string;
+  limit?: number;
+}
+
+export interface RewindOptions extends Fields<"POST ~/rewind", "author"> {
+  /** The agent whose writes to undo. */
+  agentId?: string;
+}
+
+export interface SyncReport extends Omit<Result<"POST ~/state/{state_key}/sync">, "result"> {
+  /** The key after the sync, or null if it does not exist. */
+  result: Reading|null;
+}
+
+/** Reads shared state. */
+export class StateReader {
+  /** @internal */
+  protected readonly api: Api;
+
+  /** @internal */
+  constructor(api: Api) {
+    this.api = api;
+  }
+
+  /** Returns the value with its revision, author and base, or undefined if the key or the part does not exist. */
+  async read(key: string, options: ReadKeyOptions = {}): Promise<Reading|undefined> {
+    const {at, atLeast, path, section, signal} = options;
+    if (section === "") throw new TypeError("section is empty; pass a heading, or omit it to read the whole text");
+    const ask = (waitMs?: number) => this.api.call(
+        "GET ~/state/{state_key}", {path: {stateKey: key}, query: {at, atLeast, path, section, waitMs}},
+        {signal, waitMs, exactFloats: true});
+    const waits = atLeast !== undefined && options.waitMs !== undefined;
+    const asked = waits ? this.api.pollPast("not_reached", options, ask) : ask();
+    const reading = await unlessMissing("unknown_key", unlessMissing("unknown_path", asked));
+    return reading &&
+        this.api.transport.originals.present(reading, path || section ? undefined : [this.api.swarm, key]);
+  }
+
+  /** Returns the value, or undefined if the key or the part does not exist. The type `T` is not checked. */
+  async get<T = Json>(key: string, options: ReadKeyOptions = {}): Promise<T|undefined> {
+    return (await this.read(key, options))?.value as T | undefined;
+  }
+
+  /** Lists keys in the order of their bytes. With `include: "value"`, each has its value. */
+  keys({prefix, include, signal}: ReadOptions&{prefix?: string, include?: "value"} = {}): AsyncIterable<KeySummary> {
+    return paginate(
+        page => this.api.call("GET ~/state", {query: {...page, prefix, include}}, {signal}), page => page.keys);
+  }
+
+  /** Returns what has changed since a position, each key once. With `as: "value"`, changes are whole values. */
+  async changes(options: ChangesOptions&{as?: "delta" | "value"} = {}): Promise<ChangeBatch> {
+    const query = {since: options.since?.toString(), prefix: options.prefix, as: options.as};
+    return readChanges(this.api, query, {signal: options.signal});
+  }
+
+  /** Lists the retained changes of a key, newest first. With `as: "patch"`, a document write has no `delta`. */
+  history(key: string, options: ReadOptions&{as?: "delta" | "patch"} = {}): AsyncIterable<KeyEvent> {
+    const {as, signal} = options;
+    return paginateBack(
+        page =>
+            this.api.call("GET ~/state/{state_key}/history", {path: {stateKey: key}, query: {...page, as}}, {signal}),
+        page => page.changes);
+  }
+
+  /** Explains which writes gave a key its value, and which writes lost. */
+  async explain(key: string, {field, element, path, limit, signal}: ExplainOptions = {}): Promise<Explanation> {
+    const query = {field, element: element === undefined ? undefined : stringify(element), path, limit};
+    return this.api.call("GET ~/state/{state_key}/explain", {path: {stateKey: key}, query}, {signal});
+  }
+
+  /** Lists the rejected document writes that wait to be settled, newest first. Their conflicts are shortened. */
+  conflicts({stateKey, signal}: ReadOptions&{stateKey?: string} = {}): AsyncIterable<KeptWrite> {
+    return paginateBack(async ({before, limit}) => {
+      const query = {before: before === undefined ? undefined : Number(before), limit, stateKey};
+      const {conflicts, next} = await this.api.call("GET ~/conflicts", {query}, {signal});
+      return {conflicts, next: next?.toString() ?? null};
+    }, page => page.conflicts);
+  }
+
+  /** Returns a rejected document write with its whole conflicts, or undefined if the hub does not keep it. */
+  async conflict(id: number, {signal}: ReadOptions = {}): Promise<KeptWrite|undefined> {
+    const asked = this.api.call("GET ~/conflicts/{conflict}", {path: {conflict: String(id)}}, {signal});
+    return unlessMissing("unknown_conflict", asked);
+  }
+
+  /**
+   * Runs a full sync, which collects the edits of the key's open copies and gives each copy the result. With `all`, it
+   * rejects with `quorum_not_reached` unless every known copy agrees.
+   */
+  async sync(key: string, options: Fields<"POST ~/state/{state_key}/sync"> = {}): Promise<SyncReport> {
+    const [call, fields] = split(options);
+    // An older hub does not know the field.
+    const body = {...fields, all: fields.all || undefined};
+    // The hub asks the copies twice.
+    const delivery = {...call, waitMs: 2 * (body.timeoutMs ?? SYNC_TIMEOUT_MS)};
+    const report = await this.api.call("POST ~/state/{state_key}/sync", {path: {stateKey: key}, body}, delivery);
+    // Elsewhere, a field named "result" has the application's JSON, so it has not been converted.
+    return {...report, result: fromWire(report.result)};
+  }
+
+  /** Opens a copy like `State.copy`, but one that cannot edit and takes no part in full syncs. Observers can use it. */
+  watch<T = JsonObject>(key: string, type?: "document"|"map", options?: ReadOptions): Promise<ReadOnlyCopy<T>>;
+  watch<T extends number|bigint = number>(key: string, type: "counter", options?: ReadOptions):
+      Promise<ReadOnlyCopy<T>>;
+  watch<Element = Json>(key: string, type: "set", options?: ReadOptions): Promise<ReadOnlyCopy<Element[]>>;
+  watch<T = Json>(key: string, type: "register", options?: ReadOptions): Promise<ReadOnlyCopy<T|null>>;
+  watch(key: string, type: CopyKind, options?: ReadOptions): Promise<ReadOnlyCopy>;
+  async watch(key: string, type: CopyKind = "document", options: ReadOptions = {}): Promise<unknown> {
+    return new ReadOnlyCopy(await openSession(this.api, undefined, key, type, options));
+  }
+
+  /**
+   * Delivers what has changed since a position, and then each new change. The stream resumes after a lost connection
+   * without gaps or repeats, and waits for its hub for as long as you read it. It ends if the swarm is deleted.
+   */
+  async * follow({since, prefix, signal}: ChangesOptions = {}): AsyncGenerator<ChangeBatch, void> {
+    // A reconnection must continue from this head, not from a later one.
+    const start = since === "head" ? (await this.api.call("GET ~", {}, {signal})).cursor : since?.toString();
+    const scope = this.api.transport.scope(signal);
+    try {
+      yield* new ChangeFeed(this.api, start, prefix, scope.signal).batches();
+    } finally {
+      scope.dispose();
+    }
+  }
+}
+
+/** Reads and writes shared state as one agent. A write with a `lease` token succeeds only while that lease is held. */
+export class State extends StateReader {
+  /** @internal */
+  constructor(api: Api, private readonly agentId: string) {
+    super(api);
+  }
+
+  /**
+   * Opens a synchronized local copy of a key. The default is a document, whose edits merge at every level. An absent
+   * key reads as {}, 0, [] or null. The call rejects with `type_mismatch` if the key has another type. The type
+   * argument is not checked.
+   */
+  copy<T = JsonObject>(key: string, type?: "document", options?: CopyOptions<T>): Promise<SynchronizedCopy<T>>;
+  copy(key: string, type: "counter", options?: CopyOptions<number>): Promise<SynchronizedCopy<number>>;
+  copy<T extends number|bigint>(key: string, type: "counter", options?: CopyOptions<T>): Promise<SynchronizedCopy<T>>;
+  copy<Element = Json>(key: string, type: "set", options?: CopyOptions<readonly Element[]>):
+      Promise<SynchronizedCopy<Element[]>>;
+  copy<T extends object = JsonObject>(key: string, type: "map", options?: CopyOptions<T>): Promise<SynchronizedCopy<T>>;
+  copy<T = Json>(key: string, type: "register", options?: CopyOptions<T>): Promise<SynchronizedCopy<T|null>>;
+  copy(key: string, type: CopyKind, options?: CopyOptions): Promise<SynchronizedCopy>;
+  async copy(key: string, type: CopyKind = "document", {initial, ...options}: CopyOptions = {}): Promise<unknown> {
+    if (initial !== undefined) await this.create(key, type, initial, options);
+    return new SynchronizedCopy(await openSession(this.api, this.agentId, key, type, options));
+  }
+
+  private async create(key: string, type: CopyKind, initial: unknown, {signal}: ReadOptions): Promise<void> {
+    // Most copies find their key, and an agent may be allowed to read a key that it must not write.
+    if (await this.read(key, {signal})) return;
+    const created: Promise<unknown> = type === "document" ?
+        this.merge(key, initial, {ifRevision: 0, keep: false, signal}) :
+        this.set(key, initial, {ifRevision: 0, crdtType: type, signal});
+    await unlessMissing("condition_failed", created);
+  }
+
+  /** Writes a whole value. A new key is a register, unless you pass `crdtType`. */
+  async set(key: string, value: unknown, options: Fields<"PUT ~/state/{state_key}", "value"> = {}): Promise<Written> {
+    const [call, fields] = split(options);
+    const {originals} = this.api.transport;
+    const place = [this.api.swarm, key];
+    const body = {...fields, value: originals.restoreAt(place, value), agentId: this.agentId};
+    const written = await this.api.call("PUT ~/state/{state_key}", {path: {stateKey: key}, body}, call);
+    originals.replaced(place, body.value);
+    return written;
+  }
+
+  /**
+   * Writes a whole value to a map or a register, and keeps the changes that others have made since `base`. Rejects with
+   * a `MergeConflict` if they collide, unless `prefer` chooses a side. Pass the result as the base of your next write.
+   */
+  async merge(key: string, value: unknown, options: DocumentOptions = {}): Promise<DocumentResult> {
+    if (value === undefined) throw new TypeError(`cannot merge undefined into "${key}"; pass a JSON value`);
+    return writeDocument(this.api, this.agentId, key, {merge: value}, options);
+  }
+
+  /** Applies operations to a document, in order and atomically. Rejects with a `MergeConflict` like `merge`. */
+  edit(key: string, edits: readonly DocumentEdit[], options: DocumentOptions = {}): Promise<DocumentResult> {
+    return writeDocument(this.api, this.agentId, key, {edits}, options);
+  }
+
+  /**
+   * Reads a document, and merges the value that `change` returns. If another write has changed the same part, even in
+   * the same way, it reads and calls `change` again. Parts that `change` only reads are not checked.
+   *
+   * @param change Gets undefined if the key does not exist. It may modify its argument, but must return the new value.
+   *     The type `T` is not checked.
+   */
+  update<T extends {}|null = Json>(
+      key: string, change: (value: T|undefined) => T | PromiseLike<T>,
+      options: UpdateOptions = {}): Promise<DocumentResult> {
+    const read = () => this.read(key, {signal: options.signal});
+    return updateDocument(this.api, this.agentId, key, read, value => change(value as T | undefined), options);
+  }
+
+  /** Applies or discards a rejected document write. Settling another agent's write requires the admin role. */
+  async settle(id: number, settlement: Settlement): Promise<BatchResult> {
+    const [call, fields] = split(settlement);
+    const parts = {path: {conflict: String(id)}, body: {...fields, agentId: this.agentId}};
+    return this.api.call("POST ~/conflicts/{conflict}/settle", parts, call);
+  }
+
+  /** Adds to a counter. */
+  increment(key: string, by: number|bigint = 1, options?: OperationOptions): Promise<Written> {
+    return this.apply(key, [{op: "increment", by}], options);
+  }
+
+  /** Adds an element to a set. */
+  add(key: string, element: unknown, options?: OperationOptions): Promise<Written> {
+    return this.apply(key, [{op: "add", element}], options);
+  }
+
+  /** Removes an element from a set. Without `exactFloats`, the number 2 also removes `2.0`. */
+  remove(key: string, element: unknown, options?: OperationOptions): Promise<Written> {
+    return this.apply(key, removalsOf(this.api, element), options);
+  }
+
+  /** Sets one field of a map. */
+  put(key: string, field: string, value: unknown, options?: OperationOptions): Promise<Written> {
+    return this.apply(key, [{op: "put", field, value}], options);
+  }
+
+  /** Removes one field of a map. */
+  removeField(key: string, field: string, options?: OperationOptions): Promise<Written> {
+    return this.apply(key, [{op: "remove_field", field}], options);
+  }
+
+  /** Applies several operations to one key atomically. */
+  async apply(key: string, ops: readonly Operation[], options: OperationOptions = {}): Promise<Written> {
+    const [call, fields] = split(options);
+    const body = {...fields, ops: restoreOperations(this.api, key, ops), agentId: this.agentId};
+    return this.api.call("POST ~/state/{state_key}/ops", {path: {stateKey: key}, body}, call);
+  }
+
+  /** Deletes a key. Returns false if it did not exist. */
+  async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
+    const [call, {lease, ...conditions}] = split(options);
+    this.api.transport.originals.replaced([this.api.swarm, key], undefined);
+    if (lease !== undefined) {
+      // Only a batch can delete under a lease.
+      const {keys} = await this.batch([{...conditions, stateKey: key, delete: true}], {...call, lease});
+      return keys.some(result => result.changed || result.revision > 0);
+    }
+    const parts = {path: {stateKey: key}, query: {...conditions, agentId: this.agentId}};
+    return await unlessMissing("unknown_key", this.api.call("DELETE ~/state/{state_key}", parts, call)) !== undefined;
+  }
+
+  /** Undoes the writes of `agentId` after `since`, or those of one `revision`. With `dryRun`, only reports them. */
+  async rewind(options: RewindOptions): Promise<RewindReport> {
+    const [call, fields] = split(options);
+    return this.api.call("POST ~/rewind", {body: {...fields, author: this.agentId}}, call);
+  }
+
+  /** Writes several keys atomically. A document write has `merge` or `edits`, and a `base` such as `reading.base`. */
+  async batch(writes: readonly Write[], options: Fields<"POST ~/batch", "writes"> = {}): Promise<BatchResult> {
+    const [call, fields] = split(options);
+    const prepared = new PreparedWrites(this.api, writes);
+    const body = {...fields, writes: prepared.writes, agentId: this.agentId};
+    const result = await this.api.call("POST ~/batch", {body}, call);
+    prepared.remember(result.keys);
+    return result;
+  }
+}
+
+export interface DeleteOptions extends WriteOptions {
+  base?: Position;
+  ifRevision?: Position;
+  lease?: string;
+}

@@ -1,0 +1,217 @@
+import {Api, CLEANUP, paginate, paginateBack, pathOfLease, split} from "./api.js";
+import {PreparedWrites} from "./documents/writes.js";
+import {errorFor, hasCode, HubError, TaskExpiredError, TaskNotCompletedError} from "./errors.js";
+import type {Completion, NewTask} from "./generated/requests.js";
+import type {Problem, TaskClaim, TaskCompletion, TaskEvent} from "./generated/responses.js";
+import type {TaskRecord, TaskState, TaskTransition} from "./generated/responses.js";
+import type {Json} from "./json.js";
+import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
+import type {Fields, Result} from "./route-types.js";
+import {currentTraceContext} from "./tracing.js";
+
+/** A task's id, its number, its name, or "PLAN/NAME". */
+export type TaskReference = string|number;
+
+/** A task that this agent holds. The type of its payload is not checked. */
+export interface ClaimedTask<Payload = Json> extends Omit<TaskClaim, "payload"> {
+  payload: Payload;
+}
+
+export type ClaimOptions = Fields<"POST ~/tasks/claim">;
+export type TakeOptions = Fields<"POST ~/tasks/{task}/claim">;
+export type CompletionOutcome = TaskCompletion|HubError;
+export type FailOptions = Fields<"POST ~/tasks/{task}/fail", "token"|"reason">;
+
+const FINISHED: readonly TaskState[] = ["completed", "dead", "cancelled"];
+
+const pathOf = (task: TaskReference) => ({task: typeof task === "number" ? String(task) : task});
+
+/** Reads the task list. */
+export class TaskReader {
+  /** @internal */
+  protected readonly api: Api;
+
+  /** @internal */
+  constructor(api: Api) {
+    this.api = api;
+  }
+
+  /** Returns a task, or undefined if it is unknown or expired. With `waitMs`, first waits for the task to finish. */
+  async get(task: TaskReference, options: WaitOptions = {}): Promise<TaskRecord|undefined> {
+    try {
+      return await this.wait(task, options);
+    } catch (error) {
+      if (!hasCode(error, "unknown_task")) throw error;
+      if (error instanceof TaskExpiredError) this.api.transport.warn(error.message);
+      return undefined;
+    }
+  }
+
+  /**
+   * Returns the result of a completed task. With `waitMs`, first waits for the task to finish. Otherwise it rejects,
+   * with a `TaskNotCompletedError`, a `TaskExpiredError` or `unknown_task`. The type `T` is not checked.
+   */
+  async result<T = Json>(task: TaskReference, options: WaitOptions = {}): Promise<T> {
+    const found = await this.wait(task, options);
+    if (found.state !== "completed") throw new TaskNotCompletedError(found);
+    return (found.result ?? null) as T;
+  }
+
+  /** Lists the changes of a task, newest first. */
+  history(task: TaskReference, {signal}: ReadOptions = {}): AsyncIterable<TaskEvent> {
+    return paginateBack(
+        query => this.api.call("GET ~/tasks/{task}/history", {path: pathOf(task), query}, {signal}),
+        page => page.events);
+  }
+
+  /** Returns the root causes that block a task. */
+  blockers(task: TaskReference, {signal}: ReadOptions = {}): Promise<Result<"GET ~/tasks/{task}/blockers">> {
+    return this.api.call("GET ~/tasks/{task}/blockers", {path: pathOf(task)}, {signal});
+  }
+
+  /** Lists tasks, oldest first. You can filter by `state` or by `plan`, but not by both. */
+  list({state, plan, signal}: ReadOptions&{state?: TaskState, plan?: string} = {}): AsyncIterable<TaskRecord> {
+    return paginate(
+        page => this.api.call("GET ~/tasks", {query: {...page, state, plan}}, {signal}), page => page.tasks);
+  }
+
+  private wait(task: TaskReference, options: WaitOptions): Promise<TaskRecord> {
+    const {signal} = options;
+    const ask = (waitMs?: number) =>
+        this.api.call("GET ~/tasks/{task}", {path: pathOf(task), query: {waitMs}}, {signal, waitMs});
+    return this.api.poll(options, ask, found => FINISHED.includes(found.state));
+  }
+}
+
+/** Adds, claims and finishes tasks as one agent. A call with an ended lease rejects with a `LeaseLostError`. */
+export class Tasks extends TaskReader {
+  /** @internal */
+  constructor(api: Api, private readonly agentId: string) {
+    super(api);
+  }
+
+  async add(payload: unknown, options: Fields<"POST ~/tasks", "payload"|"leaseMs"> = {}): Promise<TaskRecord> {
+    const [call, fields] = split(options);
+    const body = {traceContext: currentTraceContext(), ...fields, payload, agentId: this.agentId};
+    return this.api.call("POST ~/tasks", {body}, call);
+  }
+
+  /** Adds several tasks atomically, and returns their ids. `dependsOn` can refer to another task's `name`. */
+  async addPlan(tasks: readonly NewTask[], options: Fields<"POST ~/tasks/plan", "tasks"> = {}): Promise<string[]> {
+    const [call, fields] = split(options);
+    const traceContext = currentTraceContext();
+    const body = {...fields, tasks: tasks.map(task => ({traceContext, ...task})), agentId: this.agentId};
+    const added = await this.api.call("POST ~/tasks/plan", {body}, call);
+    return added.tasks.map(task => task.id);
+  }
+
+  /** Changes a task that no agent holds. A null clears a field. */
+  async update(task: TaskReference, changes: Fields<"PATCH ~/tasks/{task}">): Promise<TaskRecord> {
+    const [call, fields] = split(changes);
+    return this.api.call("PATCH ~/tasks/{task}", {path: pathOf(task), body: {...fields, agentId: this.agentId}}, call);
+  }
+
+  /**
+   * Claims up to `count` tasks, the most urgent first. With `waitMs`, waits for at least one. An aborted claim releases
+   * any task that the hub had already granted, without using up an attempt.
+   */
+  async claim<Payload = Json>(options: ClaimOptions = {}): Promise<Array<ClaimedTask<Payload>>> {
+    return (await this.claimWithOutlook<Payload>(options)).tasks;
+  }
+
+  /** @internal */
+  async claimWithOutlook<Payload>(options: ClaimOptions):
+      Promise<{tasks: Array<ClaimedTask<Payload>>, awaitsOwnFiles: boolean}> {
+    const [call, fields] = split(options);
+    const parts = (waitMs?: number) => ({body: {...fields, waitMs, agentId: this.agentId}});
+    const giveBack = ({tasks}: {tasks: TaskClaim[]}) => this.giveBack(tasks);
+    const ask = (waitMs?: number) => this.api.acquire("POST ~/tasks/claim", parts, {...call, waitMs}, giveBack);
+    const {tasks, outlook} = await this.api.poll(options, ask, claimed => claimed.tasks.length > 0);
+    return {tasks: tasks as Array<ClaimedTask<Payload>>, awaitsOwnFiles: outlook?.fileHolder === this.agentId};
+  }
+
+  /** Claims one particular task, which must be ready. An aborted call releases it. */
+  async take<Payload = Json>(task: TaskReference, options: TakeOptions = {}): Promise<ClaimedTask<Payload>> {
+    const [call, fields] = split(options);
+    const parts = () => ({path: pathOf(task), body: {...fields, agentId: this.agentId}});
+    const claimed = await this.api.acquire("POST ~/tasks/{task}/claim", parts, call, taken => this.giveBack([taken]));
+    return claimed as ClaimedTask<Payload>;
+  }
+
+  /** Restarts a lease. */
+  async renew(token: string, options: TakeOptions = {}): Promise<Result<"POST ~/tasks/{task}/renew">> {
+    const [call, fields] = split(options);
+    const parts = {path: pathOfLease(token), body: {...fields, token, agentId: this.agentId}};
+    return this.api.call("POST ~/tasks/{task}/renew", parts, {...call, isUrgent: true});
+  }
+
+  /** Completes a task. Its `result`, `writes` and `messages` take effect atomically, and only once per token. */
+  async complete(token: string, options: Fields<"POST ~/tasks/{task}/complete", "token"> = {}):
+      Promise<TaskCompletion> {
+    const [call, fields] = split(options);
+    const prepared = new PreparedWrites(this.api, fields.writes);
+    const parts = {path: pathOfLease(token), body: {...fields, writes: prepared.writes, token, agentId: this.agentId}};
+    const completed = await this.api.call("POST ~/tasks/{task}/complete", parts, call);
+    prepared.remember(completed.keys);
+    return completed;
+  }
+
+  /** Completes up to 1,000 tasks in one request. Returns the result or the error of each, in order. Needs hub 0.3. */
+  async completeMany(completions: readonly Completion[], options: WriteOptions = {}): Promise<CompletionOutcome[]> {
+    const prepared = completions.map(completion => new PreparedWrites(this.api, completion.writes));
+    const items = completions.map((completion, index) => ({...completion, writes: prepared[index]?.writes}));
+    const body = {completions: items, agentId: this.agentId};
+    const {results} = await this.api.call("POST ~/tasks/complete", {body}, options);
+    return results.map(({error, ...completed}, index) => {
+      prepared[index]?.remember(completed.keys);
+      return error ? errorFor(error as Problem, `completing task ${completed.id}`) : completed as TaskCompletion;
+    });
+  }
+
+  /** Reports a failed attempt. The task is retried after `afterMs`, unless `retry` is false or no attempt is left. */
+  async fail(token: string, reason: string, options: FailOptions = {}): Promise<TaskTransition> {
+    const [call, fields] = split(options);
+    const parts = {path: pathOfLease(token), body: {...fields, token, reason, agentId: this.agentId}};
+    return this.api.call("POST ~/tasks/{task}/fail", parts, call);
+  }
+
+  /** Gives a task back without using up an attempt. */
+  async release(token: string, options: WriteOptions = {}): Promise<TaskTransition> {
+    const parts = {path: pathOfLease(token), body: {token, agentId: this.agentId}};
+    return this.api.call("POST ~/tasks/{task}/release", parts, options);
+  }
+
+  /** Makes a dead or cancelled task ready again, with all its attempts. */
+  requeue(task: TaskReference, options: WriteOptions = {}): Promise<TaskTransition> {
+    return this.api.call("POST ~/tasks/{task}/requeue", {path: pathOf(task), body: {agentId: this.agentId}}, options);
+  }
+
+  /** Cancels a task. An agent that holds it loses its lease. */
+  cancel(task: TaskReference, options: WriteOptions = {}): Promise<TaskTransition> {
+    return this.api.call("POST ~/tasks/{task}/cancel", {path: pathOf(task), body: {agentId: this.agentId}}, options);
+  }
+
+  /** Takes a task from its holder and clears its assignee, so that any agent can claim it. */
+  unassign(task: TaskReference, options: WriteOptions = {}): Promise<TaskTransition> {
+    return this.api.call("POST ~/tasks/{task}/unassign", {path: pathOf(task), body: {agentId: this.agentId}}, options);
+  }
+
+  /** Adds a note, which later claims of the task include. */
+  addNote(task: TaskReference, text: string, options: WriteOptions = {}): Promise<TaskTransition> {
+    const parts = {path: pathOf(task), body: {text, agentId: this.agentId}};
+    return this.api.call("POST ~/tasks/{task}/notes", parts, options);
+  }
+
+  /** Removes the finished tasks that ended by a time, but dead tasks only with `dead`. Returns the count. */
+  async prune(endedBy: Date|string, options: Fields<"POST ~/prune", "endedBy"> = {}): Promise<number> {
+    const [call, fields] = split(options);
+    return (await this.api.call("POST ~/prune", {body: {...fields, endedBy, agentId: this.agentId}}, call)).tasks;
+  }
+
+  private async giveBack(tasks: readonly TaskClaim[]): Promise<void> {
+    const releases = tasks.map(task => this.release(task.lease.token, CLEANUP));
+    // One failure must not end the wait for the other releases.
+    await Promise.allSettled(releases);
+    await Promise.all(releases);
+  }
+}

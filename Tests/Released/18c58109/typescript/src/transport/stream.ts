@@ -1,0 +1,49 @@
+import {parse} from "../json-parser.js";
+import {Suspension} from "../platform/suspension.js";
+import {fromWire} from "../wire.js";
+import type {Endpoint} from "./endpoint.js";
+import {parseEvents, ServerEvent} from "./events.js";
+import {Fault} from "./fault.js";
+import {mediaType} from "./response.js";
+import type {Request, Transport} from "./transport.js";
+
+// The hub sends a keep-alive comment every 15 s.
+const MAX_SILENCE_MS = 45_000;
+
+/**
+ * The events of one connection. Throws a {@link Fault} when it ends, or is silent for the request's timeout. A
+ * suspended page closes the connection at once, and throws when it resumes.
+ */
+export async function*
+    readEvents(transport: Transport, endpoint: Endpoint, plain: Request, signal: AbortSignal, onOpen?: () => void):
+        AsyncGenerator<ServerEvent, never> {
+  const request = {...plain, headers: {accept: "text/event-stream"}, marker: undefined, isUrgent: true};
+  const exchange = transport.start(endpoint, request, signal);
+  const suspension = new Suspension(() => exchange.close());
+  try {
+    const response = await transport.head(exchange, request);
+    if (response.status !== 200 || mediaType(response) !== "text/event-stream") {
+      // Without a marker, this throws the error that describes the response.
+      await transport.result(exchange, response, request);
+    }
+    onOpen?.();
+    yield* parseEvents(exchange.parts(response, request.timeoutMs ?? Math.max(transport.timeoutMs, MAX_SILENCE_MS)));
+    throw new Fault(new Error("the stream was cut off"));
+  } catch (error) {
+    if (!suspension.hasBegun) throw error;
+    await suspension.waitForEnd(signal);
+    throw new Fault(new Error("the browser had suspended the page"));
+  } finally {
+    suspension.dispose();
+    exchange.close();
+  }
+}
+
+/** The caller states the type, because the OpenAPI description does not cover events. */
+export function decodeEvent<T>(data: string, exactFloats: boolean): T {
+  try {
+    return fromWire(parse(data, exactFloats));
+  } catch (cause) {
+    throw new Fault(new Error("an event is not valid JSON", {cause}));
+  }
+}

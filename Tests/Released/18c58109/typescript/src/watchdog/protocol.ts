@@ -1,0 +1,53 @@
+// The data that a worker shares with its watchdog thread.
+
+import type {FolderHub} from "../transport/folder.js";
+
+/** The event loop counts as blocked if it runs fewer than half of these ticks between two checks. */
+export const TICKS_PER_CHECK = 10;
+/** After this time, a blocked worker counts as hung. Its leases then expire, so that other workers get the tasks. */
+export const MAX_BLOCKED_MS = 600_000;
+
+export interface Setup {
+  urls: string[];
+  folderHub: FolderHub|undefined;
+  token: string|undefined;
+  swarm: string|undefined;
+  agentId: string;
+  leaseMs: number;
+  intervalMs: number;
+  /** A shared counter, which the worker's event loop increments. */
+  ticks: Int32Array;
+  /** A shared flag, which is 1 while a claim is in flight. */
+  isClaiming: Int32Array;
+}
+
+interface Hold {
+  kind: "hold";
+  token: string;
+  /** The task's name in a warning. */
+  label: string;
+}
+
+interface Drop {
+  kind: "drop";
+  token: string;
+}
+
+export interface Failure {
+  token: string;
+  reason: string;
+  retry: boolean;
+  afterMs: number;
+}
+
+/** Fails the task whose handler ends the process. Without a `failure`, releases all remaining tasks. */
+export interface Exit {
+  kind: "exit";
+  failure: Failure|undefined;
+  /** A shared flag, which the thread sets to 1 afterwards. */
+  isDone: Int32Array;
+}
+
+export type Command = Hold|Drop|Exit;
+
+export const sharedInteger = (): Int32Array => new Int32Array(new SharedArrayBuffer(4));

@@ -1,0 +1,253 @@
+import {abortable, after, onAbort, Scope, sleep} from "./abort.js";
+import {Api, CLEANUP, MAX_WAIT_MS, pathOfLease} from "./api.js";
+import {CompletionQueue, REPORT} from "./completions.js";
+import {hasCode, mayRecover, MoaiFlowError} from "./errors.js";
+import {Handler, Job, TaskFailure, WorkOptions, WorkSummary} from "./job.js";
+import {currentEnclosure, newHandlerScope, runInHandlerScope} from "./lock-scope.js";
+import type {Locks} from "./locks.js";
+import {checkDuration} from "./options.js";
+import {nodeModule} from "./platform/node-modules.js";
+import {Renewal} from "./renewal.js";
+import {TaskRetries} from "./task-retries.js";
+import type {ClaimedTask, Tasks} from "./tasks.js";
+import {HandlerTimeout, TimeLimit} from "./time-limit.js";
+import {runTraced} from "./tracing.js";
+import type {Delivery} from "./transport/transport.js";
+import {guardExit, runGuarded} from "./watchdog/exit-guard.js";
+import {Watchdog} from "./watchdog/watchdog.js";
+
+const MAX_CLAIM_SIZE = 1000;
+const MAX_REASON_BYTES = 1024;
+const PAUSE_AFTER_OUTAGE_MS = 1000;
+// How long one claim waits for a retry or a skipped task, which another worker may get instead.
+const RETRY_WAIT_MS = 1000;
+// How long a claimed task waits for the handlers that use its files: one day.
+const TASK_FILES_WAIT_MS = 86_400_000;
+
+/** One call of `Member.work`. A task occupies a slot from its claim until the hub has recorded its outcome. */
+export class Worker<Payload> {
+  private readonly concurrency: number;
+  private readonly leaseMs: number;
+  private readonly graceMs: number;
+  private readonly retries: TaskRetries;
+  private readonly timeLimit: TimeLimit;
+  private readonly watchdog: Watchdog;
+  private readonly completions: CompletionQueue;
+  private readonly enclosure = currentEnclosure();
+  private readonly running = new Set<Promise<void>>();
+  private readonly summary: WorkSummary = {completed: 0, failed: 0, released: 0, lost: 0};
+  /** Aborted when the worker must claim no more. */
+  private readonly stopping: Scope;
+  /** Aborted when the worker no longer waits for its handlers. */
+  private readonly abandoning: Scope;
+  private wake: (() => void)|undefined;
+
+  constructor(
+      private readonly api: Api, private readonly tasks: Tasks, private readonly locks: Locks,
+      private readonly agentId: string, private readonly handler: Handler<Payload>,
+      private readonly options: WorkOptions<Payload>) {
+    this.concurrency = options.concurrency ?? 1;
+    if (!Number.isInteger(this.concurrency) || this.concurrency < 1) {
+      throw new RangeError(`concurrency must be a positive integer, not ${this.concurrency}`);
+    }
+    if (typeof handler !== "function") throw new TypeError("the handler must be a function that takes a task");
+    this.leaseMs = checkDuration("leaseMs", options.leaseMs ?? 60_000, 100);
+    this.graceMs = checkDuration("graceMs", options.graceMs ?? 30_000);
+    this.retries = new TaskRetries(options.retryDelayMs ?? 1000, options.maxRetryDelayMs ?? 30_000);
+    this.timeLimit = new TimeLimit(options.timeoutMs ?? Infinity, api.transport.warn, () => this.wake?.());
+    this.watchdog = new Watchdog(api, agentId, this.leaseMs);
+    this.completions = new CompletionQueue(api, tasks, agentId);
+    this.stopping = api.transport.scope(options.signal);
+    this.abandoning = api.transport.scope(undefined);
+  }
+
+  async run(): Promise<WorkSummary> {
+    let cancelGrace: (() => void)|undefined;
+    onAbort(this.stopping.signal, () => {
+      cancelGrace = after(this.graceMs, () => this.abandoning.abort(new MoaiFlowError("the worker is shutting down")));
+    });
+    const removeGuard = guardExit({
+      disconnect: () => this.api.transport.disconnect(),
+      releaseTasks: () => this.watchdog.releaseAtExit(),
+    });
+    try {
+      await this.claimUntilStopped();
+    } catch (error) {
+      if (!this.stopping.signal.aborted) throw error;
+    } finally {
+      this.stopping.abort();
+      await Promise.all(this.running);
+      cancelGrace?.();
+      removeGuard();
+      this.watchdog.stop();
+      this.stopping.dispose();
+      this.abandoning.dispose();
+    }
+    return this.summary;
+  }
+
+  private async claimUntilStopped(): Promise<void> {
+    const {signal} = this.stopping;
+    const {stopWhenIdle} = this.options;
+    let hasReachedHub = false;
+    let waitMs = 0;
+    while (true) {
+      while (this.freeSlots <= 0) await this.slotFreed();
+      // A batch of completions frees several slots at once, and one claim should fill them all.
+      await nodeModule("node:timers/promises").setImmediate();
+      const busy = this.running.size;
+      const count = Math.min(this.freeSlots, MAX_CLAIM_SIZE);
+      if (count <= 0) continue;
+      const requestedAt = performance.now();
+      let expectsMore = this.retries.arePending(requestedAt);
+      let claimed: Array<ClaimedTask<Payload>>;
+      this.watchdog.setClaiming(true);
+      try {
+        // A claim that separates files would skip the tasks whose files an enclosing block holds.
+        const request = {count, leaseMs: this.leaseMs, separateFiles: !this.enclosure.hasFiles, waitMs, signal};
+        const {tasks, awaitsOwnFiles} = await this.tasks.claimWithOutlook<Payload>(request);
+        claimed = tasks;
+        expectsMore ||= busy === 0 && awaitsOwnFiles;
+      } catch (error) {
+        if (!hasReachedHub || !mayRecover(error)) throw error;
+        this.api.transport.warn(`cannot claim tasks, retrying: ${String(error)}`);
+        await sleep(PAUSE_AFTER_OUTAGE_MS, signal);
+        continue;
+      }
+      hasReachedHub = true;
+      // A claim that does not wait is cheaper for the hub.
+      waitMs = stopWhenIdle || claimed.length > 0 ? 0 : MAX_WAIT_MS;
+      // The first handler may block before the others have started.
+      for (const task of claimed) this.watchdog.hold(task.lease.token, labelFor(task));
+      this.watchdog.setClaiming(false);
+      for (const task of claimed) this.start(task, requestedAt);
+      if (!stopWhenIdle || claimed.length > 0) continue;
+      if (expectsMore) {
+        waitMs = RETRY_WAIT_MS;
+      } else {
+        if (busy === 0) return;
+        // A running task may be the dependency of another.
+        if (this.running.size === busy) await this.slotFreed();
+      }
+    }
+  }
+
+  private get freeSlots(): number {
+    return this.concurrency - this.running.size - this.timeLimit.occupiedSlots;
+  }
+
+  private slotFreed(): Promise<void> {
+    return abortable(new Promise(resolve => this.wake = resolve), this.stopping.signal);
+  }
+
+  private start(task: ClaimedTask<Payload>, requestedAt: number): void {
+    this.retries.claimed(task.id);
+    const finished: Promise<void> = this.process(task, requestedAt).then(outcome => {
+      this.summary[outcome]++;
+      this.running.delete(finished);
+      this.wake?.();
+    });
+    this.running.add(finished);
+  }
+
+  /** Runs the handler under a renewed lease, and reports the outcome to the hub. Never rejects. */
+  private async process(task: ClaimedTask<Payload>, requestedAt: number): Promise<keyof WorkSummary> {
+    const {token} = task.lease;
+    const path = pathOfLease(token);
+    const body = {token, agentId: this.agentId};
+    const scope = new Scope(this.abandoning.signal);
+    const job: Job<Payload> = {...task, signal: scope.signal, writes: [], messages: []};
+    const renew = (delivery: Delivery) =>
+        this.api.call("POST ~/tasks/{task}/renew", {path, body: {...body, leaseMs: this.leaseMs}}, delivery);
+    let isHandling = true;
+    // A renewal that races with the completion is rejected too, but the task is not lost.
+    const renewal = new Renewal(this.api.transport, this.leaseMs, requestedAt, renew, error => {
+      if (isHandling) scope.abort(error);
+    });
+    try {
+      const [handled] = await Promise.allSettled([this.handleInTurn(job, scope)]);
+      isHandling = false;
+      if (scope.signal.reason instanceof HandlerTimeout) return await this.fail(job, scope.signal.reason);
+      if (scope.signal.aborted && scope.signal.reason !== this.abandoning.signal.reason) throw scope.signal.reason;
+      if (handled.status === "fulfilled") return await this.complete(job, handled.value);
+      if (!this.abandoning.signal.aborted) return await this.fail(job, handled.reason);
+      await this.api.call("POST ~/tasks/{task}/release", {path, body}, CLEANUP);
+      return "released";
+    } catch (error) {
+      this.report(error, job);
+      return "lost";
+    } finally {
+      renewal.stop();
+      this.watchdog.drop(token);
+      scope.dispose();
+    }
+  }
+
+  private async handleInTurn(job: Job<Payload>, controller: Scope): Promise<unknown> {
+    const {files, lease: {token}, signal} = job;
+    const scope = newHandlerScope(this.enclosure, token);
+    if (this.enclosure.block.length > 0 && files?.length) {
+      // Inside a block, the hub keeps handlers apart by their locks, but not by their tasks' files.
+      await this.locks.acquire({files, lease: token, scope, waitMs: TASK_FILES_WAIT_MS, signal});
+    }
+    return this.timeLimit.enforce(this.handle(job, scope), controller, this.abandoning.signal);
+  }
+
+  private async handle(job: Job<Payload>, scope: readonly string[]): Promise<unknown> {
+    const run = () => runInHandlerScope(scope, () => runTraced(job, () => this.handler(job)));
+    return runGuarded(run, cause => {
+      this.report(cause, job);
+      this.watchdog.failAtExit({...this.failure(job, cause), token: job.lease.token});
+    });
+  }
+
+  private async complete(job: Job<Payload>, result: unknown): Promise<keyof WorkSummary> {
+    const writes = job.writes.length ? job.writes : undefined;
+    const messages = job.messages.length ? job.messages : undefined;
+    try {
+      await this.completions.complete({token: job.lease.token, result, writes, messages});
+      return "completed";
+    } catch (error) {
+      if (mayRecover(error) || hasCode(error, "lease_lost", "wrong_state")) throw error;
+      // The result is not JSON, or the hub rejected a write or a message.
+      return this.fail(job, error);
+    }
+  }
+
+  private async fail(job: Job<Payload>, error: unknown): Promise<keyof WorkSummary> {
+    this.report(error, job);
+    const body = {...this.failure(job, error), token: job.lease.token, agentId: this.agentId};
+    const {state} = await this.api.call("POST ~/tasks/{task}/fail", {path: pathOfLease(body.token), body}, REPORT);
+    if (state === "waiting") this.retries.expect(job.id, body.afterMs, performance.now());
+    return "failed";
+  }
+
+  private failure(task: ClaimedTask<Payload>, error: unknown): {reason: string, retry: boolean, afterMs: number} {
+    const {retry, hasDelay, afterMs} = error instanceof TaskFailure ? error : new TaskFailure("");
+    const delayMs = hasDelay ? afterMs : this.retries.backoffMs(task.attempt, Math.random());
+    return {reason: reasonFor(error), retry, afterMs: retry ? delayMs : 0};
+  }
+
+  private report(error: unknown, job: Job<Payload>): void {
+    const warn = (problem: unknown) => this.api.transport.warn(`${labelFor(job)}: ${reasonFor(problem)}`);
+    // A failing callback must not keep the worker from reporting the task to the hub.
+    (async () => (this.options.onError ?? warn)(error, job))().catch(warn);
+  }
+}
+
+function labelFor(task: ClaimedTask<unknown>): string {
+  return `task ${task.number ?? task.id}`;
+}
+
+/** Describes anything that can be thrown, as well-formed text within the hub's limit. */
+function reasonFor(error: unknown): string {
+  let text: string;
+  try {
+    text = error instanceof TaskFailure ? error.message : String(error);
+  } catch {
+    text = "";
+  }
+  const bytes = new Uint8Array(MAX_REASON_BYTES);
+  const {written} = new TextEncoder().encodeInto(text.trim() || "the handler failed without a message", bytes);
+  return new TextDecoder().decode(bytes.subarray(0, written));
+}

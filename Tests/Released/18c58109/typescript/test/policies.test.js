@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+
+import {SchemaViolation} from "../dist/index.js";
+import {test} from "./support/fixtures.js";
+
+const SCHEMA = {
+  additionalProperties: true,
+  properties: {task_list: {maxItems: 2}, tokenCount: {type: "integer"}}
+};
+const POLICY = {
+  pattern: "plans/*",
+  merge: {"/task_list": {key: "taskName"}, "/tokenCount": "sum"},
+  schema: SCHEMA
+};
+
+test("setPolicy keeps the other settings and the names in rules and schemas", async ({hub, swarm}) => {
+  const policies = [{pattern: "plans/1"}, {pattern: "pl.ns*"}, {pattern: "plans*", writers: ["ann"]}];
+  await hub.createSwarm(swarm.name, {settings: {policies, limits: {siblings: 3}, topology: "ring"}});
+  const before = await swarm.status();
+  for (const policy of [{pattern: "plans/*"}, POLICY, {pattern: "z"}]) await swarm.setPolicy(policy);
+  const after = await swarm.status();
+  assert.deepEqual(after.policies, [policies[0], policies[1], POLICY, policies[2], {pattern: "z"}]);
+  assert.deepEqual([after.limits, after.topology], [before.limits, before.topology]);
+});
+
+test("setPolicy reports or refuses a dropped rule", async ({swarm, warnings}) => {
+  assert.deepEqual(await swarm.setPolicy(POLICY, {refuseDrops: true}), []);
+  const older = {...POLICY, merge: {"/task_list": {key: "taskName"}}};
+  await assert.rejects(swarm.setPolicy(older, {refuseDrops: true}), {code: "invalid", message: /tokenCount/});
+  assert.deepEqual([(await swarm.status()).policies, warnings], [[POLICY], []]);
+  const [dropped] = await swarm.setPolicy(older);
+  assert.match(dropped, /tokenCount/);
+  assert.ok(warnings[0].includes(dropped));
+});
+
+test("an invalid merge is a SchemaViolation, or a rejected edit of a copy", async ({swarm, alice, bob}) => {
+  await swarm.setPolicy(POLICY);
+  await alice.state.merge("plans/a", {task_list: [{taskName: "a"}]});
+  const copy = await alice.state.copy("plans/a");
+  copy.edit(({value}) => value.task_list.push({taskName: "b"}, {taskName: "c"}));
+  const rejected = await copy.flush().catch(error => error);
+  const refused = await bob.state.put("plans/a", "task_list", [1, 2, 3]).catch(error => error);
+  assert.ok(refused instanceof SchemaViolation);
+  for (const {key, code, violations: [{path, rule}]} of [rejected, refused]) {
+    assert.deepEqual([key, code, path, rule], ["plans/a", "schema_violation", "/task_list", "maxItems"]);
+  }
+  assert.deepEqual(copy.value, {task_list: [{taskName: "a"}]});
+});
+
+test("the stateless merge takes rules", async ({hub}) => {
+  const versions = {base: {tokenCount: 1}, stored: {tokenCount: 3}, written: {tokenCount: 4}};
+  assert.deepEqual((await hub.merge(versions, {rules: POLICY.merge})).value, {tokenCount: 6});
+});
+
+test("fields that an edit does not name follow their items", async ({swarm, alice}) => {
+  const [a, b, c] = ["a", "b", "c"].map(name => ({name, unknown: {about: name}}));
+  await alice.state.merge("plan", {steps: [a, b, c], unknown: 1});
+  const copy = await alice.state.copy("plan");
+  copy.edit(draft => {
+    const steps = draft.value.steps.slice(1).reverse().map(step => ({...step, done: true}));
+    draft.value = {...draft.value, steps: [{name: "new"}, ...steps]};
+  });
+  await copy.close();
+  const steps = [{name: "new"}, {...c, done: true}, {...b, done: true}];
+  assert.deepEqual(await swarm.state.get("plan"), {steps, unknown: 1});
+});

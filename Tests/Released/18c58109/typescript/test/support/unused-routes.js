@@ -1,0 +1,23 @@
+/** The routes that the client has no method for, by reason. "~" stands for the path of a swarm. */
+export const REASONS = {
+  "The dashboard shows these to people.": [
+    "GET /", "GET /page/{file}", "GET /v1/session", "POST /v1/session", "DELETE /v1/session", "GET ~/overview",
+    "GET ~/search", "GET ~/runs", "GET ~/runs/{run}", "GET ~/run-report"
+  ],
+  "Monitoring and code generators read these.": ["GET /healthz", "GET /readyz", "GET /metrics", "GET /openapi.json"],
+  "MCP clients have their own SDK.": ["GET /mcp", "POST /mcp", "DELETE /mcp"],
+  "Operators use the command line for these.":
+      ["POST /v1/backup", "GET /v1/tokens", "POST /v1/tokens", "DELETE /v1/tokens", "POST ~/skip", "GET ~/replicas"],
+  "These serve the hooks and the MCP server of coding agents. A program waits in claim, receive or get.": [
+    "POST ~/agents/{agent}/catch-up", "GET ~/agents/{agent}/concerns", "GET ~/agents/{agent}/notice",
+    "GET ~/agents/{agent}/outlook", "POST ~/reservations/conflicts"
+  ],
+  "A copy responds to syncs, and messages.receive waits for messages.": ["GET ~/agents/{agent}/events"],
+  "withHeartbeats keeps an agent online.": ["GET ~/agents/{agent}/presence"],
+  "Every task method accepts a number or a name.": ["GET ~/lookup"],
+  "Only Swift has offline replicas.": [
+    "POST ~/replicas/{replica}/announce", "POST ~/state/{state_key}/rights", "GET ~/replicas/{replica}",
+    "DELETE ~/replicas/{replica}", "POST ~/replicas/{replica}/deltas", "POST ~/replicas/{replica}/resolve"
+  ],
+  "The copies of released clients use these.": ["GET ~/state/{state_key}/events", "POST ~/sync/{request_id}/responses"],
+};
