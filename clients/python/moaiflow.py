@@ -1717,6 +1717,16 @@ def _printable(text: str) -> str:
     return _UNPRINTABLE.sub(lambda match: _SHORT_ESCAPES.get(match[0], f"\\u{ord(match[0]):04x}"), text)
 
 
+class _PrintableLines(str):
+    """A log message whose line breaks are the client's own, so the logger's filter keeps them."""
+
+    __slots__ = ()
+
+
+def _printable_lines(*lines: str) -> _PrintableLines:
+    return _PrintableLines("\n".join(map(_printable, lines)))
+
+
 def _printable_cause(error: Exception) -> Exception | None:
     """The error to raise from. A traceback prints a cause unchanged, so one with such characters is left out."""
     return None if _UNPRINTABLE.search(str(error).replace("\n", "")) else error
@@ -1737,7 +1747,7 @@ def _escape_record(record: logging.LogRecord) -> bool:
     # If the message cannot be formatted, the handler reports that.
     with contextlib.suppress(Exception):
         message = record.getMessage()
-        if _UNPRINTABLE.search(message):
+        if _UNPRINTABLE.search(message) and not isinstance(record.msg, _PrintableLines):
             record.msg, record.args = _printable(message), ()
     if record.exc_info:
         lines = logging.Formatter().formatException(record.exc_info).split("\n")

@@ -14,6 +14,7 @@ import use_package  # noqa: F401
 from moaiflow import EditRejected, HubError, InvalidDocument, TaskNotCompleted, Unreachable
 from moaiflow._blobs import StorageError
 from moaiflow._model_types import _ModelType
+from moaiflow._printable import _printable_lines
 
 HOSTILE = "é\x1b[31m\x9b\x7f\r\n\u202e\u2066\u200f\u2028\udc9b👩\u200d💻"
 ESCAPED = r"é\u001b[31m\u009b\u007f\r\n\u202e\u2066\u200f\u2028\udc9b" + "👩\u200d💻"
@@ -31,6 +32,11 @@ def records() -> Iterator[list[logging.LogRecord]]:
     LOG.addHandler(handler)
     yield handler.buffer
     LOG.removeHandler(handler)
+
+
+def test_a_warning_keeps_only_its_own_line_breaks(records: list[logging.LogRecord]) -> None:
+    LOG.warning(_printable_lines("100%", HOSTILE))
+    assert [record.getMessage() for record in records] == [f"100%\n{ESCAPED}"]
 
 
 def test_a_warning_is_escaped(records: list[logging.LogRecord]) -> None:

@@ -39,7 +39,7 @@ class BlockedLoopTests(AsyncHubTests):
         with self.assertLogs("moaiflow", "WARNING") as logged:
             await soon(self.bob.work(handle, concurrency=3, lease_ms=LEASE_MS, until_empty=True))
         self.assertEqual(await self.states(), [("completed", 0)] * 3)
-        self.assertRegex("".join(logged.output), "(?s)event loop is blocked.*in handle")
+        self.assertRegex("".join(logged.output), "(?s)event loop is blocked.*\n  File .*in handle\n")
 
     async def test_blocked_time_does_not_count_toward_the_time_limit(self) -> None:
         async def handle(task: Lease) -> None:

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 
 from ._errors import HubError, Unreachable, _log
 from ._lease_keeper import _LeaseKeeper
+from ._printable import _printable_lines
 from ._retry import _renewal_limits
 
 # The loop counts as blocked if it runs fewer than half of these ticks between two checks.
@@ -69,10 +70,11 @@ class _Watchdog:
 
     def _warn(self) -> None:
         frame = sys._current_frames().get(self._loop_thread)
-        _log.warning(
-            "the event loop is blocked, so a thread renews the leases of %s for up to %d minutes; move the blocking "
-            "call to asyncio.to_thread:\n%s", self._keeper.agent, _MAX_BLOCKED / 60,
-            "".join(traceback.format_stack(frame, limit=20)).rstrip())
+        stack = "".join(traceback.format_stack(frame, limit=20))
+        summary = (
+            f"the event loop is blocked, so a thread renews the leases of {self._keeper.agent} for up to "
+            f"{_MAX_BLOCKED / 60:.0f} minutes; move the blocking call to asyncio.to_thread:")
+        _log.warning(_printable_lines(summary, *stack.splitlines()))
 
     async def _keep_alive(self, tokens: list[str], is_claiming: bool) -> None:
         if time.monotonic() - self._renewed_at < self._lease_ms / 6000:
