@@ -16,7 +16,7 @@ from ._catalog import Catalog
 from ._embeddings import similarity
 from ._expiry import Expiry
 from ._filters import check_filter, matches_filter, matches_path
-from ._items import StoredItem, item_key, item_path, parse_items
+from ._items import StoredItem, has_cut_namespace, item_key, item_path, kept_start, parse_items, stored_key
 
 _Match = tuple[StoredItem, float | None]
 
@@ -29,7 +29,7 @@ class Queries:
         self._omit_expired = omit_expired
 
     def get(self, op: GetOp) -> Steps[Item | None]:
-        reading = yield from _steps.read(item_key(self._prefix, op.namespace, op.key))
+        reading = yield from _steps.read(stored_key(self._prefix, item_key(self._prefix, op.namespace, op.key)))
         if reading is None:
             return None
         items = yield from self._visible([Entry(reading.key, reading.value, reading.revision, reading.timestamp)])
@@ -39,7 +39,8 @@ class Queries:
 
     def search(self, op: SearchOp, query: list[float] | None) -> Steps[list[SearchItem]]:
         check_filter(op.filter or {})
-        prefix = item_key(self._prefix, op.namespace_prefix, "")
+        full_prefix = item_key(self._prefix, op.namespace_prefix, "")
+        prefix = kept_start(self._prefix, full_prefix)
         listing = yield from self._catalog.entries(prefix)
         count = op.offset + op.limit
         # A semantic search needs all values, and key order takes the fewest requests.
@@ -47,6 +48,8 @@ class Queries:
         found: list[_Match] = []
         for batch in batches:
             for item in (yield from self._visible((yield from self._catalog.load(prefix, listing, batch)))):
+                if not item.full_key.startswith(full_prefix):
+                    continue
                 if all(matches_filter(item.value.get(name), part) for name, part in (op.filter or {}).items()):
                     found.append((item, similarity(item.entry.key, item.vectors, query) if query else None))
             if query:
@@ -61,11 +64,16 @@ class Queries:
     def namespaces(self, op: ListNamespacesOp) -> Steps[list[tuple[str, ...]]]:
         conditions = op.match_conditions or ()
         start = next((condition.path for condition in conditions if condition.match_type == "prefix"), ())
-        prefix = item_key(self._prefix, tuple(itertools.takewhile(lambda label: label != "*", start)), "")
+        labels = tuple(itertools.takewhile(lambda label: label != "*", start))
+        prefix = kept_start(self._prefix, item_key(self._prefix, labels, ""))
         listing = yield from self._catalog.entries(prefix)
+        full_keys = {}
+        for batch in _batches([entry for entry in listing if has_cut_namespace(entry.key)], PAGE_SIZE):
+            for item in parse_items((yield from self._catalog.load(prefix, listing, batch))):
+                full_keys[item.entry.key] = item.full_key
         unchecked = collections.defaultdict(list)
         for entry in sorted(listing, key=_recency):
-            namespace = self._namespace(entry)
+            namespace = self._namespace(full_keys.get(entry.key, entry.key))
             if all(matches_path(namespace, condition) for condition in conditions):
                 unchecked[namespace[:op.max_depth]].append(entry)
 
@@ -81,11 +89,11 @@ class Queries:
             if not wanted:
                 return names[op.offset:]
             items = yield from self._visible((yield from self._catalog.load(prefix, listing, wanted)))
-            confirmed.update(self._namespace(item.entry)[:op.max_depth] for item in items)
+            confirmed.update(self._namespace(item.full_key)[:op.max_depth] for item in items)
             sample = min(4 * sample, PAGE_SIZE)
 
-    def _namespace(self, entry: Entry) -> tuple[str, ...]:
-        return item_path(self._prefix, entry.key)[:-1]
+    def _namespace(self, key: str) -> tuple[str, ...]:
+        return item_path(self._prefix, key)[:-1]
 
     def _visible(self, entries: list[Entry]) -> Steps[list[StoredItem]]:
         items = parse_items(entries)

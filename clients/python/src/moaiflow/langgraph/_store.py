@@ -38,8 +38,9 @@ class SwarmStore(BaseStore):
     `ttl` is LangGraph's `TTLConfig`. An expired item stays readable until a sweep, unless you set `omit_expired`.
     Searches cache up to about `cache_bytes`, and check with the hub that the cache is current.
 
-    An item's full key can have 512 bytes of UTF-8. Its value and embeddings can have 512 KiB of JSON, nested up to 64
-    levels. If an item is invalid, none of its batch is stored, and the `ValueError` or `TypeError` names the item.
+    A key above 512 bytes is stored under its start and a hash. An item's value, embeddings and long key can have
+    512 KiB of JSON, nested up to 64 levels. If an item is invalid, none of its batch is stored, and the `ValueError`
+    or `TypeError` names the item.
     """
 
     supports_ttl = True
@@ -107,7 +108,8 @@ class SwarmStore(BaseStore):
         writes = []
         for key, op in puts.items():
             texts = self._embedder.texts(op) if self._embedder else []
-            writes.append(item_write(key, op.value, op.ttl, [encode_vector(vectors.documents[text]) for text in texts]))
+            encoded = [encode_vector(vectors.documents[text]) for text in texts]
+            writes.append(item_write(self._prefix, key, op.value, op.ttl, encoded))
         for batch in _blobs.batches(writes):
             yield from _steps.write(batch)
         return results
