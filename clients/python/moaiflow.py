@@ -1515,6 +1515,26 @@ def _has_own_validator(schema: _CoreSchema) -> bool:
     return _is_programs_function(validator) and getattr(validator, "__module__", None) != "collections"
 
 
+def _runs_hooks(root: _CoreSchema) -> bool:
+    """Whether reading an instance's JSON can call the program's own code, which may have side effects."""
+    return any(_has_hook(schema) for schema, _ in _all_schemas(root))
+
+
+def _has_hook(schema: _CoreSchema) -> bool:
+    if _has_own_validator(schema) or schema.get("post_init") or schema.get("custom_init"):
+        return True
+    if schema.get("type") in ("model", "dataclass"):
+        return hasattr(schema["cls"], "__del__") or schema["cls"].__new__ is not object.__new__ or (
+            _has_own_serializer(schema) and _has_default_factory(schema))
+    # A default factory runs only for a field that the JSON lacks.
+    is_omitted = schema.get("serialization_exclude") or "serialization_exclude_if" in schema
+    return bool(is_omitted or schema.get("init") is False) and _has_default_factory(schema)
+
+
+def _has_default_factory(root: _CoreSchema) -> bool:
+    return any(schema.get("default_factory") not in (None, dict, list, set) for schema, _ in _all_schemas(root))
+
+
 def _is_programs_function(function: object) -> bool:
     while isinstance(function, functools.partial):
         function = function.func
@@ -2484,7 +2504,9 @@ class _Sampler:
         return self._lookalikes(schema, depth) + found if kind == "union" else found
 
     def instances(self, model: _CoreSchema, depth: int = 0) -> list[Any]:
-        """One instance of a model whose required fields have samples, or none."""
+        """One instance of a model whose required fields have samples, or none. A model with hooks has none."""
+        if _runs_hooks(model):
+            return []
         fields = _unwrapped_schema(model["schema"]).get("fields", {})
         arguments = {}
         for name, each in fields.items():
@@ -2768,17 +2790,27 @@ class _StateEncoder:
         model: Any = type(instance)
         stored = self._dump_model(instance)
         self.has_numeric_strings |= _can_hold_numeric_strings(model) or _holds_numeric_strings(instance)
-        try:
-            # The hub sorts the fields of an object.
-            read = _adapter_for(model).validate_json(
-                json.dumps(_name_reader(model).readable(stored).value, sort_keys=True))
-        except Exception as error:  # noqa: BLE001, because a program need not read what it writes with the same model
-            locations = [each["loc"] for each in error.errors()] if hasattr(error, "errors") else [()]
-            field = ".".join([model.__name__, *(name for name in locations[0] if isinstance(name, str))])
-            _warn_of_field(model, field, "was written, but its model cannot read it; check its type and serializer")
-        else:
-            _warn_of_changed_fields(instance, read)
+        if _can_read_back(model):
+            _read_back(instance, stored)
         return stored
+
+
+@functools.lru_cache(maxsize=1000)
+def _can_read_back(model: Any) -> bool:
+    return not _runs_hooks(_core_schema(model))
+
+
+def _read_back(instance: Any, stored: JSON) -> None:
+    model: Any = type(instance)
+    try:
+        # The hub sorts the fields of an object.
+        read = _adapter_for(model).validate_json(json.dumps(_name_reader(model).readable(stored).value, sort_keys=True))
+    except Exception as error:  # noqa: BLE001, because a program need not read what it writes with the same model
+        locations = [each["loc"] for each in error.errors()] if hasattr(error, "errors") else [()]
+        field = ".".join([model.__name__, *(name for name in locations[0] if isinstance(name, str))])
+        _warn_of_field(model, field, "was written, but its model cannot read it; check its type and serializer")
+    else:
+        _warn_of_changed_fields(instance, read)
 
 
 def _stored_value(value: Any) -> JSON:

@@ -108,9 +108,8 @@ class WarningTests(RoundTripCase):
                     self.assertRegex(warning, rf"^(Inner|Renamed)\.a may not be read back .*{problem}")
 
     def test_a_value_that_reads_back_differently_is_named_once(self):
-        for write in ("merge", "copy"):
-            model = create_model(
-                "Model", anything=(Any, None), count=(Annotated[int, AfterValidator(lambda count: count + 1)], 0))
+        for write, change in (("merge", PlainSerializer), ("copy", AfterValidator)):
+            model = create_model("Model", anything=(Any, None), count=(Annotated[int, change(lambda n: n + 1)], 0))
             self.warnings.clear()
             for number in range(2):
                 value = model(anything=NOON, count=1)

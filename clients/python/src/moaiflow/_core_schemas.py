@@ -59,6 +59,26 @@ def _has_own_validator(schema: _CoreSchema) -> bool:
     return _is_programs_function(validator) and getattr(validator, "__module__", None) != "collections"
 
 
+def _runs_hooks(root: _CoreSchema) -> bool:
+    """Whether reading an instance's JSON can call the program's own code, which may have side effects."""
+    return any(_has_hook(schema) for schema, _ in _all_schemas(root))
+
+
+def _has_hook(schema: _CoreSchema) -> bool:
+    if _has_own_validator(schema) or schema.get("post_init") or schema.get("custom_init"):
+        return True
+    if schema.get("type") in ("model", "dataclass"):
+        return hasattr(schema["cls"], "__del__") or schema["cls"].__new__ is not object.__new__ or (
+            _has_own_serializer(schema) and _has_default_factory(schema))
+    # A default factory runs only for a field that the JSON lacks.
+    is_omitted = schema.get("serialization_exclude") or "serialization_exclude_if" in schema
+    return bool(is_omitted or schema.get("init") is False) and _has_default_factory(schema)
+
+
+def _has_default_factory(root: _CoreSchema) -> bool:
+    return any(schema.get("default_factory") not in (None, dict, list, set) for schema, _ in _all_schemas(root))
+
+
 def _is_programs_function(function: object) -> bool:
     while isinstance(function, functools.partial):
         function = function.func

@@ -9,7 +9,7 @@ import decimal
 import uuid
 from typing import Any
 
-from ._core_schemas import _CoreSchema, _inner_schemas, _unwrapped_schema
+from ._core_schemas import _CoreSchema, _inner_schemas, _runs_hooks, _unwrapped_schema
 
 # A recursive type ends at this depth. More samples for each type would slow down the opening of a copy.
 _MAX_SAMPLE_DEPTH = 12
@@ -66,7 +66,9 @@ class _Sampler:
         return self._lookalikes(schema, depth) + found if kind == "union" else found
 
     def instances(self, model: _CoreSchema, depth: int = 0) -> list[Any]:
-        """One instance of a model whose required fields have samples, or none."""
+        """One instance of a model whose required fields have samples, or none. A model with hooks has none."""
+        if _runs_hooks(model):
+            return []
         fields = _unwrapped_schema(model["schema"]).get("fields", {})
         arguments = {}
         for name, each in fields.items():

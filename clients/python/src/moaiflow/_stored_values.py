@@ -5,11 +5,12 @@ from __future__ import annotations
 import collections
 import dataclasses
 import enum
+import functools
 import json
 from collections.abc import Mapping
 from typing import Any
 
-from ._core_schemas import _adapter_for, _can_hold_numeric_strings, _is_pydantic_type
+from ._core_schemas import _adapter_for, _can_hold_numeric_strings, _core_schema, _is_pydantic_type, _runs_hooks
 from ._encoding import _encode_json
 from ._field_names import _name_reader
 from ._model_fields import _model_fields
@@ -72,17 +73,27 @@ class _StateEncoder:
         model: Any = type(instance)
         stored = self._dump_model(instance)
         self.has_numeric_strings |= _can_hold_numeric_strings(model) or _holds_numeric_strings(instance)
-        try:
-            # The hub sorts the fields of an object.
-            read = _adapter_for(model).validate_json(
-                json.dumps(_name_reader(model).readable(stored).value, sort_keys=True))
-        except Exception as error:  # noqa: BLE001, because a program need not read what it writes with the same model
-            locations = [each["loc"] for each in error.errors()] if hasattr(error, "errors") else [()]
-            field = ".".join([model.__name__, *(name for name in locations[0] if isinstance(name, str))])
-            _warn_of_field(model, field, "was written, but its model cannot read it; check its type and serializer")
-        else:
-            _warn_of_changed_fields(instance, read)
+        if _can_read_back(model):
+            _read_back(instance, stored)
         return stored
+
+
+@functools.lru_cache(maxsize=1000)
+def _can_read_back(model: Any) -> bool:
+    return not _runs_hooks(_core_schema(model))
+
+
+def _read_back(instance: Any, stored: JSON) -> None:
+    model: Any = type(instance)
+    try:
+        # The hub sorts the fields of an object.
+        read = _adapter_for(model).validate_json(json.dumps(_name_reader(model).readable(stored).value, sort_keys=True))
+    except Exception as error:  # noqa: BLE001, because a program need not read what it writes with the same model
+        locations = [each["loc"] for each in error.errors()] if hasattr(error, "errors") else [()]
+        field = ".".join([model.__name__, *(name for name in locations[0] if isinstance(name, str))])
+        _warn_of_field(model, field, "was written, but its model cannot read it; check its type and serializer")
+    else:
+        _warn_of_changed_fields(instance, read)
 
 
 def _stored_value(value: Any) -> JSON:
