@@ -49,6 +49,7 @@ import io
 import itertools
 import json
 import logging
+import marshal
 import math
 import operator
 import os
@@ -87,6 +88,28 @@ __all__ = [
     "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
     "Unreachable", "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
+
+
+# _base_values.py: Remembers the value that a result's `base` names, so that a later write can tell what it has changed.
+
+class _BaseValue:
+    """It keeps a snapshot, because programs change a reading's value in place. A slot hides that from `vars`."""
+
+    __slots__ = ("_snapshot",)
+
+    def _remember(self, value: Any) -> None:
+        """Takes plain JSON, for which marshal is the fastest way to make a copy."""
+        object.__setattr__(self, "_snapshot", marshal.dumps(value))
+
+    def __getstate__(self) -> dict[str, Any]:
+        # The format of marshal depends on the version of Python.
+        return vars(self)
+
+
+def _remembered_value(base: object) -> Any:
+    """None if it is not known."""
+    snapshot = getattr(base, "_snapshot", None)
+    return None if snapshot is None else marshal.loads(snapshot)
 
 
 # types.py: Static types for requests and responses. At run time, the values are plain dicts and strings.
@@ -1116,7 +1139,7 @@ def _clocks() -> tuple[float, float]:
 
 
 @dataclass(frozen=True)
-class Reading:
+class Reading(_BaseValue):
     """A key's value and metadata."""
 
     key: str
@@ -1138,10 +1161,13 @@ class Reading:
 
     @staticmethod
     def _from_json(body: dict[str, JSON]) -> Reading:
-        return Reading(
+        reading = Reading(
             body["state_key"], body["value"], body["crdt_type"], body["strategy"], body["version"], body["revision"],
             body["cursor"], body["timestamp"], body["agent_id"], body.get("siblings"), body.get("base"),
             body.get("path"))
+        if reading.base and not reading.path and isinstance(reading.value, (dict, list)):
+            reading._remember(reading.value)
+        return reading
 
 
 @dataclass(frozen=True)
@@ -1279,6 +1305,8 @@ class _AutomaticOption(str):
 
 # The `same_change` under which two equal additions to such a string conflict, instead of counting once.
 _NUMERIC_STRINGS = _AutomaticOption("numeric_strings")
+# Marks a write that has such strings, but changes none of them.
+_UNCHANGED_QUANTITIES = _AutomaticOption("standard")
 
 
 def _format_duration(duration: datetime.timedelta) -> str:
@@ -2388,6 +2416,8 @@ class _ModelField:
     has_alias_path: bool = False
     # Its names in a write of the whole model, unless another field reads them. A copy also finds it under these.
     written_names: tuple[str, ...] = ()
+    # Whether its type names a Decimal, a timedelta or the like, outside nested classes.
+    declares_quantity: bool = False
 
     def has_default(self, instance: object) -> bool:
         """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
@@ -2420,7 +2450,8 @@ def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
         hints = {}
     return tuple(
         _ModelField(
-            each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]))
+            each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]),
+            declares_quantity=_names_quantity(hints.get(each.name)))
         for each in dataclasses.fields(model))
 
 
@@ -2434,7 +2465,11 @@ def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
     return _ModelField(
         name, dumped_name, stored_names, info.default, info.default_factory,
         _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths),
-        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,))
+        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,), _names_quantity(info.annotation))
+
+
+def _names_quantity(annotation: object) -> bool:
+    return annotation in _NUMERIC_STRING_TYPES or any(map(_names_quantity, get_args(annotation)))
 
 
 def _item_key(annotations: Iterable[object]) -> str:
@@ -2444,6 +2479,487 @@ def _item_key(annotations: Iterable[object]) -> str:
             return each.key
         pending += get_args(each)
     return "id"
+
+
+# _frozen.py: Read-only lists and dicts. They compare, print and encode like plain ones, and their copies are plain.
+
+_READ_ONLY = "the value of a synchronized copy is read-only; change draft.value inside 'with copy.edit() as draft:'"
+# Stands for a key, field or item that does not exist, because None is a value.
+_ABSENT: JSON = object()
+_LIST_MUTATORS = ("__iadd__", "__imul__", "append", "extend", "insert", "remove", "reverse", "sort")
+_DICT_MUTATORS = ("__ior__", "popitem", "setdefault", "update")
+
+
+def _reject_change(*_arguments: object, **_options: object) -> NoReturn:
+    raise TypeError(_READ_ONLY)
+
+
+class _FrozenList(list[JSON]):
+    __slots__ = ()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return list, (list(self),)
+
+
+class _FrozenDict(dict[str, JSON]):
+    __slots__ = ()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self),)
+
+
+def _disable_mutation(container: type) -> None:
+    methods = _LIST_MUTATORS if issubclass(container, list) else _DICT_MUTATORS
+    for name in ("__setitem__", "__delitem__", "clear", "pop", *methods):
+        setattr(container, name, _reject_change)
+
+
+_disable_mutation(_FrozenList)
+_disable_mutation(_FrozenDict)
+
+
+def _freeze(value: JSON) -> JSON:
+    """Shares the parts that are frozen already."""
+    if type(value) is list:
+        return _FrozenList(map(_freeze, value))
+    if type(value) is dict:
+        return _FrozenDict({name: _freeze(item) for name, item in value.items()})
+    return value
+
+
+def _sort_fields(fields: dict[str, JSON]) -> None:
+    """Orders a new frozen dict as the hub does, so that all copies list their fields alike."""
+    items = sorted(fields.items())
+    dict.clear(fields)
+    dict.update(fields, items)
+
+
+# _text_steps.py: Finds and applies text steps, whose offsets count bytes of UTF-8 (docs/internals/CopyProtocol.md,
+# "Patches").
+
+# The shortest string without a line break that gets text steps.
+_MIN_TEXT_BYTES = 64
+_WORD_CHARACTERS = string.ascii_letters + string.digits
+
+
+def _utf8_length(text: str) -> int:
+    return len(text) if text.isascii() else len(text.encode())
+
+
+def _is_long_or_multiline(text: str) -> bool:
+    return len(text) >= _MIN_TEXT_BYTES or "\n" in text or _utf8_length(text) >= _MIN_TEXT_BYTES
+
+
+def _text_step(path: str, text: str, start: int, end: int, new: str) -> dict[str, JSON]:
+    """The step that replaces `text[start:end]`."""
+    return {"path": path, "at": start if text.isascii() else len(text[:start].encode()), "old": text[start:end],
+            "new": new}
+
+
+def _text_difference(path: str, old: str, new: str, *, is_typed: bool) -> dict[str, JSON]:
+    if new.startswith(old):
+        return _text_step(path, old, len(old), len(old), new[len(old):])
+    start = _equal_start(old, new)
+    end = _equal_end(old, new, min(len(old), len(new)) - start)
+    if is_typed and start + end < min(len(old), len(new)):
+        # A replacement takes whole words, so that the changes of 30 to 60 and to 35 collide.
+        start = len(old[:start].rstrip(_WORD_CHARACTERS))
+        end = len(old[len(old) - end:].lstrip(_WORD_CHARACTERS))
+    return _text_step(path, old, start, len(old) - end, new[start:len(new) - end])
+
+
+def _equal_start(first: str, second: str) -> int:
+    """It bisects, because comparing slices is much faster than a loop over characters."""
+    equal, most = 0, min(len(first), len(second))
+    while equal < most:
+        middle = (equal + most + 1) // 2
+        if first.startswith(second[equal:middle], equal):
+            equal = middle
+        else:
+            most = middle - 1
+    return equal
+
+
+def _equal_end(first: str, second: str, most: int) -> int:
+    equal = 0
+    while equal < most:
+        middle = (equal + most + 1) // 2
+        if first.startswith(second[len(second) - middle:len(second) - equal], len(first) - middle):
+            equal = middle
+        else:
+            most = middle - 1
+    return equal
+
+
+def _splice_text(text: bytearray, step: dict[str, JSON]) -> bool:
+    """Applies the step in place, and returns whether it fits."""
+    start = step["at"]
+    old = step["old"].encode()
+    if not 0 <= start <= len(text) or not text.startswith(old, start):
+        return False
+    # Only the later bytes of a code point start with the bits 10.
+    if start < len(text) and text[start] & 0xC0 == 0x80:
+        return False
+    text[start:start + len(old)] = step["new"].encode()
+    return True
+
+
+def _line_step(text: bytearray, step: dict[str, JSON]) -> dict[str, JSON]:
+    """The form in which programs see a step that fits `text`: it replaces whole lines, or the whole text."""
+    start = step["at"]
+    end = start + _utf8_length(step["old"])
+    line_start = text.rfind(b"\n", 0, start) + 1
+    head = text[line_start:start].decode()
+    old, new = head + step["old"], head + step["new"]
+    is_one_line = b"\n" not in text and "\n" not in step["new"]
+    if is_one_line or any(lines and not lines.endswith("\n") for lines in (old, new)):
+        tail = text[end:text.find(b"\n", end) + 1 or len(text)].decode()
+        old, new = old + tail, new + tail
+    if is_one_line:
+        return {"path": step["path"], "old": old, "new": new}
+    return {"path": step["path"], "line": text.count(b"\n", 0, line_start) + 1, "old": old, "new": new}
+
+
+# _patches.py: Finds and applies exact patches between frozen values (docs/internals/CopyProtocol.md, "Patches").
+
+_Step = dict[str, JSON]
+
+# A plain loop compares fewer fields faster than `_distinct_indexes` does.
+_FEW_FIELDS = 16
+
+
+class _PatchMisfit(Exception):
+    """The value does not have what a step replaces."""
+
+
+def _is_same(first: JSON, second: JSON) -> bool:
+    """Python considers True, 1 and 1.0 equal, but the hub does not."""
+    return first is second or (first == second and _has_same_types(first, second))
+
+
+def _has_same_types(first: JSON, second: JSON) -> bool:
+    if first is second:
+        return True
+    if isinstance(first, dict):
+        return all(_has_same_types(item, second[name]) for name, item in first.items())
+    if isinstance(first, list):
+        return all(map(_has_same_types, first, second))
+    return type(first) is type(second)
+
+
+def _distinct_indexes(first: Iterable[JSON], second: Iterable[JSON]) -> Iterator[int]:
+    """The indexes at which two lists do not have the same object. It skips the others without running Python code."""
+    are_distinct = map(operator.is_not, first, second)
+    index = -1
+    while True:
+        try:
+            index += operator.indexOf(are_distinct, True) + 1
+        except ValueError:
+            return
+        yield index
+
+
+def _changed_names(old: dict[str, JSON], new: dict[str, JSON]) -> list[str]:
+    """The fields that do not have the same object in both dicts. It thaws no item of a draft's dict."""
+    if len(new) > _FEW_FIELDS and (names := list(new)) == list(old):
+        return [names[index] for index in _distinct_indexes(dict.values(old), dict.values(new))]
+    changed = [name for name, item in dict.items(new) if old.get(name, _ABSENT) is not item]
+    return changed if old.keys() <= new.keys() else [*changed, *(old.keys() - new.keys())]
+
+
+def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, path: str = "") -> list[_Step]:
+    """Its cost depends on the containers that are not shared, and not on the size of the values.
+
+    `is_typed` tells whether the string at a path is a typed text.
+    """
+    if old is new:
+        return []
+    if isinstance(old, str) and isinstance(new, str):
+        if old == new:
+            return []
+        is_typed_text = is_typed is not None and is_typed(path)
+        if is_typed_text or _is_long_or_multiline(old):
+            return [_text_difference(path, old, new, is_typed=is_typed_text)]
+    elif isinstance(old, dict) and isinstance(new, dict):
+        steps = []
+        # The order of code points is that of UTF-8 bytes.
+        for name in sorted(_changed_names(old, new)):
+            steps += _diff(old.get(name, _ABSENT), new.get(name, _ABSENT), is_typed, f"{path}/{_escape_segment(name)}")
+        return steps
+    elif isinstance(old, list) and isinstance(new, list):
+        if len(old) == len(new):
+            return [
+                step for index in _distinct_indexes(old, new)
+                for step in _diff(old[index], new[index], is_typed, f"{path}/{index}")]
+        start, old_rest, new_rest = _without_equal_ends(old, new)
+        return [{"path": path, "index": start, "old": old_rest, "new": new_rest}]
+    elif _is_same(old, new):
+        return []
+    return [{"path": path} | {name: side for name, side in (("old", old), ("new", new)) if side is not _ABSENT}]
+
+
+def _without_equal_ends(old: list[JSON], new: list[JSON]) -> tuple[int, list[JSON], list[JSON]]:
+    """Returns the length of the equal start, and the two rests."""
+    start = _equal_length(old, new)
+    end = _equal_length(old[start:][::-1], new[start:][::-1])
+    return start, old[start:len(old) - end], new[start:len(new) - end]
+
+
+def _equal_length(first: list[JSON], second: list[JSON]) -> int:
+    different = (index for index in _distinct_indexes(first, second) if not _is_same(first[index], second[index]))
+    return next(different, min(len(first), len(second)))
+
+
+def _escape_segment(name: str) -> str:
+    return name.replace("~", "~0").replace("/", "~1")
+
+
+def _path_segments(path: str) -> list[str]:
+    segments = path.split("/")[1:]
+    return [segment.replace("~1", "/").replace("~0", "~") for segment in segments] if "~" in path else segments
+
+
+def _value_at(value: JSON, path: str) -> JSON:
+    """Returns _ABSENT if the path leads nowhere."""
+    for segment in _path_segments(path):
+        if isinstance(value, dict):
+            value = value.get(segment, _ABSENT)
+        elif isinstance(value, list) and re.fullmatch("0|[1-9][0-9]*", segment):
+            value = _child(value, int(segment))
+        else:
+            return _ABSENT
+    return value
+
+
+def _patched(value: JSON, patch: Sequence[_Step]) -> JSON:
+    """Returns a value that shares all but the containers on the steps' paths. The steps' values must be frozen.
+
+    Raises:
+        _PatchMisfit: A step does not fit.
+    """
+    if not patch:
+        return value
+    patcher = _Patcher(value)
+    for step in patch:
+        patcher.apply(step)
+    return patcher.finish()
+
+
+def _released_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
+    """Returns a patch that fits `value` in the form that programs see, which has no text steps."""
+    if not any("at" in step for step in patch):
+        return patch
+    patcher = _Patcher(value)
+    released = []
+    for step in patch:
+        released.append(_line_step(patcher.text_at(step["path"]), step) if "at" in step else step)
+        patcher.apply(step)
+    frozen: list[_Step] = _freeze(released)
+    return frozen
+
+
+@dataclass(eq=False)
+class _ReleasedPatch:
+    """Converts a patch on demand, because each key of a rejected run would otherwise hold its line twice."""
+
+    value: JSON
+    # The first `count` of these steps lead from `value` to the value that `patch` fits.
+    steps: list[_Step]
+    count: int
+    patch: list[_Step]
+
+    def __call__(self) -> list[_Step]:
+        return _released_patch(_patched(self.value, self.steps[:self.count]), self.patch)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return list, (self(),)
+
+
+class _Patcher:
+    """Copies each container once, and then changes the copy in place, which no other code can see yet."""
+
+    def __init__(self, value: JSON) -> None:
+        self._root: dict[str, JSON] = {"": value}
+        # By their ids, which stay unique because the containers are kept here.
+        self._copies: dict[int, JSON] = {}
+        self._unsorted: dict[int, dict[str, JSON]] = {}
+        # The text that the latest steps have changed, which is not stored yet: its path, parent, key and bytes.
+        self._text: tuple[str, JSON, Any, bytearray] | None = None
+
+    def apply(self, step: _Step) -> None:
+        if "at" in step:
+            if not _splice_text(self.text_at(step["path"]), step):
+                raise _PatchMisfit
+            return
+        parent, key = self._locate(step["path"])
+        if "index" in step:
+            _replace_items(self._writable(parent, key), step)
+        elif _is_same(_child(parent, key), step.get("old", _ABSENT)):
+            self._store(parent, key, step.get("new", _ABSENT))
+        else:
+            raise _PatchMisfit
+
+    def text_at(self, path: str) -> bytearray:
+        if self._text is None or self._text[0] != path:
+            parent, key = self._locate(path)
+            if not isinstance(text := _child(parent, key), str):
+                raise _PatchMisfit
+            self._text = (path, parent, key, bytearray(text, "utf-8"))
+        return self._text[3]
+
+    def finish(self) -> JSON:
+        self._store_text()
+        for fields in self._unsorted.values():
+            _sort_fields(fields)
+        return self._root.get("", _ABSENT)
+
+    def _store_text(self) -> None:
+        if self._text is not None:
+            _, parent, key, text = self._text
+            self._store(parent, key, text.decode())
+            self._text = None
+
+    def _locate(self, path: str) -> tuple[JSON, Any]:
+        """Returns the writable parent of a path, and the path's name or index in it."""
+        self._store_text()
+        parent: JSON = self._root
+        key: Any = ""
+        for segment in _path_segments(path):
+            parent = self._writable(parent, key)
+            key = segment if isinstance(parent, dict) else _list_index(segment, len(parent))
+        return parent, key
+
+    def _writable(self, parent: JSON, key: Any) -> JSON:
+        container = _child(parent, key)
+        if id(container) not in self._copies:
+            if not isinstance(container, (dict, list)):
+                raise _PatchMisfit
+            container = _FrozenDict(container) if isinstance(container, dict) else _FrozenList(container)
+            self._copies[id(container)] = container
+            self._store(parent, key, container)
+        return container
+
+    def _store(self, parent: JSON, key: Any, value: JSON) -> None:
+        if isinstance(parent, list):
+            list.__setitem__(parent, slice(key, key + 1), [] if value is _ABSENT else [value])
+        elif value is _ABSENT:
+            dict.pop(parent, key, None)
+        else:
+            if key not in parent:
+                self._unsorted[id(parent)] = parent
+            dict.__setitem__(parent, key, value)
+
+
+def _child(parent: JSON, key: Any) -> JSON:
+    if isinstance(parent, dict):
+        return parent.get(key, _ABSENT)
+    return parent[key] if key < len(parent) else _ABSENT
+
+
+def _list_index(segment: str, length: int) -> int:
+    if not (segment.isascii() and segment.isdigit()) or int(segment) > length:
+        raise _PatchMisfit
+    return int(segment)
+
+
+def _replace_items(items: JSON, step: _Step) -> None:
+    start = step["index"]
+    end = start + len(step["old"])
+    if not (isinstance(items, list) and 0 <= start <= len(items) and _is_same(items[start:end], step["old"])):
+        raise _PatchMisfit
+    list.__setitem__(items, slice(start, end), step["new"])
+
+
+# _quantities.py: Tells the strings that hold quantities, such as a Decimal, from texts that look alike, such as a
+# postcode. Two equal changes of a quantity must conflict, because each side may have added to it. Those of a text count
+# once. In doubt, a string is a quantity, because a needless conflict loses nothing.
+
+# It matches at least the strings that the hub can count as numbers.
+_NUMBER_LIKE = re.compile(r"[-+.0-9P][-+.,/0-9A-Zej]{0,199}")
+# The hub's limit for one edit.
+_MAX_EDIT_RULES = 256
+
+
+def _quantities_in(instance: Any, dumped: JSON) -> set[str]:
+    """The strings in a model's JSON that may be quantities.
+
+    Aliases and serializers hide which field a string is from. So a string counts as a text only if the instance has it
+    as a `str` at least as often as the JSON does.
+    """
+    leaves = list(_leaves_of(instance))
+    held = {str(leaf) for leaf in leaves if isinstance(leaf, _NUMERIC_STRING_TYPES)}
+    model: Any = type(instance)
+    if not held and not (_is_pydantic_type(model) and _can_hold_numeric_strings(model)):
+        return set()
+    texts = collections.Counter(leaf for leaf in leaves if isinstance(leaf, str) and leaf not in held)
+    strings = collections.Counter(leaf for leaf in _leaves_of(dumped) if _is_number_like(leaf))
+    return set(strings - texts)
+
+
+def _leaves_of(root: Any) -> Iterator[Any]:
+    """Leaves out a `str` in a field that declares a quantity, which an assignment without validation can put there."""
+    pending = [(root, False)]
+    # A field that is not written can refer back to its owner. The values keep the ids in use.
+    seen: dict[int, object] = {}
+    while pending:
+        value, is_declared = pending.pop()
+        kind: Any = type(value)
+        if value is None or kind in (int, float, bool) or id(value) in seen:
+            continue
+        if isinstance(value, enum.Enum):
+            pending.append((value.value, is_declared))
+        elif isinstance(value, str):
+            if not is_declared:
+                yield value
+        elif isinstance(value, (Mapping, list, tuple, set, frozenset, collections.deque)):
+            seen[id(value)] = value
+            pending += ((item, is_declared) for item in (value.values() if isinstance(value, Mapping) else value))
+        elif (fields := _model_fields(kind)) is not None:
+            seen[id(value)] = value
+            pending += ((getattr(value, each.attribute, None), each.declares_quantity) for each in fields)
+            pending.append((getattr(value, "__pydantic_extra__", None), False))
+        else:
+            yield value
+
+
+def _is_number_like(value: object) -> bool:
+    return isinstance(value, str) and _NUMBER_LIKE.fullmatch(value) is not None
+
+
+class _QuantityChanges:
+    """The number-like strings that a write may have changed."""
+
+    def __init__(self, before: JSON, after: JSON, quantities: Container[str]) -> None:
+        self._quantities = quantities
+        # Those of the quantities, with * for the items of a list.
+        self.paths: set[str] = set()
+        self._has_text = False
+        self._compare(before, after, "")
+
+    @property
+    def rules(self) -> dict[str, str] | None:
+        """None if `numeric_strings` says the same, or if the hub would not take so many."""
+        if self._has_text and len(self.paths) <= _MAX_EDIT_RULES:
+            return dict.fromkeys(sorted(self.paths), "number")
+        return None
+
+    def _compare(self, old: JSON, new: JSON, path: str) -> None:
+        if old is new or old == new:
+            return
+        if isinstance(new, dict):
+            for name, item in new.items():
+                self._compare(old.get(name) if isinstance(old, dict) else None, item, f"{path}/{_escape_segment(name)}")
+        elif isinstance(new, list):
+            pairs = itertools.zip_longest(old if isinstance(old, list) else (), new)
+            changed = [(first, second) for first, second in pairs if first is not second and first != second]
+            # If several items differ, they may have moved, and the hub may pair them in another way.
+            is_aligned = sum(first is not None for first, _ in changed) <= 1
+            for first, second in changed:
+                self._compare(first if is_aligned else None, second, f"{path}/*")
+        elif any(isinstance(each, str) and each in self._quantities for each in (old, new)):
+            self.paths.add(path)
+        elif _is_number_like(new):
+            self._has_text = True
 
 
 # _samples.py: Invents values for a core schema of pydantic. Most of them fit, but a constraint or a validator can
@@ -2743,7 +3259,8 @@ class _StateEncoder:
     """Leaves other objects, such as times, to the JSON encoder, whose errors show where they are."""
 
     def __init__(self) -> None:
-        self.has_numeric_strings = False
+        # The strings in the JSON that are decimals, durations or the like.
+        self.quantities: set[str] = set()
 
     def encode(self, value: Any) -> JSON:
         try:
@@ -2770,7 +3287,8 @@ class _StateEncoder:
         # Only a dataclass can say that the list is a set.
         if is_in_dataclass and isinstance(value, (set, frozenset)):
             return sorted((self._encode(item, True) for item in value), key=_encode_json)
-        self.has_numeric_strings |= isinstance(value, _NUMERIC_STRING_TYPES)
+        if isinstance(value, _NUMERIC_STRING_TYPES):
+            self.quantities.add(_format_duration(value) if isinstance(value, datetime.timedelta) else str(value))
         return value
 
     def _encode_dataclass(self, instance: Any) -> JSON:
@@ -2789,7 +3307,7 @@ class _StateEncoder:
     def _encode_model(self, instance: Any) -> JSON:
         model: Any = type(instance)
         stored = self._dump_model(instance)
-        self.has_numeric_strings |= _can_hold_numeric_strings(model) or _holds_numeric_strings(instance)
+        self.quantities |= _quantities_in(instance, stored)
         if _can_read_back(model):
             _read_back(instance, stored)
         return stored
@@ -2817,34 +3335,29 @@ def _stored_value(value: Any) -> JSON:
     return _StateEncoder().encode(value)
 
 
-def _stored_write(write: Mapping[str, JSON], *, is_merged: bool) -> dict[str, JSON]:
-    """Converts the values in a write. If the hub merges it, decimals and durations then count as numbers."""
+def _stored_write(write: Mapping[str, JSON], *, is_merged: bool, base: object = None) -> dict[str, JSON]:
+    """Converts the values in a write. If the hub merges it, changed decimals and durations then count as numbers."""
     encoder = _StateEncoder()
     fields: dict[str, JSON] = encoder.encode(dict(write))
-    if is_merged and encoder.has_numeric_strings and fields.get("same_change") is None:
-        fields["same_change"] = _NUMERIC_STRINGS
+    if is_merged and encoder.quantities and fields.get("same_change") is None:
+        versions = _merged_versions(fields, base)
+        is_unchanged = versions is not None and not _QuantityChanges(versions[0], versions[1], encoder.quantities).paths
+        fields["same_change"] = _UNCHANGED_QUANTITIES if is_unchanged else _NUMERIC_STRINGS
     return fields
 
 
-def _holds_numeric_strings(root: Any) -> bool:
-    """Also finds the decimals and durations in fields of the type Any."""
-    pending = [root]
-    # A field that is not written can refer back to its owner. The values keep the ids in use.
-    seen: dict[int, object] = {}
-    while pending:
-        value = pending.pop()
-        kind: Any = type(value)
-        if kind in _JSON_SCALARS or id(value) in seen:
-            continue
-        seen[id(value)] = value
-        if isinstance(value, _NUMERIC_STRING_TYPES):
-            return True
-        if isinstance(value, (Mapping, list, tuple, set, frozenset, collections.deque)):
-            pending += value.values() if isinstance(value, Mapping) else value
-        elif (fields := _model_fields(kind)) is not None:
-            names = [*(each.attribute for each in fields), "__pydantic_extra__"]
-            pending += (getattr(value, name, None) for name in names)
-    return False
+def _merged_versions(fields: dict[str, JSON], base: object) -> list[JSON] | None:
+    """The base and the written value, as plain JSON. None for edits, and for a value that cannot be sent."""
+    if "written" in fields:
+        versions = [fields.get("base"), fields["written"]]
+    elif "merge" in fields:
+        versions = [fields.get("base_value", _remembered_value(base)), fields["merge"]]
+    else:
+        return None
+    try:
+        return list(json.loads(_encode_json(versions)))
+    except (TypeError, ValueError):
+        return None
 
 
 # _documents.py: The edits, bases and results of document writes. The hub does all merging.
@@ -2855,7 +3368,7 @@ _DocumentType = Literal["map", "register"]
 
 
 @dataclass(frozen=True)
-class Merged:
+class Merged(_BaseValue):
     """The result of a document write. Pass it as the `base` of your next write, unless you read the key again."""
 
     key: str
@@ -2987,7 +3500,8 @@ def _document_write(
     key: str, content: dict[str, JSON], base: _Base | None, base_value: JSON, keep: bool, **options: JSON
 ) -> Write:
     fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
-    return cast(Write, _stored_write(fields | content | _unless_omitted(base_value=base_value), is_merged=True))
+    fields |= content | _unless_omitted(base_value=base_value)
+    return cast(Write, _stored_write(fields, is_merged=True, base=base))
 
 
 def _unless_omitted(**fields: JSON) -> dict[str, JSON]:
@@ -3040,9 +3554,10 @@ def _prepared_write(write: JSON) -> JSON:
     if not isinstance(write, Mapping):
         return write
     is_merged = _is_document_write(write)
+    base = write.get("base")
     if is_merged and "base" in write and "state_key" in write:
-        write = {**write, "base": _base_reference(write["base"], write["state_key"])}
-    return _stored_write(write, is_merged=is_merged)
+        write = {**write, "base": _base_reference(base, write["state_key"])}
+    return _stored_write(write, is_merged=is_merged, base=base)
 
 
 # _endpoint.py: Validates the addresses of hubs and access tokens.
@@ -4325,395 +4840,6 @@ class _Executor:
             job()
 
 
-# _frozen.py: Read-only lists and dicts. They compare, print and encode like plain ones, and their copies are plain.
-
-_READ_ONLY = "the value of a synchronized copy is read-only; change draft.value inside 'with copy.edit() as draft:'"
-# Stands for a key, field or item that does not exist, because None is a value.
-_ABSENT: JSON = object()
-_LIST_MUTATORS = ("__iadd__", "__imul__", "append", "extend", "insert", "remove", "reverse", "sort")
-_DICT_MUTATORS = ("__ior__", "popitem", "setdefault", "update")
-
-
-def _reject_change(*_arguments: object, **_options: object) -> NoReturn:
-    raise TypeError(_READ_ONLY)
-
-
-class _FrozenList(list[JSON]):
-    __slots__ = ()
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return list, (list(self),)
-
-
-class _FrozenDict(dict[str, JSON]):
-    __slots__ = ()
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return dict, (dict(self),)
-
-
-def _disable_mutation(container: type) -> None:
-    methods = _LIST_MUTATORS if issubclass(container, list) else _DICT_MUTATORS
-    for name in ("__setitem__", "__delitem__", "clear", "pop", *methods):
-        setattr(container, name, _reject_change)
-
-
-_disable_mutation(_FrozenList)
-_disable_mutation(_FrozenDict)
-
-
-def _freeze(value: JSON) -> JSON:
-    """Shares the parts that are frozen already."""
-    if type(value) is list:
-        return _FrozenList(map(_freeze, value))
-    if type(value) is dict:
-        return _FrozenDict({name: _freeze(item) for name, item in value.items()})
-    return value
-
-
-def _sort_fields(fields: dict[str, JSON]) -> None:
-    """Orders a new frozen dict as the hub does, so that all copies list their fields alike."""
-    items = sorted(fields.items())
-    dict.clear(fields)
-    dict.update(fields, items)
-
-
-# _text_steps.py: Finds and applies text steps, whose offsets count bytes of UTF-8 (docs/internals/CopyProtocol.md,
-# "Patches").
-
-# The shortest string without a line break that gets text steps.
-_MIN_TEXT_BYTES = 64
-_WORD_CHARACTERS = string.ascii_letters + string.digits
-
-
-def _utf8_length(text: str) -> int:
-    return len(text) if text.isascii() else len(text.encode())
-
-
-def _is_long_or_multiline(text: str) -> bool:
-    return len(text) >= _MIN_TEXT_BYTES or "\n" in text or _utf8_length(text) >= _MIN_TEXT_BYTES
-
-
-def _text_step(path: str, text: str, start: int, end: int, new: str) -> dict[str, JSON]:
-    """The step that replaces `text[start:end]`."""
-    return {"path": path, "at": start if text.isascii() else len(text[:start].encode()), "old": text[start:end],
-            "new": new}
-
-
-def _text_difference(path: str, old: str, new: str, *, is_typed: bool) -> dict[str, JSON]:
-    if new.startswith(old):
-        return _text_step(path, old, len(old), len(old), new[len(old):])
-    start = _equal_start(old, new)
-    end = _equal_end(old, new, min(len(old), len(new)) - start)
-    if is_typed and start + end < min(len(old), len(new)):
-        # A replacement takes whole words, so that the changes of 30 to 60 and to 35 collide.
-        start = len(old[:start].rstrip(_WORD_CHARACTERS))
-        end = len(old[len(old) - end:].lstrip(_WORD_CHARACTERS))
-    return _text_step(path, old, start, len(old) - end, new[start:len(new) - end])
-
-
-def _equal_start(first: str, second: str) -> int:
-    """It bisects, because comparing slices is much faster than a loop over characters."""
-    equal, most = 0, min(len(first), len(second))
-    while equal < most:
-        middle = (equal + most + 1) // 2
-        if first.startswith(second[equal:middle], equal):
-            equal = middle
-        else:
-            most = middle - 1
-    return equal
-
-
-def _equal_end(first: str, second: str, most: int) -> int:
-    equal = 0
-    while equal < most:
-        middle = (equal + most + 1) // 2
-        if first.startswith(second[len(second) - middle:len(second) - equal], len(first) - middle):
-            equal = middle
-        else:
-            most = middle - 1
-    return equal
-
-
-def _splice_text(text: bytearray, step: dict[str, JSON]) -> bool:
-    """Applies the step in place, and returns whether it fits."""
-    start = step["at"]
-    old = step["old"].encode()
-    if not 0 <= start <= len(text) or not text.startswith(old, start):
-        return False
-    # Only the later bytes of a code point start with the bits 10.
-    if start < len(text) and text[start] & 0xC0 == 0x80:
-        return False
-    text[start:start + len(old)] = step["new"].encode()
-    return True
-
-
-def _line_step(text: bytearray, step: dict[str, JSON]) -> dict[str, JSON]:
-    """The form in which programs see a step that fits `text`: it replaces whole lines, or the whole text."""
-    start = step["at"]
-    end = start + _utf8_length(step["old"])
-    line_start = text.rfind(b"\n", 0, start) + 1
-    head = text[line_start:start].decode()
-    old, new = head + step["old"], head + step["new"]
-    is_one_line = b"\n" not in text and "\n" not in step["new"]
-    if is_one_line or any(lines and not lines.endswith("\n") for lines in (old, new)):
-        tail = text[end:text.find(b"\n", end) + 1 or len(text)].decode()
-        old, new = old + tail, new + tail
-    if is_one_line:
-        return {"path": step["path"], "old": old, "new": new}
-    return {"path": step["path"], "line": text.count(b"\n", 0, line_start) + 1, "old": old, "new": new}
-
-
-# _patches.py: Finds and applies exact patches between frozen values (docs/internals/CopyProtocol.md, "Patches").
-
-_Step = dict[str, JSON]
-
-# A plain loop compares fewer fields faster than `_distinct_indexes` does.
-_FEW_FIELDS = 16
-
-
-class _PatchMisfit(Exception):
-    """The value does not have what a step replaces."""
-
-
-def _is_same(first: JSON, second: JSON) -> bool:
-    """Python considers True, 1 and 1.0 equal, but the hub does not."""
-    return first is second or (first == second and _has_same_types(first, second))
-
-
-def _has_same_types(first: JSON, second: JSON) -> bool:
-    if first is second:
-        return True
-    if isinstance(first, dict):
-        return all(_has_same_types(item, second[name]) for name, item in first.items())
-    if isinstance(first, list):
-        return all(map(_has_same_types, first, second))
-    return type(first) is type(second)
-
-
-def _distinct_indexes(first: Iterable[JSON], second: Iterable[JSON]) -> Iterator[int]:
-    """The indexes at which two lists do not have the same object. It skips the others without running Python code."""
-    are_distinct = map(operator.is_not, first, second)
-    index = -1
-    while True:
-        try:
-            index += operator.indexOf(are_distinct, True) + 1
-        except ValueError:
-            return
-        yield index
-
-
-def _changed_names(old: dict[str, JSON], new: dict[str, JSON]) -> list[str]:
-    """The fields that do not have the same object in both dicts. It thaws no item of a draft's dict."""
-    if len(new) > _FEW_FIELDS and (names := list(new)) == list(old):
-        return [names[index] for index in _distinct_indexes(dict.values(old), dict.values(new))]
-    changed = [name for name, item in dict.items(new) if old.get(name, _ABSENT) is not item]
-    return changed if old.keys() <= new.keys() else [*changed, *(old.keys() - new.keys())]
-
-
-def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, path: str = "") -> list[_Step]:
-    """Its cost depends on the containers that are not shared, and not on the size of the values.
-
-    `is_typed` tells whether the string at a path is a typed text.
-    """
-    if old is new:
-        return []
-    if isinstance(old, str) and isinstance(new, str):
-        if old == new:
-            return []
-        is_typed_text = is_typed is not None and is_typed(path)
-        if is_typed_text or _is_long_or_multiline(old):
-            return [_text_difference(path, old, new, is_typed=is_typed_text)]
-    elif isinstance(old, dict) and isinstance(new, dict):
-        steps = []
-        # The order of code points is that of UTF-8 bytes.
-        for name in sorted(_changed_names(old, new)):
-            steps += _diff(old.get(name, _ABSENT), new.get(name, _ABSENT), is_typed, f"{path}/{_escape_segment(name)}")
-        return steps
-    elif isinstance(old, list) and isinstance(new, list):
-        if len(old) == len(new):
-            return [
-                step for index in _distinct_indexes(old, new)
-                for step in _diff(old[index], new[index], is_typed, f"{path}/{index}")]
-        start, old_rest, new_rest = _without_equal_ends(old, new)
-        return [{"path": path, "index": start, "old": old_rest, "new": new_rest}]
-    elif _is_same(old, new):
-        return []
-    return [{"path": path} | {name: side for name, side in (("old", old), ("new", new)) if side is not _ABSENT}]
-
-
-def _without_equal_ends(old: list[JSON], new: list[JSON]) -> tuple[int, list[JSON], list[JSON]]:
-    """Returns the length of the equal start, and the two rests."""
-    start = _equal_length(old, new)
-    end = _equal_length(old[start:][::-1], new[start:][::-1])
-    return start, old[start:len(old) - end], new[start:len(new) - end]
-
-
-def _equal_length(first: list[JSON], second: list[JSON]) -> int:
-    different = (index for index in _distinct_indexes(first, second) if not _is_same(first[index], second[index]))
-    return next(different, min(len(first), len(second)))
-
-
-def _escape_segment(name: str) -> str:
-    return name.replace("~", "~0").replace("/", "~1")
-
-
-def _path_segments(path: str) -> list[str]:
-    segments = path.split("/")[1:]
-    return [segment.replace("~1", "/").replace("~0", "~") for segment in segments] if "~" in path else segments
-
-
-def _value_at(value: JSON, path: str) -> JSON:
-    """Returns _ABSENT if the path leads nowhere."""
-    for segment in _path_segments(path):
-        if isinstance(value, dict):
-            value = value.get(segment, _ABSENT)
-        elif isinstance(value, list) and re.fullmatch("0|[1-9][0-9]*", segment):
-            value = _child(value, int(segment))
-        else:
-            return _ABSENT
-    return value
-
-
-def _patched(value: JSON, patch: Sequence[_Step]) -> JSON:
-    """Returns a value that shares all but the containers on the steps' paths. The steps' values must be frozen.
-
-    Raises:
-        _PatchMisfit: A step does not fit.
-    """
-    if not patch:
-        return value
-    patcher = _Patcher(value)
-    for step in patch:
-        patcher.apply(step)
-    return patcher.finish()
-
-
-def _released_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
-    """Returns a patch that fits `value` in the form that programs see, which has no text steps."""
-    if not any("at" in step for step in patch):
-        return patch
-    patcher = _Patcher(value)
-    released = []
-    for step in patch:
-        released.append(_line_step(patcher.text_at(step["path"]), step) if "at" in step else step)
-        patcher.apply(step)
-    frozen: list[_Step] = _freeze(released)
-    return frozen
-
-
-@dataclass(eq=False)
-class _ReleasedPatch:
-    """Converts a patch on demand, because each key of a rejected run would otherwise hold its line twice."""
-
-    value: JSON
-    # The first `count` of these steps lead from `value` to the value that `patch` fits.
-    steps: list[_Step]
-    count: int
-    patch: list[_Step]
-
-    def __call__(self) -> list[_Step]:
-        return _released_patch(_patched(self.value, self.steps[:self.count]), self.patch)
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return list, (self(),)
-
-
-class _Patcher:
-    """Copies each container once, and then changes the copy in place, which no other code can see yet."""
-
-    def __init__(self, value: JSON) -> None:
-        self._root: dict[str, JSON] = {"": value}
-        # By their ids, which stay unique because the containers are kept here.
-        self._copies: dict[int, JSON] = {}
-        self._unsorted: dict[int, dict[str, JSON]] = {}
-        # The text that the latest steps have changed, which is not stored yet: its path, parent, key and bytes.
-        self._text: tuple[str, JSON, Any, bytearray] | None = None
-
-    def apply(self, step: _Step) -> None:
-        if "at" in step:
-            if not _splice_text(self.text_at(step["path"]), step):
-                raise _PatchMisfit
-            return
-        parent, key = self._locate(step["path"])
-        if "index" in step:
-            _replace_items(self._writable(parent, key), step)
-        elif _is_same(_child(parent, key), step.get("old", _ABSENT)):
-            self._store(parent, key, step.get("new", _ABSENT))
-        else:
-            raise _PatchMisfit
-
-    def text_at(self, path: str) -> bytearray:
-        if self._text is None or self._text[0] != path:
-            parent, key = self._locate(path)
-            if not isinstance(text := _child(parent, key), str):
-                raise _PatchMisfit
-            self._text = (path, parent, key, bytearray(text, "utf-8"))
-        return self._text[3]
-
-    def finish(self) -> JSON:
-        self._store_text()
-        for fields in self._unsorted.values():
-            _sort_fields(fields)
-        return self._root.get("", _ABSENT)
-
-    def _store_text(self) -> None:
-        if self._text is not None:
-            _, parent, key, text = self._text
-            self._store(parent, key, text.decode())
-            self._text = None
-
-    def _locate(self, path: str) -> tuple[JSON, Any]:
-        """Returns the writable parent of a path, and the path's name or index in it."""
-        self._store_text()
-        parent: JSON = self._root
-        key: Any = ""
-        for segment in _path_segments(path):
-            parent = self._writable(parent, key)
-            key = segment if isinstance(parent, dict) else _list_index(segment, len(parent))
-        return parent, key
-
-    def _writable(self, parent: JSON, key: Any) -> JSON:
-        container = _child(parent, key)
-        if id(container) not in self._copies:
-            if not isinstance(container, (dict, list)):
-                raise _PatchMisfit
-            container = _FrozenDict(container) if isinstance(container, dict) else _FrozenList(container)
-            self._copies[id(container)] = container
-            self._store(parent, key, container)
-        return container
-
-    def _store(self, parent: JSON, key: Any, value: JSON) -> None:
-        if isinstance(parent, list):
-            list.__setitem__(parent, slice(key, key + 1), [] if value is _ABSENT else [value])
-        elif value is _ABSENT:
-            dict.pop(parent, key, None)
-        else:
-            if key not in parent:
-                self._unsorted[id(parent)] = parent
-            dict.__setitem__(parent, key, value)
-
-
-def _child(parent: JSON, key: Any) -> JSON:
-    if isinstance(parent, dict):
-        return parent.get(key, _ABSENT)
-    return parent[key] if key < len(parent) else _ABSENT
-
-
-def _list_index(segment: str, length: int) -> int:
-    if not (segment.isascii() and segment.isdigit()) or int(segment) > length:
-        raise _PatchMisfit
-    return int(segment)
-
-
-def _replace_items(items: JSON, step: _Step) -> None:
-    start = step["index"]
-    end = start + len(step["old"])
-    if not (isinstance(items, list) and 0 <= start <= len(items) and _is_same(items[start:end], step["old"])):
-        raise _PatchMisfit
-    list.__setitem__(items, slice(start, end), step["new"])
-
-
 # _copy_changes.py: The changes that a synchronized copy reports, and the bounded queue in which they wait for a reader.
 
 _MAX_QUEUED_CHANGES = 1000
@@ -4787,8 +4913,12 @@ _DEFAULT_VALUE_BYTES = 512 << 10
 
 
 class _CopyPolicy:
-    def __init__(self, value_bytes: int = _DEFAULT_VALUE_BYTES, texts: Sequence[dict[str, JSON]] = ()) -> None:
+    def __init__(
+        self, value_bytes: int = _DEFAULT_VALUE_BYTES, texts: Sequence[dict[str, JSON]] = (),
+        takes_edit_rules: bool = False,
+    ) -> None:
         self.value_bytes = value_bytes
+        self.takes_edit_rules = takes_edit_rules
         self._texts = [(_path_segments(text["path"]), bool(text["typed"])) for text in texts]
         # A run asks about one path many times.
         self._last_answer: tuple[str | None, bool] = (None, False)
@@ -5082,6 +5212,8 @@ class _PendingEdit:
     # The patch as it applies after the confirmed value and the earlier previews.
     preview: list[_Step] | None = None
     has_numeric_strings: bool = False
+    # Names the numeric strings, if the edit also changes a text that looks like one.
+    rules: dict[str, str] | None = None
     continues_run: bool = False
     is_contested: bool = False
     follows_rejected: bool = False
@@ -5581,7 +5713,7 @@ class _CopyState:
             self.is_open = False
             raise _MustReconnect(f"a change of {self._key} does not fit its copy") from None
         if policy := update.get("policy"):
-            self.edits.policy = _CopyPolicy(policy["value_bytes"], policy["texts"])
+            self.edits.policy = _CopyPolicy(policy["value_bytes"], policy["texts"], policy.get("edit_rules", False))
         if update.get("reset"):
             patch = _freeze(self.edits.diff(self.edits.confirmed, confirmed))
         if update.get("opened"):
@@ -5678,6 +5810,8 @@ class _CopyState:
             fields["follows_rejected"] = True
         if self._kind != "document":
             fields["overwrites"] = True
+        elif edit.rules and self.edits.policy.takes_edit_rules:
+            fields["rules"] = edit.rules
         elif edit.has_numeric_strings:
             fields["same_change"] = "numeric_strings"
         return fields
@@ -8118,9 +8252,9 @@ class Draft(Generic[_Value]):
     def _edited(self) -> JSON:
         return self._value
 
-    def _has_numeric_strings(self) -> bool:
-        """Whether the edited value had decimals or durations before `_edited` converted it."""
-        return False
+    def _quantities(self) -> set[str]:
+        """The strings that were decimals or durations before `_edited` converted them."""
+        return set()
 
     def _close(self, frozen: _Value) -> None:
         self._value = frozen
@@ -8138,8 +8272,8 @@ class _Sealer:
         self._encoder = _StateEncoder()
 
     @property
-    def has_numeric_strings(self) -> bool:
-        return self._encoder.has_numeric_strings
+    def quantities(self) -> set[str]:
+        return self._encoder.quantities
 
     def seal(self, value: object) -> JSON:
         """Raises TypeError or ValueError if the value is not JSON."""
@@ -8568,11 +8702,9 @@ class _ModelType:
         self._key = key
         self.model: _ModelClass = model
         self._adapter = None
-        self.declares_numeric_strings = False
         self.has_other_names = False
         if _is_pydantic_type(model):
             self._adapter = _adapter_for(model)
-            self.declares_numeric_strings = _can_hold_numeric_strings(model)
             self._names = _name_reader(model)
             self.has_other_names = self._names.has_other_names
             _warn_once_of_lossy_fields(model)
@@ -8658,13 +8790,14 @@ def _describe_invalid(error: Exception) -> str:
 class _TypedDraft(Draft[_Value]):
     """`_value` stays the stored value, so the copy treats both kinds of draft alike."""
 
-    __slots__ = ("_before", "_checks_types", "_instance", "_type")
+    __slots__ = ("_before", "_checks_types", "_dumped", "_instance", "_type")
 
     def __init__(self, model: _ModelType, stored: JSON) -> None:
         super().__init__(stored)
         self._type = model
         self._instance: Any = _ABSENT
         self._before: _Part | None = None
+        self._dumped: JSON = None
         self._checks_types = True
 
     @property
@@ -8699,6 +8832,7 @@ class _TypedDraft(Draft[_Value]):
             return self._value
         try:
             after = self._snapshot(self._instance)
+            self._dumped = after.dumped
             before = self._before or _Part(None, self._value)
             _bind_stored(before, self._value)
             rewriter = _Rewriter(before, after, omits_defaults=True)
@@ -8715,8 +8849,8 @@ class _TypedDraft(Draft[_Value]):
         except (TypeError, ValueError, RecursionError) as error:
             raise self._type.refusal(error, self._value) from _printable_cause(error)
 
-    def _has_numeric_strings(self) -> bool:
-        return self._type.declares_numeric_strings or _holds_numeric_strings(self._instance)
+    def _quantities(self) -> set[str]:
+        return _quantities_in(self._instance, self._dumped)
 
     def _snapshot(self, instance: object) -> _Part:
         return _Part(instance, self._type.dump(instance, checks_types=self._checks_types))
@@ -8725,6 +8859,7 @@ class _TypedDraft(Draft[_Value]):
         super()._close(frozen)
         self._instance = _ABSENT
         self._before = None
+        self._dumped = None
 
 
 def _initial_document(model: _ModelType, initial: object) -> JSON:
@@ -9012,8 +9147,9 @@ class SynchronizedCopy(Generic[_Value]):
                     edited = list(edited)
                 sealer = _Sealer()
                 after = sealer.seal(edited)
-                has_numeric_strings = sealer.has_numeric_strings or draft._has_numeric_strings()
-                draft._outcome = self._record(opened, after, has_numeric_strings=has_numeric_strings)
+                quantities = sealer.quantities | draft._quantities()
+                changes = _QuantityChanges(before, after, quantities) if quantities else None
+                draft._outcome = self._record(opened, after, quantities=changes)
                 # Released programs may reuse parts of the other kinds' drafts.
                 if self.type == "document":
                     sealer.close_containers()
@@ -9063,14 +9199,16 @@ class SynchronizedCopy(Generic[_Value]):
             raise
 
     def _record(
-        self, opened: _OpenDraft, after: JSON, step: _Step | None = None, *, has_numeric_strings: bool = False
+        self, opened: _OpenDraft, after: JSON, step: _Step | None = None, *, quantities: _QuantityChanges | None = None
     ) -> EditOutcome:
         self._check_process()
         with self._lock:
             if edit := self._edits.make_edit(opened, after, time.monotonic(), step):
                 if self._is_closing or self._live.error is not None:
                     self._check_open()
-                edit.has_numeric_strings = has_numeric_strings
+                if quantities and quantities.paths:
+                    edit.has_numeric_strings = True
+                    edit.rules = quantities.rules
                 self._edits.add(edit, opened, after)
                 self._link.schedule(self._live)
         return EditOutcome(self, edit)
@@ -9345,7 +9483,7 @@ class _DocumentWriter:
             same_change: What happens if both sides made the same change. By default it counts once, but is a conflict
                 for a number. With "accept" it always counts once, and with "refuse" it is always a conflict. With
                 "numeric_strings", a string that holds a decimal or a duration counts as a number. That is the default
-                for a value or a model with a `Decimal` or a `timedelta`.
+                if the write may have changed a `Decimal` or a `timedelta`.
             keep: Whether the hub keeps the write after a conflict, so that you can `settle` it.
             if_revision: As in `set`.
             type: The type of a new key. By default, an object becomes a map and any other value a register.
@@ -9440,8 +9578,14 @@ class _DocumentWriter:
         body = _without_none(agent_id=self.agent, lease=lease) | dict(write)
         path = f"/state/{_quote(key)}/merge"
         del body["state_key"]
+        has_quantities = "merge" in body and isinstance(body.get("same_change"), _AutomaticOption)
+        if has_quantities:
+            body["merge"] = json.loads(_encode_json(body["merge"]))
         with _needing_documents():
-            return Merged._from_json(self._swarm._post_writes(path, body, id, has="merged"))
+            merged = Merged._from_json(self._swarm._post_writes(path, body, id, has="merged"))
+        if has_quantities:
+            merged._remember(body["merge"])
+        return merged
 
 
 def _conflict_path(conflict: int | MergeConflict) -> str:

@@ -2,6 +2,7 @@
 
 import dataclasses
 import datetime
+import pickle
 import random
 from decimal import Decimal
 from fractions import Fraction
@@ -11,11 +12,18 @@ import pydantic
 from moaiflow import DocumentWrite, Edit, EditRejected, HubError, MergeConflict, MergeRule, policy_for
 from moaiflow._numeric_strings import _format_duration, _parse_duration
 from moaiflow._older_hubs import _for_older_hub
+from moaiflow._quantities import _QuantityChanges
 from real_hub import SharedHubTests
 
 QUARTER = Decimal("0.25")
 DURATION = datetime.timedelta(days=200, seconds=1.5)
 AMOUNTS = [(Decimal, Decimal(0), QUARTER), (datetime.timedelta, datetime.timedelta(0), DURATION)]
+
+
+class Order(pydantic.BaseModel):
+    price: Decimal = pydantic.Field(Decimal("9.50"), alias="unitPrice")
+    count: Annotated[int, pydantic.PlainSerializer(lambda count: str(count))] = 1
+    postcode: str = "10001"
 
 
 def models(hint, zero):
@@ -39,6 +47,23 @@ def test_an_older_hub_gets_no_option_that_the_client_has_chosen():
     assert _for_older_hub(chosen, error) is None
     automatic = {"writes": [DocumentWrite.merge("k", QUARTER)]}
     assert _for_older_hub(automatic, error) == {"writes": [{"state_key": "k", "merge": QUARTER}]}
+
+
+def test_rules_name_the_quantities_beside_a_changed_text():
+    after = {"a/b": "1.5", "items": [{"price": "2"}], "postcode": "94105", "same": "2"}
+    assert _QuantityChanges({"same": "2"}, after, {"1.5", "2"}).rules == {"/a~1b": "number", "/items/*/price": "number"}
+    assert _QuantityChanges({}, after | {str(n): "2" for n in range(256)}, {"2"}).rules is None
+
+
+def test_a_changed_quantity_is_found_however_it_is_hidden():
+    def items(*names):
+        return [{"id": name, "cost": Decimal(cost)} for cost, name in enumerate(names)]
+
+    for base, value in [
+        (Order(), Order(unitPrice=10001)), (Order(postcode="2"), Order(count=2, postcode="2")),
+        (Order(), Order().model_copy(update={"price": "3"})), (items("a", "b"), items("b", "a")),
+    ]:
+        assert DocumentWrite.merge("k", value, base_value=base)["same_change"] == "numeric_strings"
 
 
 class QuantityTests(SharedHubTests):
@@ -89,6 +114,46 @@ class QuantityTests(SharedHubTests):
     def test_other_strings_that_look_like_numbers_still_count_once(self):
         model = pydantic.create_model("Release", version=(str, "1.0"))
         self.assertEqual(self.add_twice(model, model(), lambda release: setattr(release, "version", "1.1"))[0], 2)
+
+    def test_an_untouched_decimal_does_not_make_a_postcode_a_number(self):
+        value = Order(postcode="94105")
+        self.assertEqual(self.add_twice(Order, Order(), lambda order: setattr(order, "postcode", "94105")), (2, value))
+        state = self.alice.state
+        written = state.merge("order", Order())
+        reading = state.read("order")
+        self.bob.state.merge("order", value, base=reading)
+        for base in ({"base": written}, {"base": reading}, {"base_value": Order()}):
+            self.assertFalse(state.merge("order", value, **base).changed)
+            state.batch([DocumentWrite.merge("order", value.model_dump(by_alias=True), **base)])
+            state.batch([{"state_key": "order", "merge": value, **base}])
+        self.assertEqual(self.swarm.hub.merge(value, value, base=Order())["conflicts"], [])
+
+    def test_a_reading_that_was_changed_in_place_hides_no_addition(self):
+        self.alice.state.merge("order", Order())
+        reading = self.alice.state.read("order")
+        reading.value["unitPrice"] = "10.50"
+        self.bob.state.merge("order", Order(**reading.value), base=reading)
+        for base in (reading, reading.base, pickle.loads(pickle.dumps(reading))):
+            with self.assertRaises(MergeConflict):
+                self.alice.state.merge("order", Order(**reading.value), base=base)
+
+    def test_equal_additions_conflict_beside_a_changed_postcode(self):
+        def add(bill):
+            bill["items"][0]["cost"] = QUARTER
+            bill["postcode"] = "94105"
+
+        for item in ({"cost": "0"}, {"id": 1, "cost": "0"}):
+            self.assertEqual(self.add_twice("document", {"items": [item], "postcode": "10001"}, add)[0], 1)
+
+    def test_an_equal_postcode_counts_once_beside_a_sum(self):
+        def add(bill):
+            bill.cost += QUARTER
+            bill.postcode = "94105"
+
+        model = pydantic.create_model(
+            "Bill", cost=(Annotated[Decimal, MergeRule("sum")], Decimal(0)), postcode=(str, "10001"))
+        self.swarm.set_policy(policy_for("bill", model))
+        self.assertEqual(self.add_twice(model, model(), add), (2, model(cost=2 * QUARTER, postcode="94105")))
 
     def test_document_writes_conflict_unless_the_caller_accepts_the_same_change(self):
         state = self.alice.state

@@ -12,8 +12,12 @@ _DEFAULT_VALUE_BYTES = 512 << 10
 
 
 class _CopyPolicy:
-    def __init__(self, value_bytes: int = _DEFAULT_VALUE_BYTES, texts: Sequence[dict[str, JSON]] = ()) -> None:
+    def __init__(
+        self, value_bytes: int = _DEFAULT_VALUE_BYTES, texts: Sequence[dict[str, JSON]] = (),
+        takes_edit_rules: bool = False,
+    ) -> None:
         self.value_bytes = value_bytes
+        self.takes_edit_rules = takes_edit_rules
         self._texts = [(_path_segments(text["path"]), bool(text["typed"])) for text in texts]
         # A run asks about one path many times.
         self._last_answer: tuple[str | None, bool] = (None, False)

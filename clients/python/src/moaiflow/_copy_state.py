@@ -114,7 +114,7 @@ class _CopyState:
             self.is_open = False
             raise _MustReconnect(f"a change of {self._key} does not fit its copy") from None
         if policy := update.get("policy"):
-            self.edits.policy = _CopyPolicy(policy["value_bytes"], policy["texts"])
+            self.edits.policy = _CopyPolicy(policy["value_bytes"], policy["texts"], policy.get("edit_rules", False))
         if update.get("reset"):
             patch = _freeze(self.edits.diff(self.edits.confirmed, confirmed))
         if update.get("opened"):
@@ -211,6 +211,8 @@ class _CopyState:
             fields["follows_rejected"] = True
         if self._kind != "document":
             fields["overwrites"] = True
+        elif edit.rules and self.edits.policy.takes_edit_rules:
+            fields["rules"] = edit.rules
         elif edit.has_numeric_strings:
             fields["same_change"] = "numeric_strings"
         return fields

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, cast
 
+from ._base_values import _BaseValue
 from ._encoding import _without_none
 from ._models import _OMITTED, JSON, Reading, Written
 from ._stored_values import _stored_write
@@ -19,7 +20,7 @@ _DocumentType = Literal["map", "register"]
 
 
 @dataclass(frozen=True)
-class Merged:
+class Merged(_BaseValue):
     """The result of a document write. Pass it as the `base` of your next write, unless you read the key again."""
 
     key: str
@@ -151,7 +152,8 @@ def _document_write(
     key: str, content: dict[str, JSON], base: _Base | None, base_value: JSON, keep: bool, **options: JSON
 ) -> Write:
     fields = _without_none(state_key=key, base=_base_reference(base, key), keep=None if keep else False, **options)
-    return cast(Write, _stored_write(fields | content | _unless_omitted(base_value=base_value), is_merged=True))
+    fields |= content | _unless_omitted(base_value=base_value)
+    return cast(Write, _stored_write(fields, is_merged=True, base=base))
 
 
 def _unless_omitted(**fields: JSON) -> dict[str, JSON]:
@@ -204,6 +206,7 @@ def _prepared_write(write: JSON) -> JSON:
     if not isinstance(write, Mapping):
         return write
     is_merged = _is_document_write(write)
+    base = write.get("base")
     if is_merged and "base" in write and "state_key" in write:
-        write = {**write, "base": _base_reference(write["base"], write["state_key"])}
-    return _stored_write(write, is_merged=is_merged)
+        write = {**write, "base": _base_reference(base, write["state_key"])}
+    return _stored_write(write, is_merged=is_merged, base=base)

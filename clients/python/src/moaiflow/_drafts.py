@@ -53,9 +53,9 @@ class Draft(Generic[_Value]):
     def _edited(self) -> JSON:
         return self._value
 
-    def _has_numeric_strings(self) -> bool:
-        """Whether the edited value had decimals or durations before `_edited` converted it."""
-        return False
+    def _quantities(self) -> set[str]:
+        """The strings that were decimals or durations before `_edited` converted them."""
+        return set()
 
     def _close(self, frozen: _Value) -> None:
         self._value = frozen
@@ -73,8 +73,8 @@ class _Sealer:
         self._encoder = _StateEncoder()
 
     @property
-    def has_numeric_strings(self) -> bool:
-        return self._encoder.has_numeric_strings
+    def quantities(self) -> set[str]:
+        return self._encoder.quantities
 
     def seal(self, value: object) -> JSON:
         """Raises TypeError or ValueError if the value is not JSON."""

@@ -15,20 +15,21 @@ from ._model_sources import _bind_stored, _pair_by_traits
 from ._model_types import _ModelType
 from ._models import JSON
 from ._printable import _printable_cause
+from ._quantities import _quantities_in
 from ._round_trips import _warn_of_changed_fields
-from ._stored_values import _holds_numeric_strings
 
 
 class _TypedDraft(Draft[_Value]):
     """`_value` stays the stored value, so the copy treats both kinds of draft alike."""
 
-    __slots__ = ("_before", "_checks_types", "_instance", "_type")
+    __slots__ = ("_before", "_checks_types", "_dumped", "_instance", "_type")
 
     def __init__(self, model: _ModelType, stored: JSON) -> None:
         super().__init__(stored)
         self._type = model
         self._instance: Any = _ABSENT
         self._before: _Part | None = None
+        self._dumped: JSON = None
         self._checks_types = True
 
     @property
@@ -63,6 +64,7 @@ class _TypedDraft(Draft[_Value]):
             return self._value
         try:
             after = self._snapshot(self._instance)
+            self._dumped = after.dumped
             before = self._before or _Part(None, self._value)
             _bind_stored(before, self._value)
             rewriter = _Rewriter(before, after, omits_defaults=True)
@@ -79,8 +81,8 @@ class _TypedDraft(Draft[_Value]):
         except (TypeError, ValueError, RecursionError) as error:
             raise self._type.refusal(error, self._value) from _printable_cause(error)
 
-    def _has_numeric_strings(self) -> bool:
-        return self._type.declares_numeric_strings or _holds_numeric_strings(self._instance)
+    def _quantities(self) -> set[str]:
+        return _quantities_in(self._instance, self._dumped)
 
     def _snapshot(self, instance: object) -> _Part:
         return _Part(instance, self._type.dump(instance, checks_types=self._checks_types))
@@ -89,6 +91,7 @@ class _TypedDraft(Draft[_Value]):
         super()._close(frozen)
         self._instance = _ABSENT
         self._before = None
+        self._dumped = None
 
 
 def _initial_document(model: _ModelType, initial: object) -> JSON:

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any, get_args
 
 from ._merge_rules import MergeRule
+from ._numeric_strings import _NUMERIC_STRING_TYPES
 
 
 @dataclass(frozen=True)
@@ -26,6 +27,8 @@ class _ModelField:
     has_alias_path: bool = False
     # Its names in a write of the whole model, unless another field reads them. A copy also finds it under these.
     written_names: tuple[str, ...] = ()
+    # Whether its type names a Decimal, a timedelta or the like, outside nested classes.
+    declares_quantity: bool = False
 
     def has_default(self, instance: object) -> bool:
         """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
@@ -58,7 +61,8 @@ def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
         hints = {}
     return tuple(
         _ModelField(
-            each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]))
+            each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]),
+            declares_quantity=_names_quantity(hints.get(each.name)))
         for each in dataclasses.fields(model))
 
 
@@ -72,7 +76,11 @@ def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
     return _ModelField(
         name, dumped_name, stored_names, info.default, info.default_factory,
         _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths),
-        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,))
+        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,), _names_quantity(info.annotation))
+
+
+def _names_quantity(annotation: object) -> bool:
+    return annotation in _NUMERIC_STRING_TYPES or any(map(_names_quantity, get_args(annotation)))
 
 
 def _item_key(annotations: Iterable[object]) -> str:

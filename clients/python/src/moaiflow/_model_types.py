@@ -10,7 +10,7 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
-from ._core_schemas import _adapter_for, _can_hold_numeric_strings, _is_pydantic_type
+from ._core_schemas import _adapter_for, _is_pydantic_type
 from ._dataclass_loading import _DataclassLoaders
 from ._encoding import _encode_json
 from ._errors import InvalidDocument
@@ -32,11 +32,9 @@ class _ModelType:
         self._key = key
         self.model: _ModelClass = model
         self._adapter = None
-        self.declares_numeric_strings = False
         self.has_other_names = False
         if _is_pydantic_type(model):
             self._adapter = _adapter_for(model)
-            self.declares_numeric_strings = _can_hold_numeric_strings(model)
             self._names = _name_reader(model)
             self.has_other_names = self._names.has_other_names
             _warn_once_of_lossy_fields(model)

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
 
+from ._base_values import _BaseValue
 from .types import CRDTType, Dependency, Failure, KeyStrategy, Note, Operation, Overwritten, Priority
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ def _clocks() -> tuple[float, float]:
 
 
 @dataclass(frozen=True)
-class Reading:
+class Reading(_BaseValue):
     """A key's value and metadata."""
 
     key: str
@@ -56,10 +57,13 @@ class Reading:
 
     @staticmethod
     def _from_json(body: dict[str, JSON]) -> Reading:
-        return Reading(
+        reading = Reading(
             body["state_key"], body["value"], body["crdt_type"], body["strategy"], body["version"], body["revision"],
             body["cursor"], body["timestamp"], body["agent_id"], body.get("siblings"), body.get("base"),
             body.get("path"))
+        if reading.base and not reading.path and isinstance(reading.value, (dict, list)):
+            reading._remember(reading.value)
+        return reading
 
 
 @dataclass(frozen=True)

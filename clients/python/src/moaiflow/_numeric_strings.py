@@ -20,6 +20,8 @@ class _AutomaticOption(str):
 
 # The `same_change` under which two equal additions to such a string conflict, instead of counting once.
 _NUMERIC_STRINGS = _AutomaticOption("numeric_strings")
+# Marks a write that has such strings, but changes none of them.
+_UNCHANGED_QUANTITIES = _AutomaticOption("standard")
 
 
 def _format_duration(duration: datetime.timedelta) -> str:

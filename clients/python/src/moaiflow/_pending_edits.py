@@ -60,6 +60,8 @@ class _PendingEdit:
     # The patch as it applies after the confirmed value and the earlier previews.
     preview: list[_Step] | None = None
     has_numeric_strings: bool = False
+    # Names the numeric strings, if the edit also changes a text that looks like one.
+    rules: dict[str, str] | None = None
     continues_run: bool = False
     is_contested: bool = False
     follows_rejected: bool = False

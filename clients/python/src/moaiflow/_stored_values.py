@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-import collections
 import dataclasses
+import datetime
 import enum
 import functools
 import json
 from collections.abc import Mapping
 from typing import Any
 
-from ._core_schemas import _adapter_for, _can_hold_numeric_strings, _core_schema, _is_pydantic_type, _runs_hooks
+from ._base_values import _remembered_value
+from ._core_schemas import _adapter_for, _core_schema, _is_pydantic_type, _runs_hooks
 from ._encoding import _encode_json
 from ._field_names import _name_reader
-from ._model_fields import _model_fields
 from ._models import JSON
-from ._numeric_strings import _NUMERIC_STRING_TYPES, _NUMERIC_STRINGS
+from ._numeric_strings import _NUMERIC_STRING_TYPES, _NUMERIC_STRINGS, _UNCHANGED_QUANTITIES, _format_duration
+from ._quantities import _quantities_in, _QuantityChanges
 from ._round_trips import _warn_of_changed_fields, _warn_of_field
 from ._values import _to_json
 
@@ -26,7 +27,8 @@ class _StateEncoder:
     """Leaves other objects, such as times, to the JSON encoder, whose errors show where they are."""
 
     def __init__(self) -> None:
-        self.has_numeric_strings = False
+        # The strings in the JSON that are decimals, durations or the like.
+        self.quantities: set[str] = set()
 
     def encode(self, value: Any) -> JSON:
         try:
@@ -53,7 +55,8 @@ class _StateEncoder:
         # Only a dataclass can say that the list is a set.
         if is_in_dataclass and isinstance(value, (set, frozenset)):
             return sorted((self._encode(item, True) for item in value), key=_encode_json)
-        self.has_numeric_strings |= isinstance(value, _NUMERIC_STRING_TYPES)
+        if isinstance(value, _NUMERIC_STRING_TYPES):
+            self.quantities.add(_format_duration(value) if isinstance(value, datetime.timedelta) else str(value))
         return value
 
     def _encode_dataclass(self, instance: Any) -> JSON:
@@ -72,7 +75,7 @@ class _StateEncoder:
     def _encode_model(self, instance: Any) -> JSON:
         model: Any = type(instance)
         stored = self._dump_model(instance)
-        self.has_numeric_strings |= _can_hold_numeric_strings(model) or _holds_numeric_strings(instance)
+        self.quantities |= _quantities_in(instance, stored)
         if _can_read_back(model):
             _read_back(instance, stored)
         return stored
@@ -100,31 +103,26 @@ def _stored_value(value: Any) -> JSON:
     return _StateEncoder().encode(value)
 
 
-def _stored_write(write: Mapping[str, JSON], *, is_merged: bool) -> dict[str, JSON]:
-    """Converts the values in a write. If the hub merges it, decimals and durations then count as numbers."""
+def _stored_write(write: Mapping[str, JSON], *, is_merged: bool, base: object = None) -> dict[str, JSON]:
+    """Converts the values in a write. If the hub merges it, changed decimals and durations then count as numbers."""
     encoder = _StateEncoder()
     fields: dict[str, JSON] = encoder.encode(dict(write))
-    if is_merged and encoder.has_numeric_strings and fields.get("same_change") is None:
-        fields["same_change"] = _NUMERIC_STRINGS
+    if is_merged and encoder.quantities and fields.get("same_change") is None:
+        versions = _merged_versions(fields, base)
+        is_unchanged = versions is not None and not _QuantityChanges(versions[0], versions[1], encoder.quantities).paths
+        fields["same_change"] = _UNCHANGED_QUANTITIES if is_unchanged else _NUMERIC_STRINGS
     return fields
 
 
-def _holds_numeric_strings(root: Any) -> bool:
-    """Also finds the decimals and durations in fields of the type Any."""
-    pending = [root]
-    # A field that is not written can refer back to its owner. The values keep the ids in use.
-    seen: dict[int, object] = {}
-    while pending:
-        value = pending.pop()
-        kind: Any = type(value)
-        if kind in _JSON_SCALARS or id(value) in seen:
-            continue
-        seen[id(value)] = value
-        if isinstance(value, _NUMERIC_STRING_TYPES):
-            return True
-        if isinstance(value, (Mapping, list, tuple, set, frozenset, collections.deque)):
-            pending += value.values() if isinstance(value, Mapping) else value
-        elif (fields := _model_fields(kind)) is not None:
-            names = [*(each.attribute for each in fields), "__pydantic_extra__"]
-            pending += (getattr(value, name, None) for name in names)
-    return False
+def _merged_versions(fields: dict[str, JSON], base: object) -> list[JSON] | None:
+    """The base and the written value, as plain JSON. None for edits, and for a value that cannot be sent."""
+    if "written" in fields:
+        versions = [fields.get("base"), fields["written"]]
+    elif "merge" in fields:
+        versions = [fields.get("base_value", _remembered_value(base)), fields["merge"]]
+    else:
+        return None
+    try:
+        return list(json.loads(_encode_json(versions)))
+    except (TypeError, ValueError):
+        return None

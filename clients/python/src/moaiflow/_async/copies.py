@@ -24,6 +24,7 @@ from .._models import JSON
 from .._operations import _CopyKind
 from .._patches import _patched, _Step, _value_at
 from .._pending_edits import _OpenDraft, _PendingEdit
+from .._quantities import _QuantityChanges
 from .._text_steps import _text_step
 from .._waits import _EXIT_TIMEOUT, _Waits
 from .concurrency import _AsyncExecutor, _AsyncInbox
@@ -130,8 +131,9 @@ class AsyncSynchronizedCopy(Generic[_Value]):
                     edited = list(edited)
                 sealer = _Sealer()
                 after = sealer.seal(edited)
-                has_numeric_strings = sealer.has_numeric_strings or draft._has_numeric_strings()
-                draft._outcome = self._record(opened, after, has_numeric_strings=has_numeric_strings)
+                quantities = sealer.quantities | draft._quantities()
+                changes = _QuantityChanges(before, after, quantities) if quantities else None
+                draft._outcome = self._record(opened, after, quantities=changes)
                 # Released programs may reuse parts of the other kinds' drafts.
                 if self.type == "document":
                     sealer.close_containers()
@@ -181,14 +183,16 @@ class AsyncSynchronizedCopy(Generic[_Value]):
             raise
 
     def _record(
-        self, opened: _OpenDraft, after: JSON, step: _Step | None = None, *, has_numeric_strings: bool = False
+        self, opened: _OpenDraft, after: JSON, step: _Step | None = None, *, quantities: _QuantityChanges | None = None
     ) -> EditOutcome:
         self._check_process()
         with self._lock:
             if edit := self._edits.make_edit(opened, after, time.monotonic(), step):
                 if self._is_closing or self._live.error is not None:
                     self._check_open()
-                edit.has_numeric_strings = has_numeric_strings
+                if quantities and quantities.paths:
+                    edit.has_numeric_strings = True
+                    edit.rules = quantities.rules
                 self._edits.add(edit, opened, after)
                 self._link.schedule(self._live)
         return EditOutcome(self, edit)

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import json
 import math
 import random
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
@@ -10,9 +11,10 @@ from copy import deepcopy
 from typing import TYPE_CHECKING
 
 from .._documents import DocumentWrite, Merged, _Base, _DocumentType, _SameChange, _Side
-from .._encoding import _idempotency_key, _quote, _without_none
+from .._encoding import _encode_json, _idempotency_key, _quote, _without_none
 from .._errors import HubError, MergeConflict
 from .._models import _OMITTED, JSON
+from .._numeric_strings import _AutomaticOption
 from .._older_hubs import _needing_documents
 from ..types import BatchOutcome, KeptWrite, Write
 from .client import _PAGE_SIZE
@@ -75,7 +77,7 @@ class _AsyncDocumentWriter:
             same_change: What happens if both sides made the same change. By default it counts once, but is a conflict
                 for a number. With "accept" it always counts once, and with "refuse" it is always a conflict. With
                 "numeric_strings", a string that holds a decimal or a duration counts as a number. That is the default
-                for a value or a model with a `Decimal` or a `timedelta`.
+                if the write may have changed a `Decimal` or a `timedelta`.
             keep: Whether the hub keeps the write after a conflict, so that you can `settle` it.
             if_revision: As in `set`.
             type: The type of a new key. By default, an object becomes a map and any other value a register.
@@ -170,8 +172,14 @@ class _AsyncDocumentWriter:
         body = _without_none(agent_id=self.agent, lease=lease) | dict(write)
         path = f"/state/{_quote(key)}/merge"
         del body["state_key"]
+        has_quantities = "merge" in body and isinstance(body.get("same_change"), _AutomaticOption)
+        if has_quantities:
+            body["merge"] = json.loads(_encode_json(body["merge"]))
         with _needing_documents():
-            return Merged._from_json(await self._swarm._post_writes(path, body, id, has="merged"))
+            merged = Merged._from_json(await self._swarm._post_writes(path, body, id, has="merged"))
+        if has_quantities:
+            merged._remember(body["merge"])
+        return merged
 
 
 def _conflict_path(conflict: int | MergeConflict) -> str:
