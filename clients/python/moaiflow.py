@@ -74,10 +74,11 @@ import uuid
 import weakref
 import zlib
 from collections.abc import Callable, Collection, Container, Generator, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from copy import deepcopy
 from dataclasses import KW_ONLY, dataclass, field, replace
 from json.encoder import encode_basestring
-from types import FrameType, UnionType
+from types import CodeType, FrameType, UnionType
 from typing import (
     Any, Generic, IO, Literal, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
 
@@ -7337,9 +7338,13 @@ class _TaskRetries:
 _READ_VALUES = "__moaiflow_read_values__"
 
 
+def _has_gil() -> bool:
+    return getattr(sys, "_is_gil_enabled", lambda: True)()
+
+
 def _thread_stacks() -> dict[int, list[FrameType]]:
     """The frames of each thread, innermost first. Without the GIL, no read is safe, so there are no stacks."""
-    if not getattr(sys, "_is_gil_enabled", lambda: True)():
+    if not _has_gil():
         return {}
     stacks: dict[int, list[FrameType]] = {}
     (tops,) = _read_atomically(sys._current_frames)
@@ -7379,8 +7384,63 @@ def _read_atomically(*reads: Callable[[], Any]) -> list[Any]:
         raise
 
 
-# _thread_waits.py: Finds out whether another thread is waiting for the current one. A new thread does not inherit
-# context variables, and Python does not record which thread started it. Only the stacks show that one thread cannot
+# _thread_monitor.py: Observes the starts and waits of threads through `sys.monitoring`, for free-threaded Python.
+# There, reading another thread's stack can crash the interpreter, so each thread describes its own waits. A new thread
+# also inherits the context there, which would let it share the locks of the block that happened to start it.
+
+# The other ids are reserved for debuggers, coverage tools, profilers and optimizers.
+_MONITORING_IDS = (4, 3)
+
+
+class _ThreadMonitor:
+    """Runs each call of some functions in a context manager. The functions must not be generators."""
+
+    def __init__(self, managers: dict[CodeType, Callable[[], AbstractContextManager[object]]]) -> None:
+        # Hashing a code object is slow.
+        self._managers = {id(code): manager for code, manager in managers.items()}
+        self._codes = list(managers)
+        self._calls = threading.local()
+        self._lock = threading.Lock()
+        self._is_pending = bool(managers)
+
+    def start(self) -> None:
+        """Only the first call has an effect."""
+        if self._is_pending:
+            with self._lock:
+                if self._is_pending:
+                    self._register(vars(sys)["monitoring"])
+                    self._is_pending = False
+
+    def _register(self, monitoring: Any) -> None:
+        tool = next((each for each in _MONITORING_IDS if monitoring.get_tool(each) is None), None)
+        if tool is None:
+            _log.warning(
+                "sys.monitoring has no free tool id, so a thread may share the locks of the block that started it; "
+                "run Python with -X gil=1 -X thread_inherit_context=0")
+            return
+        events = monitoring.events
+        monitoring.use_tool_id(tool, "moaiflow")
+        monitoring.register_callback(tool, events.PY_START, self._enter)
+        monitoring.register_callback(tool, events.PY_RETURN, self._leave)
+        monitoring.register_callback(tool, events.PY_UNWIND, self._leave)
+        # This event cannot be limited to some functions.
+        monitoring.set_events(tool, events.PY_UNWIND)
+        for code in self._codes:
+            monitoring.set_local_events(tool, code, events.PY_START | events.PY_RETURN)
+
+    def _enter(self, code: CodeType, _offset: int) -> None:
+        manager = self._managers[id(code)]()
+        manager.__enter__()
+        vars(self._calls).setdefault("open", []).append((code, manager))
+
+    def _leave(self, code: CodeType, _offset: int, _result: object) -> None:
+        calls = getattr(self._calls, "open", None)
+        if calls and calls[-1][0] is code:
+            calls.pop()[1].__exit__(None, None, None)
+
+
+# _thread_waits.py: Finds out whether another thread is waiting for the current one. A new thread does not inherit the
+# scope of locks, and Python does not record which thread started it. Only the stacks show that one thread cannot
 # continue until another has finished.
 
 # The functions that wait for threads or futures, by module and name, with the variable that holds them.
@@ -7397,20 +7457,58 @@ _WAITING_FUNCTIONS = {
 _POOL_JOB = ("concurrent.futures.thread", "run")
 
 
+@dataclass(frozen=True)
+class _ThreadActivity:
+    # The futures of the pool jobs that it runs, and the threads and futures that it waits for.
+    jobs: list[object]
+    awaited: list[object]
+
+
+# Without the GIL, the activity of each waiting thread, by its id.
+_PUBLISHED_WAITS: dict[int, _ThreadActivity] = {}
+
+
 def _threads_awaiting_current() -> Iterator[int]:
     """Yields the ids of the threads that wait for this thread or its pool job, directly or not, the nearest first."""
-    stacks = _thread_stacks()
+    activities = {ident: _activity_of(stack) for ident, stack in _thread_stacks().items()} or (
+        _PUBLISHED_WAITS.copy() | {threading.get_ident(): _own_activity()})
     threads = {thread.ident: thread for thread in threading.enumerate()}
-    awaited = {ident: _awaited_objects(stack) for ident, stack in stacks.items()}
     found = [threading.get_ident()]
     for ident in found:
-        jobs = [_local_variable(frame, "self") for frame in stacks.get(ident, []) if _function_of(frame) == _POOL_JOB]
-        work = [threads.get(ident), *(getattr(job, "future", None) for job in jobs)]
-        identities = {id(part) for part in work if part is not None}
-        for other, objects in awaited.items():
-            if other not in found and not identities.isdisjoint(map(id, objects)):
+        jobs = activities[ident].jobs if ident in activities else []
+        identities = {id(part) for part in (threads.get(ident), *jobs) if part is not None}
+        for other, activity in activities.items():
+            if other not in found and not identities.isdisjoint(map(id, activity.awaited)):
                 found.append(other)
                 yield other
+
+
+@contextlib.contextmanager
+def _publishing_wait() -> Iterator[None]:
+    ident = threading.get_ident()
+    # A signal handler or a finalizer can wait during another wait.
+    if ident in _PUBLISHED_WAITS:
+        yield
+        return
+    try:
+        _PUBLISHED_WAITS[ident] = _own_activity()
+        yield
+    finally:
+        _PUBLISHED_WAITS.pop(ident, None)
+
+
+def _own_activity() -> _ThreadActivity:
+    stack = []
+    frame = sys._getframe().f_back
+    while frame is not None:
+        stack.append(frame)
+        frame = frame.f_back
+    return _activity_of(stack)
+
+
+def _activity_of(stack: list[FrameType]) -> _ThreadActivity:
+    jobs = (_local_variable(frame, "self") for frame in stack if _function_of(frame) == _POOL_JOB)
+    return _ThreadActivity([getattr(job, "future", None) for job in jobs], _awaited_objects(stack))
 
 
 def _awaited_objects(stack: list[FrameType]) -> list[object]:
@@ -7491,6 +7589,7 @@ class _Scope:
 
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:
+        _THREAD_MONITOR.start()
         token = _CURRENT_SCOPE.set(self)
         if self.blocks:
             _OPEN_BLOCKS[id(token)] = threading.get_ident(), self
@@ -7525,6 +7624,29 @@ _ScopeCandidates = Iterator[tuple[_Scope, int | None]]
 _CURRENT_SCOPE: contextvars.ContextVar[_Scope] = contextvars.ContextVar("moaiflow_scope")
 # The thread and the scope of each open `locked` block in this process, oldest first.
 _OPEN_BLOCKS: dict[int, tuple[int, _Scope]] = {}
+
+
+@contextlib.contextmanager
+def _outside_any_scope() -> Iterator[None]:
+    token = _CURRENT_SCOPE.set(_Scope())
+    try:
+        yield
+    finally:
+        _CURRENT_SCOPE.reset(token)
+
+
+def _new_thread_monitor() -> _ThreadMonitor:
+    """Makes locks behave as they do with the GIL, where it observes nothing."""
+    starts = [threading.Thread.start] if getattr(sys.flags, "thread_inherit_context", False) else []
+    # Every wait for a thread or a future blocks in one of these.
+    waits: list[Callable[..., object]] = [] if _has_gil() else [threading.Thread.join, threading.Condition.wait]
+    # Tracing libraries wrap these methods.
+    return _ThreadMonitor({
+        inspect.unwrap(method).__code__: _outside_any_scope if method in starts else _publishing_wait
+        for method in (*starts, *waits)})
+
+
+_THREAD_MONITOR = _new_thread_monitor()
 
 
 # _sync/agent.py: The base of the classes that make up a member's API.

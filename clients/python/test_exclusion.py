@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import contextvars
 import threading
 
 import use_package  # noqa: F401
@@ -148,6 +149,29 @@ class ExclusionTests(SharedHubTests):
             unrelated = pool.submit(job)
             pool.submit(eventually, unrelated.done).result()
         self.assertRaisesRegex(HubError, "reserved", unrelated.result)
+
+    def test_a_thread_that_a_block_starts_is_nested_only_if_it_is_given_the_context(self) -> None:
+        def job() -> None:
+            with self.alice.locked("a", wait_ms=0):
+                pass
+
+        def error_of(*call) -> BaseException | None:
+            with concurrent.futures.ThreadPoolExecutor(1) as pool:
+                gate = threading.Event()
+                pool.submit(gate.wait, 60)
+                future = pool.submit(*call)
+                # A wait that has ended does not count.
+                concurrent.futures.wait([future], timeout=0.001)
+                gate.set()
+                eventually(future.done)
+            return future.exception()
+
+        with self.alice.locked("a"):
+            self.assertIsInstance(error_of(job), HubError)
+            self.assertIsInstance(error_of(asyncio.run, asyncio.to_thread(job)), HubError)
+            self.assertIsNone(error_of(contextvars.copy_context().run, job))
+            self.assertRaises(RuntimeError, threading.current_thread().start)
+            job()
 
     def test_deep_nesting_works_and_another_agent_fails_at_once(self) -> None:
         with contextlib.ExitStack() as blocks:

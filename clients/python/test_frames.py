@@ -11,7 +11,7 @@ import pytest
 import use_package
 
 # isort: split
-from moaiflow._frames import _local_variable, _thread_stacks
+from moaiflow._frames import _has_gil, _local_variable, _thread_stacks
 
 # Each collection releases the GIL, as a finalizer can. The other thread then reuses its stack for other frames.
 COLLECTING_PROGRAM = """
@@ -45,6 +45,7 @@ def test_a_collection_during_a_read_does_not_crash() -> None:
     subprocess.run([sys.executable, "-B", "-c", COLLECTING_PROGRAM, package], check=True, timeout=300)
 
 
+@pytest.mark.skipif(not _has_gil(), reason="no stacks are read without the GIL")
 def test_reading_a_variable_again_does_not_finalize_its_earlier_value() -> None:
     steps: queue.SimpleQueue[None] = queue.SimpleQueue()
     done: queue.SimpleQueue[None] = queue.SimpleQueue()

@@ -18,9 +18,13 @@ from typing import Any
 _READ_VALUES = "__moaiflow_read_values__"
 
 
+def _has_gil() -> bool:
+    return getattr(sys, "_is_gil_enabled", lambda: True)()
+
+
 def _thread_stacks() -> dict[int, list[FrameType]]:
     """The frames of each thread, innermost first. Without the GIL, no read is safe, so there are no stacks."""
-    if not getattr(sys, "_is_gil_enabled", lambda: True)():
+    if not _has_gil():
         return {}
     stacks: dict[int, list[FrameType]] = {}
     (tops,) = _read_atomically(sys._current_frames)

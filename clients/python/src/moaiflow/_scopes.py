@@ -8,12 +8,16 @@ from __future__ import annotations
 import contextlib
 import contextvars
 import hashlib
+import inspect
+import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from ._encoding import _idempotency_key
-from ._thread_waits import _threads_awaiting_current
+from ._frames import _has_gil
+from ._thread_monitor import _ThreadMonitor
+from ._thread_waits import _publishing_wait, _threads_awaiting_current
 
 _MAX_SCOPE_DEPTH = 32
 # The first and the longest interval between checks whether a block's thread has begun to wait for this thread.
@@ -75,6 +79,7 @@ class _Scope:
 
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:
+        _THREAD_MONITOR.start()
         token = _CURRENT_SCOPE.set(self)
         if self.blocks:
             _OPEN_BLOCKS[id(token)] = threading.get_ident(), self
@@ -109,3 +114,26 @@ _ScopeCandidates = Iterator[tuple[_Scope, int | None]]
 _CURRENT_SCOPE: contextvars.ContextVar[_Scope] = contextvars.ContextVar("moaiflow_scope")
 # The thread and the scope of each open `locked` block in this process, oldest first.
 _OPEN_BLOCKS: dict[int, tuple[int, _Scope]] = {}
+
+
+@contextlib.contextmanager
+def _outside_any_scope() -> Iterator[None]:
+    token = _CURRENT_SCOPE.set(_Scope())
+    try:
+        yield
+    finally:
+        _CURRENT_SCOPE.reset(token)
+
+
+def _new_thread_monitor() -> _ThreadMonitor:
+    """Makes locks behave as they do with the GIL, where it observes nothing."""
+    starts = [threading.Thread.start] if getattr(sys.flags, "thread_inherit_context", False) else []
+    # Every wait for a thread or a future blocks in one of these.
+    waits: list[Callable[..., object]] = [] if _has_gil() else [threading.Thread.join, threading.Condition.wait]
+    # Tracing libraries wrap these methods.
+    return _ThreadMonitor({
+        inspect.unwrap(method).__code__: _outside_any_scope if method in starts else _publishing_wait
+        for method in (*starts, *waits)})
+
+
+_THREAD_MONITOR = _new_thread_monitor()

@@ -1,13 +1,16 @@
 """Finds out whether another thread is waiting for the current one.
 
-A new thread does not inherit context variables, and Python does not record which thread started it. Only the stacks
+A new thread does not inherit the scope of locks, and Python does not record which thread started it. Only the stacks
 show that one thread cannot continue until another has finished.
 """
 
 from __future__ import annotations
 
+import contextlib
+import sys
 import threading
 from collections.abc import Iterator
+from dataclasses import dataclass
 from types import FrameType
 
 from ._frames import _local_variable, _thread_stacks
@@ -26,20 +29,58 @@ _WAITING_FUNCTIONS = {
 _POOL_JOB = ("concurrent.futures.thread", "run")
 
 
+@dataclass(frozen=True)
+class _ThreadActivity:
+    # The futures of the pool jobs that it runs, and the threads and futures that it waits for.
+    jobs: list[object]
+    awaited: list[object]
+
+
+# Without the GIL, the activity of each waiting thread, by its id.
+_PUBLISHED_WAITS: dict[int, _ThreadActivity] = {}
+
+
 def _threads_awaiting_current() -> Iterator[int]:
     """Yields the ids of the threads that wait for this thread or its pool job, directly or not, the nearest first."""
-    stacks = _thread_stacks()
+    activities = {ident: _activity_of(stack) for ident, stack in _thread_stacks().items()} or (
+        _PUBLISHED_WAITS.copy() | {threading.get_ident(): _own_activity()})
     threads = {thread.ident: thread for thread in threading.enumerate()}
-    awaited = {ident: _awaited_objects(stack) for ident, stack in stacks.items()}
     found = [threading.get_ident()]
     for ident in found:
-        jobs = [_local_variable(frame, "self") for frame in stacks.get(ident, []) if _function_of(frame) == _POOL_JOB]
-        work = [threads.get(ident), *(getattr(job, "future", None) for job in jobs)]
-        identities = {id(part) for part in work if part is not None}
-        for other, objects in awaited.items():
-            if other not in found and not identities.isdisjoint(map(id, objects)):
+        jobs = activities[ident].jobs if ident in activities else []
+        identities = {id(part) for part in (threads.get(ident), *jobs) if part is not None}
+        for other, activity in activities.items():
+            if other not in found and not identities.isdisjoint(map(id, activity.awaited)):
                 found.append(other)
                 yield other
+
+
+@contextlib.contextmanager
+def _publishing_wait() -> Iterator[None]:
+    ident = threading.get_ident()
+    # A signal handler or a finalizer can wait during another wait.
+    if ident in _PUBLISHED_WAITS:
+        yield
+        return
+    try:
+        _PUBLISHED_WAITS[ident] = _own_activity()
+        yield
+    finally:
+        _PUBLISHED_WAITS.pop(ident, None)
+
+
+def _own_activity() -> _ThreadActivity:
+    stack = []
+    frame = sys._getframe().f_back
+    while frame is not None:
+        stack.append(frame)
+        frame = frame.f_back
+    return _activity_of(stack)
+
+
+def _activity_of(stack: list[FrameType]) -> _ThreadActivity:
+    jobs = (_local_variable(frame, "self") for frame in stack if _function_of(frame) == _POOL_JOB)
+    return _ThreadActivity([getattr(job, "future", None) for job in jobs], _awaited_objects(stack))
 
 
 def _awaited_objects(stack: list[FrameType]) -> list[object]:
