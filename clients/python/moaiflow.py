@@ -1941,6 +1941,17 @@ class EditRejected(_PrintableError):
         return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
 
 
+class _EditTooLarge(EditRejected, ValueError):
+    """The copy has refused an edit that the hub would reject for its size. Programs catch either base class."""
+
+    def __init__(self, detail: str) -> None:
+        super().__init__("value_too_large", detail, [])
+        self.args = (detail,)
+
+    def _message(self) -> str:
+        return self.detail
+
+
 class NotTheHub(HubError):
     """Something else responded at the hub's address, such as a redirect, a login page or another server.
 
@@ -5456,7 +5467,7 @@ class _EditLog:
             # Content that is not valid Unicode must raise here, also if the copy will not show it.
             _growth(draft.before, after, edit.patch)
         shown, steps = self._shown_with(edit, draft.before, after)
-        self._check_size(shown, steps if self._shown is draft.before else None)
+        self._check_size(edit, draft.before, shown, steps if self._shown is draft.before else None)
         if edit.patch:
             self._chain(edit, draft.before, after)
         self._run_end = None
@@ -5488,15 +5499,18 @@ class _EditLog:
             return _patched(self._shown, steps), steps
         return _overlay(self._shown, after, edit.paths), None
 
-    def _check_size(self, shown: JSON, steps: list[_Step] | None) -> None:
+    def _check_size(self, edit: _PendingEdit, began: JSON, shown: JSON, steps: list[_Step] | None) -> None:
         if self._kind == "counter":
             return
         before = self._meter.size_of(self._shown)
         size = self._meter.size_of(shown) if steps is None else before + _growth(self._shown, shown, steps)
         if size > self.policy.value_bytes and size > before:
-            raise ValueError(
+            error = _EditTooLarge(
                 f"with this edit, {self._key} would have {size} bytes, but the limit is {self.policy.value_bytes}; "
                 "use several keys, or raise the swarm's limits.value_bytes")
+            error.operations = edit.operations
+            error._patch = _ReleasedPatch(began, [], 0, edit.patch)
+            raise error
         self._meter.note(shown, size)
 
     def _chain(self, edit: _PendingEdit, before: JSON, after: JSON) -> None:

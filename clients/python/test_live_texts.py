@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import pickle
 import signal
 
 import pytest
@@ -142,8 +143,11 @@ class LiveTextTests(SharedHubTests):
         with contextlib.closing(state.copy("doc")) as copy:
             for _ in range(221):
                 append(copy, '😀"\na')
-            with self.assertRaisesRegex(ValueError, "doc would have 2001 bytes, but the limit is 2000"):
+            with self.assertRaisesRegex(ValueError, "doc would have 2001 bytes, but the limit is 2000") as refused:
                 append(copy, "a")
+        error = pickle.loads(pickle.dumps(refused.exception))
+        self.assertIsInstance(error, EditRejected)
+        self.assertEqual((error.code, error.patch[0]["path"]), ("value_too_large", "/text"))
         self.assertEqual(len(state.value("doc")["text"]), 221 * 4)
 
     @pytest.mark.slow

@@ -5,6 +5,8 @@ import {printable} from "./printable.js";
 const CONCLUSIVE_STATUSES = [409, 412, 422];
 
 const inconclusive = new WeakSet<HubError>();
+/** For an error that belongs to two classes, an instance of the second. */
+const standIns = new WeakMap<object, MoaiFlowError>();
 
 /** The base class of the client's errors. An aborted call rejects with its signal's `reason` instead. */
 export class MoaiFlowError extends Error {
@@ -13,6 +15,11 @@ export class MoaiFlowError extends Error {
   /** The message is made safe to print, because it can contain text from other agents. */
   constructor(message?: string, options?: ErrorOptions) {
     super(message && printable(message), options);
+  }
+
+  /** @internal */
+  static[Symbol.hasInstance](value: unknown): boolean {
+    return this.prototype.isPrototypeOf(standIns.get(value as object) ?? value as object);
   }
 }
 
@@ -93,6 +100,17 @@ export class EditRejectedError extends MoaiFlowError {
       readonly conflicts: readonly DocumentConflict[] = [], readonly violations: readonly Violation[] = []) {
     super(`the hub rejected an edit of "${key}" with ${code}: ${detail}`);
   }
+}
+
+/**
+ * The error for an edit that the hub would reject for its size. It is a `RangeError` and an `EditRejectedError`.
+ * @internal
+ */
+export function editTooLarge(key: string, detail: string): RangeError {
+  const rejection = new EditRejectedError(key, "value_too_large", detail, []);
+  const error = Object.assign(new RangeError(detail), rejection, {name: "RangeError"});
+  standIns.set(error, rejection);
+  return error;
 }
 
 /** Another server responded at the hub's address, for example with a redirect or a login page. */

@@ -145,6 +145,17 @@ class EditRejected(_PrintableError):
         return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
 
 
+class _EditTooLarge(EditRejected, ValueError):
+    """The copy has refused an edit that the hub would reject for its size. Programs catch either base class."""
+
+    def __init__(self, detail: str) -> None:
+        super().__init__("value_too_large", detail, [])
+        self.args = (detail,)
+
+    def _message(self) -> str:
+        return self.detail
+
+
 class NotTheHub(HubError):
     """Something else responded at the hub's address, such as a redirect, a login page or another server.
 

@@ -56,7 +56,7 @@ export class CopyState {
   private readonly rules: Rules;
   private readonly edits = new PendingEdits();
   private readonly drafts = new Set<OpenDraft>();
-  private readonly size = new SizeGauge();
+  private readonly size: SizeGauge;
   private readonly runEnd = new RunEnd();
   /** The confirmed value with the previews of the pending edits. */
   private previewed: Maybe;
@@ -67,6 +67,7 @@ export class CopyState {
 
   constructor(readonly key: string, readonly kind: CopyKind) {
     this.rules = rulesOf(kind);
+    this.size = new SizeGauge(key);
   }
 
   /** The confirmed value with the pending edits. */
