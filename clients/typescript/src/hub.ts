@@ -4,6 +4,7 @@ import {mergeVersions} from "./documents/writes.js";
 import {hasCode, unlessMissing} from "./errors.js";
 import type {SwarmSettings} from "./generated/requests.js";
 import type {Agent, AgentEvent, MergeOutcome, SwarmStatus} from "./generated/responses.js";
+import type {Ignorable} from "./ignorable.js";
 import type {Json} from "./json.js";
 import {LockReader} from "./locks.js";
 import {Member} from "./member.js";
@@ -152,6 +153,8 @@ export class Swarm {
    * pattern. Returns what the replaced policy had and this one lacks, such as a merge rule that a newer program has
    * added, and passes that to `onWarning`.
    */
+  setPolicy<Expected = unknown>(policy: KeyPolicy, options?: SetPolicyOptions): Promise<Ignorable<string[], Expected>>;
+  setPolicy(policy: KeyPolicy, options?: SetPolicyOptions): Promise<string[]>;
   setPolicy(policy: KeyPolicy, options: SetPolicyOptions = {}): Promise<string[]> {
     return setPolicy(this.api, policy, options);
   }

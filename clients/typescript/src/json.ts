@@ -112,6 +112,7 @@ class Writer {
       case "object":
         return value === null ? "null" : this.object(value);
       default:
+        if (typeof value === "function" && "toJSON" in value) return this.object(value);
         throw this.unsupported(value === undefined ? "undefined" : `a ${typeof value}`);
     }
   }

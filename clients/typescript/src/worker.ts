@@ -1,6 +1,7 @@
 import {abortable, after, onAbort, Scope, sleep} from "./abort.js";
 import {Api, CLEANUP, MAX_WAIT_MS, pathOfLease} from "./api.js";
 import {CompletionQueue, REPORT} from "./completions.js";
+import {isEditHandle} from "./copy/edit-handles.js";
 import {hasCode, mayRecover, MoaiFlowError} from "./errors.js";
 import {Handler, Job, TaskFailure, WorkOptions, WorkSummary} from "./job.js";
 import {currentEnclosure, newHandlerScope, runInHandlerScope} from "./lock-scope.js";
@@ -201,7 +202,9 @@ export class Worker<Payload> {
     });
   }
 
-  private async complete(job: Job<Payload>, result: unknown): Promise<keyof WorkSummary> {
+  private async complete(job: Job<Payload>, returned: unknown): Promise<keyof WorkSummary> {
+    // The handler `job => copy.edit(…)` has no result.
+    const result = isEditHandle(returned) ? undefined : returned;
     const writes = job.writes.length ? job.writes : undefined;
     const messages = job.messages.length ? job.messages : undefined;
     try {

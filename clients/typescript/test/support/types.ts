@@ -1,6 +1,6 @@
 // Compiled against the installed package, but never run. tsc fails if a line that expects an error has none.
 
-import {DocumentEdit, Hub, HubError, Job, Member, StateVersion, TaskState} from "moaiflow";
+import {DocumentEdit, EditHandle, Hub, HubError, Job, Member, StateVersion, Swarm, TaskState} from "moaiflow";
 
 interface Page {
   url: string;
@@ -87,4 +87,24 @@ export async function useDocuments(member: Member, job: Job, edits: DocumentEdit
   await member.state.update("page", () => {});
   // @ts-expect-error: a settlement must decide something
   await member.state.settle(1, {});
+}
+
+declare function useEffect(effect: () => void|(() => void)): void;
+
+export async function useOrIgnoreResults(swarm: Swarm, member: Member, other: EditHandle): Promise<unknown[]> {
+  const copy = await member.state.copy("pages", "counter");
+  useEffect(() => copy.edit(() => {}));
+  const ignoring = [
+    (): void => copy.edit(() => {}), async(): Promise<void> => copy.edit(() => {}),
+    (): Promise<void> => swarm.setPolicy({pattern: "a"})
+  ];
+  const handles = [1, 2].map(() => copy.edit(() => {}));
+  handles.push(other);
+  await handles.pop()?.wait();
+  let dropped = await swarm.setPolicy({pattern: "a"});
+  dropped = dropped.filter(Boolean);
+  const mock: Pick<typeof copy, "edit">&Pick<Swarm, "setPolicy"> = {edit: () => other, setPolicy: async () => dropped};
+  // @ts-expect-error: a handle is not a promise
+  const promise: Promise<void> = copy.edit(() => {});
+  return [ignoring, mock, promise];
 }

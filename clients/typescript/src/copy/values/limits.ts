@@ -37,7 +37,8 @@ export class SizeGauge {
     let bound = this.boundAfter(patch);
     if (bound > limit) bound = sizeOf(after).bytes;
     if (bound > limit && bound > sizeOf(before).bytes) {
-      throw editTooLarge(this.key, `the value of ${subject} would exceed ${describe(limit)}; split it across several keys`);
+      throw editTooLarge(
+          this.key, `the value of ${subject} would exceed ${describe(limit)}; split it across several keys`);
     }
     this.bound = bound;
   }
