@@ -189,38 +189,38 @@ power: setup ## cut the power of a virtual machine MOMENTS times, and check for 
 .PHONY: bench-hooks
 bench-hooks: setup ## measure the time that the hooks add to a coding agent's tool call
 	@Tools/build --configuration release --product moai-flow
-	Tools/bench-hooks .build/release/moai-flow
+	Tools/bench/hooks .build/release/moai-flow
 
 .PHONY: bench-runner
 bench-runner: setup ## measure the runner's overhead for each landed task
 	@Tools/build --configuration release --product moai-flow
-	Tools/bench-runner .build/release/moai-flow
+	Tools/bench/runner .build/release/moai-flow
 
 .PHONY: bench-check-jobs
 bench-check-jobs: setup ## measure how much faster tasks land with --check-jobs 8 than with 1
 	@Tools/build --configuration release --product moai-flow
-	Tools/bench-check-jobs .build/release/moai-flow
+	Tools/bench/check-jobs .build/release/moai-flow
 
 .PHONY: bench-status
 bench-status: setup ## measure moai-flow status with 10,000 tasks
 	@Tools/build --configuration release --product moai-flow
-	Tools/bench-status .build/release/moai-flow
+	Tools/bench/status .build/release/moai-flow
 
 .PHONY: bench-retention
 bench-retention: setup ## measure disk and memory use over 500,000 tasks, with retention set
 	@Tools/build --configuration release --product moai-flow
-	PYTHONPATH=clients/python/src python3 -B Tools/bench-retention .build/release/moai-flow
+	PYTHONPATH=clients/python/src python3 -B Tools/bench/retention .build/release/moai-flow
 
 .PHONY: bench-growth
 bench-growth: setup ## measure memory and disk use over 400 simulated days of short-lived agents, with retention set
 	@Tools/build --configuration release --product moai-flow
-	PYTHONPATH=clients/python/src python3 -B Tools/bench-growth .build/release/moai-flow
+	PYTHONPATH=clients/python/src python3 -B Tools/bench/growth .build/release/moai-flow
 
 .PHONY: bench-documents
 bench-documents: setup ## measure documents, or only PART=disk, scaling, old-base, worst, schemas or writers
 	@ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || Tools/apt-install.sh postgresql
 	@Tools/build --configuration release --product moai-flow
-	PYTHONPATH=Tools/peers python3 -B Tools/bench-documents .build/release/moai-flow $(PART)
+	PYTHONPATH=Tools/peers python3 -B Tools/bench/documents .build/release/moai-flow $(PART)
 
 .PHONY: bench-merge
 bench-merge: setup ## time the merge alone, on ordinary inputs and on the worst known ones
@@ -232,21 +232,21 @@ bench-copies: setup ## compare synchronized copies with pycrdt-websocket
 	@Tools/python.sh
 	@.build-python/bin/python -m pip install --quiet --requirement Tools/peers/requirements.txt
 	@Tools/build --configuration release --product moai-flow
-	PYTHONPATH=clients/python/src:Tools/peers .build-python/bin/python -B Tools/bench-copies .build/release/moai-flow
+	PYTHONPATH=clients/python/src:Tools/peers .build-python/bin/python -B Tools/bench/copies .build/release/moai-flow
 
 .PHONY: bench-streams
 bench-streams: setup ## compare streaming tokens into a copy with pycrdt-websocket
 	@Tools/python.sh
 	@.build-python/bin/python -m pip install --quiet --requirement Tools/peers/requirements.txt
 	@Tools/build --configuration release --product moai-flow
-	PYTHONPATH=clients/python/src:Tools/peers .build-python/bin/python -B Tools/bench-streams .build/release/moai-flow
+	PYTHONPATH=clients/python/src:Tools/peers .build-python/bin/python -B Tools/bench/streams .build/release/moai-flow
 
 .PHONY: bench-intents
 bench-intents: setup ## compare the merge with git and Loro, on edits whose intended result is known
 	@Tools/python.sh
 	@.build-python/bin/python -m pip install --quiet --requirement Tools/peers/requirements.txt
 	@Tools/build --configuration release --product moai-flow
-	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/bench-intents .build/release/moai-flow
+	PYTHONPATH=clients/python/src:Tools .build-python/bin/python -B Tools/bench/merge-intents .build/release/moai-flow
 
 .PHONY: bench-queues
 bench-queues: setup ## compare the Python worker with BullMQ, and the LangGraph checkpointer with PostgresSaver

@@ -1,6 +1,7 @@
 """The hub's merge on generated edits whose intended result is known, and the judge of those results.
 
-To replay a failure, run `Tools/bench-intents PROGRAM --way WAY --shape SHAPE --seed SEED --count 1 --show 1`.
+To replay a failure, set PYTHONPATH=clients/python/src:Tools, and run
+`Tools/bench/merge-intents PROGRAM --way WAY --shape SHAPE --seed SEED --count 1 --show 1`.
 """
 
 import contextlib

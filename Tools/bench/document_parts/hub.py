@@ -3,12 +3,13 @@
 import asyncio
 import json
 import re
-import subprocess
 import time
 import uuid
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+
+from hub_process import HubProcess
 
 STATE = "/v1/swarms/default/state"
 
@@ -64,33 +65,25 @@ class Hub:
     def __init__(self, program: Path, folder: Path) -> None:
         self.program = program
         self.folder = folder
-        self.process: subprocess.Popen[str] | None = None
+        self.process: HubProcess | None = None
         self.port = 0
 
     async def start(self) -> None:
-        self.launch()
-        self.client = await self.connect()
-
-    def launch(self) -> None:
-        serve = [str(self.program), "serve", "--data", str(self.folder), "--port", "0", "--log-level", "error"]
         # A connection may be idle for a whole part.
-        self.process = subprocess.Popen([*serve, "--idle-timeout-ms", "3600000"], stdout=subprocess.PIPE, text=True)
-        assert self.process.stdout
-        self.port = int(self.process.stdout.readline().rsplit(":", 1)[1])
+        self.process = HubProcess(self.program, self.folder, "--idle-timeout-ms", "3600000")
+        self.port = self.process.port
+        self.client = await self.connect()
 
     async def connect(self) -> Connection:
         return Connection(*await asyncio.open_connection("127.0.0.1", self.port, limit=1 << 20))
 
     def stop(self) -> None:
-        """The hub saves a checkpoint, and moves SQLite's write-ahead log into the database."""
         assert self.process
-        self.process.terminate()
-        self.process.communicate(timeout=60)
+        self.process.stop()
 
     def kill(self) -> None:
         if self.process:
             self.process.kill()
-            self.process.wait()
 
     def cpu_seconds(self) -> float:
         assert self.process
