@@ -2165,6 +2165,15 @@ class _PolicySchemas:
         # Fields with defaults may be absent, even if the model's config asks for its serialization schema.
         return "validation"
 
+    @mode.setter
+    def mode(self, _: str) -> None:
+        """Early versions of pydantic 2 assign the mode."""
+
+    @property
+    def _model_config(self) -> dict[str, Any]:
+        """Empty in early versions of pydantic 2."""
+        return getattr(getattr(self, "_config", None), "config_dict", {})
+
     def generate_inner(self, schema: _CoreSchema) -> dict[str, JSON]:
         generator = cast(Any, super())
         try:
@@ -2177,8 +2186,13 @@ class _PolicySchemas:
         if (written := self._written_form(schema, generated)) is None:
             return generated
         # A definition is generated once, for all the places that refer to it.
-        target = generator.resolve_ref_schema(generated) if "ref" in schema else generated
+        target = self._definition_of(generated) if "ref" in schema else generated
         target[_WRITTEN_KEYWORD] = [*target.get(_WRITTEN_KEYWORD, []), written]
+        return generated
+
+    def _definition_of(self, generated: dict[str, JSON]) -> dict[str, JSON]:
+        while "$ref" in generated:
+            generated = cast(Any, self).get_schema_from_definitions(generated["$ref"])
         return generated
 
     def _written_form(self, schema: _CoreSchema, generated: dict[str, JSON]) -> JSON:
@@ -2187,17 +2201,19 @@ class _PolicySchemas:
         if _has_own_serializer(schema):
             returned = schema["serialization"].get("return_schema")
             return self.generate_inner(returned) if returned else {}
-        if kind.startswith("function-") and "json_schema_input_schema" in schema:
+        metadata = schema.get("metadata") or {}
+        # The second name is that of pydantic 2.9.
+        if schema.get("json_schema_input_schema") or metadata.get("pydantic_js_input_core_schema"):
             return self.generate_inner(schema["schema"]) if "schema" in schema else {}
         if kind == "enum" and issubclass(schema["cls"], enum.Flag):
             return {"type": "integer"}
-        hooks = schema.get("metadata", {}).get("pydantic_js_annotation_functions", ())
+        hooks = metadata.get("pydantic_js_annotation_functions", ())
         if any(isinstance(getattr(hook, "__self__", None), sys.modules["pydantic"].WithJsonSchema) for hook in hooks):
             # A replaced schema can be stricter on purpose, but it does not change the type of the JSON.
             actual = self.generate_inner({**schema, "metadata": {}})
             if "type" in actual and "type" in generated and actual["type"] != generated["type"]:
                 return actual
-        config = cast(Any, self)._config.config_dict
+        config = self._model_config
         is_number = config.get("ser_json_temporal", "iso8601") != "iso8601" or (
             kind == "timedelta" and config.get("ser_json_timedelta") == "float")
         return {"type": "number"} if is_number and kind in ("date", "datetime", "time", "timedelta") else None
@@ -2206,7 +2222,7 @@ class _PolicySchemas:
         generated: dict[str, JSON] = cast(Any, super())._named_required_fields_schema(fields)
         properties = generated["properties"]
         declared = {name: field for name, _, field in fields}
-        for each in _field_names(declared, cast(Any, self)._config.config_dict):
+        for each in _field_names(declared, self._model_config):
             name = each.read[0]
             if not each.others or name not in properties:
                 continue
@@ -2219,7 +2235,7 @@ class _PolicySchemas:
 
     def _get_alias_name(self, field: _CoreSchema, name: str) -> str:
         # Some versions of pydantic use the alias even if the model does not read it.
-        reads_aliases = cast(Any, self)._config.config_dict.get("validate_by_alias", True)
+        reads_aliases = self._model_config.get("validate_by_alias", True)
         return cast(Any, super())._get_alias_name(field, name) if reads_aliases else name
 
     def handle_invalid_for_json_schema(self, schema: _CoreSchema, error_info: str) -> dict[str, JSON]:
@@ -8888,6 +8904,9 @@ class _ModelType:
             raise TypeError(f"draft.value is a {type(instance).__name__}")
         if self._adapter is None:
             return _dump_dataclass(instance)
+        version = sys.modules["pydantic"].VERSION
+        if checks_types and re.match(r"2\.[0-6](?!\d)", version):
+            raise TypeError(f"editing a typed copy needs pydantic 2.7 or later, not {version}; upgrade pydantic")
         return self._adapter.dump_python(
             instance, mode="json", by_alias=True, round_trip=True, warnings="error" if checks_types else False)
 

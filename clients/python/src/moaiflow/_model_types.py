@@ -6,6 +6,7 @@ import dataclasses
 import datetime
 import enum
 import json
+import re
 import sys
 from collections.abc import Mapping
 from typing import Any
@@ -82,6 +83,9 @@ class _ModelType:
             raise TypeError(f"draft.value is a {type(instance).__name__}")
         if self._adapter is None:
             return _dump_dataclass(instance)
+        version = sys.modules["pydantic"].VERSION
+        if checks_types and re.match(r"2\.[0-6](?!\d)", version):
+            raise TypeError(f"editing a typed copy needs pydantic 2.7 or later, not {version}; upgrade pydantic")
         return self._adapter.dump_python(
             instance, mode="json", by_alias=True, round_trip=True, warnings="error" if checks_types else False)
 
