@@ -32,6 +32,7 @@ jobs:
       - uses: actions/setup-node@v7
         with:
           node-version: 22
+      - uses: mamba-org/setup-micromamba@v2
       - uses: actions/setup-go@v7
         with:
           go-version: stable

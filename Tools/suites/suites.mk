@@ -25,6 +25,7 @@ other.hub := hub-router
 python.mcp := $(patsubst %,Tests/Clients/test_%.py,mcp* departures init long_wait)
 other.mcp := mcp-faults
 python.python := clients/python
+other.python := python-versions
 swift.released := ReleasedProgramTests
 python.released := Tests/Released
 other.released := api
@@ -114,7 +115,10 @@ agent-tools:
 	@Tools/acp-agent.sh
 	@command -v bwrap >/dev/null && command -v socat >/dev/null || Tools/apt-install.sh bubblewrap socat
 
-.PHONY: typescript mcp-faults model-sample simulator-sample picture
+.PHONY: python-versions typescript mcp-faults model-sample simulator-sample picture
+python-versions: build
+	Tools/test-python-versions
+
 typescript: build test-tools
 	MOAI_FLOW=.build/debug/moai-flow Tools/typescript test
 
