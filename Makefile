@@ -142,11 +142,14 @@ api-list: setup ## print the public symbols of the libraries
 	@Tests/Released/symbols.py .build/symbols
 
 .PHONY: released-names
-released-names: build ## add today's commands, routes, tools and Swift symbols to the lists in Tests/Released
+released-names: build ## add today's commands, routes, tools, and Swift and Python symbols to Tests/Released
+	@Tools/python.sh
 	@Tools/symbol-graphs .build/symbols
 	Tests/Released/symbols.py .build/symbols > .build/api.txt
 	python3 -B Tests/Released/interface.py .build/debug/moai-flow > .build/interface.txt
-	for list in api.txt interface.txt; do LC_ALL=C sort -u -o Tests/Released/$$list Tests/Released/$$list .build/$$list; done
+	.build-python/bin/python -B Tests/Released/python_api.py clients/python/src > .build/python-api.txt
+	for list in api.txt interface.txt python-api.txt; do \
+	  LC_ALL=C sort -u -o Tests/Released/$$list Tests/Released/$$list .build/$$list; done
 
 .PHONY: rules
 rules: ## check that a test cites each implemented rule of docs/internals/Semantics.md
