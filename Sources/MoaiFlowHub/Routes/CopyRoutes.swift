@@ -9,7 +9,7 @@ extension Route {
     .number("n").required, .list("ops", of: JSONSchema.operation), .text("base"), .number("age_ms"),
     .list("patch", DocumentChange.stepForm.asked), .list("from", DocumentChange.stepForm.asked),
     .flag("follows_rejected"),
-    .flag("overwrites"),
+    .flag("overwrites"), .object("rules"),
   ])
 
   static let copyRoutes: [Route] = [

@@ -33,11 +33,12 @@ public struct MergeRules: Sendable, Hashable {
   private struct Entry: Sendable, Hashable {
     let path: DocumentPath
     let rule: MergeRule
+    var isFromEdit = false
   }
 
   /// The most rules for one document. Each part that both sides changed is compared with all of them.
   public static let limit = 256
-  private static let pathBytesLimit = 512
+  static let pathBytesLimit = 512
   private static let wildcard: UTF8String = "*"
   private static let words: [UTF8String: MergeRule] = [
     "last": .last, "sum": .sum, "set": .set, "whole": .whole, "lines": .lines, "text": .text,
@@ -45,6 +46,8 @@ public struct MergeRules: Sendable, Hashable {
 
   /// In the order of precedence.
   private var entries: [Entry] = []
+  /// The rules of the edit that is being merged. Those with a ``MergeRule`` are also the last of ``entries``.
+  private(set) var editRules = EditRules()
 
   /// No rules.
   public init() {}
@@ -57,10 +60,37 @@ public struct MergeRules: Sendable, Hashable {
 
   public var isEmpty: Bool { entries.isEmpty }
 
-  package func rule(at path: [UTF8String]) -> MergeRule? {
+  package func rule(at path: [UTF8String]) -> MergeRule? { entry(at: path)?.rule }
+
+  private func entry(at path: [UTF8String]) -> Entry? {
     entries.first { entry in
       entry.rule != .lines && entry.path.segments.count == path.count && MergeRules.matches(entry.path, startOf: path)
-    }?.rule
+    }
+  }
+
+  /// A policy's rules with those of one edit. An edit's rule is left out if it would hide one of the policy.
+  package func adding(_ edit: EditRules) -> MergeRules {
+    let policy = entries.filter { !$0.isFromEdit }
+    var rules = MergeRules()
+    rules.entries = policy
+    rules.editRules = edit
+    for own in edit.entries {
+      guard let rule = own.rule.mergeRule else { continue }
+      let hidesPolicy =
+        own.rule != .pairs && rule.mergesAsOnePart
+        && policy.contains { entry in
+          entry.path.segments.count > own.path.segments.count
+            && zip(entry.path.segments, own.path.segments).allSatisfy { $0 == $1 || [$0, $1].contains(Self.wildcard) }
+        }
+      if !hidesPolicy { rules.entries.append(Entry(path: own.path, rule: rule, isFromEdit: true)) }
+    }
+    return rules
+  }
+
+  /// The edit's rule for a part, unless the policy overrides it.
+  func editRule(at path: [UTF8String]) -> EditRule? {
+    guard !editRules.isEmpty, let rule = editRules.rule(at: path) else { return nil }
+    return entry(at: path)?.isFromEdit ?? (rule.mergeRule == nil) ? rule : nil
   }
 
   /// Whether the rule `lines` applies to the part at this path.
@@ -126,19 +156,8 @@ public struct MergeRules: Sendable, Hashable {
 extension MergeRules {
   /// Reads rules such as `{"/updated_at": "last", "/tasks": {"key": "name"}}`.
   public init(json: StateValue, at place: JSONPointer = .root) throws(WireError) {
-    guard let object = json.objectValue else { throw WireError(place, "must be an object, not \(json.kindName)") }
-    guard object.count <= MergeRules.limit else {
-      throw WireError(place, "must have at most \(MergeRules.limit) rules, not \(object.count)")
-    }
-    for field in object.fields {
-      guard field.name.count <= MergeRules.pathBytesLimit else {
-        throw WireError(place, "a rule's path must have at most \(MergeRules.pathBytesLimit) bytes")
-      }
-      let place = place.appending(field.name.string)
-      guard let path = DocumentPath(field.name.string) else {
-        throw WireError(place, #"a rule's path must start with "/", as in "/usage/*"; write ~ as ~0"#)
-      }
-      entries.append(Entry(path: path, rule: try MergeRules.rule(json: field.value, at: place)))
+    for (path, rule) in try MergeRules.fields(of: json, at: place) {
+      entries.append(Entry(path: path, rule: try MergeRules.rule(json: rule, at: place.appending(path.description))))
     }
     for outer in entries where outer.rule.mergesAsOnePart {
       let inner = entries.first { entry in
@@ -149,14 +168,32 @@ extension MergeRules {
         place.appending(inner.path.description),
         "this rule can never apply, because the rule \(outer.rule.json) merges \"\(outer.path)\" as one part")
     }
-    entries.sort { left, right in
-      left.path.segments.lexicographicallyPrecedes(right.path.segments) { left, right in
-        left != MergeRules.wildcard && (right == MergeRules.wildcard || left < right)
+    entries.sort { MergeRules.precedes($0.path, $1.path) }
+  }
+
+  static func precedes(_ left: DocumentPath, _ right: DocumentPath) -> Bool {
+    left.segments.lexicographicallyPrecedes(right.segments) { $0 != wildcard && ($1 == wildcard || $0 < $1) }
+  }
+
+  /// Checks the limits and paths of an object with rules.
+  static func fields(of json: StateValue, at place: JSONPointer) throws(WireError) -> [(DocumentPath, StateValue)] {
+    guard let object = json.objectValue else { throw WireError(place, "must be an object, not \(json.kindName)") }
+    guard object.count <= limit else {
+      throw WireError(place, "must have at most \(limit) rules, not \(object.count)")
+    }
+    return try object.fields.map { field throws(WireError) in
+      guard field.name.count <= pathBytesLimit else {
+        throw WireError(place, "a rule's path must have at most \(pathBytesLimit) bytes")
       }
+      guard let path = DocumentPath(field.name.string) else {
+        throw WireError(
+          place.appending(field.name.string), #"a rule's path must start with "/", as in "/usage/*"; write ~ as ~0"#)
+      }
+      return (path, field.value)
     }
   }
 
-  private static func rule(json: StateValue, at place: JSONPointer) throws(WireError) -> MergeRule {
+  static func rule(json: StateValue, at place: JSONPointer) throws(WireError) -> MergeRule {
     if let word = json.text, let rule = words[word] { return rule }
     if json.objectValue?.count == 1, let field = json["key"]?.stringValue, field.utf8.count <= pathBytesLimit {
       return .key(field)
@@ -179,7 +216,7 @@ extension MergeRules {
 }
 
 extension MergeRule {
-  fileprivate var json: StateValue {
+  var json: StateValue {
     switch self {
     case .last: "last"
     case .sum: "sum"
@@ -195,7 +232,7 @@ extension MergeRule {
 
   fileprivate var refusesGuesses: Bool { if case .format(_, let lines) = self { lines } else { self == .lines } }
 
-  var mergesAsOnePart: Bool { self == .last || self == .whole || self == .set }
+  package var mergesAsOnePart: Bool { self == .last || self == .whole || self == .set }
 }
 
 extension MergeRule? {

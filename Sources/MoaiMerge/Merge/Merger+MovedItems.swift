@@ -66,7 +66,9 @@ extension Merger {
         let rewrite = rewrites[item].flatMap { $0.strength == .sure && $0.item.list == item.list ? $0.item.value : nil }
         guard let moved = moves[item]?.item, let edited = editor.edited[item] ?? rewrite,
           item.id != nil || moved.value == item.value && !refusesGuesses,
-          let merged = mergedWithoutFindings(item.value, moved.value, edited, in: moved.list, of: versions[mover]),
+          let merged = mergedWithoutFindings(
+            Sides(base: item.value, stored: moved.value, written: edited), at: path(of: moved, in: versions[mover]),
+            writtenAt: path(of: mover == .written ? moved : item, in: versions.written)),
           let first = carried[mover]?.replacing(moved.value, with: merged, at: moved.list[...]),
           let second = carried[mover.other]?.replacing(edited, with: item.value, at: item.list[...])
         else { continue }
@@ -86,16 +88,22 @@ extension Merger {
     }
   }
 
+  private func path(of item: ListChanges.Item, in value: StateValue?) -> [UTF8String] {
+    path + (value?.list(at: item.list)?.path ?? []) + [ListSelector.segment(of: item.value, at: 0)]
+  }
+
   /// Merges two edits of an item. Returns nil if that has a conflict or a guess.
+  ///
+  /// - Parameter writtenPath: where the written side has the item. The edit's rules refer to that path.
   private func mergedWithoutFindings(
-    _ base: StateValue, _ moved: StateValue, _ edited: StateValue, in list: [ListChanges.Step], of value: StateValue?
+    _ item: Sides<StateValue?>, at path: [UTF8String], writtenAt writtenPath: [UTF8String]
   ) -> StateValue? {
     var inner = Merger(sameChange: sameChange) { _ in nil }
-    inner.rules = rules
+    inner.rules = rules.adding(rules.editRules.moved(from: writtenPath, to: path))
     inner.countsRepeats = countsRepeats
     inner.budget = budget
-    inner.path = path + (value?.list(at: list)?.path ?? []) + [ListSelector.segment(of: moved, at: 0)]
-    let merged = inner.mergeAndCheckMoves(Sides(base: base, stored: moved, written: edited))
+    inner.path = path
+    let merged = inner.mergeAndCheckMoves(item)
     return inner.conflictCount == 0 && inner.combined.isEmpty ? merged : .none
   }
 }

@@ -75,6 +75,11 @@ package struct Merger {
   var refusalCount: Int { conflictCount + dropped.count }
 
   mutating func mergeParts(_ base: StateValue?, _ stored: StateValue?, _ written: StateValue?) -> StateValue? {
+    if let rule = rules.editRule(at: path), base != written, base != stored,
+      let merged = merge(Sides(base: base, stored: stored, written: written), by: rule)
+    {
+      return merged
+    }
     if let rule, base != written, base != stored {
       switch rule {
       // A rewind must not replace a later write.
@@ -109,7 +114,7 @@ package struct Merger {
     return mergeIndivisible(base, stored, written)
   }
 
-  private mutating func mergeIndivisible(_ base: StateValue?, _ stored: StateValue?, _ written: StateValue?)
+  mutating func mergeIndivisible(_ base: StateValue?, _ stored: StateValue?, _ written: StateValue?)
     -> StateValue?
   {
     guard stored == written else {

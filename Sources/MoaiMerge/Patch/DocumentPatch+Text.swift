@@ -33,7 +33,8 @@ extension DocumentPatch {
   /// - Parameter isTyped: whether the string at a path has the rule ``MergeRule/text``.
   package func textSteps(on old: StateValue?, isTyped: (DocumentPath) -> Bool) -> [DocumentChange]? {
     convertingTexts(of: old) { patch, text, path in
-      let takesWords = isTyped(path)
+      // An exact step stays exact, even if only the edit that made it had the rule.
+      let takesWords = patch.hasTextChanges || isTyped(path)
       guard takesWords || text.count >= DocumentPatch.shortStringBytes || text.hasLineBreak else {
         return .replace(old: .string(text), new: try? patch.applied(to: .string(text)))
       }

@@ -16,7 +16,7 @@ package struct TextSplice: Sendable, Hashable {
   package var range: Range<Int> { offset..<offset + old.count }
   package var growth: Int { new.count - old.count }
   /// Whether it both removes and adds.
-  var replaces: Bool { old.count > 0 && new.count > 0 }
+  package var replaces: Bool { old.count > 0 && new.count > 0 }
 }
 
 extension TextSplice {

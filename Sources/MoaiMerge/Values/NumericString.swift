@@ -15,7 +15,7 @@ package struct NumericString {
 
   /// In seconds for a duration. Nil if it has too many digits.
   private let amount: FixedPoint?
-  private let isDuration: Bool
+  package let isDuration: Bool
 
   /// Nil unless the value is a string of one of the two forms.
   package init?(_ value: StateValue?) {
@@ -45,6 +45,17 @@ package struct NumericString {
   }
 
   package var isZero: Bool { amount?.units == 0 }
+
+  /// The amount times 10 to the power of `scale`, rounded toward zero. Nil if that needs more than 38 digits.
+  package func units(scale: Int) -> Int128? {
+    guard let amount, amount.scale > scale else { return amount?.rescaled(to: scale)?.units }
+    return (scale..<amount.scale).reduce(amount.units) { units, _ in units / 10 }
+  }
+
+  /// A duration as pydantic writes it, such as `P1DT2.5S`.
+  package static func duration(attoseconds: Int128) -> String? {
+    durationText(FixedPoint(units: attoseconds, scale: 18))
+  }
 
   /// Returns `value + new - old` as a string. A term can also be a number, which beside a duration must be 0.
   package static func sum(_ value: StateValue, adding new: StateValue, minus old: StateValue = 0) -> StateValue? {

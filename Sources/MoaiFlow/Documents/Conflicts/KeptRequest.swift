@@ -36,10 +36,12 @@ package struct KeptRequest: Sendable {
       writer.maybe(sight.scope) { $1.varint($0) }
       let flags = [
         sight.isRecreated, sight.isFromCopy, sight.followsRejected, sight.earlierWrite != nil, sight.run != nil,
+        !sight.rules.isEmpty,
       ]
       writer.byte(flags.reversed().reduce(0) { $0 << 1 | ($1 ? 1 : 0) })
       if let earlier = sight.earlierWrite { DocumentPatch(from: sight.value, to: earlier).encode(into: &writer) }
       sight.run?.encode(into: &writer)
+      if !sight.rules.isEmpty { sight.rules.json.encode(into: &writer) }
     }
     writer.maybe(lease) { $1.lease($0) }
     writer.list(conflicts) { $0.encode(into: &$1) }
@@ -62,12 +64,19 @@ extension KeptRequest {
       sight.certain = try reader.value("kept.certain", from: sight.value)
       sight.scope = try reader.bool("kept.scope") ? try reader.varint("kept.scope") : nil
       let flags = try reader.byte("kept.flags")
-      guard flags < 32 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "kept.flags") }
+      guard flags < 64 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "kept.flags") }
       sight.isRecreated = flags & 1 != 0
       sight.isFromCopy = flags & 2 != 0
       sight.followsRejected = flags & 4 != 0
       if flags & 8 != 0 { sight.earlierWrite = try reader.patched("kept.earlier", from: sight.value) }
       if flags & 16 != 0 { sight.run = try TypedRun(from: &reader) }
+      if flags & 32 != 0 {
+        let json = try StateValue(from: &reader)
+        guard let rules = try? EditRules(json: json, at: .root) else {
+          throw reader.failure(.malformed("must be the rules of an edit"), "kept.rules")
+        }
+        sight.rules = rules
+      }
       sights[write.key] = sight
       write.change = .document(document)
       return write

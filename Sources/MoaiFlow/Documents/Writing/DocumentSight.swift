@@ -18,6 +18,8 @@ struct DocumentSight: Sendable, Hashable {
   var earlierWrite: StateValue?
   /// The exact change of ``value``, if the write is a copy's run of typing.
   var run: TypedRun?
+  /// The rules that the author's type gives the changed parts.
+  var rules = EditRules()
 }
 
 /// The result of merging one document write with the stored value.
@@ -52,7 +54,7 @@ extension DocumentWrite {
       conflict.key = key
       return settlement.winner(of: conflict) ?? prefer
     }
-    merger.rules = rules
+    merger.rules = rules.adding(sight.rules)
     merger.format = key.map(DocumentFormat.init(of:)) ?? .text
     merger.earlierWrite = sight.earlierWrite
     merger.countsRepeats = sight.isFromCopy

@@ -20,20 +20,22 @@ extension DocumentVersions {
   func place(_ sight: DocumentSight, from base: Revision?) async throws(SwarmError) -> Result<
     DocumentPatch, UnplacedRun
   > {
-    guard let run = sight.run, !sight.followsRejected, run.splice.old != run.splice.new, snapshot.rules.hasTypedTexts
+    let rules = snapshot.rules.adding(sight.rules)
+    guard let run = sight.run, !sight.followsRejected, run.splice.old != run.splice.new, rules.hasTypedTexts
     else { return .failure(.unknown) }
     var step = DocumentChange(run.splice, at: run.path, continuesRun: run.start == .continued)
     let stored = currentValue()
     if sight.value != stored {
       guard let base, let links = try await links(after: base) else { return .failure(.unknown) }
-      let move = await MergeLane.run(bytes: snapshot.size) { [step] in self.moving(step, past: links, from: sight.value)
+      let move = await MergeLane.run(bytes: snapshot.size) { [step] in
+        self.moving(step, past: links, from: sight.value, rules: rules)
       }
       switch move {
       case .success(let moved): step = moved
       case .failure(let reason): return .failure(reason)
       }
     }
-    guard snapshot.rules.isTyped(step.path), let splice = step.splice,
+    guard rules.isTyped(step.path), let splice = step.splice,
       let patch = DocumentPatch(splice, at: step.path.segments[...], in: stored)
     else { return .failure(.unknown) }
     return .success(patch)
@@ -53,13 +55,13 @@ extension DocumentVersions {
     return links.reversed()
   }
 
-  private func moving(_ step: DocumentChange, past links: [DocumentLink], from base: StateValue?) -> Result<
-    DocumentChange, UnplacedRun
-  > {
+  private func moving(_ step: DocumentChange, past links: [DocumentLink], from base: StateValue?, rules: MergeRules)
+    -> Result<DocumentChange, UnplacedRun>
+  {
     var own = [step]
     var value = base
     for link in links {
-      guard let patch = link.write?.patch, let steps = patch.textSteps(on: value, isTyped: snapshot.rules.isTyped),
+      guard let patch = link.write?.patch, let steps = patch.textSteps(on: value, isTyped: rules.isTyped),
         let next = try? patch.applied(to: value)
       else { return .failure(.unknown) }
       for var foreign in steps {

@@ -71,9 +71,11 @@ package struct CopyState: Sendable {
   /// Records an edit of a document.
   ///
   /// - Parameter exact: the edit's only step, if an editor knows it.
-  package mutating func edit(to new: StateValue, exact: DocumentChange? = nil) throws(SwarmError) {
+  package mutating func edit(to new: StateValue, exact: DocumentChange? = nil, rules: EditRules = EditRules())
+    throws(SwarmError)
+  {
     try checkRoom()
-    try value.addPatch(to: new, exact: exact)
+    try value.addPatch(to: new, exact: exact, rules: rules)
   }
 
   private func checkRoom() throws(SwarmError) {
@@ -104,7 +106,10 @@ package struct CopyState: Sendable {
     if let type = update.type, !value.fits(type) {
       throw .permanent(.refused(.state(.typeMismatch(key, holds: type, asked: value.type ?? .map))))
     }
-    if let policy = update.policy { value.policy = policy }
+    if let policy = update.policy {
+      value.policy = policy
+      for edit in value.pending { value.policy.addTexts(of: edit.rules) }
+    }
     let rejected: [CopyValue.Edit]
     do {
       rejected = try value.confirm(

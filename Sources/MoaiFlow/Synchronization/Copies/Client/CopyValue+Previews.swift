@@ -29,6 +29,7 @@ extension CopyValue {
     for index in pending.indices where !pending[index].followsRejected {
       if keptPaths.overlaps(pending[index].paths) { pending[index].preview = nil }
       for position in foreign.indices {
+        if pending[index].rules.isIndivisible(foreign[position].path) { pending[index].preview = nil }
         guard let collision = pending[index].preview?.move(past: &foreign[position]) else { continue }
         pending[index].isContested = collision.isWithRemoval && policy.isTyped(collision.path)
         pending[index].preview = nil

@@ -19,6 +19,7 @@ package struct CopyValue: Sendable {
     var isContested = false
     /// Whether it starts or ends where the previous edit left off.
     var continuesRun = false
+    var rules = EditRules()
 
     var operations: [StateOperation] { if case .operations(let operations, _, _) = content { operations } else { [] } }
     var steps: [DocumentChange] { if case .patch(let steps, _) = content { steps } else { [] } }
@@ -36,6 +37,8 @@ package struct CopyValue: Sendable {
   /// Where the copy's last edit has left off in a text, as an empty text step.
   var runEnd: DocumentChange?
   private(set) var lastNumber: UInt64 = 0
+  /// Increases whenever the shown document may have changed in another way than by text steps.
+  private(set) var layout = 0
   private var shownValue: StateValue?
   private var isShownCurrent = true
   /// False if the shown value has changed by other steps than those that ``runEnd`` has followed.
@@ -85,9 +88,10 @@ package struct CopyValue: Sendable {
   }
 
   /// - Parameter exact: the edit's only step, if an editor knows it.
-  mutating func addPatch(to new: StateValue, exact: DocumentChange? = nil) throws(SwarmError) {
+  mutating func addPatch(to new: StateValue, exact: DocumentChange?, rules: EditRules) throws(SwarmError) {
     let old = shown()
     guard new != old ?? [:] else { return }
+    if policy.acceptsEditRules { policy.addTexts(of: rules) }
     var steps = exact.map { [$0] } ?? DocumentPatch.textSteps(from: old, to: new, isTyped: policy.isTyped)
     for step in steps {
       try step.new?.checkAsDocument(field: "/value", below: min(step.path.segments.count, ValueLimits.default.depth))
@@ -97,12 +101,13 @@ package struct CopyValue: Sendable {
     if continuesRun, policy.isTyped(steps[0].path) { steps[0].continuesRun = true }
     runEnd = steps.count == 1 ? steps[0].end : nil
     lastNumber += 1
-    let paths = Array(Set(steps.map { $0.path.beforeFirstList(in: old) }))
+    if steps.contains(where: { $0.offset == nil }) { layout += 1 }
+    let paths = Array(Set(steps.map { rules.enclosingPart(of: $0.path.beforeFirstList(in: old)) }))
     let start: Boxed<StateValue?>? = !pending.isEmpty && old == lastResult ? nil : .value(old)
     pending.append(
       Edit(
         number: lastNumber, content: .patch(steps, holding: paths), start: start,
-        preview: keptPaths.overlaps(paths) ? nil : steps, continuesRun: continuesRun))
+        preview: keptPaths.overlaps(paths) ? nil : steps, continuesRun: continuesRun, rules: rules))
     if keptPaths.overlaps(paths) { keptPaths.insert(paths) }
     shownValue = new
     lastResult = new
@@ -128,17 +133,18 @@ package struct CopyValue: Sendable {
     var value = fromAbsent ? .none : confirmed
     let sendsPreviews = !fromAbsent && pending.first.flatMap(typedPreview) != nil
     for edit in pending.prefix(count) {
+      let rules = policy.acceptsEditRules ? edit.rules : EditRules()
       let content: CopyEdit.Content
       switch edit.content {
       case _ where sendsPreviews:
         guard let steps = typedPreview(of: edit) else { return edits }
-        content = .patch(.init(steps: steps))
+        content = .patch(.init(steps: steps, rules: rules))
       case .operations(let operations, let base, let made):
         content = .operations(operations, base: base, ageMilliseconds: max(0, time - made))
       case .patch(let steps, _):
         let start = edit.start.map(\.value) ?? value
         let from = edit.start == nil ? [] : DocumentPatch.textSteps(from: value, to: start) { _ in false }
-        content = .patch(.init(from: from, steps: steps, followsRejected: edit.followsRejected))
+        content = .patch(.init(from: from, steps: steps, followsRejected: edit.followsRejected, rules: rules))
         value = try? steps.applied(to: start)
       }
       let next = CopyEdit(number: edit.number, content: content)
@@ -189,6 +195,8 @@ package struct CopyValue: Sendable {
       isRunEndCurrent = false
       sizeBound = .max / 4
     }
+    let onlyTextsChanged = (patch + decided.flatMap(\.steps)).allSatisfy { $0.offset != nil }
+    if isReset || !isRunEndCurrent || !onlyTextsChanged { layout += 1 }
     if isRunEndCurrent { runEnd = runEnd?.following(moved) }
     // Usually the moved steps lead to the new shown value, so a backlog of edits is not applied again.
     if isRunEndCurrent, !pending.isEmpty, let value = try? moved.applied(to: shownValue) {

@@ -11,6 +11,15 @@ package struct CopyPolicy: Sendable, Hashable {
   var valueBytes = SwarmLimits.releasedValueBytes
   /// The first item that matches a path decides.
   var texts: [Text] = []
+  /// Whether an edit may carry ``EditRules``. A hub of 0.6.0 refuses them.
+  var acceptsEditRules = false
+
+  /// Adds the texts that an edit's rules name, after those of the key's policy.
+  mutating func addTexts(of rules: EditRules) {
+    for entry in rules.entries where entry.rule == .standard(.text) && texts.count < 2 * MergeRules.limit {
+      if !texts.contains(where: { $0.path == entry.path }) { texts.append(Text(path: entry.path, isTyped: true)) }
+    }
+  }
 
   func isTyped(_ path: DocumentPath) -> Bool {
     texts.first {
@@ -22,6 +31,7 @@ package struct CopyPolicy: Sendable, Hashable {
 
 extension CopyPolicy {
   init(of key: StateKey, in settings: SwarmSettings) {
+    acceptsEditRules = true
     valueBytes = settings.limits.valueBytes
     texts = settings.policy(for: key)?.merge.typedPaths.map(Text.init) ?? []
   }
@@ -33,4 +43,5 @@ extension CopyPolicy {
   static let form = JSONRecord<CopyPolicy>(
     .field("value_bytes", \.valueBytes, .count), .field("texts", \.texts, .list(textForm.form))
   ) { CopyPolicy(valueBytes: $0, texts: $1) }
+  .adding(\.acceptsEditRules) { .mark("edit_rules", $0) }
 }

@@ -40,6 +40,7 @@ package struct CopyEdit: Sendable, Hashable {
     var overwrites = false
     /// Whether numeric strings count as numbers. See ``DocumentMerge/SameChange/numericStrings``.
     var hasNumericStrings = false
+    var rules = EditRules()
   }
 
   package let number: UInt64
@@ -73,7 +74,7 @@ extension CopyEdit {
   private static let steps = JSONForm.list(DocumentChange.stepForm.form)
 
   private static let names: Set<UTF8String> = [
-    "n", "ops", "base", "age_ms", "patch", "from", "follows_rejected", "overwrites", "same_change",
+    "n", "ops", "base", "age_ms", "patch", "from", "follows_rejected", "overwrites", "same_change", "rules",
   ]
 
   var json: StateValue {
@@ -88,6 +89,7 @@ extension CopyEdit {
       fields.add("patch", CopyEdit.steps.write(patch.steps))
       if !patch.from.isEmpty { fields.add("from", CopyEdit.steps.write(patch.from)) }
       if patch.followsRejected { fields.add("follows_rejected", true) }
+      if !patch.rules.isEmpty { fields.add("rules", patch.rules.json) }
       if patch.overwrites { fields.add("overwrites", true) }
       if patch.hasNumericStrings { fields.add("same_change", text: DocumentMerge.SameChange.numericStrings.rawValue) }
     }
@@ -108,6 +110,7 @@ extension CopyEdit {
       if let from = fields.optional("from") { patch.from = try CopyEdit.steps.read(from, place.appending("from")) }
       patch.followsRejected = try fields.flag("follows_rejected")
       patch.overwrites = try fields.flag("overwrites")
+      if let rules = fields.optional("rules") { patch.rules = try EditRules(json: rules, at: place.appending("rules")) }
       switch try fields.choice("same_change", of: DocumentMerge.SameChange.self) {
       case nil, .standard?: break
       case .numericStrings?: patch.hasNumericStrings = true

@@ -19,7 +19,7 @@ private struct EditRun {
     for edit in edits.dropFirst() {
       guard case .patch(let next) = edit.content, next.from.isEmpty, next.steps.count == 1, !next.overwrites,
         next.followsRejected == patch.followsRejected, next.hasNumericStrings == patch.hasNumericStrings,
-        steps[0].new?.text?.count ?? 0 < EditRun.sizeLimit,
+        next.rules == patch.rules, steps[0].new?.text?.count ?? 0 < EditRun.sizeLimit,
         let combined = steps[0].followed(by: next.steps[0])
       else { break }
       steps = [combined]
@@ -105,7 +105,8 @@ extension CopyRequestHandler {
       var job = DocumentJob(
         writes: [WriteRequest(record.key, document: DocumentWrite(.value(written), merge: merge))], command: nil)
       var sight = DocumentSight(
-        value: seen, isFromCopy: true, followsRejected: run.firstEdit.followsRejected, run: run.typing)
+        value: seen, isFromCopy: true, followsRejected: run.firstEdit.followsRejected, run: run.typing,
+        rules: run.firstEdit.rules)
       job.supersedes = try await takeOverKeptRun(before: run, &sight)
       job.sights[record.key] = sight
       job.copyEdit = stamp
