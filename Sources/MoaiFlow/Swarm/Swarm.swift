@@ -150,7 +150,13 @@ public actor Swarm {
   /// - Throws: `.engine` if the checkpoint could not be saved. No data is lost, but the next open replays more entries.
   public func close() async throws(SwarmError) {
     openCount -= 1
-    if openCount <= 0 { try await shutDown() }
+    guard openCount <= 0 else { return }
+    let unsent = await finishCopies()
+    // Another caller may have opened the swarm meanwhile.
+    do throws(SwarmError) { if openCount <= 0 { try await shutDown() } } catch {
+      if unsent.isEmpty { throw error }
+    }
+    guard unsent.isEmpty else { throw .unsentEdits(unsent) }
   }
 
   /// Closes the swarm for every caller that has opened it.

@@ -33,6 +33,8 @@ public enum SwarmError: Error, Sendable, Hashable {
   case quorumNotReached(SyncReport)
   /// This process shares its journal, and cannot confirm that its state is current. Nothing was done. Try another hub.
   case notCurrent
+  /// Copies were closed before the swarm had confirmed all their edits.
+  case unsentEdits([UnsentEdits])
 }
 
 extension SwarmError: CustomStringConvertible {
@@ -51,6 +53,9 @@ extension SwarmError: CustomStringConvertible {
     case .cancelled: "the call was cancelled while it was waiting for a response"
     case .corrupt(let revision, let how): "the swarm stopped at revision \(revision): \(how)"
     case .engine(let error): error.description
+    case .unsentEdits(let copies):
+      copies.prefix(5).map(\.description).joined(separator: "; ")
+        + (copies.count > 5 ? "; and edits of \(copies.count - 5) more copies" : "")
     case .closed: "the swarm is closed"
     case .notCurrent:
       "the hub cannot confirm that it is current; a majority of the NATS servers must be running; see the hub's log"

@@ -105,7 +105,7 @@ extension Problem {
     // It will not take the command later, either.
     case .engine(.invalid(let what)): self.init(.contentTooLarge, "too_large", what)
     case .engine(let error): self.init(error)
-    case .closed, .cancelled:
+    case .closed, .cancelled, .unsentEdits:
       self.init(.serviceUnavailable, "shutting_down", error.description)
       retryAfter = 1
     case .denied: self.init(.forbidden, "forbidden", error.description)

@@ -438,6 +438,9 @@ actor HubSwarms {
       try? await store.close()
     }
     for swarm in running {
+      for edits in await swarm.finishCopies() {
+        logger.warning("a copy's edits were not sent", metadata: ["swarm": "\(swarm.name)", "error": "\(edits)"])
+      }
       do {
         try await swarm.shutDown()
       } catch {

@@ -43,8 +43,8 @@ extension CopyLink {
   /// Reports what a copy has finished, and gives it a turn.
   func schedule(_ id: ReplicaID) {
     guard let member = members[id], active.contains(id) else { return }
-    for flush in member.state.takeFinishedFlushes() { member.waiters[flush]?.end(.woken) }
-    for request in member.state.takeConfirmations() {
+    for flush in member.cell.withState({ $0.takeFinishedFlushes() }) { member.waiters[flush]?.end(.woken) }
+    for request in member.cell.withState({ $0.takeConfirmations() }) {
       if let index = connection.confirmations.firstIndex(where: { $0.request == request }) {
         connection.confirmations[index].copies.append(id)
       } else {
@@ -98,7 +98,7 @@ extension CopyLink {
     connection.openingTimeout?.end()
     connection.stream = nil
     connection.confirmations = []
-    for id in active { members[id]?.state.disconnect() }
+    for id in active { members[id]?.cell.withState { $0.disconnect() } }
   }
 
   private func take(_ event: CopyEvent, on stream: CopyStreamID) {
@@ -112,7 +112,7 @@ extension CopyLink {
       for id in update.copies where connection.stream == stream { take(update, for: id) }
     case .sync(let request, let copies):
       for id in copies where connection.stream == stream {
-        members[id]?.state.takeSync(request)
+        members[id]?.cell.withState { $0.takeSync(request) }
         schedule(id)
       }
     }
@@ -120,10 +120,10 @@ extension CopyLink {
 
   private func take(_ update: CopyUpdate, for id: ReplicaID) {
     guard let member = members[id], active.contains(id) else { return }
-    let pending = member.state.value.pending.count
+    let oldest = member.state.value.pending.first?.number
     let before = member.reports.hasReaders ? member.state.value.confirmed : .none
     let rejected: [CopyValue.Edit]
-    do { rejected = try member.state.take(update) } catch {
+    do { rejected = try member.cell.change { (state) throws(CopyState.Failure) in try state.take(update) } } catch {
       if case .permanent(let reason) = error { stop(id, .failed(reason)) } else { reconnect() }
       return
     }
@@ -136,7 +136,7 @@ extension CopyLink {
       patch: member.reports.hasReaders ? update.patch.inWholeLines(on: update.isReset ? .none : before) : [],
       cursor: update.cursor)
     change.agent = update.agent
-    change.isOwn = member.state.value.pending.count < pending
+    change.isOwn = oldest.map(member.state.value.hasDecided) ?? false
     change.lost = update.lost
     change.combined = update.combined
     change.rejection = rejected.isEmpty ? nil : update.rejection?.refusal
@@ -171,7 +171,7 @@ extension CopyLink {
     while let id = connection.due.popFirst() {
       connection.isDue.remove(id)
       guard active.contains(id), let member = members[id], !pauses(member),
-        let edits = member.state.nextRequest(at: settings.monotonic())
+        let edits = member.cell.withState({ $0.nextRequest(at: settings.monotonic()) })
       else { continue }
       return await send(edits, of: member)
     }
@@ -235,9 +235,10 @@ extension CopyLink {
     let id = member.state.id
     defer { schedule(id) }
     do throws(SwarmError) {
-      member.state.take(try await host.run(.edit(id, edits, by: member.agent, via: member.via)))
+      let receipt = try await host.run(.edit(id, edits, by: member.agent, via: member.via))
+      member.cell.withState { $0.take(receipt) }
     } catch {
-      switch member.state.fail(with: error) {
+      switch member.cell.change({ $0.fail(with: error) }) {
       case .resend: break
       case .reconnect: reconnect()
       case .stop: stop(id, .failed(error))

@@ -4,16 +4,15 @@ package import MoaiCRDT
 package actor CopyLink {
   /// The link's end of one copy.
   final class Member {
-    enum Phase {
-      case opening, open, closing, closed
-      case failed(SwarmError)
-    }
-
     let agent: AgentID
     let via: AgentID?
     let isReadOnly: Bool
-    var state: CopyState
-    var phase = Phase.opening
+    let cell: CopyCell
+    var state: CopyState { cell.withState { $0 } }
+    var phase: CopyPhase {
+      get { cell.view.phase }
+      set { cell.enter(newValue) }
+    }
     /// The callers that wait for the opening (under 0), a flush (above 0) or an edit's outcome (below 0).
     var waiters: [Int: Waiter] = [:]
     /// The pending edits that have a handle, oldest first.
@@ -25,7 +24,7 @@ package actor CopyLink {
 
     init(_ state: CopyState, agent: AgentID, via: AgentID?, isReadOnly: Bool) {
       self.isReadOnly = isReadOnly
-      self.state = state
+      cell = CopyCell(state)
       self.agent = agent
       self.via = via
     }
@@ -64,46 +63,37 @@ package actor CopyLink {
     return id
   }
 
-  func value(of id: ReplicaID) throws(SwarmError) -> StateValue? { try member(id).state.shown() }
+  func value(of id: ReplicaID) throws(SwarmError) -> StateValue? { try member(id).cell.withState { $0.shown() } }
+
+  func cell(of id: ReplicaID) throws(SwarmError) -> CopyCell { try member(id).cell }
 
   /// For simulations, which compare it with the journal.
   package func state(of id: ReplicaID) -> CopyState? { members[id]?.state }
 
   func lostEdits(of id: ReplicaID) -> [LostEdit] { members[id]?.reports.lost ?? [] }
 
+  /// Makes an edit, and returns its number. Returns nil if it changed nothing.
+  @discardableResult
   func edit(_ id: ReplicaID, _ change: @Sendable (inout CopyState, Int64) throws(SwarmError) -> Void) throws(SwarmError)
+    -> UInt64?
   {
     let member = try member(id)
-    guard case .open = member.phase else { throw .closed }
-    guard !member.isReadOnly else {
-      throw .invalid(field: "", "this copy of \(member.state.key) is read-only; open it with copy(of:) to edit it")
+    let number = try member.cell.edit { (state) throws(SwarmError) -> UInt64? in
+      guard !member.isReadOnly else {
+        throw .invalid(field: "", "this copy of \(state.key) is read-only; open it with copy(of:) to edit it")
+      }
+      let last = state.value.lastNumber
+      try change(&state, settings.monotonic())
+      return state.value.lastNumber == last ? nil : state.value.lastNumber
     }
-    try change(&member.state, settings.monotonic())
     schedule(id)
+    return number
   }
 
   func flush(_ id: ReplicaID) async throws {
     let member = try member(id)
     try await synchronize(member)
     try member.reports.throwRejection()
-  }
-
-  func close(_ id: ReplicaID) async throws {
-    guard let member = members[id] else { return }
-    if case .closed = member.phase { return }
-    if case .open = member.phase { member.phase = .closing }
-    do throws(SwarmError) { try await synchronize(member) } catch {
-      stop(id, .closed)
-      throw error
-    }
-    await stop(id, .closed)?.value
-    try member.reports.throwRejection()
-  }
-
-  /// Closes a copy that the program has dropped.
-  func release(_ id: ReplicaID) async {
-    try? await close(id)
-    members[id] = nil
   }
 
   /// Subscribes to a copy's changes.
@@ -127,12 +117,12 @@ package actor CopyLink {
     return member
   }
 
-  private func synchronize(_ member: Member) async throws(SwarmError) {
+  func synchronize(_ member: Member) async throws(SwarmError) {
     if case .failed(let error) = member.phase { throw error }
     if case .closed = member.phase { throw .closed }
     guard !member.isReadOnly else { return }
-    let flush = member.state.beginFlush()
-    defer { member.state.cancelFlush(flush) }
+    let flush = member.cell.withState { $0.beginFlush() }
+    defer { member.cell.withState { $0.cancelFlush(flush) } }
     schedule(member.state.id)
     try await wait(for: flush, of: member)
   }
@@ -150,7 +140,7 @@ package actor CopyLink {
 
   /// Ends a copy, and returns the task that tells the swarm. If that fails, the copy expires.
   @discardableResult
-  func stop(_ id: ReplicaID, _ end: Member.Phase) -> Task<Void, Never>? {
+  func stop(_ id: ReplicaID, _ end: CopyPhase) -> Task<Void, Never>? {
     guard active.remove(id) != nil, let member = members[id] else { return nil }
     member.phase = end
     let failure: SwarmError? = if case .failed(let error) = end { error } else { nil }

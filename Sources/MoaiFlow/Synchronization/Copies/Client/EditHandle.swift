@@ -26,11 +26,9 @@ extension CopyLink {
   func submit(_ id: ReplicaID, _ change: @Sendable (inout CopyState, Int64) throws(SwarmError) -> Void)
     throws(SwarmError) -> EditTicket
   {
-    let last = members[id]?.state.value.lastNumber
-    try edit(id, change)
     let ticket = EditTicket()
-    if let member = members[id], member.state.value.lastNumber != last {
-      member.tickets.append((member.state.value.lastNumber, ticket))
+    if let number = try edit(id, change) {
+      members[id]?.tickets.append((number, ticket))
     } else {
       ticket.outcome.withLock { $0 = .success(()) }
     }
@@ -51,7 +49,7 @@ extension CopyLink {
 extension CopyLink.Member {
   /// Gives the decided edits' tickets their outcomes.
   func settleTickets(rejected: [CopyValue.Edit], for refusal: Refusal?) {
-    let decided = tickets.prefix { state.value.hasDecided($0.number) }
+    let decided = tickets.prefix { [state] in state.value.hasDecided($0.number) }
     guard !decided.isEmpty else { return }
     let numbers = Set(rejected.map(\.number))
     for (number, ticket) in decided {

@@ -60,8 +60,14 @@ public final class SynchronizedCopy<Value: SynchronizedValue>: Sendable {
   ///   the copy keeps its edits and tries again.
   public func flush() async throws { try await link.flush(id) }
 
-  /// Flushes the copy and stops it. It stops even if the flush throws, and unsent edits are then lost.
+  /// Flushes the copy and stops it. It sends the waiting edits even if the calling task is cancelled.
+  ///
+  /// - Throws: as ``flush()`` does, or ``SwarmError/unsentEdits(_:)`` if the swarm decides no edit for a minute. The
+  ///   copy stops in any case, and ``unsentEdits`` then has what it could not send.
   public func close() async throws { try await link.close(id) }
+
+  /// The edits that the swarm has not confirmed, or nil if there are none.
+  public var unsentEdits: UnsentEdits? { get async { await link.unsentEdits(of: id) } }
 
   /// The newest 100 edits of this copy that a concurrent write has hidden or ignored. A document has none.
   public var lostEdits: [LostEdit] { get async { await link.lostEdits(of: id) } }
