@@ -1,0 +1,126 @@
+import MoaiCRDT
+
+/// Reads a document as a `Codable` type, and turns changes of that value into edits of the document.
+struct DocumentCoder<Value: Codable & Sendable>: Sendable {
+  /// A document with its typed value.
+  struct Reading: Sendable {
+    var stored: StateValue
+    var value: Value
+    /// The form of the parts that an edit adds.
+    let form: StoredForm
+    /// The encoded value, if it is known.
+    var encoded: EncodedPart?
+  }
+
+  let initial: Value
+  /// Whether it creates portable forms, and refuses a value that would not read back.
+  private let isStrict: Bool
+  private let defaults: StateValue?
+
+  init(initial: Value, isStrict: Bool) {
+    self.initial = initial
+    self.isStrict = isStrict
+    defaults = try? StateValue(encoding: initial)
+  }
+
+  private var ownForm: StoredForm { isStrict ? .portable : .foundation }
+
+  func read(_ stored: StateValue) throws(SwarmError) -> Reading {
+    do {
+      let (value, forms) = try stored.decoded(
+        as: Value.self, defaults: stored == [:] ? nil : defaults, named: "the document")
+      // A document that programs of 0.6.0 have written must stay readable for them.
+      return Reading(stored: stored, value: value, form: forms == [.foundation] ? .foundation : ownForm)
+    } catch {
+      // A copy shows an absent key as an empty object.
+      guard stored == [:] else { throw error }
+      return Reading(stored: stored, value: initial, form: ownForm)
+    }
+  }
+
+  /// The edit that writes a value from scratch.
+  func creating(_ value: Value) throws(SwarmError) -> (edit: TypedEdit, result: Reading?) {
+    let new = try EncodedPart(encoding: value, isStrict: isStrict)
+    var edit = TypedEdit(from: nil, to: new, in: nil, form: ownForm, isStrict: isStrict)
+    edit.rules = [.root: .whole]
+    return (edit, try readBack(edit.value, expecting: value, encodedAs: new))
+  }
+
+  /// The edit that a closure makes. A strict coder also returns the edited document's reading.
+  func editing(_ reading: Reading, _ body: (inout Value) -> Void) throws(SwarmError) -> (
+    edit: TypedEdit, result: Reading?
+  ) {
+    let old =
+      if let encoded = reading.encoded { encoded } else { try EncodedPart(encoding: reading.value, isStrict: false) }
+    var value = reading.value
+    body(&value)
+    let new = try EncodedPart(encoding: value, isStrict: isStrict)
+    let edit = TypedEdit(
+      from: old, to: new, in: reading.stored == [:] ? nil : reading.stored, form: reading.form, isStrict: isStrict)
+    return (edit, try readBack(edit.value, expecting: value, encodedAs: new))
+  }
+
+  /// The edit that a closure makes to a document that does not fit. See ``DocumentRepair``.
+  ///
+  /// - Throws: the misfit, unless the closure assigns every damaged part.
+  func repairing(_ stored: StateValue, misfit: SwarmError, _ body: (inout Value) -> Void) throws(SwarmError)
+    -> TypedEdit
+  {
+    var refusal = misfit
+    if case .invalid(let field, let problem) = misfit {
+      refusal = .invalid(field: field, problem + " To repair the document, call replace(with:).")
+    }
+    guard let versions = DocumentRepair.versions(of: stored, as: Value.self, defaults: defaults) else { throw refusal }
+    func result(for version: StateValue) throws(SwarmError) -> (edit: TypedEdit, json: StateValue) {
+      let edit = try editing(read(version), body).edit
+      return (edit, try StateValue(encoding: read(edit.value).value))
+    }
+    var first = try result(for: versions.first)
+    let second = try result(for: versions.second).json
+    if first.json != second {
+      let repeated = try result(for: versions.first).json
+      guard !DocumentRepair.resultsDiffer(first.json, second, repeated: repeated) else { throw refusal }
+    }
+    first.edit.rules = [.root: .whole]
+    return first.edit
+  }
+
+  /// The edit that assigns a whole value. It keeps unknown fields if the rest of the document can be read.
+  func replacing(_ stored: StateValue, with value: Value) throws(SwarmError) -> TypedEdit {
+    do { return try editing(read(stored)) { $0 = value }.edit } catch {
+      if let edit = try? repairing(stored, misfit: error, { $0 = value }) { return edit }
+      return try creating(value).edit
+    }
+  }
+
+  private func readBack(_ stored: StateValue, expecting value: Value, encodedAs expected: EncodedPart)
+    throws(SwarmError) -> Reading?
+  {
+    guard isStrict else { return nil }
+    var reading = try read(stored)
+    let found = try EncodedPart(encoding: reading.value, isStrict: false)
+    reading.encoded = found
+    if found.json == expected.json || (value as? any Equatable)?.equals(reading.value) == true { return reading }
+    throw .invalid(
+      field: DocumentPath(segments: expected.json.firstDifference(from: found.json)).description,
+      "this part of \(Value.self) would not read back as it was written. If it is a `let` with a default, make it a `var`."
+    )
+  }
+}
+
+extension Equatable {
+  fileprivate func equals(_ other: Any) -> Bool { self == other as? Self }
+}
+
+extension StateValue {
+  /// The path of the first part that differs.
+  fileprivate func firstDifference(from other: StateValue?) -> [UTF8String] {
+    if let field = objectValue?.fields.first(where: { $0.value != other?.objectValue?[$0.name] }), other != nil {
+      return [field.name] + field.value.firstDifference(from: other?.objectValue?[field.name])
+    }
+    guard let items = arrayValue, let others = other?.arrayValue, items.count == others.count,
+      let index = items.indices.first(where: { items[$0] != others[$0] })
+    else { return [] }
+    return [UTF8String("\(index)")] + items[index].firstDifference(from: others[index])
+  }
+}

@@ -1,0 +1,105 @@
+import Foundation
+import MoaiCRDT
+import MoaiFlowTesting
+import Synchronization
+import Testing
+
+@testable import MoaiFlow
+
+/// A client of an embedded swarm whose copies a test can cut off, so that their edits are concurrent for certain.
+final class PausableClient: CopyHost, ForwardingConnection {
+  let copySettings: CopySettings
+  private let swarm: Swarm
+  private let agent: AgentID
+  private let isOldHub: Bool
+  private let link = Mutex(WeakReference<CopyLink>())
+  /// Nil unless the client is paused.
+  private let waiters = Mutex<[Waiter]?>(nil)
+
+  /// - Parameter isOldHub: whether the swarm seems to be a hub of 0.6.0.
+  init(_ name: String, in swarm: Swarm, clock: any Clock<Duration> = .continuous, isOldHub: Bool = false) throws {
+    self.swarm = swarm
+    self.isOldHub = isOldHub
+    agent = try AgentID(name)
+    copySettings = CopySettings(clock: clock, monotonic: { 0 }, makeID: swarm.copySettings.makeID)
+  }
+
+  var base: any SwarmConnection { swarm }
+  var sharedCopyLink: CopyLink { link.withLock { $0.link(for: self) } }
+  var state: StateSynchronizer { StateSynchronizer(connection: self, coordinator: swarm.coordinator, agent: agent) }
+
+  /// Holds back the client's requests. It still receives other agents' changes.
+  func pause() { waiters.withLock { $0 = $0 ?? [] } }
+  func resume() { for waiter in waiters.withLock({ $0.take() }) ?? [] { waiter.end(.woken) } }
+
+  func run<Value>(_ operation: SwarmOperation<Value>) async throws(SwarmError) -> Value {
+    let waiter = Waiter()
+    if waiters.withLock({ $0?.append(waiter) }) != nil { _ = await waiter.ending() }
+    return try await swarm.run(operation)
+  }
+
+  func streamCopies(on stream: CopyStreamID, _ receive: @escaping @Sendable (CopyEvent) async -> Void)
+    async throws(SwarmError)
+  {
+    try await swarm.streamCopies(on: stream) { [isOldHub] event in
+      guard isOldHub, case .update(var update) = event else { return await receive(event) }
+      update.policy?.acceptsEditRules = false
+      await receive(.update(update))
+    }
+  }
+}
+
+/// The two calls that open a typed document.
+enum Opening: CaseIterable { case shared, copy }
+
+/// An agent with the document `doc`, opened by either call.
+struct TypedWriter<Value: Codable & Sendable> {
+  let client: PausableClient
+  let read: () async throws -> Value
+  let edit: (@Sendable (inout Value) -> Void) async throws -> Void
+  private let copy: SynchronizedCopy<StateValue>
+
+  init(_ name: String, _ opening: Opening, in swarm: Swarm, initial: Value) async throws {
+    client = try PausableClient(name, in: swarm)
+    switch opening {
+    case .shared:
+      let document = try await client.state.shared("doc", initial: initial)
+      read = { if let error = document.error { throw error } else { document.value } }
+      edit = { try document.edit($0) }
+      copy = document.untyped
+    case .copy:
+      let document = try await client.state.copy(of: "doc", initial: initial)
+      read = { try await document.value }
+      edit = { try await document.edit($0) }
+      copy = document.document
+    }
+  }
+
+  /// Sends the waiting edits, and returns the first conflict.
+  @discardableResult
+  func send() async throws -> RefusedMerge? {
+    client.resume()
+    do { try await copy.flush() } catch SwarmError.refused(.document(.conflict(let refused))) { return refused }
+    return nil
+  }
+}
+
+/// The result of two concurrent edits, or nil if the second one is refused.
+func race<Value: Codable & Sendable>(
+  _ initial: Value, _ opening: Opening = .shared, in given: Swarm? = nil,
+  _ first: @Sendable (inout Value) -> Void, _ second: @Sendable (inout Value) -> Void
+) async throws -> Value? {
+  let swarm = if let given { given } else { try await SwarmBench().open() }
+  let ann = try await TypedWriter("ann", opening, in: swarm, initial: initial)
+  let ben = try await TypedWriter("ben", opening, in: swarm, initial: initial)
+  ben.client.pause()
+  try await ben.edit(second)
+  try await ann.edit(first)
+  try await ann.send()
+  return try await ben.send() == nil ? try await ben.read() : nil
+}
+
+/// The path that an `.invalid` error names.
+func invalidField(_ work: () async throws -> Void) async -> String? {
+  if case .invalid(let field, _)? = await swarmError(work) { field } else { nil }
+}

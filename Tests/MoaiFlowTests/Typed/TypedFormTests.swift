@@ -1,0 +1,124 @@
+import Foundation
+import MoaiCRDT
+import MoaiFlowTesting
+import Synchronization
+import Testing
+
+@testable import MoaiFlow
+
+@Suite(.patience) struct TypedFormTests {
+  private struct Bill: Codable, Equatable {
+    var hours: [Varied.Role: Int] = [.api: 1]
+    var cost: Decimal = 0.5
+    var took = Duration.seconds(1)
+    var seen: Set<UUID> = [Varied.id(1)]
+    var parts: [Bill] = []
+  }
+
+  private func edited<Value: Codable & Sendable>(
+    _ stored: StateValue, _ initial: Value, _ opening: Opening, _ body: (inout Value) -> Void
+  ) throws -> StateValue {
+    let coder = DocumentCoder(initial: initial, isStrict: opening == .shared)
+    return try coder.editing(coder.read(stored), body).edit.value
+  }
+
+  @Test func eachCallCreatesItsForm() throws {
+    #expect(try edited([:], Bill(), .copy) { _ in } == JSONParser().parse(Array(JSONEncoder().encode(Bill()))))
+    let id = StateValue(Varied.id(1).uuidString.lowercased())
+    let portable: StateValue = ["hours": ["api": 1], "cost": "0.5", "took": "PT1S", "seen": [id], "parts": []]
+    #expect(try edited([:], Bill(), .shared) { _ in } == portable)
+  }
+
+  @Test(arguments: Opening.allCases) func aDocumentOfAnOlderProgramStaysReadableForIt(opening: Opening) throws {
+    let old = try JSONParser().parse(Array(JSONEncoder().encode(Bill())))
+    let wanted = Bill(hours: [.ops: 2], cost: 1.25, took: .seconds(2), seen: [Varied.id(2)], parts: [Bill()])
+    let new = try edited(old, Bill(), opening) { $0 = wanted }
+    #expect(try JSONDecoder().decode(Bill.self, from: Data(new.description.utf8)) == wanted)
+  }
+
+  @Test(arguments: Opening.allCases) func anotherLanguagesSpellingsSurvive(opening: Opening) throws {
+    let ids = (1...9).reversed().map { StateValue(Varied.id($0).uuidString.lowercased()) }
+    let twice = StateValue(Varied.id(9).uuidString)
+    let stored: StateValue = ["hours": ["api": 1], "cost": "0.50", "took": "P1DT2.5S", "seen": .array(ids + [twice])]
+    let new = try edited(stored, Bill(), opening) { bill in
+      #expect(bill.cost == 0.5 && bill.took == .seconds(86_402.5))
+      bill.seen.remove(Varied.id(9))
+      bill.hours[.ops] = 2
+    }
+    #expect(
+      new == ["hours": ["api": 1, "ops": 2], "cost": "0.50", "took": "P1DT2.5S", "seen": .array(Array(ids[1...]))])
+  }
+
+  @Test(arguments: Opening.allCases) func aMovedItemKeepsItsUnknownFields(opening: Opening) throws {
+    struct Item: Codable { var id: Int, done: Bool }
+    let stored: StateValue = ["a": [], "b": [["id": 1, "done": false, "owner": "ben"]]]
+    let new = try edited(stored, [String: [Item]](), opening) { $0 = ["a": [Item(id: 1, done: true)], "b": []] }
+    #expect(new == ["a": [["id": 1, "done": true, "owner": "ben"]], "b": []])
+  }
+
+  @Test(arguments: Opening.allCases) func aMissingFieldTakesItsDefault(opening: Opening) throws {
+    struct Item: DefaultValueProviding, Equatable {
+      static let defaultValue = Item(id: 0)
+      var id: Int
+      var size = 3
+    }
+    struct Newer: Codable, Equatable {
+      var cell = Varied.Cell(x: 1, y: 2)
+      var owner: String? = "me"
+      @Latest var mood: String? = "good"
+      var items: [Item] = []
+      var count = 7
+    }
+    let new = try edited(["cell": ["x": 5], "items": [["id": 1]]], Newer(), opening) { value in
+      #expect(value == Newer(cell: .init(x: 5, y: 2), owner: nil, mood: nil, items: [Item(id: 1)]))
+      value.count += 1
+    }
+    #expect(new == ["cell": ["x": 5], "items": [["id": 1]], "count": 8])
+  }
+
+  @Test func openingNamesAFieldThatCannotHold() async throws {
+    struct Box<Value: Codable & Sendable>: Codable { var part: Value }
+    struct Twice: Codable { var maybe: Int?? }
+    struct Anonymous: Codable { @Summed var count = 0 }
+    struct Hidden: Codable { @Latest var inner = Anonymous() }
+    struct Forgetful: Codable {
+      var id = UUID()
+      init() {}
+      init(from decoder: any Decoder) {}
+    }
+    let state = try await DocumentBench([:]).ann
+    func field(_ value: some Codable & Sendable) async -> String? {
+      await invalidField { _ = try await state.shared("new", initial: Box(part: value)) }
+    }
+    #expect(await field(Twice()) == "/part/maybe")
+    #expect(await field([1, Double.nan]) == "/part/1")
+    #expect(await field([Anonymous()]) == "/part")
+    #expect(await field(Hidden()) == "/part/inner")
+    #expect(await field([Forgetful()]) == "/part/0/id")
+    #expect(try await state.read("new") == nil)
+  }
+
+  @Test func stateValueIsCodable() throws {
+    let value: StateValue = ["a": [1, 1.5, true, .null, "x", [:], .int(.max)]]
+    #expect(try JSONDecoder().decode(StateValue.self, from: JSONEncoder().encode(value)) == value)
+  }
+
+  @Test(
+    arguments: [
+      ["status": ["done": [:], "open": [:]]], ["hours": ["api", "ops", 5, 0]], ["hours": [5]], ["range": [8, 1]],
+      ["history": [["done": [:], "open": [:]]]], ["price": "many"],
+    ] as [StateValue])
+  func assigningAWholeValueRepairsADocument(damage: StateValue) async throws {
+    var stored = damage
+    stored["unknown"] = 1
+    let doc = try await DocumentBench(stored)
+    #expect(await invalidField { _ = try await doc.ann.shared("doc", initial: Varied()) } != nil)
+    let copy = try await doc.ann.copy(of: "doc", initial: Varied())
+    #expect(await invalidField { try await copy.edit { $0.seen.insert(UUID()) } } != nil)
+    try await copy.edit { $0 = Varied(seen: [UUID()]) }
+    try await copy.close()
+    let repaired = try await doc.ben.shared("doc", initial: Varied()).value
+    #expect(repaired == Varied(seen: repaired.seen) && repaired.seen.count == 1)
+    #expect(try await doc.value?["unknown"] == 1)
+  }
+}
