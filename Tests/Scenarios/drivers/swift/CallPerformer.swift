@@ -57,6 +57,8 @@ actor CallPerformer {
       if operation == "edit_copies" { try await copies.edit(key, by: value.intValue ?? 0) }
       if operation == "edit_document" { try await copies.editDocument(value.arrayValue ?? []) }
       return try await copies.read()
+    case "edit_sheet":
+      return try await TypedSheet.edit(in: member.state)
     case "add_task":
       _ = try await member.tasks.add(TaskSpecification(payload: value))
     case "claim":
