@@ -8,7 +8,7 @@ struct Bench: AsyncParsableCommand {
     abstract: "Measure this machine on fixed work, and check that the work came out right.",
     discussion: """
       Suites: lattices (W1 to W7: resolve, merge, exchange), core (W8: apply, replay, open), changes (how costs grow with what \
-      exists), journal (durable writes), json, hub (a hub over loopback; needs 12,000 open files), work \
+      exists), journal (durable writes), json, typed (tokens in a typed document), hub (a hub over loopback; needs 12,000 open files), work \
       (tasks and heartbeats), votes (and topologies), cluster (durable writes on NATS; needs nats-server), all. Figures without a \
       hub are medians of three rounds; docs/Performance.md says what was measured elsewhere. Take durable figures on an idle machine.
 
@@ -24,6 +24,7 @@ struct Bench: AsyncParsableCommand {
     case changes
     case journal
     case json
+    case typed
     case hub
     case work
     case votes
@@ -72,6 +73,7 @@ extension Bench.Suite {
         + (try await FieldsBench().run())
     case .journal: try await JournalBench().run()
     case .json: try BenchRounds.medians(of: [JSONBench()])
+    case .typed: try await TypedTokenBench().run()
     case .hub: try await HubBench().run()
     case .work: try await WorkBench().run()
     case .votes:
