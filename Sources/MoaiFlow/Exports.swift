@@ -1,2 +1,3 @@
-// Programs that import only MoaiFlow use the values, patches and merge of MoaiMerge as if they were declared here.
+// MoaiFlow's API uses the types of these modules, so programs get them with one import.
+@_exported public import MoaiCRDT
 @_exported public import MoaiMerge

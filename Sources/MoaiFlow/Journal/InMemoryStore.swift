@@ -9,7 +9,12 @@ public final class InMemoryStore: JournalStore, SwarmSharingStore {
   private let door: InMemoryDoor
   private let source: InMemorySource
 
-  /// An empty store.
+  /// An empty store that uses the system's clock and random numbers.
+  public convenience init() {
+    self.init(now: { SystemTime.wallMilliseconds }, newEpoch: { Epoch(UInt64.random(in: .min ... .max)) })
+  }
+
+  /// An empty store with your own clock and epochs, for reproducible tests.
   ///
   /// - Parameters:
   ///   - largestBatch: entries that one append takes; a longer batch is cut to this prefix. A small number in a test

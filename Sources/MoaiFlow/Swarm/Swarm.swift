@@ -26,6 +26,8 @@ public actor Swarm {
 
   /// The calls of `open` that returned this instance, and that no call of `close` has matched yet.
   var openCount = 1
+  /// The store to close with the swarm, if the swarm opened it.
+  var ownedStore: (any JournalStore)?
   /// Taken while the writer loop runs.
   let writing = InFlightGate()
   /// Set while the writer loop waits for the queue to reach `count` commands.
@@ -145,7 +147,7 @@ public actor Swarm {
   }
 
   /// Stops accepting commands, finishes those in flight, ends every feed and saves a checkpoint, which may move the
-  /// horizon. The store stays open. If the swarm was opened several times, only the last call does this.
+  /// horizon. A store that you passed in stays open. If the swarm was opened several times, only the last call closes it.
   ///
   /// - Throws: `.engine` if the checkpoint could not be saved. No data is lost, but the next open replays more entries.
   public func close() async throws(SwarmError) {
@@ -175,6 +177,7 @@ public actor Swarm {
     // Trimming resumes after the next open.
     trimming?.cancel()
     await trimming?.value
+    do { try await ownedStore?.close() } catch { throw SwarmError(error) }
     try saved.get()
   }
 

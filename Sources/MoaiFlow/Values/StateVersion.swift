@@ -3,7 +3,7 @@ public import MoaiCRDT
 /// One agent's version of a shared value (rule §2.2): what is compared, joined and returned by ``ConflictResolver``.
 ///
 ///     let mine = try StateVersion(
-///       key: StateKey("tasks"), value: ["task-1"], version: 3, timestamp: now, agent: "alice", crdtType: .set)
+///       key: "tasks", value: ["task-1"], version: 3, timestamp: .now, agent: "alice", crdtType: .set)
 ///
 /// A version cannot be built in an invalid state: every initialiser checks, and names the field that is to blame.
 public struct StateVersion: Hashable, Sendable {

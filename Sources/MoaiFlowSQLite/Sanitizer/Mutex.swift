@@ -1,6 +1,5 @@
 #if THREAD_SANITIZER
-  // Exported, so that files which do not import it find the members.
-  @_exported public import MoaiFlow
+  import MoaiFlow
 
   typealias Mutex = MoaiFlow.Mutex
 #endif

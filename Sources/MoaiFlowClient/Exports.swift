@@ -1,0 +1,2 @@
+// A program needs to import only MoaiFlowClient.
+@_exported public import MoaiFlow

@@ -1,0 +1,2 @@
+// A program needs to import only MoaiFlowSQLite.
+@_exported public import MoaiFlow
