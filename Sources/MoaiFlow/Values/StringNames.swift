@@ -79,6 +79,14 @@ extension TopologyPlan {
   }
 }
 
+extension RewindRequest.Target {
+  /// The writes of the named agent after a revision.
+  @_disfavoredOverload
+  public static func agent(_ name: String, since: RevisionReference) throws(NameError) -> Self {
+    .agent(try AgentID(name), since: since)
+  }
+}
+
 extension SwarmCoordinator {
   /// Registers the agent with this name.
   @_disfavoredOverload

@@ -18,6 +18,7 @@ import Testing
     #expect(try ProposalSpecification(1, electorate: ["ann"], about: .init("a", at: 0)).electorate == [ann])
     #expect(try Question("Why?", person: "ann").person == ann)
     #expect(try TopologyPlan(.star, center: "ann").center == ann)
+    #expect(try RewindRequest(.agent("ann", since: 0)) == RewindRequest(.agent(ann, since: .revision(0))))
     #expect(KeyPolicy(pattern: "\(key)/*", writers: ["ann"]).pattern.matches("a/b"))
   }
 
