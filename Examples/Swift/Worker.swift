@@ -3,10 +3,14 @@
 //   moai-flow serve --data swarm-data &
 //   swift run example-worker http://127.0.0.1:8420 ada 5 10
 //
-// It does 5 pieces of work, and waits until 10 are done by all together.
+// It adds 5 tasks and works until the queue is empty. Then it waits until all workers together have done 10.
 import Foundation
-import MoaiFlow
 import MoaiFlowClient
+
+struct Piece: Codable {
+  var owner: String
+  var number: Int
+}
 
 @main
 struct Worker {
@@ -20,11 +24,15 @@ struct Worker {
     let token = ProcessInfo.processInfo.environment["MOAI_FLOW_TOKEN"]
     let swarm = try HubClient(arguments[1], token: token).swarm()
     let me = try swarm.join(as: name)
-    for piece in 0..<pieces {
-      // Each worker puts fields of its own and increments the same counter: nobody waits, and nothing is lost. A hub that
-      // is killed meanwhile only makes this take longer.
-      try await me.state.put(.int(Int64(piece * piece)), field: "\(name)-\(piece)", in: "results")
-      try await me.state.increment("done")
+    for number in 0..<pieces { try await me.tasks.add(payload: Piece(owner: name, number: number)) }
+    try await me.tasks.work(on: Piece.self, concurrency: 4, untilEmpty: true) { piece, lease -> Void in
+      let field = UTF8String("\(piece.owner)-\(piece.number)")
+      let writes = [
+        try WriteRequest("results", .operations([.put(field: field, StateValue(piece.number * piece.number))])),
+        try WriteRequest("done", .operations([.increment(1)])),
+      ]
+      // The writes are atomic with the completion, so a retried task counts only once.
+      try await me.tasks.complete(lease.token, writes: writes)
     }
     for try await _ in swarm.state.follow(since: .beginning, prefix: "done") {
       let done = try await swarm.state.read("done")?.value

@@ -10,6 +10,7 @@ public import MoaiCRDT
 // MoaiMerge conform here, because those modules do not use Foundation.
 
 extension AgentRefusal: LocalizedError { public var errorDescription: String? { description } }
+extension AttemptFailure: LocalizedError { public var errorDescription: String? { description } }
 extension ConsensusRefusal: LocalizedError { public var errorDescription: String? { description } }
 extension CoordinatorError: LocalizedError { public var errorDescription: String? { description } }
 extension CopyRefusal: LocalizedError { public var errorDescription: String? { description } }
@@ -17,6 +18,7 @@ extension DecodingFailure: LocalizedError { public var errorDescription: String?
 extension DeltaRefusal: LocalizedError { public var errorDescription: String? { description } }
 extension DocumentRefusal: LocalizedError { public var errorDescription: String? { description } }
 extension DuplicateField: LocalizedError { public var errorDescription: String? { description } }
+extension IncompleteTask: LocalizedError { public var errorDescription: String? { description } }
 extension JSONError: LocalizedError { public var errorDescription: String? { description } }
 extension JournalError: LocalizedError { public var errorDescription: String? { description } }
 extension JournalRefusal: LocalizedError { public var errorDescription: String? { description } }

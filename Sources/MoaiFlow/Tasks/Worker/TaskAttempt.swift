@@ -1,0 +1,163 @@
+/// One claimed task of a worker: runs the handler, renews the lease and reports the outcome.
+struct TaskAttempt: Sendable {
+  typealias Handler = @Sendable (Lease) async throws -> StateValue?
+
+  /// The first event decides the attempt's outcome.
+  private enum Event {
+    case handlerEnded(Result<StateValue?, any Error>)
+    case timedOut(Duration)
+    case leaseLost(SwarmError)
+    case interrupted
+  }
+
+  /// How long a cancelled handler may clean up before another agent can get its task.
+  private static let cleanupLimit = Duration.seconds(1)
+
+  let lease: Lease
+  private let tasks: TaskAllocator
+  private let options: WorkerOptions
+  private let events = AsyncStream.makeStream(of: Event.self)
+
+  init(_ lease: Lease, of tasks: TaskAllocator, options: WorkerOptions) {
+    self.lease = lease
+    self.tasks = tasks
+    self.options = options
+  }
+
+  /// Cancels the handler and releases the task, unless the handler has ended.
+  func interrupt() { events.continuation.yield(.interrupted) }
+
+  /// Returns once the swarm knows the outcome, or the calling task is cancelled.
+  ///
+  /// - Returns: The delay before the task's next attempt, if this attempt failed and the task waits for another.
+  func run(_ handler: @escaping Handler, renewingAtOnce: Bool) async -> Duration? {
+    // Renewals continue while the outcome is reported, which can take long.
+    let renewals = Task { await keepLease(renewingAtOnce: renewingAtOnce) }
+    defer { renewals.cancel() }
+    switch await supervise(handler) {
+    case .handlerEnded(.success(let result)): return await complete(with: result)
+    case .handlerEnded(.failure(let error)): return await fail(with: error)
+    case .timedOut(let limit): return await fail(with: AttemptFailure("the handler did not finish within \(limit)"))
+    case .interrupted: await release()
+    case .leaseLost: break
+    }
+    return nil
+  }
+
+  /// Runs the handler until the first event.
+  private func supervise(_ handler: @escaping Handler) async -> Event {
+    let ended = Waiter()
+    // A child task would let a handler that ignores cancellation block the worker forever.
+    let running = Task {
+      do { events.continuation.yield(.handlerEnded(.success(try await handler(lease)))) } catch {
+        events.continuation.yield(.handlerEnded(.failure(error)))
+      }
+      ended.end(.woken)
+    }
+    let timeout = options.timeout.map { limit in
+      Timeout(limit, options.clock) { events.continuation.yield(.timedOut(limit)) }
+    }
+    defer { timeout?.end() }
+    var iterator = events.stream.makeAsyncIterator()
+    let first = await iterator.next() ?? .interrupted
+    if case .handlerEnded = first { return first }
+
+    running.cancel()
+    if case .leaseLost(let error) = first {
+      options.onError(error, lease)
+      // The handler keeps its slot until it ends, times out or is interrupted.
+      _ = await iterator.next()
+    }
+    let cleanup = Timeout(Self.cleanupLimit, options.clock)
+    defer { cleanup.end() }
+    _ = await cleanup.ending(of: ended)
+    return first
+  }
+
+  // MARK: Renewing
+
+  /// An outage does not cancel the handler, because a hub's downtime does not count against a lease.
+  private func keepLease(renewingAtOnce: Bool) async {
+    let interval = options.lease / 3
+    var pause = renewingAtOnce ? .zero : interval
+    while (try? await options.clock.sleep(for: pause)) != nil {
+      switch await renew(within: max(interval, .seconds(1))) {
+      case nil: pause = interval
+      case let error? where error.mayResolveItself || error == .cancelled:
+        pause = min(interval / 4, WorkerOptions.outageDelay)
+      case let error?:
+        events.continuation.yield(.leaseLost(error))
+        return
+      }
+    }
+  }
+
+  /// The limit keeps a request on a dead connection from using up the lease.
+  private func renew(within limit: Duration) async -> SwarmError? {
+    await withTaskGroup(of: SwarmError?.self) { group in
+      group.addTask {
+        do throws(SwarmError) { try await tasks.renew(lease.token, lease: options.lease) } catch { return error }
+        return nil
+      }
+      group.addTask {
+        try? await options.clock.sleep(for: limit)
+        return .cancelled
+      }
+      defer { group.cancelAll() }
+      return await group.next() ?? .cancelled
+    }
+  }
+
+  // MARK: Reporting
+
+  private func complete(with result: StateValue?) async -> Duration? {
+    do throws(SwarmError) {
+      _ = try await send { id throws(SwarmError) in try await tasks.complete(lease.token, result: result, id: id) }
+    } catch .refused(.task(.wrongState(_, .completed))) {
+      // The handler has completed the task itself, for example with writes.
+    } catch .refused(.task(let refusal)) {
+      options.onError(SwarmError.refused(.task(refusal)), lease)
+    } catch  where Task.isCancelled {
+      options.onError(error, lease)
+    } catch {
+      return await fail(with: error)
+    }
+    return nil
+  }
+
+  private func fail(with error: any Error) async -> Duration? {
+    options.onError(error, lease)
+    let failure = AttemptFailure(reporting: error)
+    let delay = failure.after ?? options.backoff(afterAttempt: lease.attempt, jitter: .random(in: 0...1))
+    do throws(SwarmError) {
+      let state = try await send { id throws(SwarmError) in
+        try await tasks.fail(
+          lease.token, reason: failure.reason, retry: failure.retry, after: failure.retry ? delay : .zero, id: id)
+      }
+      return state == .waiting ? delay : nil
+    } catch {
+      options.onError(error, lease)
+      return nil
+    }
+  }
+
+  func release() async {
+    do throws(SwarmError) {
+      _ = try await send { id throws(SwarmError) in try await tasks.release(lease.token, id: id) }
+    } catch {
+      options.onError(error, lease)
+    }
+  }
+
+  /// Repeats a command with the same ID during an outage, until the calling task is cancelled.
+  private func send<Value>(_ command: (CommandID) async throws(SwarmError) -> Value) async throws(SwarmError) -> Value {
+    let id = CommandID.random()
+    while true {
+      do { return try await command(id) } catch {
+        guard error.isOutage, !Task.isCancelled else { throw error }
+        options.onError(error, lease)
+        guard (try? await options.clock.sleep(for: WorkerOptions.outageDelay)) != nil else { throw error }
+      }
+    }
+  }
+}
