@@ -15,6 +15,13 @@ var features: [SwiftSetting] = [
 
 let collections = Package.Dependency.package(url: "https://github.com/apple/swift-collections", from: "1.6.0")
 
+extension Target.Dependency {
+  /// A product that only the `Hub` trait needs. SwiftPM fetches a package if even one use of it lacks the condition.
+  static func hubProduct(name: String, package: String) -> Self {
+    .product(name: name, package: package, condition: .when(traits: ["Hub"]))
+  }
+}
+
 let package = Package(
   name: "moai-flow",
   platforms: [.macOS(.v15)],
@@ -28,6 +35,10 @@ let package = Package(
     .library(name: "MoaiFlowClient", targets: ["MoaiFlowClient"]),
     .library(name: "MoaiFlowTesting", targets: ["MoaiFlowTesting"]),
     .executable(name: "moai-flow", targets: ["moai-flow"]),
+  ],
+  traits: [
+    .trait(name: "Hub", description: "The dependencies of MoaiFlowHub, MoaiFlowClient and the command line."),
+    .default(enabledTraits: ["Hub"]),
   ],
   dependencies: [
     .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
@@ -69,32 +80,32 @@ let package = Package(
       name: "MoaiFlowClient",
       dependencies: [
         "MoaiCRDT", "MoaiFlow",
-        .product(name: "AsyncHTTPClient", package: "async-http-client"),
-        .product(name: "Crypto", package: "swift-crypto"),
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOHTTP1", package: "swift-nio"),
-        .product(name: "NIOPosix", package: "swift-nio"),
+        .hubProduct(name: "AsyncHTTPClient", package: "async-http-client"),
+        .hubProduct(name: "Crypto", package: "swift-crypto"),
+        .hubProduct(name: "NIOCore", package: "swift-nio"),
+        .hubProduct(name: "NIOHTTP1", package: "swift-nio"),
+        .hubProduct(name: "NIOPosix", package: "swift-nio"),
       ],
       swiftSettings: features),
     // Apart from the hub, so that the fuzzer does not have to build the server.
     .target(
-      name: "MoaiFlowHTTPParser", dependencies: [.product(name: "HTTPTypes", package: "swift-http-types")],
+      name: "MoaiFlowHTTPParser", dependencies: [.hubProduct(name: "HTTPTypes", package: "swift-http-types")],
       swiftSettings: features),
     .target(
       name: "MoaiFlowHub",
       dependencies: [
         "MoaiCRDT", "MoaiFlow", "MoaiFlowHTTPParser",
-        .product(name: "CoreMetrics", package: "swift-metrics"),
-        .product(name: "Crypto", package: "swift-crypto"),
-        .product(name: "HTTPTypes", package: "swift-http-types"),
-        .product(name: "Hummingbird", package: "hummingbird"),
-        .product(name: "HummingbirdCore", package: "hummingbird"),
-        .product(name: "Logging", package: "swift-log"),
-        .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOHTTP1", package: "swift-nio"),
-        .product(name: "NIOHTTPTypes", package: "swift-nio-extras"),
-        .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        .product(name: "UnixSignals", package: "swift-service-lifecycle"),
+        .hubProduct(name: "CoreMetrics", package: "swift-metrics"),
+        .hubProduct(name: "Crypto", package: "swift-crypto"),
+        .hubProduct(name: "HTTPTypes", package: "swift-http-types"),
+        .hubProduct(name: "Hummingbird", package: "hummingbird"),
+        .hubProduct(name: "HummingbirdCore", package: "hummingbird"),
+        .hubProduct(name: "Logging", package: "swift-log"),
+        .hubProduct(name: "NIOCore", package: "swift-nio"),
+        .hubProduct(name: "NIOHTTP1", package: "swift-nio"),
+        .hubProduct(name: "NIOHTTPTypes", package: "swift-nio-extras"),
+        .hubProduct(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+        .hubProduct(name: "UnixSignals", package: "swift-service-lifecycle"),
       ],
       exclude: ["Page"], swiftSettings: features, plugins: ["EmbedDashboard"]),
     .plugin(name: "EmbedDashboard", capability: .buildTool()),
@@ -108,8 +119,8 @@ let package = Package(
     .target(
       name: "MoaiFlowWorkspace",
       dependencies: [
-        "CMoaiSystem", "MoaiCRDT", "MoaiFlow", "MoaiFlowSetup", .product(name: "Crypto", package: "swift-crypto"),
-        .product(name: "Yams", package: "Yams"),
+        "CMoaiSystem", "MoaiCRDT", "MoaiFlow", "MoaiFlowSetup", .hubProduct(name: "Crypto", package: "swift-crypto"),
+        .hubProduct(name: "Yams", package: "Yams"),
       ],
       swiftSettings: features),
     .target(name: "CMoaiSystem"),
@@ -121,9 +132,9 @@ let package = Package(
       name: "moai-flow",
       dependencies: [
         "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowNATS", "MoaiFlowRunner", "MoaiFlowSetup",
-        "MoaiFlowSQLite", "MoaiFlowWorkspace", .product(name: "ArgumentParser", package: "swift-argument-parser"),
-        .product(name: "CoreMetrics", package: "swift-metrics"),
-        .product(name: "Logging", package: "swift-log"),
+        "MoaiFlowSQLite", "MoaiFlowWorkspace", .hubProduct(name: "ArgumentParser", package: "swift-argument-parser"),
+        .hubProduct(name: "CoreMetrics", package: "swift-metrics"),
+        .hubProduct(name: "Logging", package: "swift-log"),
       ],
       swiftSettings: features),
     // What `moai-flow bench` and `moai-flow crash` hand over to.
@@ -131,7 +142,7 @@ let package = Package(
       name: "moai-flow-dev",
       dependencies: [
         "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowNATS", "MoaiFlowSQLite",
-        .product(name: "ArgumentParser", package: "swift-argument-parser"),
+        .hubProduct(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       path: "DevTools", swiftSettings: features),
     .executableTarget(
@@ -142,7 +153,7 @@ let package = Package(
       path: "Tests/Scenarios/drivers/swift", swiftSettings: features),
     .executableTarget(
       name: "simulate",
-      dependencies: ["MoaiFlowTesting", .product(name: "ArgumentParser", package: "swift-argument-parser")],
+      dependencies: ["MoaiFlowTesting", .hubProduct(name: "ArgumentParser", package: "swift-argument-parser")],
       swiftSettings: features),
     .executableTarget(
       name: "merge-bench", dependencies: ["MoaiCRDT", "MoaiMerge"], path: "Tools/merge-bench", swiftSettings: features),
@@ -151,8 +162,8 @@ let package = Package(
       dependencies: [
         "MoaiCRDT", "MoaiFlow", "MoaiFlowCluster", "MoaiFlowHTTPParser", "MoaiFlowRunner", "MoaiFlowSetup",
         "MoaiFlowWorkspace",
-        .product(name: "HTTPTypes", package: "swift-http-types"), .product(name: "NIOCore", package: "swift-nio"),
-        .product(name: "NIOEmbedded", package: "swift-nio"), .product(name: "NIOHTTP1", package: "swift-nio"),
+        .hubProduct(name: "HTTPTypes", package: "swift-http-types"), .hubProduct(name: "NIOCore", package: "swift-nio"),
+        .hubProduct(name: "NIOEmbedded", package: "swift-nio"), .hubProduct(name: "NIOHTTP1", package: "swift-nio"),
       ],
       path: "Fuzz/Targets",
       swiftSettings: features),
@@ -200,7 +211,7 @@ let package = Package(
       name: "MoaiFlowHubTests",
       dependencies: [
         "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowTesting", "ProcessTestSupport", "moai-flow",
-        .product(name: "HTTPTypes", package: "swift-http-types"), .product(name: "Logging", package: "swift-log"),
+        .hubProduct(name: "HTTPTypes", package: "swift-http-types"), .hubProduct(name: "Logging", package: "swift-log"),
       ],
       swiftSettings: features),
     .testTarget(
@@ -215,7 +226,7 @@ let package = Package(
       dependencies: [
         "MoaiCRDT", "MoaiFlow", "MoaiFlowNATS", "MoaiFlowSetup", "MoaiFlowSQLite", "MoaiFlowTesting",
         "MoaiFlowWorkspace", "ProcessTestSupport", "moai-flow", "moai-flow-dev",
-        .product(name: "ArgumentParser", package: "swift-argument-parser"),
+        .hubProduct(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: features),
     .testTarget(

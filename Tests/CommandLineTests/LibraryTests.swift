@@ -34,6 +34,22 @@ struct LibraryTests {
     #expect(foreign == ["GRDB", "HeapModule"])
   }
 
+  @Test("without the default trait Hub, only two packages are in use")
+  func otherPackagesNeedTheTrait() throws {
+    let package = try manifest()
+    var unconditional: Set<String> = []
+    for target in package["targets"]?.arrayValue ?? [] {
+      for dependency in target["dependencies"]?.arrayValue ?? [] {
+        // {"product": [NAME, PACKAGE, ALIASES, CONDITION]}
+        guard let product = dependency["product"]?.arrayValue else { continue }
+        if strings(in: product.last?["traits"]) != ["Hub"] { unconditional.insert(product[1].stringValue ?? "") }
+      }
+    }
+    #expect(unconditional == ["GRDB.swift", "swift-collections"], "Use .hubProduct for other packages.")
+    let defaults = package["traits"]?.arrayValue?.first { $0["name"]?.stringValue == "default" }
+    #expect(strings(in: defaults?["enabledTraits"]) == ["Hub"])
+  }
+
   @Test("no target has flags with which Swift refuses a package that is named by its version")
   func noUnsafeFlags() throws {
     let settings = try #require(try manifest()["targets"]?.arrayValue).flatMap { $0["settings"]?.arrayValue ?? [] }
