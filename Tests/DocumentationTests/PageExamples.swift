@@ -37,6 +37,11 @@ final class ScratchFolder: Sendable {
 
   deinit { try? FileManager.default.removeItem(at: url) }
 
+  /// Stands in for `Swarm.open(_:folder:)` in an example that follows `let Swarm = scratch`.
+  func open(_ name: String = "default", folder: String) async throws -> Swarm {
+    try await Swarm.open(name, folder: path(of: folder))
+  }
+
   func path(of name: String) throws -> String {
     try FileManager.default.createDirectory(at: url, withIntermediateDirectories: true)
     return url.appendingPathComponent(name).path

@@ -7,7 +7,7 @@ import Testing
 
   @Test(arguments: [
     "ConflictResolution.md", "Copies.md", "Documents.md", "History.md", "Offline.md", "StateSynchronization.md",
-    "TutorialPrograms.md", "TypedDocuments.md", "Votes.md", "reference/Swift.md",
+    "Tasks.md", "TutorialPrograms.md", "TypedDocuments.md", "Votes.md", "reference/Swift.md",
   ])
   func everySwiftBlockIsATestedExample(page: String) throws {
     var examples: Set<String> = []

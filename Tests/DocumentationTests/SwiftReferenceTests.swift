@@ -9,9 +9,10 @@ import Testing
   let scratch = ScratchFolder()
 
   @Test func anEmbeddedSwarmWritesAndCloses() async throws {
+    // swift-format-ignore: AlwaysUseLowerCamelCase
+    let Swarm = scratch
     // example begins
-    let store = try await SQLiteStore(folder: "swarm-data")
-    let swarm = try await Swarm.open("research", in: store)
+    let swarm = try await Swarm.open("research", folder: "swarm-data")
     let supervisor = Task { await swarm.superviseAgents() }
 
     let alice = try await swarm.join(as: "alice")
@@ -20,7 +21,6 @@ import Testing
 
     supervisor.cancel()
     try await swarm.close()
-    try await store.close()
     // example ends
     #expect(written.value == .int(3))
     await supervisor.value
