@@ -300,7 +300,7 @@ docs: $(LIBRARIES:%=docs-%) ## build the API reference of each library into .bui
 .PHONY: $(LIBRARIES:%=docs-%)
 $(LIBRARIES:%=docs-%): docs-%: build
 	@Tools/symbol-graphs .build/docs/symbols/$* $* -emit-extension-block-symbols -skip-inherited-docs \
-	  -experimental-allowed-reexported-modules=MoaiMerge
+	  $(if $(filter MoaiFlow,$*),-experimental-allowed-reexported-modules=MoaiMerge)
 	$(DOCC) convert Sources/$*/$*.docc --additional-symbol-graph-dir .build/docs/symbols/$* \
 	  --output-path .build/docs/$*.doccarchive --warnings-as-errors
 
