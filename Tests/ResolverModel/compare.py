@@ -54,7 +54,7 @@ def disagreement(outcome: Outcome, inputs: Sequence[Version], answer: Version) -
         problems = [_not_returned(inputs[index], answer) for index in outcome.inputs]
         problem = None if None in problems else problems[0]
     else:
-        problem = _not_joined(outcome, answer)
+        problem = _not_joined(outcome, answer) or _wrong_metadata(inputs, answer)
     return problem or _misreported(outcome, inputs, answer)
 
 
@@ -84,6 +84,17 @@ def _not_joined(outcome: Outcome, answer: Version) -> Problem | None:
     if outcome.clock is not None and answer.clock != outcome.clock:
         return Problem(section, f"vector_clock is the join {outcome.clock!r}, {answer.clock!r} in the answer")
     return _wrong_type(outcome, answer) if outcome.name == "crdt" else _wrong_siblings(outcome, answer)
+
+
+def _wrong_metadata(inputs: Sequence[Version], answer: Version) -> Problem | None:
+    """§3.2: a join has each of the inputs' own metadata fields, from the greatest input that has it."""
+    for name in sorted({name for version in (*inputs, answer) for name in version.metadata}.difference(REPORTS)):
+        holders = [given for given in inputs if name in given.metadata]
+        allowed = [canonical(given.metadata[name]) for given in holders
+                   if all(other.order <= given.order for other in holders)]
+        if name not in answer.metadata or canonical(answer.metadata[name]) not in allowed:
+            return Problem("§3.2", f"the join's metadata field {name!r} is not that of the greatest input with it")
+    return None
 
 
 def _wrong_type(outcome: Outcome, answer: Version) -> Problem | None:

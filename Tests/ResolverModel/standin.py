@@ -14,6 +14,7 @@ import unicodedata
 from fractions import Fraction
 from typing import Any
 
+from compare import REPORTS
 from values import INT64_MAX, INT64_MIN, MAX_VALUE_BYTES, Refused, canonical, is_number, value_of, write_timestamp
 from versions import Version, read_document
 
@@ -25,6 +26,7 @@ MUTATIONS = {
     "sibling-lost": "§3.6: crdt_state keeps only the winner",
     "nfc-folded": "§1.2: elements are compared after Unicode normalisation",
     "naive-double-sum": "§3.7: doubles are added one after the other, in order of arrival",
+    "joined-metadata-lost": "§3.2: a join loses the metadata of its inputs",
     "own-metadata-lost": "§3.2: a returned input loses its own metadata",
     "inferred-becomes-declared": "§3.7: what was inferred counts as declared from then on",
     "version-not-raised": "§3.2: the version of a join is max, not max + 1",
@@ -114,6 +116,12 @@ class StandIn:
         fields["metadata"].update(self.report(report))
         return fields
 
+    def inherited(self, versions: list[Version]) -> dict[str, Any]:
+        if self.mutation == "joined-metadata-lost":
+            return {}
+        oldest_first = sorted(versions, key=lambda version: version.order)
+        return {name: item for given in oldest_first for name, item in given.metadata.items() if name not in REPORTS}
+
     def report(self, report: dict[str, Any]) -> dict[str, Any]:
         hidden = {"skew-hidden": "skew_ms", "discarded-hidden": "discarded"}.get(self.mutation or "")
         return {name: item for name, item in report.items() if item is not None and name != hidden}
@@ -160,7 +168,8 @@ class StandIn:
         fields.update(vector_clock=clock, crdt_state={"set": items})
         if ranked[:-1]:
             fields["siblings"] = [_vector_item(name, state[name]) for name in ranked[:-1]]
-        fields["metadata"] = {"merged_from_agents": sorted({stamp[1].decode() for stamp in state.values()})}
+        fields["metadata"] = self.inherited(versions) | {
+            "merged_from_agents": sorted({stamp[1].decode() for stamp in state.values()})}
         return self.vector_answer(fields, versions, states, state)
 
     def vector_answer(self, fields: dict[str, Any], versions: list[Version], states: Any, state: Any) -> dict[str, Any]:
@@ -221,7 +230,7 @@ class StandIn:
                 "declared": crdt_type if self.mutation == "inferred-becomes-declared" else declared,
                 "agents": {agent.decode(): {"version": s[0], "at": list(s[1]), "value": value_of(s[2])}
                            for agent, s in shares.items()}}
-            fields["metadata"] = {
+            fields["metadata"] = self.inherited(versions) | {
                 "merged_from_agents": sorted(agent.decode() for agent in shares), "inferred": declared is None}
         discarded = [{"agent_id": agent.decode(), "rule": "older"} for other, _ in states
                      for agent, snapshot in other.items() if shares[agent] != snapshot]

@@ -27,6 +27,7 @@ extension ConflictResolver {
     return .joined(
       StateVersion(
         joined: versions[0].key, value: value, version: try nextVersion(after: versions), timestamp: state.timestamp,
-        agent: coordinator, vectorClock: nil, crdtType: nil, crdtState: .custom(state), metadata: .empty))
+        agent: coordinator, vectorClock: nil, crdtType: nil, crdtState: .custom(state),
+        metadata: Resolution.ownMetadata(of: versions)))
   }
 }

@@ -25,7 +25,8 @@ extension ConflictResolver {
     return .joined(
       StateVersion(
         joined: versions[0].key, value: view, version: try nextVersion(after: versions), timestamp: state.timestamp,
-        agent: coordinator, vectorClock: nil, crdtType: declared, crdtState: .crdt(state), metadata: .empty))
+        agent: coordinator, vectorClock: nil, crdtType: declared, crdtState: .crdt(state),
+        metadata: Resolution.ownMetadata(of: versions)))
   }
 
   /// What the versions contribute, their own value or what they carry.

@@ -10,8 +10,7 @@ public import MoaiCRDT
 /// outcome is that of resolving everything at once (rule §3.1). Where the join says what one input says already, that
 /// input is the result. Nothing is read but the arguments: no clock, no identity, no memory between calls.
 ///
-/// It needs no swarm. Inside a swarm the state keeps every write's causality itself and this type is not involved,
-/// except to settle proposed versions.
+/// It needs no swarm. In a ``StateSynchronizer``, its strategy decides how a full sync merges the values of a new key.
 public struct ConflictResolver: Sendable {
   public let strategy: ResolutionStrategy
   /// By how many milliseconds a winner may be ahead of all others before `skew_ms` says so (rule §3.4).

@@ -26,6 +26,31 @@ extension Resolution {
     reportFields.reduce(metadata) { $0.removing($1) }
   }
 
+  /// Fields that describe one input, and would be wrong for a join.
+  private static let inputFields = Set(reportFields + ["crdt_type", "merged_from_agents", "vector_clock"])
+
+  /// The metadata that a join takes from its inputs: each field from the newest version that has it.
+  ///
+  /// A join must be a valid input. If the fields take more than half of the size limit, which leaves room for the
+  /// report, the oldest that do not fit are left out.
+  static func ownMetadata(of versions: [StateVersion]) -> StateObject {
+    let newestFirst = versions.filter { !$0.metadata.isEmpty }.sorted { left, right in
+      let order = StateVersion.lwwOrder(left, right)
+      return (order != 0 ? order : StateValue.canonicalOrder(.object(left.metadata), .object(right.metadata))) > 0
+    }
+    guard !newestFirst.isEmpty else { return .empty }
+    var taken = inputFields
+    var room = ValueLimits.default.encodedBytes / 2
+    var fields: [StateObject.Field] = []
+    for field in newestFirst.flatMap(\.metadata.fields) where taken.insert(field.name).inserted {
+      let size = StateValue.string(field.name).encodedSize + field.value.encodedSize + 2
+      guard size <= room else { continue }
+      room -= size
+      fields.append(field)
+    }
+    return StateObject(ascending: fields.sorted { $0.name < $1.name })
+  }
+
   /// By how many milliseconds what was chosen by timestamp is ahead of everything it was chosen from, where that is more than the
   /// drift bound (rule §3.4): a clock that runs ahead wins every time, and this is where it shows.
   public var skew: Int64? {

@@ -49,7 +49,8 @@ public struct Resolution: Sendable {
     case .written(let state, let clock, let version):
       StateVersion(
         joined: inputs[0].key, value: state.shown.value, version: version, timestamp: state.shown.timestamp,
-        agent: state.shown.agent, vectorClock: clock, crdtType: nil, crdtState: .vector(state), metadata: .empty)
+        agent: state.shown.agent, vectorClock: clock, crdtType: nil, crdtState: .vector(state),
+        metadata: Resolution.ownMetadata(of: inputs))
     case .joined(let version): version
     }
   }
