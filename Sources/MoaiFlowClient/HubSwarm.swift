@@ -147,6 +147,14 @@ extension HubSwarm: SwarmConnection {
     var body = WireFields()
     body.add("timeout_ms", integer: timeout.milliseconds)
     body.add("quorum", quorum.map { .int(Int64($0)) })
+    if let resolving = coordinator as? ResolvingCoordinator {
+      guard await resolving.agents().isEmpty else {
+        throw .invalid(
+          field: "/coordinator",
+          "a hub cannot reach this coordinator's agents; have them call listen, and pass a member's state.coordinator")
+      }
+      body.add("strategy", text: resolving.strategy.name)
+    }
     let answer = try await transport.write(
       call(.post, "state", key.description, "sync", body: body.json, wait: timeout), id: id)
     return try answer.reading { try SyncReport(answer: $0) }

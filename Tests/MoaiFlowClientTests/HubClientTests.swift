@@ -331,6 +331,34 @@ struct HubClientTests {
     for session in sessions { _ = await session.result }
   }
 
+  @Test("§5.10 a synchronizer sends its resolver's strategy to the hub")
+  func firstSync() async throws {
+    let swarm = try client().swarm()
+    let sessions = try [("alice", Int64(100)), ("bob", 150)].map { name, count in
+      let member = try swarm.join(as: name)
+      return Task {
+        try await member.listen { message in
+          guard case .stateRequest(let request) = message else { return nil }
+          return .state(request.key.description == "shares" ? .share(count) : .value(.int(count), at: .now))
+        }
+      }
+    }
+    try await eventually { try await swarm.state.synchronize("probe", quorum: 0).responders.count == 2 }
+    let memory = try swarm.join(as: "carol").memory
+    let resolver = ConflictResolver(strategy: .crdt)
+    let state = StateSynchronizer(coordinator: swarm.state.coordinator, memory: memory, resolver: resolver)
+    for key in ["values", "values", "shares", "shares"] {
+      #expect(try await state.synchronize(key, timeout: .seconds(60)).result?.value == 250)
+    }
+
+    let local = SwarmCoordinator()
+    try await local.register("dave", holding: ["values": 1])
+    let mismatched = StateSynchronizer(coordinator: local, memory: memory, resolver: resolver)
+    await #expect(throws: SwarmError.self) { try await mismatched.synchronize("values") }
+    for session in sessions { session.cancel() }
+    for session in sessions { _ = await session.result }
+  }
+
   @Test("a hub that is not there, a token that is none, and a swarm that is not are told apart")
   func refused() async throws {
     let nobody = try HubClient(

@@ -10,6 +10,7 @@ public struct MemoryProvider: MemoryAccess {
   public let agent: AgentID
   /// The host that acts for the agent.
   public let via: AgentID?
+  var ownedSwarm: OwnedSwarm?
 
   package init(connection: any SwarmConnection, volatile: VolatileMemory, agent: AgentID, via: AgentID? = nil) {
     self.connection = connection

@@ -23,6 +23,17 @@ public struct StateChange: Sendable, Hashable {
   /// Who wrote what is shown, if that was asked for: in the order of the operations, or of the value's parts (fields,
   /// elements, the whole); nil for what was removed, and for counters.
   public internal(set) var origins: [WriteOrigin?]? = nil
+
+  /// The key's new value. Nil if the key was deleted, or if ``content`` has only the operations on a counter, set or map.
+  ///
+  /// To get every value, ask for the changes since a revision number, or with `asValues`.
+  public var value: StateValue? {
+    switch content {
+    case .value(let value): value
+    case .operations(let operations): if case .assign(let value)? = operations.last { value } else { nil }
+    case .deleted: nil
+    }
+  }
 }
 
 /// Who wrote a part of a value, when, with which entry.

@@ -10,6 +10,22 @@ public struct StateSynchronizer: StateAccess {
   public let agent: AgentID
   /// The host that acts for the agent.
   public let via: AgentID?
+  /// Decides how a full sync merges the agents' values of a new key. Nil for a member's `state`.
+  public private(set) var resolver: ConflictResolver?
+
+  /// Creates a synchronizer that asks the agents of `coordinator`, and stores the results in `memory`.
+  ///
+  ///     let coordinator = SwarmCoordinator()
+  ///     let memory = try await MemoryProvider()
+  ///     let resolver = ConflictResolver(strategy: .crdt)
+  ///     let synchronizer = StateSynchronizer(coordinator: coordinator, memory: memory, resolver: resolver)
+  ///
+  /// The resolver's strategy chooses the type and strategy of a key that a full sync creates, unless the key has a
+  /// policy. A full sync refuses a custom strategy. With a hub, pass a member's `state.coordinator` and `memory`.
+  public init(coordinator: any Coordinator, memory: MemoryProvider, resolver: ConflictResolver) {
+    self.init(connection: memory.connection, coordinator: coordinator, agent: memory.agent, via: memory.via)
+    self.resolver = resolver
+  }
 
   package init(
     connection: any SwarmConnection, coordinator: any Coordinator, agent: AgentID, via: AgentID? = nil

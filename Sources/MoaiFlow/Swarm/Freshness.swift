@@ -50,7 +50,7 @@ extension StateAccess {
     StateReader(
       connection: FreshConnection(
         base: connection, freshness: Freshness(atLeast: revision, within: limit, clock: clock)),
-      coordinator: coordinator)
+      coordinator: syncCoordinator())
   }
 }
 

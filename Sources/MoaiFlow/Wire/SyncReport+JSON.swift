@@ -58,13 +58,10 @@ extension SyncReport.Contribution {
       fields.add("revision", integer: revision)
     case .alreadyThere: fields.add("fate", "already_there")
     case .withoutBase: fields.add("fate", "without_base")
-    case .refused(let reason):
-      fields.add("fate", "refused")
-      fields.add("reason", text: reason)
-    case .failed(let reason):
-      fields.add("fate", "failed")
-      fields.add("reason", text: reason)
+    case .refused: fields.add("fate", "refused")
+    case .failed: fields.add("fate", "failed")
     }
+    if let reason { fields.add("reason", text: reason) }
     return fields.json
   }
 }

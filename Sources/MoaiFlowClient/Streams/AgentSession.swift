@@ -65,17 +65,3 @@ struct AgentSession: Sendable {
     _ = try? await handler(.stateUpdate(key, try? StateReading(answer: fields)))
   }
 }
-
-extension SyncResponse {
-  /// `{base?, ops}`, `{base?, value}`, or neither.
-  fileprivate var fields: WireFields {
-    var fields = WireFields()
-    fields.add("base", base?.json)
-    switch content {
-    case .operations(let operations): fields.add("ops", .array(operations.map(\.json)))
-    case .value(let value): fields.add("value", value)
-    case .nothing: break
-    }
-    return fields
-  }
-}

@@ -19,7 +19,10 @@ extension Route {
     },
     Route(
       .post, "\(swarm)/state/{state_key}/sync", "Request every connected agent's copy of a key",
-      needs: .write, takes: [.number("timeout_ms"), .number("quorum"), .flag("all")],
+      needs: .write,
+      takes: [
+        .number("timeout_ms"), .number("quorum"), .flag("all"), .text("strategy", of: ["lww", "vector", "crdt"]),
+      ],
       answers: ResponseSchema(fields: SyncReport.answered)
     ) {
       request, hub in
@@ -27,19 +30,24 @@ extension Route {
       let key = try request.stateKey()
       let timeout = Duration.milliseconds(try body.integer("timeout_ms", in: 1...300_000, default: 5_000))
       let quorum = try body.optionalInteger("quorum", in: 0...1_000_000).map { Int($0) }
+      let choice = try body.choice("strategy", of: ProposalSpecification.Fallback.self)
+      let strategy = choice.flatMap { ResolutionStrategy(name: $0.rawValue) }
       let swarm = try await hub.swarm(of: request)
       try await hub.waitForReleasedClients(of: key, in: swarm, quorum: quorum, upTo: timeout)
       let id = try request.commandID(of: .operator) ?? hub.newCommandID()
       let report =
         try body.flag("all")
-        ? try await swarm.state.synchronizeAll(key.name.string, timeout: timeout, quorum: quorum ?? 0, id: id)
-        : try await swarm.state.synchronize(key.name.string, timeout: timeout, quorum: quorum, id: id)
+        ? try await swarm.state.synchronizeAll(
+          key.name.string, strategy: strategy, timeout: timeout, quorum: quorum ?? 0, id: id)
+        : try await swarm.state.synchronize(
+          key.name.string, strategy: strategy, timeout: timeout, quorum: quorum, id: id)
       return .json(report.json)
     },
     Route(
       .post, "\(swarm)/sync/{request_id}/responses", "Respond to a sync request", needs: .write,
       takes: [
-        .reference("base"), .list("ops", of: JSONSchema.operation), .anything("value"), .author,
+        .reference("base"), .list("ops", of: JSONSchema.operation), .anything("value"), .number("share"),
+        .text("timestamp"), .number("logical"), .author,
       ],
       answers: ResponseSchema(
         statuses: [200, 202], fields: [.flag("accepted"), .flag("joined")])
@@ -74,24 +82,5 @@ extension HubRequest {
       throw Problem(.notFound, "unknown_request", "there is no request \(text.prefix(64))")
     }
     return id
-  }
-}
-
-extension SyncResponse {
-  /// `{base, ops}`, `{base?, value}`, or neither: the agent has nothing that the journal does not have.
-  fileprivate init(fields: WireObject) throws(WireError) {
-    let base = try fields.reference("base")
-    switch (fields.object["ops"], fields.object["value"]) {
-    case (let ops?, nil):
-      guard base != nil else {
-        throw WireError(
-          fields.place.appending("base"), "the field is missing; with ops, set it to the revision that you last read")
-      }
-      self.init(
-        base: base, .operations(try StateOperation.list(json: ops, at: fields.place.appending("ops"))))
-    case (nil, let value?): self.init(base: base, .value(value))
-    case (nil, nil): self.init(base: base, .nothing)
-    default: throw WireError(fields.place.appending("value"), "cannot be combined with ops")
-    }
   }
 }

@@ -228,6 +228,25 @@ struct SharedJournalTests {
     try await other.close()
   }
 
+  @Test("§5.10 first syncs at two hubs resolve the values of both hubs' agents")
+  func firstSyncs() async throws {
+    let one = try await open(1) { $0.clock = PatientClock() }
+    let other = try await open(2) { $0.clock = PatientClock() }
+    await one.tellPlace(as: "1", "one")
+    await other.tellPlace(as: "2", "other")
+    for swarm in [one, other] { try await eventually { await !swarm.otherHubs.isEmpty } }
+    for (swarm, agent, count) in [(one, "zoe", 100), (other, "amy", 150)] as [(Swarm, String, Int64)] {
+      try await swarm.coordinator.register(agent) { _ in .state(.value(.int(count), at: Timestamp(milliseconds: count)))
+      }
+    }
+    async let first = one.state.synchronize("sum", strategy: .crdt, timeout: .seconds(300), quorum: 2)
+    async let second = other.state.synchronize("sum", strategy: .crdt, timeout: .seconds(300), quorum: 2)
+    for report in try await [first, second] { #expect(report.result?.value == 250) }
+    #expect(try await one.state.synchronize("newest", timeout: .seconds(300), quorum: 2).result?.value == 150)
+    try await one.close()
+    try await other.close()
+  }
+
   @Test("§5.1 a full sync whose caller is cancelled does not take the agents of one hub for all")
   func cancelledSync() async throws {
     let (one, other) = try await openBoth()
@@ -359,6 +378,7 @@ struct SharedJournalTests {
     ]
     let (id, key) = (CommandID(high: 1, low: 2), try StateKey("k"))
     let answers = [
+      .share(4), .value(1, at: Timestamp(milliseconds: 5, logical: 1)),
       SyncResponse(base: nil, .nothing), .init(base: .revision(3), .operations([.increment(-1), .add("x")])),
       .init(base: .cursor(Cursor(epoch: Epoch(7), revision: 9)), .value(["a": [1, .null]])),
     ].map { SyncMessage.Answer.state($0) }

@@ -1,6 +1,7 @@
-/// Who can be reached right now, and how to speak to them: send, broadcast, and request with gathered answers.
+/// Reaches the agents that take part in a full sync.
 ///
-/// What is said here is not durable; what must survive goes through the journal.
+/// Use ``SwarmCoordinator`` for agents in this process. Conform your own type to use another transport. It must deliver
+/// each agent's messages in order, but need not store them.
 public protocol Coordinator: Sendable {
   /// The agents with an open session, in the order of their names.
   func agents() async -> [AgentID]
@@ -75,7 +76,7 @@ public struct GatheredAnswers: Sendable {
   public let answers: [(agent: AgentID, reply: AgentReply)]
   public let missing: [AgentID: MissingReason]
 
-  package init(answers: [(agent: AgentID, reply: AgentReply)], missing: [AgentID: MissingReason]) {
+  public init(answers: [(agent: AgentID, reply: AgentReply)], missing: [AgentID: MissingReason] = [:]) {
     self.answers = answers
     self.missing = missing
   }

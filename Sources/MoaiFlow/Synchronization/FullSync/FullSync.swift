@@ -6,8 +6,11 @@ extension SwarmConnection {
     _ key: StateKey, timeout: Duration, quorum: Int?, id: CommandID, through coordinator: any Coordinator,
     clock: any Clock<Duration>
   ) async throws(SwarmError) -> SyncReport {
-    try await FullSync(connection: self, coordinator: coordinator, clock: clock, id: id)
-      .run(key, timeout: timeout, quorum: quorum)
+    let resolving = coordinator as? ResolvingCoordinator
+    let sync = FullSync(
+      connection: self, coordinator: resolving?.base ?? coordinator, strategy: resolving?.strategy,
+      first: FirstSync(of: key, strategy: resolving?.strategy, id: id, connection: self), clock: clock, id: id)
+    return try await sync.run(key, timeout: timeout, quorum: quorum)
   }
 }
 
@@ -18,16 +21,21 @@ extension SwarmConnection {
 struct FullSync: Sendable {
   let connection: any SwarmConnection
   let coordinator: any Coordinator
+  let strategy: ResolutionStrategy?
+  let first: FirstSync
   let clock: any Clock<Duration>
   let id: CommandID
 
   private var here: SwarmCoordinator? { (coordinator as? any SettlingCoordinator)?.here }
+  /// A program's own coordinator belongs to no swarm.
+  private var swarm: Swarm? { here?.swarm ?? connection as? Swarm }
+  private var mergedValues: MergedValues? { (swarm?.coordinator ?? here)?.mergedValues }
 
   func run(_ key: StateKey, timeout: Duration, quorum: Int?) async throws(SwarmError) -> SyncReport {
     if let quorum, quorum < 0 { throw .invalid(field: "/quorum", "must be 0 or more, not \(quorum)") }
     let request = SyncRequest(id: id, key: key, timeout: timeout)
     // A sync with `all` always has a quorum of its own. Released Swift clients send nothing else to tell it apart.
-    let copies = try await CopySync(of: key, in: here?.swarm, skipsGone: quorum == nil, timeout: timeout, clock: clock)
+    let copies = try await CopySync(of: key, in: swarm, skipsGone: quorum == nil, timeout: timeout, clock: clock)
     let outcome = SyncOutcome()
     var roll = SyncRoll(copies: copies, quorum: quorum)
     var result: Result<Merged, SwarmError> = .failure(.closed)
@@ -79,9 +87,13 @@ struct FullSync: Sendable {
       guard await outcome.succeeded(), case .state(let response) = reply else { return .discarded }
       return await writeLate(response, of: agent, to: request.key)
     }
+    // A program's own coordinator may repeat an answer, or leave out an agent that did not answer.
+    var silent = Set(agents)
+    let answers = gathered.answers.filter { silent.remove($0.agent) != nil }
+    let reasons = Dictionary(uniqueKeysWithValues: silent.map { ($0, gathered.missing[$0] ?? .deadline) })
     // An agent that disconnected before it could be asked does not count.
-    let missing = gathered.missing.filter { $1 != .hasNoCopy && $1 != .unreachable(.unknownAgent($0)) }
-    return GatheredAnswers(answers: gathered.answers, missing: missing)
+    let missing = reasons.filter { $1 != .hasNoCopy && $1 != .unreachable(.unknownAgent($0)) }
+    return GatheredAnswers(answers: answers, missing: missing)
   }
 
   /// Waits until the copies have confirmed the result.
@@ -112,48 +124,44 @@ struct FullSync: Sendable {
     var unwritten: Set<AgentID> = []
     var reading: StateReading?
     var revision: Revision = 0
+    /// The key as the last write left it.
+    var last: Aftermath?
+
+    mutating func add(_ written: WrittenAnswer) {
+      contributions.append(written.contribution)
+      discarded += written.overwrote.filter { !discarded.contains($0) }
+      last = written.aftermath ?? last
+    }
   }
 
-  /// An answer as a write of its agent.
-  private struct Written {
-    let contribution: SyncReport.Contribution
-    var overwrote: [Overwritten] = []
-    /// The key as the write left it; nil: nothing was written.
-    var aftermath: Aftermath?
-  }
-
-  /// Steps 3 to 5. Writes nothing if too few answered. Whoever is not told offers the same again, so it fails only while nothing is merged, or
-  /// where nobody knows whether an answer was written.
+  /// Steps 3 to 5. Writes nothing without a quorum.
+  ///
+  /// After a failure, the agents get no result and offer the same again. So the merge fails only if that is safe, or if
+  /// the outcome of a write is unknown.
   private func merge(_ gathered: GatheredAnswers, key: StateKey, _ roll: SyncRoll) async -> Result<Merged, SwarmError> {
     do throws(SwarmError) {
       var merged = Merged()
-      var last: Aftermath?
       let responses = gathered.answers.compactMap { answer in
-        if case .state(let response) = answer.reply { (agent: answer.agent, response: response) } else { nil }
+        if case .state(let response) = answer.reply { SyncAnswer(agent: answer.agent, response: response) } else { nil }
       }
       if roll.hasQuorum {
         if !roll.copies.isEmpty || gathered.answers.contains(where: { $0.reply.position != nil }) {
           try await catchUp()
         }
-        for (agent, response) in responses {
-          if response.content == .nothing { continue }
-          let written: Written
-          do throws(SwarmError) { written = try await write(response, of: agent, to: key) } catch {
-            // Whoever asks again under the same id has each answer counted once.
+        for written in try await first.merge(responses) { merged.add(written) }
+        let done = Set(merged.contributions.map(\.agent))
+        for answer in responses where answer.response.content != .nothing && !done.contains(answer.agent) {
+          do throws(SwarmError) { merged.add(try await write(answer, among: responses, to: key)) } catch {
+            // A retry under the same ID counts each answer once.
             if case .outcomeUnknown = error { throw error }
-            guard last != nil else { throw error }
-            merged.contributions.append(
-              .init(agent: agent, content: response.content, fate: .failed(error.description)))
-            merged.unwritten.insert(agent)
-            continue
+            guard merged.last != nil else { throw error }
+            merged.add(answer.unwritten(.failed(error.description)))
+            merged.unwritten.insert(answer.agent)
           }
-          merged.contributions.append(written.contribution)
-          merged.discarded.append(contentsOf: written.overwrote)
-          if let aftermath = written.aftermath { last = aftermath }
         }
         merged.conflicts = conflicts(in: merged.contributions, overwriting: merged.discarded)
       }
-      if let last, last.answers != nil, !last.outcome.isRepeat {
+      if let last = merged.last, last.answers != nil, !last.outcome.isRepeat {
         (merged.reading, merged.revision) = (last.reading, last.outcome.revision)
       } else {
         merged.reading = try await connection.reading(of: key)
@@ -181,68 +189,59 @@ struct FullSync: Sendable {
     return contributions.filter { $0.fate == .withoutBase }
   }
 
+  /// Writes an answer that is not part of the key's first sync.
   private func write(
-    _ response: SyncResponse, of agent: AgentID, to key: StateKey
-  ) async throws(SwarmError) -> Written {
-    func nothing(_ fate: SyncReport.Contribution.Fate) -> Written {
-      Written(contribution: .init(agent: agent, content: response.content, fate: fate))
-    }
+    _ answer: SyncAnswer, among answers: [SyncAnswer], to key: StateKey
+  ) async throws(SwarmError) -> WrittenAnswer {
+    let agent = answer.agent
+    let response = answer.response
+    guard var content = response.writeContent else { return answer.unwritten(.alreadyThere) }
     let current = try await connection.reading(of: key)
-    var content: WriteRequest.Content
-    switch response.content {
-    case .nothing: return nothing(.alreadyThere)
-    case .operations(let operations): content = .operations(operations)
-    case .value(let value): content = .value(value)
-    }
     if let current {
       // Only an answer that has seen the newest change, or has no base, can be judged by its value: three agents that
       // each counted from 10 to 11 mean 13.
       let hasSeenAll = response.base.map { $0.isAtOrAfter(current) } ?? true
-      if hasSeenAll, response.content == .value(current.value) { return nothing(.alreadyThere) }
-      if response.base == nil { return nothing(.withoutBase) }
+      if hasSeenAll, response.content == .value(current.value) { return answer.unwritten(.alreadyThere) }
     }
-    if try await isUnchanged(response, of: key, current) { return nothing(.alreadyThere) }
+    if response.base == nil {
+      if try await connection.holds(answer, in: key) { return answer.unwritten(.alreadyThere) }
+      if response.share == nil { return answer.unwritten(.withoutBase) }
+    }
+    if try await isUnchanged(response, of: key, current) { return answer.unwritten(.alreadyThere) }
+    var kind = current.map { KeyKind(type: $0.type, strategy: $0.strategy == .vector ? .vector : nil) }
+    if kind == nil {
+      kind = try await connection.kind(ofNew: key, for: strategy == nil ? [answer] : answers, strategy: strategy)
+    }
     var command = CommandID(high: id.high, low: id.low ^ agent.stableHash)
     if let base = response.base, case .value(let value) = response.content {
-      let earlier = here?.mergedValues.merge(of: key, by: agent, base: base)
+      let earlier = mergedValues?.merge(of: key, by: agent, base: base)
       if let earlier, earlier.valueHash == MergedValues.hash(of: value) {
-        return nothing(earlier.sync == id ? .merged(earlier.revision) : .alreadyThere)
+        return answer.unwritten(earlier.sync == id ? .merged(earlier.revision) : .alreadyThere)
       }
-      if current?.type == .counter, let number = value.intValue {
+      if kind?.type == .counter, let number = value.intValue {
         // The journal remembers this ID, so concurrent syncs, other hubs and restarts cannot count the value twice.
         command = CommandID(merging: key, of: agent, base: base, after: earlier?.revision ?? 0)
         if let counted = earlier?.number {
           let step = number.subtractingReportingOverflow(counted)
-          guard !step.overflow else { return nothing(.refused("the difference does not fit in 64 bits")) }
+          guard !step.overflow else { return answer.unwritten(.refused("the difference does not fit in 64 bits")) }
           content = .operations([.increment(step.partialValue)])
+        } else if base.number == 0, try await connection.holds(answer, in: key),
+          try await !connection.remembers(command, by: agent)
+        {
+          // The ID has expired, but a value that counts from zero is still there as the agent's share.
+          return answer.unwritten(.alreadyThere)
         }
       }
     }
-    // Somebody may write the key meanwhile, or have written it at another hub.
-    let condition: RevisionReference? = response.base == nil ? .revision(0) : nil
-    let request = Request(
-      author: agent, via: .coordinator, id: command,
-      body: .write([WriteRequest(key, content, base: response.base, ifRevision: condition)]))
-    do {
-      let aftermath = try await connection.performAndLook(request)
-      switch aftermath.outcome.result {
-      case .state(let state):
-        remember(response, of: agent, for: key, as: current?.type, mergedAt: aftermath.outcome.revision)
-        var written = nothing(.merged(aftermath.outcome.revision))
-        (written.overwrote, written.aftermath) = (state.keys.flatMap(\.overwrote), aftermath)
-        return written
-      case .refused(.state(.conditionFailed)): return nothing(.withoutBase)
-      case .refused(.idempotencyMismatch):
-        return nothing(.refused("another answer with this base was sent before; read the key again to get a new base"))
-      case .refused(let refusal): return nothing(.refused(refusal.description))
-      default: return nothing(.alreadyThere)
-      }
-    } catch {
-      switch error {
-      case .invalid, .futureRevision, .trimmed: return nothing(.refused(error.description))
-      default: throw error
-      }
+    // At base 0, a repeat must declare what the write that created the key did, or its request hash would differ.
+    let declared = strategy != nil && (current == nil || response.base?.number == 0) ? kind : nil
+    let write = WriteRequest(key, content, base: response.base, type: declared?.type, strategy: declared?.strategy)
+    let request = Request(author: agent, via: .coordinator, id: command, body: .write([write]))
+    let written = try await connection.perform(request, for: answer)
+    if case .merged(let revision) = written.contribution.fate {
+      remember(response, of: agent, for: key, as: kind?.type, mergedAt: revision)
     }
+    return written
   }
 
   private func remember(
@@ -252,16 +251,19 @@ struct FullSync: Sendable {
     let merge = MergedValues.Merge(
       base: base, valueHash: MergedValues.hash(of: value), number: type == .register ? nil : value.intValue, sync: id,
       revision: revision)
-    here?.mergedValues.record(merge, of: key, by: agent)
+    mergedValues?.record(merge, of: key, by: agent)
   }
 
   private func writeLate(
     _ response: SyncResponse, of agent: AgentID, to key: StateKey
   ) async -> SwarmCoordinator.AnswerFate {
     do throws(SwarmError) {
-      switch try await write(response, of: agent, to: key).contribution.fate {
+      let answer = SyncAnswer(agent: agent, response: response)
+      var written = try await first.mergeLate(answer)
+      if written == nil { written = try await write(answer, among: [answer], to: key) }
+      switch written?.contribution.fate {
       case .merged, .alreadyThere: return .joined
-      case .withoutBase, .refused, .failed: return .discarded
+      case .withoutBase, .refused, .failed, nil: return .discarded
       }
     } catch .outcomeUnknown {
       return .unknown

@@ -1,3 +1,4 @@
+import MoaiCRDT
 import Synchronization
 
 /// The agents of one process: each registers a handler, which gets its messages one at a time and in order.
@@ -53,6 +54,8 @@ public actor SwarmCoordinator: Coordinator {
   nonisolated let mergedValues = MergedValues()
   private var requests = 0
   private var sessionCount = 0
+  /// The time of the values that were registered last.
+  private var lastHeld = Timestamp(milliseconds: 0)
   /// Whether its swarm is closed: there are no sessions any more.
   package private(set) var isClosed = false
 
@@ -72,7 +75,24 @@ public actor SwarmCoordinator: Coordinator {
     await register(agent, handler: handler, end: {})
   }
 
-  /// The same.
+  /// Opens a session for an agent that offers these values to the first full sync of their keys.
+  ///
+  ///     try await coordinator.register("alice", holding: ["requests": 100])
+  ///
+  /// Values that are registered later are newer. To change a value after its first sync, write it through a
+  /// ``StateSynchronizer``, or register a handler that answers with a base or a share.
+  public func register(_ agent: String, holding values: [String: StateValue]) async throws(NameError) {
+    let agent = try AgentID(agent)
+    for key in values.keys { _ = try StateKey(key) }
+    lastHeld = max(.now, lastHeld.successor)
+    await register(agent) { [timestamp = lastHeld] message in
+      guard case .stateRequest(let request) = message else { return nil }
+      guard let value = values[request.key.name.string] else { return .state(.nothing) }
+      return .state(.value(value, at: timestamp))
+    }
+  }
+
+  /// Opens the agent's session with a handler.
   ///
   /// `end`: called when another session of the agent takes its place, or it is closed.
   func register(_ agent: AgentID, handler: @escaping Handler, end: @escaping @Sendable () -> Void) async {

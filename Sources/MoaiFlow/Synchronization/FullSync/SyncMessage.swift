@@ -136,15 +136,12 @@ extension SyncMessage.Answer {
       writer.byte(0)
       writer.string(reason)
     case .state(let response):
-      switch response.content {
-      case .nothing: writer.byte(1)
-      case .operations(let operations):
-        writer.byte(2)
-        writer.operations(operations)
-      case .value(let value):
-        writer.byte(3)
-        value.encode(into: &writer)
+      if let timestamp = response.timestamp {
+        // Hubs up to 0.6.0 cannot read this, and report the agent as missing.
+        writer.byte(4)
+        writer.timestamp(timestamp)
       }
+      response.content.encode(into: &writer)
       switch response.base {
       case nil: writer.byte(0)
       case .revision(let revision)?:
@@ -160,8 +157,10 @@ extension SyncMessage.Answer {
 
   fileprivate init(from reader: inout ByteReader) throws(DecodingFailure) {
     let content: SyncResponse.Content
-    switch try reader.byte("sync.answer") {
-    case 0:
+    let tag = try reader.byte("sync.answer")
+    let timestamp = tag == 4 ? try reader.timestamp("sync.timestamp") : nil
+    switch timestamp == nil ? tag : try reader.byte("sync.answer") {
+    case 0 where timestamp == nil:
       self = .missing(try reader.string("sync.reason"))
       return
     case 1: content = .nothing
@@ -178,7 +177,21 @@ extension SyncMessage.Answer {
       base = .cursor(Cursor(epoch: epoch, revision: try reader.signed("sync.base")))
     case let kind: throw reader.failure(.malformed("\(kind) is not a base"), "sync.base")
     }
-    self = .state(SyncResponse(base: base, content))
+    self = .state(SyncResponse(base: base, content, timestamp: timestamp))
+  }
+}
+
+extension SyncResponse.Content {
+  func encode(into writer: inout ByteWriter) {
+    switch self {
+    case .nothing: writer.byte(1)
+    case .operations(let operations):
+      writer.byte(2)
+      writer.operations(operations)
+    case .value(let value):
+      writer.byte(3)
+      value.encode(into: &writer)
+    }
   }
 }
 

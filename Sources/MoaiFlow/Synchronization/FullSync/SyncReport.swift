@@ -8,7 +8,7 @@ public struct SyncRequest: Sendable, Hashable {
   /// How long the asker waits.
   public let timeout: Duration
 
-  package init(id: CommandID, key: StateKey, timeout: Duration) {
+  public init(id: CommandID, key: StateKey, timeout: Duration) {
     self.id = id
     self.key = key
     self.timeout = timeout
@@ -26,14 +26,40 @@ public struct SyncResponse: Sendable, Hashable {
     case nothing
   }
 
-  /// The revision that the agent had seen; nil: it does not know, and its value is reported, not merged, unless the key
-  /// does not exist.
+  /// The revision that the agent had seen. Without it, only a share or the answer to a key's first sync is merged.
   public let base: RevisionReference?
   public let content: Content
+  /// When the agent wrote its value. In a key's first sync, the newest value of a register or a map's field wins.
+  public let timestamp: Timestamp?
 
   public init(base: RevisionReference?, _ content: Content) {
+    self.init(base: base, content, timestamp: nil)
+  }
+
+  package init(base: RevisionReference?, _ content: Content, timestamp: Timestamp?) {
     self.base = base
     self.content = content
+    self.timestamp = timestamp
+  }
+
+  /// The agent's own value of a key that the swarm does not have yet.
+  public static func value(_ value: StateValue, at timestamp: Timestamp? = nil) -> SyncResponse {
+    SyncResponse(base: nil, .value(value), timestamp: timestamp)
+  }
+
+  /// All that this agent has counted itself. It replaces the agent's earlier share of the counter, in any sync.
+  public static func share(_ count: Int64) -> SyncResponse {
+    SyncResponse(base: nil, .operations([.share(count)]))
+  }
+
+  /// The agent has nothing new.
+  public static let nothing = SyncResponse(base: nil, .nothing)
+
+  /// The count, if the response is only a share.
+  package var share: Int64? {
+    guard case .operations(let operations) = content, operations.count == 1, case .share(let count) = operations[0]
+    else { return nil }
+    return count
   }
 }
 
@@ -57,6 +83,16 @@ public struct SyncReport: Sendable, Hashable {
     public let agent: AgentID
     public let content: SyncResponse.Content
     public let fate: Fate
+
+    /// Why the answer was not merged. Nil if the swarm has it.
+    public var reason: String? {
+      switch fate {
+      case .merged, .alreadyThere: nil
+      case .refused(let reason), .failed(let reason): reason
+      case .withoutBase:
+        "the key already exists; send the cursor of your last read as base, or your own count of a counter as share"
+      }
+    }
   }
 
   /// A synchronized copy of the key that had neither closed nor expired.

@@ -38,7 +38,8 @@ extension SyncReport.Contribution {
   fileprivate init(answer fields: WireObject) throws(WireError) {
     let content: SyncResponse.Content
     if let operations = fields.object["ops"] {
-      content = .operations(try StateOperation.list(json: operations, at: fields.place.appending("ops")))
+      content = .operations(
+        try StateOperation.list(json: operations, at: fields.place.appending("ops"), allowsShares: true))
     } else if let value = fields.object["value"] {
       content = .value(value)
     } else {

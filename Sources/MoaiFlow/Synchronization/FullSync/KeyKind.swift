@@ -1,0 +1,32 @@
+import MoaiCRDT
+
+/// The type and strategy that a full sync gives a new key (rule §5.10).
+struct KeyKind: Sendable {
+  let type: CRDTType
+  /// Nil leaves the choice to the key's policy or the default.
+  let strategy: KeyStrategy?
+}
+
+extension SwarmConnection {
+  /// The key's policy decides first, then the answers' operations, and then the sync's strategy.
+  func kind(
+    ofNew key: StateKey, for answers: [SyncAnswer], strategy: ResolutionStrategy?
+  ) async throws(SwarmError) -> KeyKind {
+    let policy = try await settings().settings.policy(for: key)
+    var declared = policy?.type
+    var values: [StateValue] = []
+    for answer in answers.sorted(by: { $0.agent < $1.agent }) {
+      switch answer.response.content {
+      case .operations(let operations): declared = declared ?? operations.first?.type
+      case .value(let value): values.append(value)
+      case .nothing: break
+      }
+    }
+    switch strategy {
+    case .crdt?: return KeyKind(type: declared ?? CRDTType(inferredFrom: values), strategy: nil)
+    case .vector? where declared != .counter && declared != .set:
+      return KeyKind(type: declared ?? .register, strategy: policy?.strategy ?? .vector)
+    default: return KeyKind(type: declared ?? .register, strategy: nil)
+    }
+  }
+}
