@@ -1274,7 +1274,9 @@ class Lease(Generic[_Payload_co]):
 class Answer:
     """An agent's copy of a key, for a full sync: its operations since `base`, its value, or nothing new.
 
-    Any `value` that you pass is sent, including None, unless you also pass `ops` or `has_value=False`.
+    Any `value` that you pass is sent, including None, unless you also pass `ops` or `has_value=False`. A value
+    without a base counts only in the key's first sync, where the value with the latest `timestamp` is the newest.
+    For a counter, `share` is all that this agent has counted itself. It needs no base, and counts once in any sync.
     """
 
     base: str | int | None = None
@@ -1282,6 +1284,8 @@ class Answer:
     value: JSON = _OMITTED
     # None if no value was passed. Unlike False, that lets `dataclasses.replace` add a value.
     has_value: bool | None = _OMITTED
+    share: int | None = None
+    timestamp: datetime.datetime | None = None
 
     def __post_init__(self) -> None:
         is_passed = self.value is not _OMITTED
@@ -8178,7 +8182,8 @@ class _Replicas(_Agent):
 
 
 def _answer_fields(answer: Answer) -> dict[str, JSON]:
-    fields = _without_none(base=answer.base, ops=_stored_value(answer.ops))
+    fields = _without_none(
+        base=answer.base, ops=_stored_value(answer.ops), share=answer.share, timestamp=_timestamp(answer.timestamp))
     if answer.ops is not None:
         # Operations without a base count from the key's creation.
         fields.setdefault("base", 0)
@@ -9883,14 +9888,16 @@ class StateReader(_ConflictReader):
             return self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
 
     def sync(
-        self, key: str, timeout_ms: int = 5000, quorum: int | None = None, *, all: bool = False
+        self, key: str, timeout_ms: int = 5000, quorum: int | None = None, *, all: bool = False,
+        strategy: Strategy | None = None,
     ) -> SyncReport:
         """Merges the edits of a key's synchronized copies, and the answers of agents with an open session.
 
         The report's `copies` says which copies have the result. With `all`, the sync fails with `quorum_not_reached`
-        unless every copy that the hub knows has it.
+        unless every copy that the hub knows has it. For a new key without a policy, `strategy` decides how the agents'
+        values merge. The default is `lww`.
         """
-        body = _without_none(timeout_ms=timeout_ms, quorum=quorum, all=True if all else None)
+        body = _without_none(timeout_ms=timeout_ms, quorum=quorum, all=True if all else None, strategy=strategy)
         with _needing_copies():
             return self._swarm._call(
                 "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",

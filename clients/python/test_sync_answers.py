@@ -4,11 +4,13 @@ import contextlib
 import dataclasses
 import threading
 import unittest
+from datetime import datetime, timezone
 
 import use_package  # noqa: F401
 
 # isort: split
-from moaiflow import JSON, Answer, WaitEnded
+from moaiflow import JSON, Answer, Member, WaitEnded
+from moaiflow.types import Strategy
 from real_hub import HubTests, eventually
 
 
@@ -49,6 +51,42 @@ class SyncAnswerTests(HubTests):
         for answer in (Answer(base), dataclasses.replace(Answer(), base=base), Answer(base, value=1, has_value=False)):
             self.assertEqual(self.sync(answer), "old")
         self.assertEqual(self.sync(dataclasses.replace(Answer(base), value="new")), "new")
+
+
+class FirstSyncTests(HubTests):
+    def setUp(self) -> None:
+        super().setUp()
+        self.answers: dict[str, Answer] = {}
+
+        def serve(member: Member) -> None:
+            with contextlib.suppress(WaitEnded):
+                member.answer(lambda _: self.answers.get(member.agent))
+
+        for member in (self.alice, self.bob):
+            threading.Thread(target=serve, args=[member], daemon=True).start()
+        self.addCleanup(self.swarm.hub.end_waits)
+        eventually(lambda: len(self.swarm.state.sync("probe", timeout_ms=30_000)["responders"]) == 2)
+
+    def sync(self, strategy: Strategy) -> JSON:
+        self.swarm.state.sync(strategy, timeout_ms=30_000, strategy=strategy)
+        return self.swarm.state.value(strategy)
+
+    def test_values_and_shares_count_once(self) -> None:
+        self.answers = {"alice": Answer(value=100), "bob": Answer(value=150)}
+        self.assertEqual([self.sync("crdt"), self.sync("crdt")], [250, 250])
+        self.answers = {"alice": Answer(share=0), "bob": Answer(value=250)}
+        self.assertEqual([self.sync("crdt"), self.sync("crdt")], [150, 150])
+
+    def test_each_strategy_prefers_the_later_value(self) -> None:
+        later = {"timeout": 60, "max_conn": 100}
+        self.answers = {
+            "alice": Answer(value=later, timestamp=datetime(2026, 1, 2, tzinfo=timezone.utc)),
+            "bob": Answer(value={"timeout": 30, "retries": 3}, timestamp=datetime(2026, 1, 1, tzinfo=timezone.utc)),
+        }
+        self.assertEqual(self.sync("crdt"), later | {"retries": 3})
+        self.assertEqual([self.sync("lww"), self.sync("vector")], [later, later])
+        reading = self.swarm.state.read("vector")
+        self.assertTrue(reading and reading.siblings)
 
 
 if __name__ == "__main__":

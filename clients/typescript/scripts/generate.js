@@ -68,6 +68,7 @@ const ROUTES = {
   "POST ~/state/{state_key}/merge": "merged",
   "POST ~/state/{state_key}/ops": "overwrote",
   "POST ~/state/{state_key}/sync": "responders",
+  "POST ~/sync/{request_id}/responses": "",
   "GET ~/tasks": "tasks",
   "POST ~/tasks": "state",
   "POST ~/tasks/claim": "tasks",

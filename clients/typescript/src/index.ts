@@ -23,5 +23,6 @@ export {KeyPolicy, SetPolicyOptions} from "./policies.js";
 export * from "./questions.js";
 export {CrdtType, Resolution, StateVersion, Strategy} from "./resolution.js";
 export * from "./state.js";
+export type{SyncAnswer, SyncHandler} from "./sync-session.js";
 export * from "./tasks.js";
 export * from "./votes.js";

@@ -5,12 +5,13 @@ import type {Json} from "./json.js";
 import {Locks} from "./locks.js";
 import {Memory} from "./memory.js";
 import {Messages} from "./messages.js";
-import type {WriteOptions} from "./options.js";
+import type {ReadOptions, WriteOptions} from "./options.js";
 import {requireNode} from "./platform/node-modules.js";
 import {Questions} from "./questions.js";
 import {Renewal} from "./renewal.js";
 import type {Fields} from "./route-types.js";
 import {State} from "./state.js";
+import {SyncHandler, SyncSession} from "./sync-session.js";
 import {Tasks} from "./tasks.js";
 import type {Delivery} from "./transport/transport.js";
 import {Votes} from "./votes.js";
@@ -77,6 +78,20 @@ export class Member {
       return await body(scope.signal);
     } finally {
       heartbeats.stop();
+      scope.dispose();
+    }
+  }
+
+  /**
+   * Opens this agent's session, and answers each full sync with `handler(key)` until `options.signal` is aborted. It
+   * resolves when the swarm is deleted, the token is revoked, or the agent opens another session. If the handler throws
+   * or the hub refuses an answer, the client warns and continues.
+   */
+  async answer(handler: SyncHandler, options: ReadOptions = {}): Promise<void> {
+    const scope = this.api.transport.scope(options.signal);
+    try {
+      await new SyncSession(this.api, this.agentId, handler, scope.signal).run();
+    } finally {
       scope.dispose();
     }
   }

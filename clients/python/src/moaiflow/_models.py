@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime
 import math
 import time
 from collections.abc import Mapping
@@ -169,7 +170,9 @@ class Lease(Generic[_Payload_co]):
 class Answer:
     """An agent's copy of a key, for a full sync: its operations since `base`, its value, or nothing new.
 
-    Any `value` that you pass is sent, including None, unless you also pass `ops` or `has_value=False`.
+    Any `value` that you pass is sent, including None, unless you also pass `ops` or `has_value=False`. A value
+    without a base counts only in the key's first sync, where the value with the latest `timestamp` is the newest.
+    For a counter, `share` is all that this agent has counted itself. It needs no base, and counts once in any sync.
     """
 
     base: str | int | None = None
@@ -177,6 +180,8 @@ class Answer:
     value: JSON = _OMITTED
     # None if no value was passed. Unlike False, that lets `dataclasses.replace` add a value.
     has_value: bool | None = _OMITTED
+    share: int | None = None
+    timestamp: datetime.datetime | None = None
 
     def __post_init__(self) -> None:
         is_passed = self.value is not _OMITTED

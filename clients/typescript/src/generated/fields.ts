@@ -62,6 +62,7 @@ export const MARKERS = {
   "POST ~/state/{state_key}/merge": "merged",
   "POST ~/state/{state_key}/ops": "overwrote",
   "POST ~/state/{state_key}/sync": "responders",
+  "POST ~/sync/{request_id}/responses": "",
   "GET ~/tasks": "tasks",
   "POST ~/tasks": "state",
   "POST ~/tasks/claim": "tasks",

@@ -614,7 +614,7 @@ export interface Routes {
   };
   "POST ~/state/{state_key}/sync": {
     path: {stateKey: string};
-    body: {all?: boolean; quorum?: number; timeoutMs?: number};
+    body: {all?: boolean; quorum?: number; strategy?: "lww" | "vector" | "crdt"; timeoutMs?: number};
     response: {
       asked: number;
       conflicts: Array<Responses.Contribution>;
@@ -637,6 +637,19 @@ export interface Routes {
       revision: number;
       stateKey: string;
     };
+  };
+  "POST ~/sync/{request_id}/responses": {
+    path: {requestId: string};
+    body: {
+      agentId?: string;
+      base?: string | number;
+      logical?: number;
+      ops?: ReadonlyArray<Requests.Operation>;
+      share?: number;
+      timestamp?: string;
+      value?: unknown;
+    };
+    response: {accepted?: boolean; joined?: boolean};
   };
   "GET ~/tasks": {
     query: {

@@ -12,12 +12,11 @@ export const REASONS = {
     "POST ~/agents/{agent}/catch-up", "GET ~/agents/{agent}/concerns", "GET ~/agents/{agent}/notice",
     "GET ~/agents/{agent}/outlook", "POST ~/reservations/conflicts"
   ],
-  "A copy responds to syncs, and messages.receive waits for messages.": ["GET ~/agents/{agent}/events"],
   "withHeartbeats keeps an agent online.": ["GET ~/agents/{agent}/presence"],
   "Every task method accepts a number or a name.": ["GET ~/lookup"],
   "Only Swift has offline replicas.": [
     "POST ~/replicas/{replica}/announce", "POST ~/state/{state_key}/rights", "GET ~/replicas/{replica}",
     "DELETE ~/replicas/{replica}", "POST ~/replicas/{replica}/deltas", "POST ~/replicas/{replica}/resolve"
   ],
-  "The copies of released clients use these.": ["GET ~/state/{state_key}/events", "POST ~/sync/{request_id}/responses"],
+  "The copies of released clients use this.": ["GET ~/state/{state_key}/events"],
 };

@@ -6,7 +6,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Awaitable, Callable
 
-from .._encoding import _idempotency_key, _quote, _without_none
+from .._encoding import _idempotency_key, _quote, _timestamp, _without_none
 from .._errors import HubError, Unreachable, _log
 from .._models import JSON, Answer
 from .._stored_values import _stored_value
@@ -76,7 +76,8 @@ class _AsyncReplicas(_AsyncAgent):
 
 
 def _answer_fields(answer: Answer) -> dict[str, JSON]:
-    fields = _without_none(base=answer.base, ops=_stored_value(answer.ops))
+    fields = _without_none(
+        base=answer.base, ops=_stored_value(answer.ops), share=answer.share, timestamp=_timestamp(answer.timestamp))
     if answer.ops is not None:
         # Operations without a base count from the key's creation.
         fields.setdefault("base", 0)

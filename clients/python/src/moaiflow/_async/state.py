@@ -26,6 +26,7 @@ from ..types import (
     KeyStrategy,
     Operation,
     RewindReport,
+    Strategy,
     SyncReport,
     Write,
 )
@@ -157,14 +158,16 @@ class AsyncStateReader(_AsyncConflictReader):
             return await self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
 
     async def sync(
-        self, key: str, timeout_ms: int = 5000, quorum: int | None = None, *, all: bool = False
+        self, key: str, timeout_ms: int = 5000, quorum: int | None = None, *, all: bool = False,
+        strategy: Strategy | None = None,
     ) -> SyncReport:
         """Merges the edits of a key's synchronized copies, and the answers of agents with an open session.
 
         The report's `copies` says which copies have the result. With `all`, the sync fails with `quorum_not_reached`
-        unless every copy that the hub knows has it.
+        unless every copy that the hub knows has it. For a new key without a policy, `strategy` decides how the agents'
+        values merge. The default is `lww`.
         """
-        body = _without_none(timeout_ms=timeout_ms, quorum=quorum, all=True if all else None)
+        body = _without_none(timeout_ms=timeout_ms, quorum=quorum, all=True if all else None, strategy=strategy)
         with _needing_copies():
             return await self._swarm._call(
                 "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
