@@ -6,6 +6,16 @@ import Testing
 
 @Suite("the examples run", .processes)
 struct ExampleTests {
+  @Test("the main job prints its published output")
+  func mainJob() throws {
+    let program = try MoaiFlowProcess.program().deletingLastPathComponent().appendingPathComponent("example-main-job")
+    let expected = try String(
+      contentsOf: Self.root.appendingPathComponent("Examples/MainJob/output.txt"), encoding: .utf8)
+    let (status, output) = try Self.finish(Self.start([program.path]))
+    #expect(status == 0)
+    #expect(output == expected)
+  }
+
   @Test("a worker in Swift and one in Python share a counter and a map through a hub")
   func workers() throws {
     let hub = try HubProcess()
