@@ -6,7 +6,7 @@ const CONCLUSIVE_STATUSES = [409, 412, 422];
 
 const inconclusive = new WeakSet<HubError>();
 /** For an error that belongs to two classes, an instance of the second. */
-const standIns = new WeakMap<object, MoaiFlowError>();
+const secondInstances = new WeakMap<object, MoaiFlowError>();
 
 /** The base class of the client's errors. An aborted call rejects with its signal's `reason` instead. */
 export class MoaiFlowError extends Error {
@@ -19,7 +19,7 @@ export class MoaiFlowError extends Error {
 
   /** @internal */
   static[Symbol.hasInstance](value: unknown): boolean {
-    return this.prototype.isPrototypeOf(standIns.get(value as object) ?? value as object);
+    return this.prototype.isPrototypeOf(secondInstances.get(value as object) ?? value as object);
   }
 }
 
@@ -109,7 +109,7 @@ export class EditRejectedError extends MoaiFlowError {
 export function editTooLarge(key: string, detail: string): RangeError {
   const rejection = new EditRejectedError(key, "value_too_large", detail, []);
   const error = Object.assign(new RangeError(detail), rejection, {name: "RangeError"});
-  standIns.set(error, rejection);
+  secondInstances.set(error, rejection);
   return error;
 }
 

@@ -108,6 +108,7 @@ export const OPAQUE_FIELDS: ReadonlySet<string> = new Set([
   "replica",
   "reservation",
   "result",
+  "rules",
   "schema",
   "siblings",
   "status",

@@ -284,6 +284,7 @@ export interface Routes {
           old?: unknown;
           path: string;
         }>;
+        rules?: Record<string, unknown>;
       }>;
     };
     response: {accepted: number; cursor: string};
@@ -614,7 +615,12 @@ export interface Routes {
   };
   "POST ~/state/{state_key}/sync": {
     path: {stateKey: string};
-    body: {all?: boolean; quorum?: number; strategy?: "lww" | "vector" | "crdt"; timeoutMs?: number};
+    body: {
+      all?: boolean;
+      quorum?: number;
+      strategy?: "lww" | "vector" | "crdt";
+      timeoutMs?: number;
+    };
     response: {
       asked: number;
       conflicts: Array<Responses.Contribution>;
@@ -642,11 +648,11 @@ export interface Routes {
     path: {requestId: string};
     body: {
       agentId?: string;
-      base?: string | number;
+      base?: number | string;
       logical?: number;
       ops?: ReadonlyArray<Requests.Operation>;
-      share?: number;
-      timestamp?: string;
+      share?: number | bigint;
+      timestamp?: string | Date;
       value?: unknown;
     };
     response: {accepted?: boolean; joined?: boolean};
