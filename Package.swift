@@ -149,6 +149,8 @@ let package = Package(
       name: "example-worker", dependencies: ["MoaiFlow", "MoaiFlowClient"], path: "Examples/Swift",
       swiftSettings: features),
     .executableTarget(
+      name: "example-main-job", dependencies: ["MoaiFlow"], path: "Examples/MainJob/Sources", swiftSettings: features),
+    .executableTarget(
       name: "scenario-driver", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowClient"],
       path: "Tests/Scenarios/drivers/swift", swiftSettings: features),
     .executableTarget(
@@ -218,7 +220,7 @@ let package = Package(
       name: "MoaiFlowClientTests",
       dependencies: [
         "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowSQLite", "MoaiFlowTesting", "ProcessTestSupport",
-        "example-worker", "moai-flow",
+        "example-main-job", "example-worker", "moai-flow",
       ],
       swiftSettings: features),
     .testTarget(
