@@ -17,6 +17,9 @@ class LengthTests(unittest.TestCase):
     def test_the_quickstart_has_at_most_1500_words(self) -> None:
         self.assertLessEqual(words(DOCS / "TutorialPrograms.md"), 1_500)
 
+    def test_the_swift_quickstart_has_at_most_1200_words(self) -> None:
+        self.assertLessEqual(words(DOCS / "Swift.md"), 1_200)
+
     def test_the_guides_together_have_fewer_than_40000_words(self) -> None:
         counts = {page.name: words(page) for page in DOCS.glob("*.md")}
         longest = sorted(counts.items(), key=lambda item: -item[1])[:5]

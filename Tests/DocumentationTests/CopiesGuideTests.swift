@@ -51,7 +51,7 @@ import Testing
     // example ends
 
     // example begins
-    let report = try await swarm.state.synchronizeAll("plan", id: .random())
+    let report = try await swarm.state.synchronizeAll("plan")
     print(report.copies.map(\.agrees))  // [true, true]
     print(try await mine.value)  // {"steps":["design","build"],"title":"Release"}
     try await mine.close()

@@ -37,7 +37,7 @@ final class ScratchFolder: Sendable {
 
   deinit { try? FileManager.default.removeItem(at: url) }
 
-  /// Stands in for `Swarm.open(_:folder:)` in an example that follows `let Swarm = scratch`.
+  /// Replaces `Swarm.open(_:folder:)` in an example that follows `let Swarm = scratch`.
   func open(_ name: String = "default", folder: String) async throws -> Swarm {
     try await Swarm.open(name, folder: path(of: folder))
   }

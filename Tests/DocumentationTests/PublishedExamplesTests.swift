@@ -7,7 +7,7 @@ import Testing
 
   @Test(arguments: [
     "ConflictResolution.md", "Copies.md", "Documents.md", "History.md", "Offline.md", "StateSynchronization.md",
-    "Tasks.md", "TutorialPrograms.md", "TypedDocuments.md", "Votes.md", "reference/Swift.md",
+    "Swift.md", "TutorialPrograms.md", "TypedDocuments.md", "Votes.md", "reference/Swift.md", "../README.md",
   ])
   func everySwiftBlockIsATestedExample(page: String) throws {
     var examples: Set<String> = []

@@ -36,7 +36,7 @@ import Testing
     try await mine.edit { $0["title"] = "Launch" }
     try await theirs.edit { $0["steps"] = ["design"] }
 
-    _ = try await swarm.state.synchronizeAll("plan", id: .random())
+    try await swarm.state.synchronizeAll("plan")
     print(try await mine.value)  // {"steps":["design"],"title":"Launch"}
     try await mine.close()
     try await theirs.close()
@@ -104,7 +104,7 @@ import Testing
     }
     print(await swarm.coordinator.agents())  // [bob]
 
-    let report = try await swarm.state.synchronize("tasks", id: .random())
+    let report = try await swarm.state.synchronize("tasks")
     print(report.result?.value ?? .null)  // ["task-2","task-3"]
     // example ends
     #expect(report.responders == [bob.agent])
@@ -173,7 +173,7 @@ import Testing
     }
     print(try await value(of: "config"))  // {"pool":8,"retries":5,"timeout":120}
 
-    let synced = try await swarm.state.synchronize("config", id: .random())
+    let synced = try await swarm.state.synchronize("config")
     print(synced.responders)  // [bob]
     // example ends
     let merged: StateValue = ["pool": 8, "retries": 5, "timeout": 120]

@@ -4,12 +4,11 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
-/// The example of docs/TypedDocuments.md.
+/// The example of a typed copy from the manual of release 0.6.0, which must keep working.
 @Suite(.timeLimit(.minutes(15))) struct TypedDocumentsGuideTests: PageExamples {
   let scratch = ScratchFolder()
 
   @Test func theExampleGivesTheStatedResult() async throws {
-    // example begins
     struct Plan: Codable {
       var steps: [String] = []
       var tokens = 0
@@ -29,7 +28,6 @@ import Testing
     }
     print(try await plan.value.tokens)  // 100
     try await plan.close()
-    // example ends
 
     #expect(try await swarm.state.read("plans/launch", path: "/tokens")?.value == 100)
     try await swarm.close()

@@ -146,10 +146,13 @@ public actor Swarm {
     following += monitorContact(limit: limit)
   }
 
-  /// Stops accepting commands, finishes those in flight, ends every feed and saves a checkpoint, which may move the
-  /// horizon. A store that you passed in stays open. If the swarm was opened several times, only the last call closes it.
+  /// Sends the waiting edits of this process's copies, finishes the commands in flight, ends every feed and saves a
+  /// checkpoint, which may move the horizon.
   ///
-  /// - Throws: `.engine` if the checkpoint could not be saved. No data is lost, but the next open replays more entries.
+  /// A store that you passed in stays open. If the swarm was opened several times, only the last call closes it.
+  ///
+  /// - Throws: `.unsentEdits` if a copy's edits could not be stored. `.engine` if the checkpoint could not be saved,
+  ///   which loses no data, but makes the next open replay more entries.
   public func close() async throws(SwarmError) {
     openCount -= 1
     guard openCount <= 0 else { return }
