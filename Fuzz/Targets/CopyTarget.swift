@@ -62,6 +62,7 @@ package enum CopyTarget: FuzzTarget {
       "policy": {"value_bytes": 9, "texts": [{"path": "/*", "typed": true}]}}
       """,
       #"{"base": \#(cursor), "edits": [{"n": 1, "patch": \#(steps), "from": [], "follows_rejected": true}]}"#,
+      #"{"edits": [{"n": 1, "patch": \#(steps), "rules": {"": "variant", "/a/*": "pairs", "/b": {"key": "k"}}}]}"#,
       #"{"edits": [{"n": 7, "base": \#(cursor), "age_ms": 5, "ops": [{"op": "increment", "by": 1}]}]}"#,
       """
       {"copies": ["0000000000000001"], "cursor": \(cursor), "patch": \(steps), "opened": true, "crdt_type": "map", \

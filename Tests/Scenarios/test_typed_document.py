@@ -49,7 +49,7 @@ def edit_in_swift(hub):
 
 def test_three_languages_share_a_document():
     scenarios.TypeScript.setUpClass()
-    with contextlib.closing(RealHub()) as hub, contextlib.closing(hub.client()) as client:
+    with contextlib.closing(RealHub()) as hub, contextlib.closing(hub.client) as client:
         created = edit_in_swift(hub)
         state = client.swarm().join("python").state
         with state.copy("sheet", Sheet) as sheet:

@@ -34,7 +34,8 @@ extension Set: PartEncodable where Element: Encodable {
 extension EncodedPart {
   fileprivate func checkRulesOfItems(_ type: Any.Type, by encoder: PartEncoder) throws {
     guard encoder.isStrict, hasDeclaredRules, items.identifyingField == nil else { return }
-    throw encoder.refusal("The merge rules in \(type) cannot apply, because it has no ID. Give it a stored `id`.")
+    throw encoder.refusal(
+      "The merge rules in \(type) cannot apply, because it has no ID. Use a struct with a stored `id`.")
   }
 }
 

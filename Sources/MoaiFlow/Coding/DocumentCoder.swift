@@ -8,8 +8,6 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
     var value: Value
     /// The form of the parts that an edit adds.
     let form: StoredForm
-    /// The encoded value, if it is known.
-    var encoded: EncodedPart?
   }
 
   let initial: Value
@@ -43,21 +41,20 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
     let new = try EncodedPart(encoding: value, isStrict: isStrict)
     var edit = TypedEdit(from: nil, to: new, in: nil, form: ownForm, isStrict: isStrict)
     edit.rules = [.root: .whole]
-    return (edit, try readBack(edit.value, expecting: value, encodedAs: new))
+    return (edit, try readBack(edit.value, expecting: value))
   }
 
   /// The edit that a closure makes. A strict coder also returns the edited document's reading.
   func editing(_ reading: Reading, _ body: (inout Value) -> Void) throws(SwarmError) -> (
     edit: TypedEdit, result: Reading?
   ) {
-    let old =
-      if let encoded = reading.encoded { encoded } else { try EncodedPart(encoding: reading.value, isStrict: false) }
+    let old = try EncodedPart(encoding: reading.value, isStrict: false)
     var value = reading.value
     body(&value)
     let new = try EncodedPart(encoding: value, isStrict: isStrict)
     let edit = TypedEdit(
       from: old, to: new, in: reading.stored == [:] ? nil : reading.stored, form: reading.form, isStrict: isStrict)
-    return (edit, try readBack(edit.value, expecting: value, encodedAs: new))
+    return (edit, try readBack(edit.value, expecting: value))
   }
 
   /// The edit that a closure makes to a document that does not fit. See ``DocumentRepair``.
@@ -66,10 +63,7 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
   func repairing(_ stored: StateValue, misfit: SwarmError, _ body: (inout Value) -> Void) throws(SwarmError)
     -> TypedEdit
   {
-    var refusal = misfit
-    if case .invalid(let field, let problem) = misfit {
-      refusal = .invalid(field: field, problem + " To repair the document, call replace(with:).")
-    }
+    let refusal = misfit.advising("If the stored value is wrong, call replace(with:).")
     guard let versions = DocumentRepair.versions(of: stored, as: Value.self, defaults: defaults) else { throw refusal }
     func result(for version: StateValue) throws(SwarmError) -> (edit: TypedEdit, json: StateValue) {
       let edit = try editing(read(version), body).edit
@@ -93,34 +87,12 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
     }
   }
 
-  private func readBack(_ stored: StateValue, expecting value: Value, encodedAs expected: EncodedPart)
-    throws(SwarmError) -> Reading?
-  {
+  private func readBack(_ stored: StateValue, expecting value: Value) throws(SwarmError) -> Reading? {
     guard isStrict else { return nil }
-    var reading = try read(stored)
-    let found = try EncodedPart(encoding: reading.value, isStrict: false)
-    reading.encoded = found
-    if found.json == expected.json || (value as? any Equatable)?.equals(reading.value) == true { return reading }
+    let reading = try read(stored)
+    guard let path = ValueComparison.firstDifference(of: value, from: reading.value) else { return reading }
     throw .invalid(
-      field: DocumentPath(segments: expected.json.firstDifference(from: found.json)).description,
-      "this part of \(Value.self) would not read back as it was written. If it is a `let` with a default, make it a `var`."
-    )
-  }
-}
-
-extension Equatable {
-  fileprivate func equals(_ other: Any) -> Bool { self == other as? Self }
-}
-
-extension StateValue {
-  /// The path of the first part that differs.
-  fileprivate func firstDifference(from other: StateValue?) -> [UTF8String] {
-    if let field = objectValue?.fields.first(where: { $0.value != other?.objectValue?[$0.name] }), other != nil {
-      return [field.name] + field.value.firstDifference(from: other?.objectValue?[field.name])
-    }
-    guard let items = arrayValue, let others = other?.arrayValue, items.count == others.count,
-      let index = items.indices.first(where: { items[$0] != others[$0] })
-    else { return [] }
-    return [UTF8String("\(index)")] + items[index].firstDifference(from: others[index])
+      field: DocumentPath(segments: path).description,
+      "this part of \(Value.self) would not read back equal. It must be a `var` that is encoded without loss.")
   }
 }

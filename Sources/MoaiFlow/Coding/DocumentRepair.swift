@@ -12,7 +12,7 @@ struct DocumentRepair {
   static func versions(of stored: StateValue, as type: (some Decodable).Type, defaults: StateValue?)
     -> (first: StateValue, second: StateValue)?
   {
-    let decoder = PartDecoder(json: stored, session: .init(usesDefaults: true), defaults: defaults)
+    let decoder = PartDecoder(json: stored, session: .init(), defaults: defaults)
     decoder.session.repair = DocumentRepair()
     guard (try? decoder.decode(type)) != nil, let parts = decoder.session.repair?.parts else { return nil }
     let versions = (0...1).compactMap { version in
@@ -48,7 +48,7 @@ extension PartDecoder {
 
   var withoutRepair: PartDecoder {
     guard session.repair != nil else { return self }
-    return PartDecoder(json: json, session: Session(usesDefaults: true), defaults: defaults, place: place)
+    return PartDecoder(json: json, session: Session(), defaults: defaults, place: place)
   }
 
   /// Decodes a part, and records substitutes for the smallest parts of it that do not fit.

@@ -10,13 +10,13 @@ extension EncodedPart {
     switch nature {
     case .number: return .number
     case .indivisible: return .whole
-    case .tuple where isStrict && !hasDeclaredRules: return .whole
+    case .opaque where isStrict && !hasDeclaredRules: return .whole
     case .enumeration:
       if fields?.count == 1, fields?.first?.value.fields != nil { return .variant }
       // The enum has its own encoding, so the swarm cannot see which case it holds.
       if isStrict && !hasDeclaredRules || old?.nature != nature && old != nil { return .whole }
       if fields != nil { return old == nil ? .variant : .unit }
-    case .plain, .tuple: break
+    case .plain, .opaque: break
     }
     switch content {
     case .leaf, .record: return nil

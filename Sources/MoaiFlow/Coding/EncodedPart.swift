@@ -36,8 +36,8 @@ struct EncodedPart: Sendable {
     case number
     /// A blend of two values may be invalid, as for a URL or a range.
     case indivisible
-    /// An unkeyed container of a type that may not allow insertions and removals.
-    case tuple
+    /// The parts probably depend on each other, as those of a `Measurement` or an ordered set do.
+    case opaque
     /// The label is nil for a case without a payload.
     case enumeration(label: String?)
   }

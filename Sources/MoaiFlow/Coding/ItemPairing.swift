@@ -83,7 +83,7 @@ extension StateValue {
   /// The item or key as the type would encode it, so that two spellings of one value are equal.
   func normalized(as type: Any.Type) -> StateValue? {
     func normalized<Value: Codable>(_ type: Value.Type) -> StateValue? {
-      let value = (try? decoded(as: type)) ?? PartDecoder(json: self, session: .init(usesDefaults: true)).key(type)
+      let value = (try? decoded(as: type)) ?? PartDecoder(json: self, session: .init()).key(type)
       return value.flatMap { try? StateValue(encoding: $0) }
     }
     guard let type = type as? any Codable.Type else { return nil }

@@ -7,15 +7,24 @@ protocol PartDecodable {
 
 /// Decodes one part of a document.
 struct PartDecoder: Decoder, SingleValueDecodingContainer {
+  /// Each level is used only if the earlier ones fail, because a type's own decoder may rely on an error. It may then
+  /// look for a field under an older name, or read a long string of digits as a string.
+  enum Leniency {
+    case exact
+    /// A missing field takes its default.
+    case defaults
+    /// In addition, a string can hold an integer beyond `Int64`.
+    case largeIntegers
+  }
+
   /// What all parts of one document share.
   final class Session {
-    /// Whether a missing field takes its default.
-    let usesDefaults: Bool
+    let leniency: Leniency
     var forms: Set<StoredForm> = []
     /// If set, it collects substitutes for the parts that do not fit.
     var repair: DocumentRepair?
 
-    init(usesDefaults: Bool) { self.usesDefaults = usesDefaults }
+    init(_ leniency: Leniency = .largeIntegers) { self.leniency = leniency }
   }
 
   var json: StateValue
@@ -56,7 +65,8 @@ struct PartDecoder: Decoder, SingleValueDecodingContainer {
     if type == String.self { return try expect("a string", json.stringValue as? Value) }
     if let known = type as? any PartDecodable.Type { return try expect("\(type)", known.decode(type, by: self)) }
     var decoder = self
-    if session.usesDefaults, defaults?.objectValue == nil, let provider = type as? any DefaultValueProviding.Type {
+    if session.leniency != .exact, defaults?.objectValue == nil, let provider = type as? any DefaultValueProviding.Type
+    {
       decoder.defaults = try PartEncoder(isStrict: false).encode(provider.defaultValue).json
     }
     return try Value(from: decoder)
@@ -96,7 +106,7 @@ extension PartDecoder {
         throw DecodingError.keyNotFound(key, .init(codingPath: codingPath, debugDescription: "The field is missing."))
       }
       // A default says nothing about the document's form.
-      return PartDecoder(json: json, session: Session(usesDefaults: false), place: .field(key, in: record.place))
+      return PartDecoder(json: json, session: Session(record.session.leniency), place: .field(key, in: record.place))
     }
 
     func decode<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value {

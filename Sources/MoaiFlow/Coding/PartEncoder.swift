@@ -42,15 +42,31 @@ struct PartEncoder {
     do { try value.encode(to: draft) } catch { throw error as? EncodingError ?? refusal("\(error)") }
     var part = draft.finished()
     guard part.json.isContainer else { return part }
-    if let id = (value as? any Identifiable)?.encodableID, type(of: id) != Value.self { part.id = try encode(id).json }
+    if let id = (value as? any Identifiable)?.encodableID, type(of: id) != Value.self { part.id = try? encode(id).json }
     let mirror = Mirror(reflecting: value)
     if mirror.displayStyle == .enum {
       part.nature = .enumeration(label: mirror.children.first?.label)
-    } else if draft.isUnkeyed, !(value is any RangeReplaceableCollection) {
-      let isMixed = part.items.contains { $0.type != part.items[0].type }
-      part.nature = isMixed || value is any RangeExpression ? .indivisible : .tuple
+    } else if draft.isUnkeyed,
+      value is any RangeExpression || part.items.contains(where: { $0.type != part.items[0].type })
+    {
+      part.nature = .indivisible
+    } else if isStrict, part.nature == .plain, PartEncoder.isOpaque(Value.self, part, isUnkeyed: draft.isUnkeyed) {
+      part.nature = .opaque
     }
     return part
+  }
+}
+
+extension PartEncoder {
+  /// Whether a type is neither a plain record nor a collection that allows any insertion and removal.
+  private static func isOpaque(_ type: Any.Type, _ part: EncodedPart, isUnkeyed: Bool) -> Bool {
+    if case .list(let items) = part.content {
+      let isPlain = type is any RangeReplaceableCollection.Type || items.identifyingField != nil
+      return !isPlain && (isUnkeyed || type is any Collection.Type)
+    }
+    // The fields of Swift's and Foundation's own types are details of one value.
+    let module = _typeName(type, qualified: true).prefix { $0 != "." }
+    return ["Swift", "Foundation", "FoundationEssentials"].contains(module)
   }
 }
 

@@ -25,7 +25,8 @@ extension PartEncodable where Self: FixedWidthInteger {
       switch decoder.json {
       case .int(let number): Self(exactly: number)
       case .double(let number): Self(exactly: number)
-      case .string(let text) where Int64(text.string) == nil: Self(text.string)
+      case .string(let text) where decoder.session.leniency == .largeIntegers && Int64(text.string) == nil:
+        Self(text.string)
       default: nil
       }
     return try decoder.expect("an integer that fits \(Self.self)", number)

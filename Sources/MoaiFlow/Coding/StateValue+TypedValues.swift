@@ -19,14 +19,14 @@ extension StateValue {
   func decoded<Value: Decodable>(as type: Value.Type, defaults: StateValue?, named name: String) throws(SwarmError)
     -> (value: Value, forms: Set<StoredForm>)
   {
-    do {
-      // Defaults come second, because a type's own decoder may look for a missing field under an older name.
-      let plain = PartDecoder(json: self, session: .init(usesDefaults: false))
-      if let value = try? plain.decode(type) { return (value, plain.session.forms) }
-      let lenient = PartDecoder(json: self, session: .init(usesDefaults: true), defaults: defaults)
-      return (try lenient.decode(type), lenient.session.forms)
-    } catch {
-      throw SwarmError("\(name) does not fit \(type).", codingError: error)
+    func attempt(_ leniency: PartDecoder.Leniency) throws -> (value: Value, forms: Set<StoredForm>) {
+      let decoder = PartDecoder(json: self, session: .init(leniency), defaults: leniency == .exact ? nil : defaults)
+      return (try decoder.decode(type), decoder.session.forms)
+    }
+    do { return try (try? attempt(.exact)) ?? (try? attempt(.defaults)) ?? attempt(.largeIntegers) } catch {
+      let misfit = SwarmError("\(name) does not fit \(type).", codingError: error)
+      guard case DecodingError.keyNotFound = error else { throw misfit }
+      throw misfit.advising("If it is new, make it optional, or conform the type that has it to DefaultValueProviding.")
     }
   }
 }
@@ -40,6 +40,11 @@ extension EncodedPart {
 }
 
 extension SwarmError {
+  /// Appends a sentence to the message of an `.invalid` error.
+  func advising(_ advice: String) -> SwarmError {
+    if case .invalid(let field, let problem) = self { .invalid(field: field, "\(problem) \(advice)") } else { self }
+  }
+
   fileprivate init(_ summary: String, codingError error: any Error) {
     let cause: (keys: [any CodingKey], problem: String) =
       switch error {

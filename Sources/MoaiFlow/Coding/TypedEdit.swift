@@ -54,7 +54,7 @@ struct TypedEdit {
     let old = stored == nil ? nil : origin?.old
     let value: StateValue =
       switch new.content {
-      case .leaf(let foundation): leaf(new.json, foundation: foundation, over: stored)
+      case .leaf(let foundation): leaf(new.json, foundation: foundation, over: old?.nature == new.nature ? stored : nil)
       case .record(let fields): record(fields, old: old?.fields, stored: stored?.objectValue)
       case .list(let items): .array(list(items, old: old?.items ?? [], stored: stored?.arrayValue ?? []).map(\.value))
       case .set(let members): set(members, old: old?.items ?? [], stored: stored?.arrayValue ?? [])

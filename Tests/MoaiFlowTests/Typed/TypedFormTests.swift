@@ -90,12 +90,26 @@ import Testing
     func field(_ value: some Codable & Sendable) async -> String? {
       await invalidField { _ = try await state.shared("new", initial: Box(part: value)) }
     }
+    struct Partial: Codable {
+      var cached = 0
+      enum CodingKeys: CodingKey {}
+    }
+    #expect(await field(["a": Partial(cached: 1)]) == "/part/a/cached")
     #expect(await field(Twice()) == "/part/maybe")
     #expect(await field([1, Double.nan]) == "/part/1")
     #expect(await field([Anonymous()]) == "/part")
     #expect(await field(Hidden()) == "/part/inner")
     #expect(await field([Forgetful()]) == "/part/0/id")
     #expect(try await state.read("new") == nil)
+  }
+
+  @Test func aDecoderThatTriesSeveralTypesKeepsAString() throws {
+    struct Either: Decodable {
+      let isNumber: Bool
+      init(from decoder: any Decoder) { isNumber = (try? UInt64(from: decoder)) != nil }
+    }
+    let digits = try StateValue(encoding: UInt64.max)
+    #expect(try digits.decoded(as: UInt64.self) == .max && !digits.decoded(as: Either.self).isNumber)
   }
 
   @Test func stateValueIsCodable() throws {

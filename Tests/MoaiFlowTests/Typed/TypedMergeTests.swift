@@ -48,6 +48,24 @@ import Testing
     #expect(try await race(Varied(), opening, { $0.range = 8...9 }, { $0.range = 0...1 }) == nil)
   }
 
+  @Test func theValuesOfOtherLibrariesAreNotBlended() async throws {
+    struct Unique: Codable, RandomAccessCollection {
+      var members: [Int]
+      var startIndex: Int { 0 }
+      var endIndex: Int { members.count }
+      subscript(index: Int) -> Int { members[index] }
+      init(members: [Int]) { self.members = members }
+      init(from decoder: any Decoder) throws { members = try decoder.singleValueContainer().decode([Int].self) }
+      func encode(to encoder: any Encoder) throws {
+        var container = encoder.singleValueContainer()
+        try container.encode(members)
+      }
+    }
+    #expect(try await race(Unique(members: [1]), .shared, { $0.members += [9] }, { $0.members += [9] }) == nil)
+    let meter = Measurement(value: 1, unit: UnitLength.meters)
+    #expect(try await race(meter, .shared, { $0.value = 500 }, { $0 = Measurement(value: 1, unit: .miles) }) == nil)
+  }
+
   @Test func onlyTheNewCallMergesASetAsASet() async throws {
     let jobs: Set = ["a", "b"]
     #expect(try await race(jobs, .shared, { $0.remove("a") }, { $0.remove("a") }) == ["b"])

@@ -28,7 +28,7 @@ enum EditNesting {
       return true
     }
     guard mayWait else {
-      throw .invalid(field: "", "this edit would wait forever for the edit that contains it; make it afterwards")
+      throw .invalid(field: "/value", "this edit would wait forever for the edit that contains it; make it afterwards")
     }
   }
 

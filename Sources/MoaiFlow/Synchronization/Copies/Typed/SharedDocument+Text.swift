@@ -58,7 +58,6 @@ extension SharedDocument {
         guard cache.reading.stored == stored else { return }
         cache.reading.value[keyPath: keyPath] = new.string
         cache.reading.stored = edited
-        cache.reading.encoded = nil
       }
     }
   }
@@ -75,7 +74,7 @@ extension SharedDocument {
     let (edit, result) = try coder.editing(before) { $0[keyPath: keyPath] = new.string }
     let paths = Set(DocumentPatch.steps(from: before.stored, to: edit.value).map(\.path))
     guard !paths.isEmpty else {
-      throw .invalid(field: "", "the text is not in \(state.key); another agent may have removed its item")
+      throw .invalid(field: "/value", "the text is not in \(state.key); another agent may have removed its item")
     }
     var rules = edit.rules
     let texts = paths.filter { before.stored[path: $0]?.text == old && edit.value[path: $0]?.text == new }

@@ -178,10 +178,10 @@ extension StateSynchronizer {
     let cell = try await untyped.link.cell(of: untyped.id)
     guard cell.withState({ $0.value.policy.acceptsEditRules }) else {
       throw .invalid(
-        field: "", "this hub is too old to apply a type's merge rules; upgrade it, or use copy(of:initial:)")
+        field: "/hub", "this hub is too old to apply a type's merge rules; upgrade it, or use copy(of:initial:)")
     }
-    do { return try SharedDocument(untyped, cell, coder) } catch .invalid(let field, let problem) {
-      throw .invalid(field: field, problem + " To repair it, open it with copy(of:initial:), and assign a new value.")
+    do { return try SharedDocument(untyped, cell, coder) } catch {
+      throw error.advising("If the stored value is wrong, open it with copy(of:initial:), and assign a new one.")
     }
   }
 }
