@@ -136,6 +136,20 @@ import Testing
     #expect(page.changes[0].patch.map(\.new) == [ann.value?["text"]])
   }
 
+  @Test(
+    "§5.9 waiting appends combine in any text, and replacements only in a typed one", arguments: ["text", "status"])
+  func replacedValues(field: String) async throws {
+    func entries(for values: [String]) async throws -> Revision {
+      let before = try await doc.swarm.status().revision
+      for value in values { try ann.edit { $0[field] = StateValue(value) } }
+      try await ann.flush()
+      return try await doc.swarm.status().revision - before
+    }
+    #expect(try await entries(for: ["new\n"]) == 1)
+    #expect(try await entries(for: ["running\n", "failed\n", "done\n"]) == (field == "text" ? 1 : 3))
+    #expect(try await entries(for: ["done\nin", "done\nin ti", "done\nin time"]) == 1)
+  }
+
   @Test("§3.13 three typists lose no key, keep their runs and meet no conflict", arguments: sample(0..<24))
   func randomTyping(seed: Int) async throws {
     var random = SplitMix64(seed: UInt64(seed))

@@ -10,17 +10,20 @@ private struct EditRun {
   private(set) var steps: [DocumentChange]
 
   /// Takes the longest run from the start of some edits. Nil if they start with no patch.
-  init?(_ edits: ArraySlice<CopyEdit>) {
+  ///
+  /// Outside a typed text, only appends combine. Watchers and the history would miss a value that a later edit replaces.
+  init?(_ edits: ArraySlice<CopyEdit>, rules: MergeRules) {
     guard let first = edits.first, case .patch(let patch) = first.content else { return nil }
     firstEdit = patch
     numbers = first.number...first.number
     steps = patch.steps
     guard steps.count == 1, !patch.overwrites else { return }
+    let isTyped = rules.adding(patch.rules).isTyped(steps[0].path)
     for edit in edits.dropFirst() {
       guard case .patch(let next) = edit.content, next.from.isEmpty, next.steps.count == 1, !next.overwrites,
         next.followsRejected == patch.followsRejected, next.hasNumericStrings == patch.hasNumericStrings,
         next.rules == patch.rules, steps[0].new?.text?.count ?? 0 < EditRun.sizeLimit,
-        let combined = steps[0].followed(by: next.steps[0])
+        isTyped || steps[0].isExtended(by: next.steps[0]), let combined = steps[0].followed(by: next.steps[0])
       else { break }
       steps = [combined]
       numbers = first.number...edit.number
@@ -56,8 +59,8 @@ extension CopyRequestHandler {
     var longest = startsAfterRefusal ? 1 : rest.count
     while let next = rest.first {
       let isDecided = next.number <= record.decided
-      guard let run = EditRun(rest.prefix(isDecided ? min(rest.count, Int(record.decided - next.number + 1)) : longest))
-      else { return }
+      let count = isDecided ? min(rest.count, Int(record.decided - next.number + 1)) : longest
+      guard let run = EditRun(rest.prefix(count), rules: rules) else { return }
       let seen: StateValue?
       let written: StateValue?
       do {
@@ -148,6 +151,13 @@ extension CopyRequestHandler {
       return id
     }
     return nil
+  }
+}
+
+extension DocumentChange {
+  /// Whether both steps only insert, and a text's second insertion directly follows the first.
+  fileprivate func isExtended(by next: DocumentChange) -> Bool {
+    onlyInserts && next.onlyInserts && next.splice?.offset == splice.map { $0.offset + $0.new.count }
   }
 }
 

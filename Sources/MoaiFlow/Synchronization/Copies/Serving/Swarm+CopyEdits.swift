@@ -8,16 +8,17 @@ extension Swarm {
   ) async throws(SwarmError) -> CopyReceipt {
     // A flush must see the writes that other hubs have acknowledged.
     if request.edits.isEmpty, isShared { try await catchUp(isLinearizable: false) }
-    let record = try await look(at: copy, by: author).record
+    let (record, rules, _) = try await look(at: copy, by: author)
     if let first = request.edits.first, record.rejection?.last ?? 0 < first.number {
-      let handler = CopyRequestHandler(swarm: self, copy: copy, record: record, via: via, first: first.number)
+      let handler = CopyRequestHandler(
+        swarm: self, copy: copy, record: record, rules: rules, via: via, first: first.number)
       if first.isPatch { try await handler.merge(request) } else { try await handler.write(request.edits) }
     }
     return try await look(at: copy, by: author).receipt
   }
 
   private func look(at copy: ReplicaID, by author: AgentID) async throws(SwarmError) -> (
-    record: CopyRecord, receipt: CopyReceipt
+    record: CopyRecord, rules: MergeRules, receipt: CopyReceipt
   ) {
     try await retryingAfterCatchUp { (machine) throws(SwarmError) in
       if let stopped = machine.stopped { throw stopped }
@@ -25,7 +26,8 @@ extension Swarm {
       guard record.owner == author else { throw .refused(.copy(.notYours(copy))) }
       let changed = machine.core.state.keys.slot(of: record.key).map { machine.core.state.keys[$0].revision } ?? 0
       let cursor = Cursor(epoch: machine.epoch, revision: max(changed, record.newsRevision))
-      return (record, CopyReceipt(accepted: record.decided, cursor: cursor))
+      let rules = machine.core.settings.settings.policy(for: record.key)?.merge ?? MergeRules()
+      return (record, rules, CopyReceipt(accepted: record.decided, cursor: cursor))
     }
   }
 
@@ -66,6 +68,8 @@ struct CopyRequestHandler {
   let swarm: Swarm
   let copy: ReplicaID
   let record: CopyRecord
+  /// The merge rules of the key's policy.
+  let rules: MergeRules
   let via: AgentID?
   let first: UInt64
 
