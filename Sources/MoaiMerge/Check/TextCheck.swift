@@ -161,7 +161,9 @@ struct TextCheck {
     let faults = result.faults.filter { !known.contains($0.key) }.map(\.part)
     // Copies keep both of two insertions, even if a heading or a row name then repeats.
     let repeats = census.repeatedKeys.filter { !options.countsRepeats || result.parts[$0].kind == .entry }
-    for part in faults + repeats {
+    let logRows = Set(repeats.filter(isLogRowOfBothSides))
+    for part in logRows.sorted() { noteGuess(.bothChanged, at: part) }
+    for part in faults + repeats.filter({ !logRows.contains($0) }) {
       let own = census.identity(of: part, in: .result)
       let isRepeat = census.count(own, in: .result) > 1
       refuse(.form, .changed, isRepeat ? [own] : [own, census.parentIdentity(of: part, in: .result)])
@@ -169,6 +171,15 @@ struct TextCheck {
     let broken = misnumberedParents(in: .result)
     verdict.isMisnumbered =
       !broken.isEmpty && !broken.isSubset(of: Version.sides.flatMap(misnumberedParents))
+  }
+
+  /// Whether a row of the result repeats a date because each side has added a different row with it.
+  private func isLogRowOfBothSides(_ part: Int) -> Bool {
+    let identity = census.identity(of: part, in: .result)
+    guard census[.result].parts[part].isLogRow, census.count(identity, in: .base) == 0,
+      let stored = census.only(identity, in: .stored), let written = census.only(identity, in: .written)
+    else { return false }
+    return census[.stored].parts[stored].text != census[.written].parts[written].text
   }
 
   private func misnumberedParents(in version: Version) -> Set<Int> {

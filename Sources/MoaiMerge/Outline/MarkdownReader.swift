@@ -1,5 +1,7 @@
 /// Reads the block structure of Markdown: headings, list items, tables, fenced blocks and paragraphs.
 enum MarkdownReader {
+  private static let dateTitles = ["date", "time", "timestamp", "when"]
+
   static func classify(_ token: inout LineToken, _ body: Bytes) {
     let run = body.skipping { [marker = token.marker] in $0 == marker }
     switch Unicode.Scalar(token.marker) {
@@ -50,7 +52,14 @@ enum MarkdownReader {
     let bars = body.indices.filter { body.has("|", at: $0) && !body.has("\\", at: $0 - 1) }
     token.kind = body.allSatisfy("|-: \t".utf8.contains) && body.contains(UInt8(ascii: "-")) ? .delimiter : .row
     token.size = bars.count { $0 < body.count - 1 }
-    token.name = Digest(body.part(1..<(bars.count > 1 ? bars[1] : body.count)).trimmed)
+    let cell = body.part(1..<(bars.count > 1 ? bars[1] : body.count)).trimmed
+    token.name = Digest(cell)
+    token.isDated = startsWithDate(cell) || dateTitles.contains { cell.elementsEqual($0.utf8) { $0 | 0x20 == $1 } }
+  }
+
+  /// Whether a cell starts like `2027-01-31`.
+  private static func startsWithDate(_ cell: Bytes) -> Bool {
+    cell.starts(with: "0000-00-00".utf8) { $1.isDecimalDigit ? $0.isDecimalDigit : $0 == $1 }
   }
 
   /// The lines from a `---` on the first line to the next one. Empty unless a key follows the first.
@@ -123,7 +132,8 @@ enum MarkdownReader {
       .line, header.asText(isVerbatim: false), line: start, rank: OutlineBuilder.rank(atIndent: header.indent))
     var index = start + 1
     while index < tokens.count, index == start + 1 || tokens[index].kind == .row {
-      let token = index == start + 1 ? tokens[index].asText(isVerbatim: false) : tokens[index]
+      var token = index == start + 1 ? tokens[index].asText(isVerbatim: false) : tokens[index]
+      token.isDated = token.isDated || header.isDated
       builder.add(index == start + 1 ? .line : .row, token, line: index, rank: .max)
       if token.size != header.size { builder.noteFault() }
       index += 1

@@ -28,6 +28,8 @@ struct Outline {
     /// Whether it takes all lines up to the next section, so that it must come after its other siblings.
     var isSection = false
     var hasWord = true
+    /// Whether it is a row whose name is a date or a time. A log can have several rows with that name.
+    var isLogRow = false
     /// The number of a numbered step.
     var number: Int?
     /// Its own line, without indentation and step number.
@@ -99,7 +101,8 @@ struct OutlineBuilder {
     parts.append(
       Outline.Part(
         kind: kind, line: line, hasLine: token != nil, isSection: isSection, hasWord: token?.hasWord ?? true,
-        number: token?.number, text: text, name: token?.name.map(salt.followed) ?? text, content: text,
+        isLogRow: kind == .row && token?.isDated == true, number: token?.number, text: text,
+        name: token?.name.map(salt.followed) ?? text, content: text,
         parent: open[open.count - 1].part))
     open.append((parts.count - 1, rank))
     return parts.count - 1

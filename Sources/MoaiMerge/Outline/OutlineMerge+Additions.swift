@@ -50,7 +50,7 @@ extension OutlineMerge {
         } else if isOnePlace, own.text == part(of: first).text, holdsOnlyItems(first), holdsOnlyItems(second) {
           same[second] = first
           twins[first] = parts(of: second).written
-        } else {
+        } else if !own.isLogRow || options.refusesGuesses {
           try dispute([first, second], about: [])
         }
         if let place = places[first] { next = (place + 1, position + 1) }

@@ -32,6 +32,8 @@ struct LineToken {
   var repeatsInlineKey = false
   /// In Markdown, whether the line ends with a colon or is emphasized as a whole, so that it can label a list.
   var isLabel = false
+  /// In a Markdown table, whether the first cell is a date, or the title of a column of dates or times.
+  var isDated = false
 
   init(_ body: Bytes, indent: Int) {
     self.indent = indent
