@@ -118,7 +118,7 @@ def test_the_pages_of_a_long_document_add_up_and_give_no_base(ann):
     document = {"text": "".join(f'línea "{number}"\r\n' for number in range(600)) + "end", "items": list(range(2000))}
     ann.set(document)
     whole = ann.get(max_bytes=4096)
-    assert (set(whole["outline"]), {"value", "base"} & set(whole)) == ({"text", "items"}, set())
+    assert (set(whole["outline"]), "value" in whole) == ({"text", "items"}, False)
 
     def pages(path):
         arguments = {}
@@ -304,10 +304,19 @@ def test_an_update_or_deletion_with_such_an_if_revision_warns(ann, bob, tool, ar
 
 
 @pytest.mark.parametrize("value", [FILLER * 2, list(range(1_200)), {"text": FILLER * 2}], ids=["text", "list", "map"])
-def test_a_truncated_read_has_no_base(ann, value):
+def test_a_truncated_read_has_no_base_for_a_whole_value(ann, value):
     ann.set(value)
-    assert "base" not in ann.get(max_bytes=4096)
-    assert "base" in ann.get(max_bytes=200_000)
+    assert "truncated read" in ann.set(value, base=ann.get(max_bytes=4096)["base"], fails=True)["detail"]
+    ann.set(value, base=ann.get(max_bytes=200_000)["base"])
+
+
+def test_a_truncated_read_has_a_base_for_edits_of_small_parts(ann, bob):
+    bob.set({"status": "open", "text": FILLER * 2})
+    base = ann.get(max_bytes=4096)["base"]
+    ann.update({"op": "set", "path": "/status", "value": "done"}, base=base)
+    problem = ann.update({"op": "set", "path": "/text", "value": FILLER}, base=base, fails=True)
+    assert reasons(problem) == [("/text", "unseen")]
+    assert bob.value == {"status": "done", "text": FILLER * 2}
 
 
 @pytest.mark.parametrize(("first", "changed"), [(["one", "two"], ["two"]), (5, 6)], ids=["job", "count"])

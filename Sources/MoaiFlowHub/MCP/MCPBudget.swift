@@ -118,8 +118,9 @@ struct MCPBudget {
       else { return object }
       let name = largest.name.string
       object = object.removing(largest.name).setting(UTF8String(name + "_bytes"), to: .int(Int64(size)))
-      // A base would claim that the model has seen the whole value.
-      if name == "value" && object["merged"] == nil { object = object.removing("base") }
+      // A base must not claim that the model has seen the whole value.
+      let base = object["base"]?.stringValue.flatMap { DocumentBase($0) }
+      if name == "value", object["merged"] == nil, base?.isTruncated != true { object = object.removing("base") }
       let room = size - excess - name.utf8.count - 40
       guard room > 0 else { continue }
       object = object.setting(UTF8String(name + "_preview"), to: beginning(of: largest.value, bytes: room))

@@ -30,7 +30,8 @@ extension MCPToolCall {
       }
       return reading
     }
-    // The model does not see the whole value, so it gets no base for it.
+    // The model does not see the whole value, so it gets at most a base for edits.
+    let base = reading["base"]?.stringValue.flatMap { DocumentBase($0) }
     reading = reading.removing("base")
     if let object = value.objectValue {
       guard start == nil else { throw WireError(argument: "start", "applies to a text or a list; give its path") }
@@ -43,6 +44,7 @@ extension MCPToolCall {
       if !headings.isEmpty { reading = reading.setting("sections", to: .array(headings.map { StateValue($0) })) }
       budget.whole = #"too large to show. Pass path "" to read it in parts, or a larger max_bytes"#
     }
+    if let text = base?.truncated?.text { reading = reading.setting("base", to: StateValue(text)) }
     return reading
   }
 

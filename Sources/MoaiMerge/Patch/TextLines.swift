@@ -17,7 +17,7 @@ extension UTF8String {
     return text.withUTF8(body)
   }
 
-  var hasLineBreak: Bool { withBytes { $0.startOfLine(at: $0.count) > 0 } }
+  package var hasLineBreak: Bool { withBytes { $0.startOfLine(at: $0.count) > 0 } }
   var endsLine: Bool { string.utf8.last == UTF8String.lineFeed }
   package var lineCount: Int { withBytes(\.lineBreakCount) + (count == 0 || endsLine ? 0 : 1) }
 

@@ -44,6 +44,24 @@ import Testing
     #expect(refused.conflicts.map { $0.agent?.description } == ["ben", "cid", "ben"])
   }
 
+  @Test("§4.16 the base of a truncated read, and each base after it, replaces no part that may have been cut")
+  func truncatedBase() async throws {
+    var doc = try await DocumentBench(["status": "open", "text": "a\nb\n", "log": [1, 2], "error": "none"])
+    let first = try #require(doc.first.truncated)
+    let next = try await doc.ann.edit("doc", [.set("/status", to: "done"), .remove("/error")], base: first)
+    try await doc.restart()
+    for base in [first, try #require(next.document?.base)] {
+      for edit in [DocumentEdit.set("/text", to: "a\n"), .set("/log", to: [1])] {
+        let refused = try await refusedMerge { try await doc.ann.edit("doc", [edit], base: base) }
+        #expect(refused.conflicts.map(\.reason) == [.unseen])
+      }
+      #expect(await swarmError { try await doc.ann.merge("doc", ["status": "done"], base: base) } != nil)
+    }
+    let late = try await refusedMerge { try await doc.ben.edit("doc", [.set("/status", to: "failed")], base: first) }
+    #expect(late.conflicts.map(\.reason) == [.changed])
+    #expect(try await doc.value == ["status": "done", "text": "a\nb\n", "log": [1, 2]])
+  }
+
   @Test("§4.16 a number below an absent part names a field, except where the edit needs a list")
   func numbersAsFields() async throws {
     let doc = try await DocumentBench(["a": 1])

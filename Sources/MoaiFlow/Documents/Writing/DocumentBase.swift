@@ -56,6 +56,9 @@ extension DocumentBase {
     /// The scope of a `diff_base`. It covers edits at all paths, but no whole value, which could lack the diff.
     static let diffScope: UInt64 = 0xFFFF_FFFF
 
+    /// The scope of a truncated read. It covers edits at all paths, unless they replace a part that may have been cut.
+    static let truncatedScope: UInt64 = 0xFFFF_FFFE
+
     var isAmbiguous: Bool { isSent && scope == Token.ambiguousScope }
 
     /// Models must type a token, so its hashes are short.
@@ -88,6 +91,20 @@ extension DocumentBase {
       return (isSent ? "w" : "r") + "\(revision)" + digits(hash, Token.hashDigits)
         + (scope.map { digits($0, Token.scopeDigits) } ?? "")
     }
+  }
+}
+
+extension DocumentBase {
+  /// The base for a reader who has seen only the start of the value. Nil unless this is the base of a whole value.
+  package var truncated: DocumentBase? {
+    guard case .token(let token) = kind, token.scope == nil else { return nil }
+    return DocumentBase(
+      .token(Token(isSent: token.isSent, revision: token.revision, hash: token.hash, scope: Token.truncatedScope)))
+  }
+
+  package var isTruncated: Bool {
+    guard case .token(let token) = kind else { return false }
+    return token.scope == Token.truncatedScope
   }
 }
 

@@ -47,6 +47,9 @@ public struct DocumentWrite: Sendable, Hashable {
         "is from a diff, which covers only edits of parts; for a whole value, pass the base of the value that you changed"
       )
     }
+    if base?.isTruncated == true, replacesWholeValue {
+      throw .invalid(field: "\(field)/base", "is from a truncated read; read the whole value, or edit only a part")
+    }
     switch content {
     case .value(let value):
       try value.checkAsDocument(field: "\(field)/merge", bytes: valueBytes)

@@ -11,6 +11,9 @@ struct EditRunner {
   /// A scope that covers no path.
   private static let emptyScope: UInt64 = 0
 
+  /// The size of the longest string that the base of a truncated read lets an edit replace.
+  private static let shortStringBytes = 200
+
   private(set) var merger: Merger
   private(set) var stored: StateValue?
   /// What the author had seen, with the edits so far. Nil without a base.
@@ -44,7 +47,7 @@ struct EditRunner {
 
   private mutating func run(_ edit: DocumentEdit) {
     let paths = edit.paths
-    let isSeen = seen != nil && scopes(of: edit).allSatisfy(isInScope)
+    let isSeen = seen != nil && isCovered(edit)
     let edited = isSeen ? try? apply(edit, to: seen, isChecked: false) : nil
     hasSeenAll = hasSeenAll && edited != nil
     if isSeen, edit.shiftsItems, paths.contains(where: isItemThatWasRead) { scope = EditRunner.emptyScope }
@@ -76,6 +79,20 @@ struct EditRunner {
     }
     work += base.encodedSize
     stored = merger.merge(base, stored, seen)
+  }
+
+  /// Whether the author has read enough for the edit to apply to ``seen``.
+  private mutating func isCovered(_ edit: DocumentEdit) -> Bool {
+    guard scope == DocumentBase.Token.truncatedScope else { return scopes(of: edit).allSatisfy(isInScope) }
+    // Writing back the start of a text, list or object would remove the rest.
+    switch edit {
+    case .set:
+      guard let old = seen?[path: edit.paths[0]] else { return true }
+      if let text = old.text { return text.count <= EditRunner.shortStringBytes && !text.hasLineBreak }
+      return (old.arrayValue?.count ?? old.objectValue?.count ?? 0) == 0
+    case .section(_, .set, _): return false
+    default: return true
+    }
   }
 
   /// The parts that the author must have read for the edit to apply to ``seen``.
