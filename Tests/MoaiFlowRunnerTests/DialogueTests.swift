@@ -177,6 +177,14 @@ extension ClaudeDialogue {
     #expect(codex.command.contains("features.apps=false"))
   }
 
+  @Test("Codex waits for the swarm's MCP server")
+  func codexRequiresSwarm() throws {
+    var withTools = turn
+    withTools.toolServer = ["moai-flow", "mcp"]
+    let codex = CodexDialogue(withTools, choice: try AgentChoice("codex", option: ""), model: nil, price: nil)
+    #expect(codex.command.contains("mcp_servers.swarm.required=true"))
+  }
+
   @Test("Codex opens no thread if it cannot list its MCP servers")
   func codexWithoutSettings() throws {
     var codex = CodexDialogue(turn, choice: try AgentChoice("codex", option: ""), model: nil, price: nil)

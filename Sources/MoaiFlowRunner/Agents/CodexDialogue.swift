@@ -53,6 +53,8 @@ package struct CodexDialogue: Dialogue {
       settings += [
         "command=\(toml(program))", "args=\(JSONWriter.text(StateValue(strings: turn.toolServer.dropFirst())))",
         "default_tools_approval_mode=\"approve\"", "env_vars=[\"MOAI_FLOW_TOKEN\"]", "tool_timeout_sec=86400",
+        // Codex waits only a second for an optional server, and then starts the turn without its tools.
+        "required=true", "startup_timeout_sec=60",
       ].map { "mcp_servers.swarm.\($0)" }
     }
     command = ["codex", "app-server"] + settings.flatMap { ["-c", $0] } + arguments

@@ -9,7 +9,7 @@ from typing import TypeVar
 
 import isolation
 from sessions import Claude, Codex, Session
-from user_machine import Machine, poll
+from user_machine import CODEX_GRACE, Machine, poll
 
 Client = TypeVar("Client", bound=Session)
 CLIENTS = (Claude, Codex)
@@ -18,9 +18,11 @@ CLIENTS = (Claude, Codex)
 class Scenario(unittest.TestCase):
     """Each test runs in a new isolated process, on a fresh `self.machine`."""
 
+    codex_settings = CODEX_GRACE
+
     def setUp(self) -> None:
         if isolation.is_isolated():
-            self.machine = Machine()
+            self.machine = Machine(self.codex_settings)
             self.project = self.machine.project
 
     def run(self, result: unittest.TestResult | None = None) -> unittest.TestResult | None:

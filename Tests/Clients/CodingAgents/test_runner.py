@@ -43,6 +43,9 @@ def error(status, kind, message, headers=None, **fields):
 class RunnerSupport:
     """Each task's description names its conversation with the mock model."""
 
+    # A run must get its tools even if Codex does not wait for optional servers.
+    codex_settings = "mcp_optional_startup_grace_ms = 1\n"
+
     def start(self, plan, *options):
         (self.project / "PLAN.md").write_text(plan)
         command = ["moai-flow", "run", "PLAN.md", *self.options, "--check", CHECK, "--pause", "3s", *options]

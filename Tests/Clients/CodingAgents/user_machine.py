@@ -16,13 +16,13 @@ from mock_model import TIMEOUT, MockModel
 
 Value = TypeVar("Value")
 DUMMY_KEY = "dummy-key-of-the-harness-0000000000"
+# Outside a run, the first model request omits the tools of a server that takes more than a second to start.
+CODEX_GRACE = "mcp_optional_startup_grace_ms = 30000\n"
 CODEX_CONFIG = """\
 model_provider = "mock"
 check_for_update_on_startup = false
 analytics.enabled = false
 feedback.enabled = false
-# By default, the first model request omits the tools of a server that takes more than a second to start.
-mcp_optional_startup_grace_ms = 30000
 # The sandbox lets commands write below /tmp, where a real project would not be.
 sandbox_workspace_write.exclude_slash_tmp = true
 [model_providers.mock]
@@ -44,7 +44,7 @@ def poll(condition: Callable[[], Value], timeout: float = 30) -> Value:
 class Machine:
     """The project has the committed files src/a.py, src/b.py and src/c.py."""
 
-    def __init__(self) -> None:
+    def __init__(self, codex_settings: str) -> None:
         self.root = Path(os.environ[SCRATCH])
         self.home, self.project, temporary = self.root / "home", self.root / "shop", self.root / "tmp"
         for folder in (self.home / ".codex", self.project / "src", temporary):
@@ -68,7 +68,7 @@ class Machine:
         approved_keys = {"approved": [DUMMY_KEY[-20:]], "rejected": []}
         claude_state = {"hasCompletedOnboarding": True, "theme": "dark", "customApiKeyResponses": approved_keys}
         (self.home / ".claude.json").write_text(json.dumps(claude_state))
-        (self.home / ".codex/config.toml").write_text(CODEX_CONFIG.format(url=self.model.url))
+        (self.home / ".codex/config.toml").write_text(codex_settings + CODEX_CONFIG.format(url=self.model.url))
         (self.home / ".gitconfig").write_text("[user]\nname = Ann\nemail = ann@example.invalid\n")
         (self.home / ".profile").write_text(f"PATH={self.environment['PATH']}\n")
         for name in "abc":
