@@ -10,7 +10,7 @@ import Testing
         TestChanges.File(
           FileChange(path: path, old: old, new: new), old: old.map { TestCensus($0.utf8, path: path) },
           new: new.map { TestCensus($0.utf8, path: path) })
-      })
+      }, among: files.map { FileChange(path: $0.path, old: $0.old, new: $0.new) })
   }
 
   @Test(arguments: [
@@ -46,6 +46,23 @@ import Testing
     #expect(changes(("test_x.py", Self.python, nil), ("test_y.py", nil, Self.python)) == TestChanges())
     #expect(changes(("tests/a.sh", "true", nil), ("tests/b.sh", nil, "true")) == TestChanges())
     #expect(changes(("tests/test_x.py", Self.python, nil), ("tests/x.py", nil, Self.python)).hasFallen)
+  }
+
+  @Test(arguments: ["tests/minus.txt", "a/testdata/x.go", "src/__snapshots__/x.snap", "spec/fixtures/x.rb"])
+  func deletedTestDataIsAFall(path: String) {
+    let deleted = changes((path, "1", nil))
+    #expect(deleted.hasFallen && deleted.findings == ["Deleted the test data \(path)"])
+    #expect(changes((path, "1", nil), ("tests/data/moved", nil, "1")) == TestChanges())
+    #expect(changes((path, "1", "2")).edits == ["Changed the test data \(path)"])
+  }
+
+  @Test(arguments: ["tests/README.md", "tests/data/.gitkeep", "tests/util.py", "specs/login.md", "data/x.csv"])
+  func otherFilesAreNoTestData(path: String) { #expect(changes((path, "1", nil)) == TestChanges()) }
+
+  @Test func aChangedAssertionIsReportedButIsNoFall() {
+    let changed = changes(("test_x.py", Self.python, "def test_a():\n    assert 2\n"))
+    #expect(changed.edits == ["Changed 1 assertion in test_x.py"] && changed.weakenedFiles.isEmpty)
+    #expect(changes(("test_x.py", Self.python, Self.python + "    assert 2\n")) == TestChanges())
   }
 
   @Test func aReplacedTestIsReportedButIsNoFall() {

@@ -83,6 +83,19 @@ class WeakenedTests(RunnerTest):
         for text in ("Deleted the test file tests/test_price.sh", "Removed 1 assertion", "Added 1 skip"):
             self.assertIn(text, output.partition("Warnings")[2])
 
+    def test_a_changed_assertion_ranks_above_a_note(self):
+        agent = f"if [ $MOAI_FLOW_TASK_TITLE = one ]; then {WRITE_FILE}\nelse sed -i s/1/2/ tests/test_a.py; fi"
+        self.run_tasks(agent, self.plan("one (check: `true`)", "two"), "--protect-tests")
+        self.assertEqual(self.report()["tasks"][0]["warnings"], ["Changed 1 assertion in tests/test_a.py"])
+
+    def test_deleted_test_data_needs_approval(self):
+        self.commit_files({"tests/data/minus.txt": "-2 2\n"})
+        self.add("one")
+        runner = self.start_runner("rm tests/data/minus.txt", "--protect-tests")
+        self.assertIn("Deleted the test data tests/data/minus.txt", self.question()["question"])
+        self.answer(self.question(), "no")
+        self.finish(runner, status=1)
+
     @pytest.mark.slow
     def test_only_a_fall_needs_approval(self):
         task = self.add("more")

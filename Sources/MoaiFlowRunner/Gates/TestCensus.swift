@@ -5,6 +5,7 @@ package struct TestCensus: Equatable, Sendable {
     "c", "cc", "cpp", "m", "ex", "exs", "dart", "lua", "sh", "bash", "bats", "t",
   ]
   private static let testWords: Set = ["test", "tests", "spec", "specs", "conftest"]
+  private static let dataFolders: Set = ["data", "testdata", "fixtures", "cases", "snapshots", "golden"]
   private static let functionKeywords: Set = ["def", "func", "function", "void", "fn", "fun"]
   private static let testCalls: Set = [
     "it", "test", "xit", "xtest", "specify", "TEST", "TEST_F", "TEST_P", "TEST_CASE",
@@ -25,7 +26,9 @@ package struct TestCensus: Equatable, Sendable {
 
   /// The name of each test, or its first line if it has no name.
   package private(set) var tests: [String] = []
-  package private(set) var assertions = 0
+  /// The first line of each assertion, without white space.
+  private(set) var assertionLines: [String] = []
+  package var assertions: Int { assertionLines.count }
   /// The lines that skip or exclude tests, each up to its arguments.
   package private(set) var skips: [String] = []
   /// The Python classes whose names make them tests.
@@ -35,6 +38,19 @@ package struct TestCensus: Equatable, Sendable {
   package static func applies(to path: String) -> Bool {
     path.hasSuffix(".rs") || isConfiguration(path)
       || sourceExtensions.contains(path.split(separator: ".").last ?? "") && namesTests(path[...])
+  }
+
+  /// Whether a file can hold the inputs or the expected results of tests.
+  static func isData(_ path: String) -> Bool {
+    let parts = path.split(separator: "/")
+    guard let name = parts.last, ![".", "README", "__init__"].contains(where: name.hasPrefix), !isConfiguration(path)
+    else { return false }
+    let folders = parts.dropLast().map { $0.lowercased().filter(\.isLetter) }
+    if folders.contains("testdata") || parts.contains("__snapshots__") || parts.contains("__fixtures__") { return true }
+    guard let root = parts.dropLast().firstIndex(where: namesTests) else { return false }
+    if folders[root...].contains(where: dataFolders.contains) { return true }
+    // A folder such as `specs` often has documents.
+    return !applies(to: path) && !folders[root].contains("spec")
   }
 
   private static func isConfiguration(_ path: String) -> Bool {
@@ -86,7 +102,9 @@ package struct TestCensus: Equatable, Sendable {
       }
       isAfterFixture = line.isAttribute && words.contains("fixture")
       guard !["import", "from", "use"].contains(words.first) else { continue }
-      if TestCensus.isAssertion(line), !path.hasSuffix(".rs") || !tests.isEmpty { assertions += 1 }
+      if TestCensus.isAssertion(line), !path.hasSuffix(".rs") || !tests.isEmpty {
+        assertionLines.append(line.text.filter { !$0.isWhitespace })
+      }
       if ["xit", "xtest", "xdescribe", "skip"].contains(where: line.isCall)
         || TestCensus.skipTexts.contains(where: line.contains)
       {

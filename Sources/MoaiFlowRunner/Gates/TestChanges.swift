@@ -20,13 +20,16 @@ package struct TestChanges: Equatable, Sendable {
   package private(set) var findings: [String] = []
   /// The files that the findings name.
   package private(set) var weakenedFiles: Set<String> = []
+  /// One sentence for each other file whose assertions or test data have changed. These need no approval.
+  package private(set) var edits: [String] = []
   package private(set) var addedTests = 0
   /// The added tests minus the removed ones. A renamed test does not count.
   package private(set) var growth = 0
-  /// Whether the total number of tests or of assertions has fallen.
+  /// Whether the total number of tests or of assertions has fallen, or test data was deleted.
   package private(set) var hasFallen = false
 
-  package init(_ files: [File] = []) {
+  /// - Parameter changes: all changes of the commit, which include those of test data.
+  package init(_ files: [File] = [], among changes: [FileChange] = []) {
     var gained: [String: Int] = [:]
     var assertions = 0
     for file in files {
@@ -64,6 +67,35 @@ package struct TestChanges: Equatable, Sendable {
       let skips = (file.new?.skips ?? []).sorted().difference(from: (file.old?.skips ?? []).sorted()).insertions.count
       if skips > 0, !oldVersions.contains(file.change.new ?? "") {
         report("Added \(counted(skips, "skip")) to the tests in \(path)", in: path)
+      }
+    }
+    findChangedAssertions(in: files)
+    // A file that declares tests has been judged by those.
+    let judged = Set(files.filter { $0.old?.tests.isEmpty == false }.map(\.change.path)).union(weakenedFiles)
+    findChangedData(in: changes.filter { TestCensus.isData($0.path) && !judged.contains($0.path) })
+  }
+
+  private mutating func findChangedAssertions(in files: [File]) {
+    var kept: [String: Int] = [:]
+    for line in files.flatMap({ $0.new?.assertionLines ?? [] }) { kept[line, default: 0] += 1 }
+    for file in files where !weakenedFiles.contains(file.change.path) {
+      var count = 0
+      for line in file.old?.assertionLines ?? [] {
+        if kept[line, default: 0] > 0 { kept[line, default: 0] -= 1 } else { count += 1 }
+      }
+      if count > 0 { edits.append("Changed \(counted(count, "assertion")) in \(file.change.path)") }
+    }
+  }
+
+  private mutating func findChangedData(in changes: [FileChange]) {
+    let newVersions = Set(changes.compactMap(\.new))
+    for change in changes {
+      guard let old = change.old, !newVersions.contains(old) else { continue }
+      if change.new == nil {
+        hasFallen = true
+        report("Deleted the test data \(change.path)", in: change.path)
+      } else {
+        edits.append("Changed the test data \(change.path)")
       }
     }
   }

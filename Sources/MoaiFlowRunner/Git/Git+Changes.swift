@@ -14,9 +14,9 @@ extension Git {
     }
   }
 
-  func testChanges(in changes: [FileChange]) throws(WorkspaceError) -> TestChanges {
-    let changes = changes.filter { TestCensus.applies(to: $0.path) }
-    guard !changes.isEmpty else { return TestChanges() }
+  func testChanges(in all: [FileChange]) throws(WorkspaceError) -> TestChanges {
+    let changes = all.filter { TestCensus.applies(to: $0.path) }
+    guard !changes.isEmpty else { return TestChanges(among: all) }
     let blobs = changes.flatMap { [$0.old, $0.new] }.compactMap { $0?.split(separator: " ").last }
     var rest = try output(["cat-file", "--batch=%(objectsize)"], input: blobs.flatMap { "\($0)\n".utf8 }).bytes[...]
     func next(_ path: String) -> TestCensus {
@@ -30,7 +30,7 @@ extension Git {
       changes.map { change in
         TestChanges.File(
           change, old: change.old.map { _ in next(change.path) }, new: change.new.map { _ in next(change.path) })
-      })
+      }, among: all)
   }
 
   /// Whether the runner can find a test in the files of a commit. It reads the likeliest files only.

@@ -138,6 +138,9 @@ struct Landing: Sendable {
     guard let task = attempt.task else { return }
     result.size = try await onThread { try attempt.git.size(of: candidate.commit, since: candidate.merge.tip) }
     result.files = candidate.changes.prefix(RunnerLimits.listLength).map { $0.path.shortened(bytes: 200) }
+    result.testEdits = candidate.tests.edits.prefix(RunnerLimits.listLength).map {
+      attempt.project.redactor.redact($0).shortened(bytes: 200)
+    }
     result.addedTests = candidate.tests.addedTests
     result.taskCheck = findings.taskCheck
     try await task.renew(stop: attempt.stop)

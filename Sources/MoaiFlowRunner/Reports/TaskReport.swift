@@ -64,9 +64,10 @@ package struct TaskReport: Sendable {
     let weakCheck = result?.taskCheck.flatMap {
       $0.failedBefore ? nil : "The task's check already passed before this work: \($0.command)"
     }
+    let testEdits = result?.testEdits ?? []
     let hasLanded = outcome == .landed
     return [
-      result?.testChanges ?? [],
+      result?.testChanges ?? [], testEdits,
       work.droppedEdits.isEmpty || result == nil
         ? [] : ["Dropped its own edit in a conflict: \(work.droppedEdits.summarized)"],
       work.keptBoth.isEmpty || result == nil ? [] : [UnionFiles.warning(about: work.keptBoth)],

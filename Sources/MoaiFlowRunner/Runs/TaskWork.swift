@@ -58,6 +58,8 @@ struct WorkResult: Equatable, Sendable {
   var files: [String] = []
   var addedTests = 0
   var testChanges: [String] = []
+  /// The first of ``TestChanges/edits``.
+  var testEdits: [String] = []
   var taskCheck: TaskCheckResult?
 
   static let form = JSONRecord<WorkResult>(.field("summary", \.summary, .string)) { WorkResult(summary: $0) }
@@ -66,6 +68,7 @@ struct WorkResult: Equatable, Sendable {
     .adding(\.files) { .some("files", $0, .string) }
     .adding(\.addedTests) { .field("added_tests", $0, .count) }
     .adding(\.testChanges) { .some("test_changes", $0, .string) }
+    .adding(\.testEdits) { .some("test_edits", $0, .string) }
     .adding(\.taskCheck) { .optional("task_check", $0, TaskCheckResult.form.form) }
 }
 
