@@ -5,6 +5,7 @@ In each test, Ann never sees Bob's item, so her write must not remove it.
 
 import contextlib
 import http.client
+import itertools
 import json
 import os
 import subprocess
@@ -94,6 +95,23 @@ def test_a_base_from_an_own_write_does_not_remove_an_unseen_item(written, key):
     assert reading.value["log"] == ["start", "from bob"]
     ann.merge(key, PLAN, base=reading)
     assert ann.value(key) == PLAN
+
+
+def test_only_an_own_whole_read_makes_such_a_revision_a_base():
+    with contextlib.closing(RealHub()) as hub, contextlib.closing(hub.client) as client:
+        ann, bob = (client.swarm().join(name).state for name in ("ann", "bob"))
+        for write, field in itertools.product(WRITES, ("revision", "cursor")):
+            key = f"{write.__name__}-{field}"
+            first = ann.merge(key, PLAN)
+            bob.edit(key, Edit.append("/log", "from bob"))
+            base = getattr(write(ann, key, first), field)
+            bob.read(key)
+            client.swarm().state.read(key)
+            ann.read(key, path="/status")
+            with pytest.raises(MergeConflict):
+                ann.merge(key, PLAN, base=base, keep=False)
+            ann.merge(key, PLAN, base=getattr(ann.read(key), field))
+            assert bob.value(key) == PLAN
 
 
 def test_a_retry_whose_response_was_trimmed_is_reported_as_already_applied():

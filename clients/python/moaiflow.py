@@ -6434,7 +6434,7 @@ class _Client:
         self, method: str, path: str, body: JSON = None, *, query: dict[str, Any] | None = None,
         key: str | None = None, timeout: float | None = None, patience: float | None = None, wait_ms: int = 0,
         waits: _Waits | None = None, is_read_only: bool = False, is_idempotent: bool = False,
-        is_interruptible: bool = False, has: str | None = None,
+        is_interruptible: bool = False, has: str | None = None, headers: dict[str, str] | None = None,
     ) -> JSON:
         """Sends a request, and retries it until the hub responds.
 
@@ -6447,7 +6447,7 @@ class _Client:
         close.
         """
         path += _query_string(query)
-        headers = {}
+        headers = dict(headers or {})
         data = None
         if body is not None:
             data = body if isinstance(body, bytes) else _encode_json(body)
@@ -9773,6 +9773,7 @@ class StateReader(_ConflictReader):
 
     def __init__(self, swarm: Swarm) -> None:
         self._swarm = swarm
+        self._read_headers: dict[str, str] = {}
 
     def read(
         self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None,
@@ -9796,7 +9797,8 @@ class StateReader(_ConflictReader):
             try:
                 with _needing_documents() if path else contextlib.nullcontext():
                     return Reading._from_json(self._swarm._call(
-                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
+                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key",
+                        headers=self._read_headers))
             except HubError as error:
                 if error.code in ("unknown_key", "unknown_path"):
                     return None
@@ -9969,6 +9971,8 @@ class State(StateReader, _DocumentWriter):
     def __init__(self, swarm: Swarm, agent: str) -> None:
         super().__init__(swarm)
         self.agent = agent
+        # The hub accepts a reading's revision as a base if it knows who has read the value.
+        self._read_headers = {"Moai-Reader": _quote(agent)}
 
     def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
         """Adds to a counter."""
@@ -10063,7 +10067,7 @@ class State(StateReader, _DocumentWriter):
         elif kind == "set" and isinstance(initial, (set, frozenset)):
             initial = list(initial)
         # Most copies find their key, and an agent may be allowed to read a key that it must not write.
-        if self.read(key) is not None:
+        if self._swarm.state.read(key) is not None:
             return
         try:
             if kind == "document":

@@ -242,6 +242,8 @@ extension HTTPField.Name {
   static let mcpProtocolVersion = HTTPField.Name.known("MCP-Protocol-Version")
   static let mcpMethod = HTTPField.Name.known("Mcp-Method")
   static let mcpName = HTTPField.Name.known("Mcp-Name")
+  /// The percent-encoded name of the agent that reads a key.
+  static let reader = HTTPField.Name.known("Moai-Reader")
   /// The headers of W3C Trace Context.
   static let traceParent = HTTPField.Name.known("traceparent")
   static let traceState = HTTPField.Name.known("tracestate")

@@ -38,6 +38,7 @@ extension Route {
       guard let reading else {
         throw path == nil ? Problem.unknownKey(key) : Problem(.document(.unknownPath(key, .root)))
       }
+      if at == nil, section == nil, path?.isRoot != false { request.noteRead(reading, in: swarm) }
       // A past value never changes, so it needs no tag.
       return .json(
         try await reading.response(at: path, section: section),
@@ -273,6 +274,18 @@ extension HubRequest {
     guard !isToolCall, let reading = aftermath.reading else { return }
     let revisions = reading.revision...max(reading.revision, aftermath.outcome.revision)
     swarm.shownValues.note(reading.key, at: revisions, to: author.agent, on: .write)
+  }
+
+  /// Notes that the response shows a whole value to the agent in `Moai-Reader`, if the caller may act as that agent.
+  @inline(never)  // Keeps the caller's async frame small.
+  fileprivate func noteRead(_ reading: StateReading, in swarm: Swarm) {
+    // The response to a conditional read may have no value.
+    guard let header = headers[.reader], !isToolCall, method == .get, headers[.ifNoneMatch] == nil,
+      headers[.ifMatch] == nil, let name = PercentEncoding.decode(header[...]), let agent = try? AgentID(name),
+      let reader = try? caller.author(named: agent)
+    else { return }
+    let revisions = reading.revision...max(reading.revision, reading.cursor.revision)
+    swarm.shownValues.note(reading.key, at: revisions, to: reader.agent, on: .read)
   }
 
   /// Whether the query has `include=value`.

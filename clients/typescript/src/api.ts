@@ -13,7 +13,7 @@ import {fromWire, toWire} from "./wire.js";
 type Route = keyof Routes;
 type Response<R extends Route> = Routes[R]["response"];
 type Parts<R extends Route> = Omit<Routes[R], "response"|"query">&Partial<Pick<Routes[R], "query"&keyof Routes[R]>>;
-type Options = Delivery&WriteOptions;
+type Options = Delivery&WriteOptions&{readHeaders?: Record<string, string>};
 /** A request that does not wait has no `waitMs`, which lets the hub use its fast path. */
 type Poll<T> = (waitMs: number|undefined) => Promise<T>;
 
@@ -46,7 +46,7 @@ export class Api {
   }
 
   /** For event streams, which have no generated types. */
-  untypedRequest(route: string, parts: object, {idempotencyKey, ...delivery}: Options): Request {
+  untypedRequest(route: string, parts: object, {idempotencyKey, readHeaders = {}, ...delivery}: Options): Request {
     const given = parts as {path?: object, query?: object, body?: object};
     const [path, query, body] = toWire([given.path, given.query, given.body]) as Array<object|undefined>;
     const [method = "", template = ""] = route.split(" ");
@@ -58,7 +58,7 @@ export class Api {
       path: pattern.replace(/\{(\w+)\}/g, (_, name: string) => segment(name, names[name])) + queryString(query ?? {}),
       swarm: this.swarm,
       marker: undefined,
-      headers: method === "GET" ? {} : {"idempotency-key": headerKey(idempotencyKey)},
+      headers: method === "GET" ? readHeaders : {"idempotency-key": headerKey(idempotencyKey)},
       body: body && stringify(body),
     };
   }

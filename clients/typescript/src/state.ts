@@ -10,6 +10,7 @@ import type {BatchResult, Change, KeySummary, Reading, Written} from "./generate
 import type {Explanation, KeptWrite, KeyEvent, RewindReport} from "./generated/responses.js";
 import {Json, JsonObject, stringify} from "./json.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
+import {isNode} from "./platform/node-modules.js";
 import {removalsOf, restoreOperations} from "./plain-writes.js";
 import type {Fields, Result} from "./route-types.js";
 import {fromWire} from "./wire.js";
@@ -81,6 +82,8 @@ export interface SyncReport extends Omit<Result<"POST ~/state/{state_key}/sync">
 export class StateReader {
   /** @internal */
   protected readonly api: Api;
+  /** @internal */
+  protected readonly readHeaders: Record<string, string> = {};
 
   /** @internal */
   constructor(api: Api) {
@@ -93,7 +96,7 @@ export class StateReader {
     if (section === "") throw new TypeError("section is empty; pass a heading, or omit it to read the whole text");
     const ask = (waitMs?: number) => this.api.call(
         "GET ~/state/{state_key}", {path: {stateKey: key}, query: {at, atLeast, path, section, waitMs}},
-        {signal, waitMs, exactFloats: true});
+        {signal, waitMs, exactFloats: true, readHeaders: this.readHeaders});
     const waits = atLeast !== undefined && options.waitMs !== undefined;
     const asked = waits ? this.api.pollPast("not_reached", options, ask) : ask();
     const reading = await unlessMissing("unknown_key", unlessMissing("unknown_path", asked));
@@ -196,6 +199,9 @@ export class State extends StateReader {
   /** @internal */
   constructor(api: Api, private readonly agentId: string) {
     super(api);
+    // The hub accepts a reading's revision as a base if it knows who has read the value. A browser could not read from
+    // a hub of 0.6.0 with this header, because that hub's CORS policy does not allow it.
+    if (isNode()) this.readHeaders["moai-reader"] = encodeURIComponent(agentId);
   }
 
   /**
@@ -218,7 +224,7 @@ export class State extends StateReader {
 
   private async create(key: string, type: CopyKind, initial: unknown, {signal}: ReadOptions): Promise<void> {
     // Most copies find their key, and an agent may be allowed to read a key that it must not write.
-    if (await this.read(key, {signal})) return;
+    if (await new StateReader(this.api).read(key, {signal})) return;
     const created: Promise<unknown> = type === "document" ?
         this.merge(key, initial, {ifRevision: 0, keep: false, signal}) :
         this.set(key, initial, {ifRevision: 0, crdtType: type, signal});

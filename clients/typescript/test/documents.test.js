@@ -28,6 +28,16 @@ test("each kind of base keeps the other agent's changes", async ({alice, bob}) =
   }
 });
 
+test("the revision of an own write is a base after an own read", async ({alice, bob}) => {
+  await bob.state.merge("plan", {error: "old"});
+  const {revision: base} = await alice.state.edit("plan", [append("/log", "a")]);
+  await bob.state.read("plan");
+  await assert.rejects(alice.state.merge("plan", {log: ["a"]}, {base}), MergeConflict);
+  await alice.state.read("plan");
+  await alice.state.merge("plan", {log: ["a"]}, {base});
+  assert.deepEqual(await bob.state.get("plan"), {log: ["a"]});
+});
+
 test("a result without a base and an undefined value are errors", async ({alice}) => {
   const results = [
     ...(await alice.state.batch([{stateKey: "plain", value: 0}])).keys,

@@ -59,7 +59,7 @@ class _AsyncClient:
         self, method: str, path: str, body: JSON = None, *, query: dict[str, Any] | None = None,
         key: str | None = None, timeout: float | None = None, patience: float | None = None, wait_ms: int = 0,
         waits: _Waits | None = None, is_read_only: bool = False, is_idempotent: bool = False,
-        is_interruptible: bool = False, has: str | None = None,
+        is_interruptible: bool = False, has: str | None = None, headers: dict[str, str] | None = None,
     ) -> JSON:
         """Sends a request, and retries it until the hub responds.
 
@@ -72,7 +72,7 @@ class _AsyncClient:
         close.
         """
         path += _query_string(query)
-        headers = {}
+        headers = dict(headers or {})
         data = None
         if body is not None:
             data = body if isinstance(body, bytes) else _encode_json(body)

@@ -43,6 +43,7 @@ class AsyncStateReader(_AsyncConflictReader):
 
     def __init__(self, swarm: AsyncSwarm) -> None:
         self._swarm = swarm
+        self._read_headers: dict[str, str] = {}
 
     async def read(
         self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None,
@@ -66,7 +67,8 @@ class AsyncStateReader(_AsyncConflictReader):
             try:
                 with _needing_documents() if path else contextlib.nullcontext():
                     return Reading._from_json(await self._swarm._call(
-                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
+                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key",
+                        headers=self._read_headers))
             except HubError as error:
                 if error.code in ("unknown_key", "unknown_path"):
                     return None
@@ -239,6 +241,8 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
     def __init__(self, swarm: AsyncSwarm, agent: str) -> None:
         super().__init__(swarm)
         self.agent = agent
+        # The hub accepts a reading's revision as a base if it knows who has read the value.
+        self._read_headers = {"Moai-Reader": _quote(agent)}
 
     async def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
         """Adds to a counter."""
@@ -333,7 +337,7 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
         elif kind == "set" and isinstance(initial, (set, frozenset)):
             initial = list(initial)
         # Most copies find their key, and an agent may be allowed to read a key that it must not write.
-        if await self.read(key) is not None:
+        if await self._swarm.state.read(key) is not None:
             return
         try:
             if kind == "document":

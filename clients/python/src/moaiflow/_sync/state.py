@@ -44,6 +44,7 @@ class StateReader(_ConflictReader):
 
     def __init__(self, swarm: Swarm) -> None:
         self._swarm = swarm
+        self._read_headers: dict[str, str] = {}
 
     def read(
         self, key: str, *, at: str | int | None = None, at_least: str | int | None = None, wait_ms: int | None = None,
@@ -67,7 +68,8 @@ class StateReader(_ConflictReader):
             try:
                 with _needing_documents() if path else contextlib.nullcontext():
                     return Reading._from_json(self._swarm._call(
-                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key"))
+                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key",
+                        headers=self._read_headers))
             except HubError as error:
                 if error.code in ("unknown_key", "unknown_path"):
                     return None
@@ -240,6 +242,8 @@ class State(StateReader, _DocumentWriter):
     def __init__(self, swarm: Swarm, agent: str) -> None:
         super().__init__(swarm)
         self.agent = agent
+        # The hub accepts a reading's revision as a base if it knows who has read the value.
+        self._read_headers = {"Moai-Reader": _quote(agent)}
 
     def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
         """Adds to a counter."""
@@ -334,7 +338,7 @@ class State(StateReader, _DocumentWriter):
         elif kind == "set" and isinstance(initial, (set, frozenset)):
             initial = list(initial)
         # Most copies find their key, and an agent may be allowed to read a key that it must not write.
-        if self.read(key) is not None:
+        if self._swarm.state.read(key) is not None:
             return
         try:
             if kind == "document":
