@@ -14,6 +14,12 @@ bool moai_random_bytes(void *bytes, size_t count);
 /// A nonzero number that no other running thread of this process has.
 uintptr_t moai_thread_id(void);
 
+/// A time that never goes back, and keeps counting while the machine sleeps.
+int64_t moai_monotonic_milliseconds(void);
+
+/// The time since 1970.
+int64_t moai_wall_milliseconds(void);
+
 /// Gets a path at which this process now finds an open file, even if the file has moved.
 bool moai_descriptor_path(int descriptor, char *path);
 

@@ -1,22 +1,13 @@
+import CMoaiSystem
 import Synchronization
-
-#if canImport(Glibc)
-  import Glibc
-#elseif canImport(Musl)
-  import Musl
-#else
-  import Darwin
-#endif
 
 /// Refuses an edit inside another edit's closure if waiting for its copy's lock would never end.
 enum EditNesting {
   /// For each thread in an edit, the copies that it has locked. It may still be waiting for the last one.
   private static let threads = Mutex<[UInt: [ObjectIdentifier]]>([:])
 
-  private static var thread: UInt { withUnsafeBytes(of: pthread_self()) { $0.load(as: UInt.self) } }
-
   static func enter(_ cell: CopyCell) throws(SwarmError) {
-    let thread = thread
+    let thread = moai_thread_id()
     let mayWait = threads.withLock { threads in
       // Follow the threads that wait for each other. Only this call could close a cycle, so the chain ends.
       var wanted: ObjectIdentifier? = ObjectIdentifier(cell)
@@ -33,7 +24,7 @@ enum EditNesting {
   }
 
   static func leave() {
-    let thread = thread
+    let thread = moai_thread_id()
     threads.withLock { threads in
       threads[thread]?.removeLast()
       if threads[thread] == [] { threads[thread] = nil }
