@@ -38,7 +38,7 @@ class Sheet(BaseModel):
 
 
 def edit_in_swift(hub):
-    command = [*scenarios.Swift.command, hub.url, "60000", "60000"]
+    command = [*scenarios.Swift.command, f"http://127.0.0.1:{hub.port}", "60000", "60000"]
     with contextlib.closing(DriverProcess(command, dict(os.environ), f"{hub.folder.name}/swift.log")) as driver:
         call = driver.send("edit_sheet", {})
         eventually(lambda: driver.messages(call), 120)
@@ -64,7 +64,8 @@ def test_three_languages_share_a_document():
                 draft.value.took += timedelta(days=400)
             sheet.flush()
 
-            node = [scenarios.TypeScript.command[0], scenarios.HERE / "drivers" / "typed-sheet.mjs", hub.url]
+            script = scenarios.HERE / "drivers" / "typed-sheet.mjs"
+            node = [scenarios.TypeScript.command[0], script, f"http://127.0.0.1:{hub.port}"]
             times = json.loads(subprocess.run(node, stdout=subprocess.PIPE, check=True, timeout=120).stdout)
             sheet.flush()
             expected = sorted(each.due.timestamp() * 1000 for each in sheet.value.cards.values())
