@@ -12,7 +12,8 @@ import Testing
     "task_change": ["if_revision", "max_attempts", "name", "not_before", "plan", "trace_context"], "release": ["force"],
     "state_set": ["replace", "share", "strategy"], "state_update": ["crdt_type", "strategy"],
     "state_delete": ["base"], "state_changes": ["limit", "origins"], "state_explain": ["element", "field", "limit"],
-    "state_sync": ["all", "quorum", "strategy"], "memory_store": ["persistent"], "propose": ["f", "fallback", "participation"],
+    "state_sync": ["all", "quorum", "strategy"], "memory_store": ["persistent"],
+    "propose": ["f", "fallback", "participation"],
     "vote": ["signature"], "send_message": ["reply_within_ms", "routed"], "read_inbox": ["reply_to"],
     "task_claim": ["separate_files"], "reserve": ["scope"],
   ]

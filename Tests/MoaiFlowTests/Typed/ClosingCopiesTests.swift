@@ -31,6 +31,16 @@ import Testing
     #expect(throws: SwarmError.closed) { try open.edit { $0 = [:] } }
   }
 
+  @Test func closingASwarmReportsWhatItCouldNotStore() async throws {
+    let doc = try await DocumentBench(["n": 0])
+    let document = try await doc.ann.shared("doc", initial: ["n": 0])
+    doc.bench.disk.fail(.full)
+    try document.edit { $0["n"] = 1 }
+    let error = await swarmError { try await doc.swarm.close() }
+    guard case .unsentEdits(let copies)? = error else { throw try #require(error) }
+    #expect(copies.map(\.value) == [["n": 1]])
+  }
+
   @Test func closingGivesUpAndReportsWhatItCouldNotSend() async throws {
     let clock = ManualClock()
     let client = try await PausableClient("ann", in: SwarmBench().open(), clock: clock)

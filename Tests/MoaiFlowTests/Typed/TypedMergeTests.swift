@@ -27,6 +27,15 @@ import Testing
     #expect(try await doc.value?.decoded() == Varied(status: side == .stored ? .done : .failed(reason: "x"), cost: 3))
   }
 
+  @Test func aKeptWriteKeepsItsStoredForm() throws {
+    let write = try WriteRequest("k", document: DocumentWrite(.value(1)))
+    let sight = DocumentSight(isFromCopy: true, rules: EditRules([.root: .variant]))
+    let kept = KeptRequest(writes: [write], sights: [write.key: sight], lease: nil, conflicts: [])
+    let stored = "AQcCBW1lcmdlAAlzdGF0ZV9rZXkFAWsAAQEAAQMCAAAiBwEABQd2YXJpYW50AAA="
+    #expect(Base64.text(kept.encoded()) == stored)
+    #expect(try KeptRequest(decoding: #require(Base64.bytes(stored))).sights == kept.sights)
+  }
+
   @Test func theRulesFollowAnItemThatMoves() async throws {
     let id = Varied.id(1)
     struct Board: Codable, Equatable { var todo: [Card], done: [Card] }
