@@ -8,6 +8,8 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
     var value: Value
     /// The form of the parts that an edit adds.
     let form: StoredForm
+    /// The encoded value, if an edit has left it.
+    var encoded: EncodedPart?
   }
 
   let initial: Value
@@ -48,13 +50,16 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
   func editing(_ reading: Reading, _ body: (inout Value) -> Void) throws(SwarmError) -> (
     edit: TypedEdit, result: Reading?
   ) {
-    let old = try EncodedPart(encoding: reading.value, isStrict: false)
+    let old =
+      if let encoded = reading.encoded { encoded } else { try EncodedPart(encoding: reading.value, isStrict: false) }
     var value = reading.value
     body(&value)
     let new = try EncodedPart(encoding: value, isStrict: isStrict)
     let edit = TypedEdit(
       from: old, to: new, in: reading.stored == [:] ? nil : reading.stored, form: reading.form, isStrict: isStrict)
-    return (edit, try readBack(edit.value, expecting: value))
+    var result = try readBack(edit.value, expecting: value, unedited: reading.value)
+    result?.encoded = new
+    return (edit, result)
   }
 
   /// The edit that a closure makes to a document that does not fit. See ``DocumentRepair``.
@@ -87,10 +92,14 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
     }
   }
 
-  private func readBack(_ stored: StateValue, expecting value: Value) throws(SwarmError) -> Reading? {
+  private func readBack(_ stored: StateValue, expecting value: Value, unedited: Value? = nil) throws(SwarmError)
+    -> Reading?
+  {
     guard isStrict else { return nil }
     let reading = try read(stored)
-    guard let path = ValueComparison.firstDifference(of: value, from: reading.value) else { return reading }
+    guard let path = ValueComparison.firstDifference(of: value, from: reading.value, unedited: unedited) else {
+      return reading
+    }
     throw .invalid(
       field: DocumentPath(segments: path).description,
       "this part of \(Value.self) would not read back equal. It must be a `var` that is encoded without loss.")

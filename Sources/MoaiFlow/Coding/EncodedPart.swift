@@ -29,7 +29,7 @@ struct EncodedPart: Sendable {
     case dictionary([Entry], hasCodingKeys: Bool)
   }
 
-  /// What the type implies for a merge.
+  /// The type's constraint on a merge.
   enum Nature: Sendable, Equatable {
     case plain
     /// A number, although it may be stored as a string.

@@ -17,7 +17,7 @@ struct PartDecoder: Decoder, SingleValueDecodingContainer {
     case largeIntegers
   }
 
-  /// What all parts of one document share.
+  /// The state that all parts of one document share.
   final class Session {
     let leniency: Leniency
     var forms: Set<StoredForm> = []

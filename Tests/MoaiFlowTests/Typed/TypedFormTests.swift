@@ -101,6 +101,8 @@ import Testing
     #expect(await field(Hidden()) == "/part/inner")
     #expect(await field([Forgetful()]) == "/part/0/id")
     #expect(try await state.read("new") == nil)
+    let list = try await state.shared("list", initial: [Partial(), Partial()])
+    #expect(await invalidField { try list.edit { $0[1].cached = 1 } } == "/1/cached")
   }
 
   @Test func aDecoderThatTriesSeveralTypesKeepsAString() throws {

@@ -58,6 +58,7 @@ extension SharedDocument {
         guard cache.reading.stored == stored else { return }
         cache.reading.value[keyPath: keyPath] = new.string
         cache.reading.stored = edited
+        cache.reading.encoded = nil
       }
     }
   }
