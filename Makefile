@@ -133,7 +133,7 @@ lint-python:
 api: build ## check that the public Swift API is compatible with every release, and covers every route
 	@Tools/symbol-graphs .build/symbols
 	@Tests/Released/symbols.py .build/symbols Tests/Released/api.txt
-	@Tests/Released/symbols.py .build/symbols | python3 -B Tests/Clients/swift_routes.py .build/debug/moai-flow
+	@Tests/Released/symbols.py .build/symbols | python3 -B Tests/Released/swift_routes.py .build/debug/moai-flow
 
 .PHONY: api-list
 api-list: setup ## print the public symbols of the libraries

@@ -18,7 +18,7 @@ for variable, product in [("MOAI_FLOW", "moai-flow"), ("SCENARIO_SWIFT_DRIVER", 
 Path(os.environ.setdefault("PAGE_PICTURES", str(ROOT / ".build/page"))).mkdir(parents=True, exist_ok=True)
 # For the programs that tests start.
 os.environ["PYTHONPATH"] = os.pathsep.join(
-    str(ROOT / folder) for folder in ("clients/python/src", "clients/python", "Examples/Python", "Tests/Clients")
+    str(ROOT / folder) for folder in ("clients/python/src", "clients/python", "Examples/Python", "Tests/Support")
 )
 # The Claude Agent SDK is installed there without its dependencies, which .build-python has.
 sys.path += map(str, ROOT.glob(".build-coding-agents/lib/python*/site-packages"))

@@ -1,4 +1,4 @@
-"""TTL, semantic search and download sizes of `SwarmStore`. Tests/Clients/test_langgraph.py covers the rest."""
+"""TTL, semantic search and download sizes of `SwarmStore`. test_langgraph.py covers the rest."""
 
 import random
 import time

@@ -3,7 +3,7 @@
     Tools/pytest Tests/Repositories
 
 Each test has a scratch folder, a home folder and an environment of its own. The stand-ins start the MCP server and the
-hooks with the commands that `init` wrote. Tests/Clients/CodingAgents runs the real clients.
+hooks with the commands that `init` wrote. Tests/CodingAgents runs the real clients.
 """
 
 from __future__ import annotations

@@ -4,25 +4,25 @@
 AREAS := runner cluster python dashboard released workspace agents clients mcp frameworks docs hub simulator core \
   typescript tools cli sqlite crdt
 
-python.agents := Tests/Clients/CodingAgents
+python.agents := Tests/CodingAgents
 swift.cli := CommandLineTests
-python.cli := Tests/Clients/test_cli*.py
+python.cli := Tests/CommandLine
 swift.clients := MoaiFlowClientTests
 python.clients := Tests/Scenarios
 swift.cluster := MoaiFlowClusterTests
-python.cluster := Tests/Clients/test_cluster*.py
+python.cluster := Tests/Cluster
 swift.core := MoaiMergeTests MoaiFlowTests FuzzTests
 other.core := model-sample
 swift.crdt := MoaiCRDTTests
-python.dashboard := Tests/Clients/test_page*.py
+python.dashboard := Tests/Dashboard
 swift.docs := DocumentationTests
 python.docs := Tests/Docs
 other.docs := picture
-python.frameworks := Tests/Frameworks Tests/Clients/test_langgraph.py
+python.frameworks := Tests/Frameworks
 swift.hub := MoaiFlowHubTests
-python.hub := Tests/Clients/test_hub*.py
+python.hub := Tests/Hub
 other.hub := hub-router
-python.mcp := $(patsubst %,Tests/Clients/test_%.py,mcp* departures init long_wait)
+python.mcp := Tests/MCP
 other.mcp := mcp-faults
 python.python := clients/python
 other.python := python-versions
@@ -35,7 +35,7 @@ swift.simulator := SimulationTests
 other.simulator := simulator-sample
 swift.sqlite := MoaiFlowSQLiteTests
 python.tools := Tests/Tools
-python.typescript := Tests/Clients/test_browser*.py
+python.typescript := Tests/Browser
 other.typescript := typescript
 swift.workspace := MoaiFlowWorkspaceTests
 python.workspace := Tests/Repositories
@@ -123,8 +123,8 @@ typescript: build test-tools
 	MOAI_FLOW=.build/debug/moai-flow Tools/typescript test
 
 mcp-faults: build
-	python3 -B Tests/Clients/mcp_job.py --binary .build/debug/moai-flow --rounds 3
-	python3 -B Tests/Clients/mcp_fuzz.py --binary .build/debug/moai-flow --calls 500
+	python3 -B Tests/MCP/mcp_job.py --binary .build/debug/moai-flow --rounds 3
+	python3 -B Tests/MCP/mcp_fuzz.py --binary .build/debug/moai-flow --calls 500
 
 model-sample: build
 	$(MODEL) --binary .build/debug/moai-flow --cases 1000 --seed 1

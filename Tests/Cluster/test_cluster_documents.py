@@ -1,6 +1,6 @@
 r"""Documents that are written at several hubs, on a NATS JetStream server (docs/Cluster.md).
 
-    Tools/pytest Tests/Clients/test_cluster_documents.py
+    Tools/pytest Tests/Cluster/test_cluster_documents.py
 
 With -s, the fairness test prints how many writes each hub got.
 """

@@ -1,6 +1,6 @@
 r"""The clients' own tests, released ones too, against hubs whose swarms are on servers of NATS.
 
-    Tools/pytest Tests/Clients/test_cluster_clients.py
+    Tools/pytest Tests/Cluster/test_cluster_clients.py
 """
 
 import os

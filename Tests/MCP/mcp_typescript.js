@@ -1,7 +1,7 @@
 // The official TypeScript SDK of the Model Context Protocol, which is stricter about schemas than the Python one. The package `playwright`
 // of PyPI brings it, and a Node to run it:
 //
-//   NODE Tests/Clients/mcp_typescript.js PLAYWRIGHT/driver .build/debug/moai-flow FOLDER
+//   NODE Tests/MCP/mcp_typescript.js PLAYWRIGHT/driver .build/debug/moai-flow FOLDER
 const assert = require("node:assert");
 const { spawn } = require("node:child_process");
 const [driver, program, folder] = process.argv.slice(2);

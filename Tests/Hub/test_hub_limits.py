@@ -1,6 +1,6 @@
 r"""Large input and many connections at a hub with limited memory and open files.
 
-    Tools/pytest Tests/Clients/test_hub_limits.py
+    Tools/pytest Tests/Hub/test_hub_limits.py
 """
 
 import contextlib

@@ -1,6 +1,6 @@
 r"""What hubs make of servers of NATS that are cut off from each other, or show different times: `make cluster`.
 
-    Tools/pytest Tests/Clients/test_cluster_servers.py
+    Tools/pytest Tests/Cluster/test_cluster_servers.py
 """
 
 import os

@@ -1,7 +1,7 @@
 """What the official SDK of the Model Context Protocol makes of calls that no strict parser takes: each has its answer,
 and the session goes on, over standard input and output and over HTTP. Needs `mcp` or `mcp<2`.
 
-    Tools/pytest Tests/Clients/test_mcp_refusals.py
+    Tools/pytest Tests/MCP/test_mcp_refusals.py
 """
 
 from __future__ import annotations

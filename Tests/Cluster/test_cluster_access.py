@@ -1,6 +1,6 @@
 r"""How hubs get into servers of NATS: by files of credentials, and over encrypted connections.
 
-    Tools/pytest Tests/Clients/test_cluster_access.py
+    Tools/pytest Tests/Cluster/test_cluster_access.py
 """
 
 import contextlib

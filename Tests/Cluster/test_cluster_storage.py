@@ -1,6 +1,6 @@
 r"""What hubs make of servers of NATS JetStream whose disks are full, or whose streams somebody touched: `make cluster`.
 
-    Tools/pytest Tests/Clients/test_cluster_storage.py
+    Tools/pytest Tests/Cluster/test_cluster_storage.py
 """
 
 import json

@@ -1,6 +1,6 @@
 r"""Several hubs as one, on servers of NATS JetStream (docs/Cluster.md).
 
-    Tools/pytest Tests/Clients/test_cluster.py
+    Tools/pytest Tests/Cluster/test_cluster.py
 """
 
 import fcntl

@@ -1,6 +1,6 @@
 r"""Whether more hubs serve more writers: `make cluster`. Hubs here share two cores, so each gets a small part of one.
 
-    Tools/pytest Tests/Clients/test_cluster_growth.py
+    Tools/pytest Tests/Cluster/test_cluster_growth.py
 """
 
 import http.client

@@ -1,6 +1,6 @@
 """An idle agent whose client looks for it, by the official SDK: a wait as a task of the protocol.
 
-    Tools/pytest Tests/Clients/test_long_wait.py
+    Tools/pytest Tests/MCP/test_long_wait.py
 
 with `mcp` from version 2.3 on.
 """

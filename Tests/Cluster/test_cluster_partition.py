@@ -1,6 +1,6 @@
 r"""A hub in a network namespace that loses its way to the servers of NATS: `make cluster`, as root.
 
-    Tools/pytest Tests/Clients/test_cluster_partition.py
+    Tools/pytest Tests/Cluster/test_cluster_partition.py
 """
 
 import os

@@ -1,6 +1,6 @@
 """The official client of the Model Context Protocol starts what the entries say that `moai-flow init` writes.
 
-    Tools/pytest Tests/Clients/test_init.py
+    Tools/pytest Tests/MCP/test_init.py
 
 with `mcp` installed.
 """

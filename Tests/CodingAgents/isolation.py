@@ -16,7 +16,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-REPOSITORY = Path(__file__).resolve().parents[3]
+REPOSITORY = Path(__file__).resolve().parents[2]
 SYSTEM_PATH = "/usr/bin:/bin:/usr/sbin:/sbin"
 TEST_TIMEOUT = 420
 PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL = 47, 4
@@ -40,7 +40,7 @@ def programs() -> dict[str, Path]:
 
 
 def acp_agent() -> Path:
-    """Mistral's Vibe, which only `make test-all` installs."""
+    """Mistral's Vibe, which Tools/acp-agent.sh installs."""
     return Path(os.environ.get("ACP_AGENT", REPOSITORY / ".build-acp-agent")).absolute() / "bin/vibe-acp"
 
 

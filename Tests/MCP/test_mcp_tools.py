@@ -1,6 +1,6 @@
 """What agents rely on in the tools of the Model Context Protocol. Needs nothing but Python.
 
-    Tools/pytest Tests/Clients/test_mcp_tools.py
+    Tools/pytest Tests/MCP/test_mcp_tools.py
 """
 
 import json

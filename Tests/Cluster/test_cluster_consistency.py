@@ -1,6 +1,6 @@
 r"""What clients read from hubs that are cut off or frozen (rules §10.2, §10.3): `make cluster`.
 
-    Tools/pytest Tests/Clients/test_cluster_consistency.py
+    Tools/pytest Tests/Cluster/test_cluster_consistency.py
 """
 
 import concurrent.futures

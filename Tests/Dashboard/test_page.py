@@ -1,6 +1,6 @@
 """Tests the dashboard in a real browser. The test_page_*.py files have more tests.
 
-    Tools/pytest Tests/Clients/test_page*.py
+    Tools/pytest Tests/Dashboard
 
 Set PAGE_PICTURES to a folder to get a screenshot of every view.
 """

@@ -1,8 +1,6 @@
 """Tests `SwarmStore` on a real hub, and compares it with LangGraph's `InMemoryStore`.
 
-    Tools/pytest Tests/Clients/test_langgraph.py
-
-Tests/Frameworks has the tests of the checkpointer.
+    Tools/pytest Tests/Frameworks/test_langgraph.py
 """
 
 import contextlib

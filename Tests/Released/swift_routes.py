@@ -1,6 +1,6 @@
 """Checks that each route of the hub has a public Swift method or a stated reason in swift_routes.txt.
 
-usage: Tests/Released/symbols.py SYMBOL-GRAPHS | python3 Tests/Clients/swift_routes.py PROGRAM
+usage: Tests/Released/symbols.py SYMBOL-GRAPHS | python3 Tests/Released/swift_routes.py PROGRAM
 """
 
 import json
@@ -8,8 +8,6 @@ import sys
 import tempfile
 import urllib.request
 from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).parents[1] / "Released"))
 
 from hub import serving
 

@@ -1,6 +1,6 @@
 r"""Faults around several hubs on servers of NATS JetStream that take longer to try (docs/Cluster.md): `make cluster`.
 
-    Tools/pytest Tests/Clients/test_cluster_faults.py
+    Tools/pytest Tests/Cluster/test_cluster_faults.py
 """
 
 import os

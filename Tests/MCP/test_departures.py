@@ -1,6 +1,6 @@
 """Agents that vanish, by the official SDK of the Model Context Protocol, and two that edit one file.
 
-    Tools/pytest Tests/Clients/test_departures.py
+    Tools/pytest Tests/MCP/test_departures.py
 
 with `mcp` installed.
 """

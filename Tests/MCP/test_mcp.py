@@ -1,6 +1,6 @@
 """The official SDK of the Model Context Protocol against real servers: over standard input and output, and over HTTP.
 
-    Tools/pytest Tests/Clients/test_mcp.py
+    Tools/pytest Tests/MCP/test_mcp.py
 
 with `mcp` or `mcp<2` installed.
 """

@@ -1,6 +1,6 @@
 r"""Follows docs/Cluster.md with its own configuration and commands, on loopback ports: `make cluster`.
 
-    Tools/pytest Tests/Clients/test_cluster_guide.py
+    Tools/pytest Tests/Cluster/test_cluster_guide.py
 """
 
 import json

@@ -1,7 +1,7 @@
 """Calls of tools made up from their schemas, and messages that are none: no answer exceeds its budget, each request has
 one, and the server neither hangs nor ends.
 
-    python3 Tests/Clients/mcp_fuzz.py --binary .build/debug/moai-flow --calls 10000 --seed 1
+    python3 Tests/MCP/mcp_fuzz.py --binary .build/debug/moai-flow --calls 10000 --seed 1
 """
 
 import argparse

@@ -2,7 +2,7 @@ r"""A hub that starts in the middle of many entries, while others write on: `mak
 
 `ENTRIES` says how many, 100,000 unless it does.
 
-    ENTRIES=1000000 Tools/pytest Tests/Clients/test_cluster_newcomer.py
+    ENTRIES=1000000 Tools/pytest Tests/Cluster/test_cluster_newcomer.py
 """
 
 import os

@@ -5,7 +5,7 @@ An agent here has no memory: whatever it does next follows from what `catch_up` 
 which begins with nothing, goes on where it was. At the end each task was done once, each message was heard, and what
 they voted for happened once.
 
-    python3 Tests/Clients/mcp_job.py --binary .build/debug/moai-flow --rounds 20 --seed 1
+    python3 Tests/MCP/mcp_job.py --binary .build/debug/moai-flow --rounds 20 --seed 1
 """
 
 import argparse
