@@ -167,6 +167,24 @@ import Testing
     #expect(WorkerOptions().backoff(afterAttempt: 2, jitter: 1) == .seconds(1))
   }
 
+  @Test func theWorkerTakesItsJitterAndCommandIDsFromItsOptions() async throws {
+    let ids = Log<CommandID>()
+    var options = options
+    options.retryDelay = .seconds(8)
+    options.makeJitter = { 0.5 }
+    options.makeCommandID = {
+      let id = CommandID(high: 7, low: UInt64(ids.all.count))
+      ids.add(id)
+      return id
+    }
+    let task = try await alice.add(payload: 1)
+    let worker = Task { [options] in try await bob.work(on: Int.self, options: options) { _, _ in throw Broken() } }
+    try await eventually { try await record(task).state == .waiting }
+    await stop(worker)
+    #expect(try await record(task).notBefore == 1_000 + 6_000)
+    #expect(ids.all.count >= 2, "the claim and the failure each need an ID")
+  }
+
   @Test func aHandlerCanCompleteItsTaskWithWrites() async throws {
     let task = try await alice.add(payload: 1)
     try await bob.work(on: Int.self, untilEmpty: true, options: options) { _, lease in

@@ -128,7 +128,7 @@ struct TaskAttempt: Sendable {
   private func fail(with error: any Error) async -> Duration? {
     options.onError(error, lease)
     let failure = AttemptFailure(reporting: error)
-    let delay = failure.after ?? options.backoff(afterAttempt: lease.attempt, jitter: .random(in: 0...1))
+    let delay = failure.after ?? options.backoff(afterAttempt: lease.attempt, jitter: options.makeJitter())
     do throws(SwarmError) {
       let state = try await send { id throws(SwarmError) in
         try await tasks.fail(
@@ -151,7 +151,7 @@ struct TaskAttempt: Sendable {
 
   /// Repeats a command with the same ID during an outage, until the calling task is cancelled.
   private func send<Value>(_ command: (CommandID) async throws(SwarmError) -> Value) async throws(SwarmError) -> Value {
-    let id = CommandID.random()
+    let id = options.makeCommandID()
     while true {
       do { return try await command(id) } catch {
         guard error.isOutage, !Task.isCancelled else { throw error }

@@ -3,7 +3,7 @@ actor TaskWorker {
   /// After an outage, a claim is repeated unchanged to get any leases whose response was lost.
   private struct Claim {
     let count: Int
-    let id = CommandID.random()
+    let id: CommandID
   }
 
   /// How long one claim waits for a task.
@@ -89,7 +89,8 @@ actor TaskWorker {
   /// Returns the number of tasks that it got.
   private func claimOnce(waiting limit: Duration) async throws(SwarmError) -> Int {
     let isRepeated = unansweredClaim != nil
-    let claim = unansweredClaim ?? Claim(count: min(concurrency - held.count, TaskCommand.claimRange.upperBound))
+    let count = min(concurrency - held.count, TaskCommand.claimRange.upperBound)
+    let claim = unansweredClaim ?? Claim(count: count, id: options.makeCommandID())
     unansweredClaim = claim
     let leases = try await send(claim, waiting: limit)
     unansweredClaim = nil

@@ -16,7 +16,11 @@ public struct WorkerOptions: Sendable {
   /// nil for a failed claim. The worker itself logs nothing.
   public var onError: @Sendable (any Error, Lease?) -> Void
 
+  // Tests replace the worker's sources of time, randomness and identity.
   var clock: any Clock<Duration> = .continuous
+  /// Returns a number from 0 to 1.
+  var makeJitter: @Sendable () -> Double = { .random(in: 0...1) }
+  var makeCommandID: @Sendable () -> CommandID = { .random() }
 
   public init(
     lease: Duration = TaskAllocator.lease, timeout: Duration? = nil, gracePeriod: Duration = .seconds(30),
