@@ -1,7 +1,7 @@
 // Resolves conflicts, synchronizes two agents and settles a vote. Run it with `swift run`.
 import MoaiFlow
 
-/// Alice's version of a key, and a later one that Bob wrote without seeing hers.
+/// Returns two concurrent versions of a key. Bob's version is newer than Alice's.
 func versions(_ first: StateValue, _ second: StateValue, as type: CRDTType? = nil) throws -> [StateVersion] {
   let now = Timestamp.now
   return [
@@ -34,7 +34,7 @@ try await swarm.coordinator.register("bob", holding: ["requests": 150])
 let report = try await synchronizer.synchronize("requests")
 print("full sync:", report.result?.value ?? .null)
 
-// Bob is offline while Alice keeps writing. A delta sync then gives him each changed key once.
+// Bob is offline while Alice keeps writing. A delta sync then sends Bob each changed key once.
 await swarm.coordinator.unregister("bob")
 for _ in 1...5 { try await alice.state.increment("requests") }
 try await alice.state.add("t4", to: "tasks")

@@ -20,7 +20,7 @@ actor FirstSync {
     let rest: UInt64
   }
 
-  /// What a late answer needs to know of a key that this sync has created.
+  /// Describes a key that this sync has created, so that a late answer can be merged into it.
   private struct Creation {
     let origin: Origin
     let result: StateValue?
