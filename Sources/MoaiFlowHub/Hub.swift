@@ -105,7 +105,7 @@ public struct Hub: Sendable {
         await whenListening(port)
       },
       logger: logger)
-    application.addServices(HubClock(context: context))
+    application.addServices(HubMaintenance(context: context))
     return application
   }
 }

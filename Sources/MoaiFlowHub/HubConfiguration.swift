@@ -51,6 +51,7 @@ public struct HubConfiguration: Sendable {
   public var tickInterval = Duration.seconds(1)
   /// How long a hub in a cluster keeps serving without confirmation from the log that it is current.
   public var stalenessLimit = Duration.seconds(3)
+  package var time = HubTime.system
   /// Where history indexes are kept, for a store that has no place for them.
   package var historyIndexes: (any HistoryIndexStore)?
   /// How long after the hub's start a full sync may wait for sessions and released copies to reconnect.

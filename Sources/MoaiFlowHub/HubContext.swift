@@ -72,7 +72,7 @@ final class HubContext: Sendable {
   func noteListening(on port: Int) { self.port.store(port, ordering: .relaxed) }
 
   /// Milliseconds since 1970.
-  func now() -> Int64 { Int64(Date.now.timeIntervalSince1970 * 1_000) }
+  func now() -> Int64 { configuration.time.wallMilliseconds() }
 
   /// A name for a request whose sender has none.
   func newRequestID() -> String {

@@ -72,7 +72,7 @@ extension MCPServer {
     guard found?["kinds"]?.arrayValue?.isEmpty == true, let cursor = found?["cursor"]?.stringValue else {
       return answer
     }
-    let now = Int64(Date.now.timeIntervalSince1970 * 1_000)
+    let now = time.wallMilliseconds()
     return MCPLongWait(since: cursor, key: arguments["key"]?.stringValue, begunAt: now).state("working", at: now)
       .setting("resultType", to: "task")
   }
@@ -83,7 +83,7 @@ extension MCPServer {
     let wait = try MCPLongWait(id: request.params["taskId"])
     // There is no state to cancel or update.
     guard request.method == "tasks/get" else { return .empty }
-    let now = Int64(Date.now.timeIntervalSince1970 * 1_000)
+    let now = time.wallMilliseconds()
     let result = try await call(request.calling("wait", wait.look)).setting("resultType", to: "complete")
     let error = result["isError"] == true ? result["content"]?.arrayValue?.first?["text"]?.stringValue : nil
     // An unreachable hub may come back.

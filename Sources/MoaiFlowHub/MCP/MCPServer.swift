@@ -27,6 +27,7 @@ package struct MCPServer: Sendable {
   /// The swarm's data folder, if it has one.
   private let place: String?
   let naming: Naming?
+  let time: HubTime
   private let callTool: CallTool
   /// False while ``agent`` is a placeholder, because the client has not identified its session yet.
   package var announcesAgent = true
@@ -39,7 +40,7 @@ package struct MCPServer: Sendable {
   ///   - naming: nil if this server does not know the project's folder.
   package init(
     agent: AgentID, in swarm: SwarmName, of connection: any SwarmConnection, subscriptions: MCPSubscriptions?,
-    place: String? = nil, naming: Naming? = nil, callTool: @escaping CallTool
+    place: String? = nil, naming: Naming? = nil, time: HubTime = .system, callTool: @escaping CallTool
   ) {
     self.agent = agent
     self.swarm = swarm
@@ -47,6 +48,7 @@ package struct MCPServer: Sendable {
     self.subscriptions = subscriptions
     self.place = place
     self.naming = naming
+    self.time = time
     self.callTool = callTool
   }
 

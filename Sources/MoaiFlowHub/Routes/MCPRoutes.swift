@@ -55,7 +55,9 @@ extension Route {
         key: request.headers[.idempotencyKey] ?? hub.newCommandID().description, conversation: conversation)
       // One that an earlier hub began has no stream on which it could be told of anything.
       let subscriptions = session.flatMap { $0.isAdopted ? nil : $0.subscriptions }
-      let server = MCPServer(agent: owner.agent, in: owner.swarm, of: swarm, subscriptions: subscriptions) {
+      let server = MCPServer(
+        agent: owner.agent, in: owner.swarm, of: swarm, subscriptions: subscriptions, time: hub.configuration.time
+      ) {
         await MCPToolCall.run($0, with: $1, on: backends.next(for: owner.agent, in: swarm, request, hub))
       }
       let requests = session?.requests ?? MCPPendingRequests()

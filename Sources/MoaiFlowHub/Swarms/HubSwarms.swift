@@ -61,7 +61,10 @@ actor HubSwarms {
 
   init(store: any JournalStore, _ configuration: HubConfiguration, logger: Logger) {
     var options = SwarmOptions()
-    // Whoever opens a hub's swarm ends the time in which nobody could renew a lease.
+    options.wallMilliseconds = configuration.time.wallMilliseconds
+    options.monotonicMilliseconds = configuration.time.monotonicMilliseconds
+    options.pauseLimit = configuration.time.pauseLimit
+    // Agents could not renew their leases while the hub was down.
     options.resumesLeases = true
     options.stalenessLimit = configuration.stalenessLimit
     options.stalenessWatcher = { name, error in

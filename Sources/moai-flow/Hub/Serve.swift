@@ -144,6 +144,7 @@ struct Serve: AsyncParsableCommand {
     var logger = Logger(label: "moai-flow", factory: { StreamLogHandler.standardError(label: $0) })
     logger.logLevel = settings.logLevel
     logger.notice("starting", metadata: settings.metadata)
+    if settings.nats == nil { try TestClock.install(in: &configuration, logger: logger) }
     OpenFileLimit.raise()
     let lock = try await settings.nats == nil ? nil : lock(settings.data)
     defer { lock?.release() }
@@ -151,7 +152,7 @@ struct Serve: AsyncParsableCommand {
       // Clients pause for up to three seconds between attempts.
       configuration.reconnectionTime = .seconds(4)
     }
-    let store = try await openStore(settings, logger)
+    let store = try await openStore(settings, configuration.time, logger)
     if case .relaxed(let why) = store.durability {
       logger.warning("the last writes may be lost if the power fails", metadata: ["reason": "\(why)"])
     }
@@ -249,7 +250,8 @@ struct Serve: AsyncParsableCommand {
     }
   }
 
-  private func openStore(_ settings: ServeSettings, _ logger: Logger) async throws -> any JournalStore {
+  private func openStore(_ settings: ServeSettings, _ time: HubTime, _ logger: Logger) async throws -> any JournalStore
+  {
     let note = ServersNote(folder: settings.data)
     if let nats = settings.nats {
       let store = try await connect(nats, settings.tokens, logger)
@@ -262,8 +264,12 @@ struct Serve: AsyncParsableCommand {
     }
     // Whoever names the engine wants the swarms in the folder.
     if !settings.namesEngine { try DataFolder(path: settings.data).requireOwnSwarms() }
+    var sources = SQLiteStore.Sources.system
+    sources.now = time.wallMilliseconds
     let opened: Result<SQLiteStore, JournalError>
-    do { opened = .success(try await SQLiteStore(folder: settings.data)) } catch { opened = .failure(error) }
+    do { opened = .success(try await SQLiteStore(folder: settings.data, sources: sources)) } catch {
+      opened = .failure(error)
+    }
     if case .failure(.locked(let folder, let holder)) = opened {
       if let hub = UnreachableHub(folder: folder), !hub.isListening { throw hub.failure }
       let hub = HubAddress(folder: folder).url.map { ", whose hub is at \($0)" } ?? ""

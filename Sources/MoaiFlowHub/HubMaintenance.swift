@@ -5,7 +5,7 @@ import Synchronization
 
 /// A hub's background work: replaying journals at startup, firing deadlines, sending heartbeats on streams, and keeping
 /// tokens and settings equal to those of the other hubs.
-struct HubClock: Service {
+struct HubMaintenance: Service {
   let context: HubContext
 
   func run() async throws {
