@@ -114,6 +114,8 @@ lint-swift:
 	swift format lint --strict --parallel --recursive $(FORMATTED)
 	@! grep -rnE '\bPipe\(\)|\b(process|shell)\.run\(\)|waitUntilExit' --include='*.swift' --exclude=LaunchLock.swift \
 	  Tests/*Tests Tests/ProcessTestSupport || { echo 'error: use Pipe.forChild(), start() and waitForExit()'; exit 1; }
+	@! grep -rnE '[^.[:alnum:]]sample\([^0-9U]' --include='*.swift' Tests/*Tests || \
+	  { echo 'error: pass only a range of seeds to sample(), and run every row of a table'; exit 1; }
 	@# The sanitizer's suppression would hide a second resume. These two types take their continuation under a lock.
 	@! grep -rnE 'Unsafe(Throwing)?Continuation' --include='*.swift' --exclude=Promise.swift --exclude=HandoffSlot.swift \
 	  $(FORMATTED) || { echo 'error: use a checked continuation, Promise or HandoffSlot'; exit 1; }

@@ -97,7 +97,7 @@ struct BadInputTests {
     (["export", "/nowhere/file"], 3, "/nowhere/file"),
   ]
 
-  @Test("§1.1 §2.1 §4.3 §5.3 refused, and the file is byte for byte what it was", arguments: sample(refused.indices))
+  @Test("§1.1 §2.1 §4.3 §5.3 refused, and the file is byte for byte what it was", arguments: refused.indices)
   func refusedWithoutATrace(index: Int) throws {
     let (arguments, status, text) = Self.refused[index]
     try moai.run(arguments).expectFailure(status, text)

@@ -113,7 +113,7 @@ import Testing
 
   @Test(
     "in a folder that is not there, or holds none, it says so and where it looked",
-    arguments: sample((finding + findingByOption).indices))
+    arguments: (finding + findingByOption).indices)
   func findingMakesNoFolder(index: Int) throws {
     let (command, arguments) = (Self.finding + Self.findingByOption)[index]
     let words = command.split(separator: " ").map(String.init) + arguments

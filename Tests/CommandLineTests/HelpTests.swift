@@ -38,7 +38,7 @@ struct HelpTests {
     #expect(prose.allSatisfy { $0.count <= 80 }, "\(prose.filter { $0.count > 80 })")
   }
 
-  @Test("an example can be copied: the help breaks no line of it", arguments: sample(examples))
+  @Test("an example can be copied: the help breaks no line of it", arguments: examples)
   func examplesAreWhole(command: [String]) throws {
     let moai = MoaiFlowProcess(try TemporaryFolder())
     var (narrow, wide) = (moai, moai)

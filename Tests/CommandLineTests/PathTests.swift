@@ -14,7 +14,7 @@ struct PathTests {
     String(repeating: "n", count: 255), String(repeating: "é", count: 127),
   ]
 
-  @Test("a data folder, a backup and a restored folder are made under any name", arguments: sample(names))
+  @Test("a data folder, a backup and a restored folder are made under any name", arguments: names)
   func anyName(name: String) throws {
     let folder = try TemporaryFolder()
     let here = folder.path + "/here"

@@ -81,7 +81,7 @@ private struct SavedForm: CustomTestStringConvertible, Sendable {
     }
   }
 
-  @Test("resolve", arguments: sample(SavedForm.all))
+  @Test("resolve", arguments: SavedForm.all)
   fileprivate func resolve(form: SavedForm) throws {
     let text = """
       [{"state_key": "n", "value": "süß", "version": 1, "timestamp": "2025-11-29 10:00:00+00:00", "agent_id": "a"},
@@ -96,7 +96,7 @@ private struct SavedForm: CustomTestStringConvertible, Sendable {
     }
   }
 
-  @Test("values, settings and the configuration of a hub", arguments: sample(SavedForm.all))
+  @Test("values, settings and the configuration of a hub", arguments: SavedForm.all)
   fileprivate func documents(form: SavedForm) throws {
     try moai("swarms", "create", "work").expectSuccess()
     try expect(form, of: "{\"a\": \"grün\",\n \"b\": 1}\n", sameAs: #"{"a": "grün", "b": 1}"#) { _, bytes in
@@ -113,7 +113,7 @@ private struct SavedForm: CustomTestStringConvertible, Sendable {
     }
   }
 
-  @Test("tokens", arguments: sample(SavedForm.all))
+  @Test("tokens", arguments: SavedForm.all)
   fileprivate func tokens(form: SavedForm) throws {
     try moai("state", "incr", "n").expectSuccess()
     try moai("token", "create", "--role", "observer", "--note", "grün").expectSuccess()
@@ -128,7 +128,7 @@ private struct SavedForm: CustomTestStringConvertible, Sendable {
     }
   }
 
-  @Test("exports", arguments: sample(SavedForm.all))
+  @Test("exports", arguments: SavedForm.all)
   fileprivate func exports(form: SavedForm) throws {
     try moai("state", "set", "k", "grün").expectSuccess()
     let text = try moai("export").output

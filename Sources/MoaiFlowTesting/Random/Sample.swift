@@ -6,7 +6,9 @@
   import Musl
 #endif
 
-/// The first quarter of a test's random cases; all of them where the variable `MOAI_FLOW_THOROUGH` is set.
-package func sample<Cases: Collection>(_ cases: Cases) -> [Cases.Element] {
-  Array(getenv("MOAI_FLOW_THOROUGH") == nil ? cases.prefix((cases.count + 3) / 4) : cases[...])
+/// Returns the first quarter of a test's seeds, or all of them if the variable `MOAI_FLOW_THOROUGH` is set.
+///
+/// Do not pass the indices of a table, because `make test` must run every row.
+package func sample<Seeds: Collection>(_ seeds: Seeds) -> [Seeds.Element] where Seeds.Element: BinaryInteger {
+  Array(getenv("MOAI_FLOW_THOROUGH") == nil ? seeds.prefix((seeds.count + 3) / 4) : seeds[...])
 }

@@ -269,9 +269,9 @@ import Testing
     var refused = 0
     for (index, record) in update.upserted.enumerated() {
       for byte in record.bytes.indices {
-        for variant in sample(0..<4) {
+        for variant in 0..<4 {
           var bytes = record.bytes
-          switch (variant + byte) % 4 {
+          switch variant {
           case 0: bytes[byte] ^= 0x01
           case 1: bytes[byte] ^= 0x80
           case 2: bytes[byte] = UInt8(random.below(256))

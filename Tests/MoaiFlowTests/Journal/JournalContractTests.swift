@@ -6,7 +6,7 @@ import Testing
 /// Engines that break one promise each; the suite is only worth something if it notices them.
 @Suite("The contract of journals notices broken engines")
 struct JournalContractTests {
-  @Test("§10.1 an engine that breaks a promise is found", arguments: sample(Fault.allCases))
+  @Test("§10.1 an engine that breaks a promise is found", arguments: Fault.allCases)
   func noticesBrokenEngine(fault: Fault) async {
     var contract = JournalContract(
       makeStore: { () async throws(JournalError) in FaultyStore(base: .counting(), fault: fault) },

@@ -7,7 +7,7 @@ import Testing
 @testable import MoaiFlow
 
 @Suite(.patience) struct VariedTypesTests {
-  @Test("§3.14 three writers get values of their type, and lose no accepted edit", arguments: sample(Array(0..<24)))
+  @Test("§3.14 three writers get values of their type, and lose no accepted edit", arguments: sample(0..<24))
   func threeWriters(seed: Int) async throws {
     var random = SplitMix64(seed: UInt64(seed))
     let swarm = try await SwarmBench().open()
