@@ -10,7 +10,7 @@ import Testing
 /// Reservations as users have them: over HTTP, on the command line, and asked for before an edit (rules §9.8 to §9.10).
 @Suite("reservations of files", .processes) struct ReservationCommandTests {
   @Test("§9.8 over HTTP: who is refused reads who has it; who waits gets it once it is free")
-  func hub() async throws {
+  func hubInRealTime() async throws {
     let hub = try HubProcess()
     let body = #"{"agent_id": "ann", "files": ["src/*.swift"], "purpose": "the parser", "lease_ms": 600000}"#
     let made = try hub("POST", "reservations", body)
@@ -50,7 +50,7 @@ import Testing
   }
 
   @Test("§9.9 without a hub, too, a reservation whose time is over goes to whoever waits for it")
-  func passingTime() throws {
+  func passingTimeInRealTime() throws {
     let moai = MoaiFlowProcess(try TemporaryFolder())
     try moai("agents", "register", "ann").expectSuccess()
     try moai("reserve", "src/a.swift", "--lease", "2s", "--agent", "ann").expectSuccess()

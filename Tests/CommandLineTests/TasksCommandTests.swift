@@ -247,7 +247,7 @@ struct TasksCommandTests {
   }
 
   @Test("§9.2 in a folder a claim waits beside the process that adds, and until another's lease is over")
-  func waitingInAFolder() throws {
+  func waitingInAFolderInRealTime() throws {
     try moai("swarms", "create", "other").expectSuccess()
     try moai("tasks", "claim", "--agent", "w").expectFailure(1, "nothing to claim: there are no tasks yet")
     let claiming = try moai.start(["tasks", "claim", "--wait", "60s", "--lease", "500ms", "--agent", "w"])

@@ -74,7 +74,7 @@ struct ClientFrontTests {
   }
 
   @Test("what a proxy says for longer than the client waits is told as an absent hub")
-  func awayForGood() async throws {
+  func awayForGoodInRealTime() async throws {
     let front = try PlayedServer { _, _ in PlayedServer.answer("502 Bad Gateway", ["Server": "nginx"]) }
     defer { withExtendedLifetime(front) {} }
     let hub = try client(front.url, patience: .milliseconds(200))
@@ -181,7 +181,7 @@ struct ClientFrontTests {
   }
 
   @Test("whoever is told to come back later than the client waits tries once more when that is over")
-  func awayForLong() async throws {
+  func awayForLongInRealTime() async throws {
     let front = try PlayedServer { _, _ in PlayedServer.answer("503 Maintenance", ["Retry-After": "60"]) }
     defer { withExtendedLifetime(front) {} }
     let start = ContinuousClock.now
@@ -413,7 +413,7 @@ struct ClientFrontTests {
   }
 
   @Test("a connection that the hub has closed while nobody used it costs nothing, also where nothing may be sent twice")
-  func idleConnections() async throws {
+  func idleConnectionsInRealTime() async throws {
     let folder = try TemporaryFolder()
     let hub = try HubProcess(MoaiFlowProcess(folder), ["--idle-timeout-ms", "150"])
     let token = try #require(try hub.moai("token", "create", "--role", "admin").lines.first)

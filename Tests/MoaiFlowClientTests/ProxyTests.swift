@@ -23,11 +23,10 @@ struct ProxyTests {
     defer { withExtendedLifetime(proxy) {} }
     let front = HubAddress(port: proxy.port)
     let stream = try front.stream("changes")
+    // A proxy that buffers the stream would never deliver an event, because the next write waits for it.
     for number in 1...20 {
-      let start = ContinuousClock.now
       try hub("PUT", "state/a%2Fb", #"{"agent_id": "ann", "value": \#(number)}"#)
       #expect(try stream.next()?.json()["revision"] == .int(Int64(number)))
-      #expect(ContinuousClock.now - start < .seconds(5), "it was held back")
     }
     #expect(try front("GET", "state/a%2Fb").json()["value"] == 20)
     let long = String(repeating: "x", count: 400_000)

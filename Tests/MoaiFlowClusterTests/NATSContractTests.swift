@@ -146,7 +146,7 @@ struct NATSContractTests {
   }
 
   @Test("a question that nobody answers to its end is given up in time, or with its caller")
-  func unanswered() async throws {
+  func unansweredInRealTime() async throws {
     let server = try await NATSServer()
     let options = NATSOptions(servers: [server.url])
     let (asking, silent) = (try NATSConnection(options), try NATSConnection(options))

@@ -64,12 +64,15 @@ struct HubAgentTests {
   @Test(
     "§7.3 §7.4 silence is told in sessions and ends in an entry; a request recovers; a session resumes what it missed")
   func silence() throws {
+    let clock = try HubClock()
+    let hub = try clock.startHub()
     try hub("PUT", "agents/watcher", #"{"heartbeat_interval_ms": 60000}"#)
     let session = try hub.stream("agents/watcher/events")
     try hub("PUT", "agents/sleeper", #"{"heartbeat_interval_ms": 400}"#)
     let registered = try #require(try session.next())
     #expect(registered.name == "agent" && registered.id != nil)
     #expect(try registered.json() == ["agent_id": "sleeper", "incarnation": 2, "change": "registered"])
+    try clock.advance(by: .seconds(2))
     var told: [String] = []
     var failedAt: String?
     while failedAt == nil, let event = try session.next() {
@@ -95,7 +98,7 @@ struct HubAgentTests {
   }
 
   @Test("§7.2 §7.4 a hub that was killed, and one that was stopped for a while, declare nobody dead")
-  func pauses() async throws {
+  func pausesInRealTime() async throws {
     /// Registers a silent agent and waits until the hub declares it failed, which takes three intervals.
     func waitForFailure(on hub: HubProcess, interval: Int) async throws {
       try hub("PUT", "agents/control", #"{"heartbeat_interval_ms": \#(interval)}"#)
@@ -155,6 +158,8 @@ struct HubAgentTests {
 
   @Test("§7.1 with tokens an agent registers and speaks for itself only; its reads are signs of life")
   func tokens() async throws {
+    let clock = try HubClock()
+    let hub = try clock.startHub()
     let moai = hub.moai
     let admin = try #require(try moai("token", "create", "--role", "admin").lines.first)
     let alice = try #require(try moai("token", "create", "--role", "agent", "--as", "alice").lines.first)
@@ -167,18 +172,21 @@ struct HubAgentTests {
     #expect(try ask(alice, "PUT", "agents/bob", "{}").code == "not_yours")
     #expect(try ask(alice, "DELETE", "agents/bob").code == "not_yours")
     #expect(try ask(alice, "POST", "agents/bob/heartbeat", "{}").code == "not_yours")
-    // The control agent has the same interval, registers later and sends nothing. Without her reads, Alice would fail first.
+    // The control agent has the same interval and sends nothing. Without her reads, Alice would fail with it.
     #expect(try ask(control, "PUT", "agents/control", #"{"heartbeat_interval_ms": 2000}"#).status == 201)
-    try await eventually("the control agent has failed") {
+    for _ in 0..<10 {
       _ = try ask(alice, "GET", "state")
-      return try ask(admin, "GET", "agents/control").json()["health"] == "failed"
+      try clock.advance(by: .seconds(1))
+    }
+    try await eventually("the control agent has failed") {
+      try ask(admin, "GET", "agents/control").json()["health"] == "failed"
     }
     #expect(try ask(admin, "GET", "agents/alice").json()["health"] != "failed")
     #expect(try ask(admin, "DELETE", "agents/alice").status == 200)
   }
 
   @Test("§7.1 §7.2 the client in Swift registers, keeps its agent alive by itself, and hears of others in its session")
-  func swiftClient() async throws {
+  func swiftClientInRealTime() async throws {
     let swarm = try HubClient("http://127.0.0.1:\(hub.port)").swarm()
     let alice = try swarm.join(as: "alice")
     let (messages, heard) = AsyncStream.makeStream(of: AgentMessage.self)

@@ -212,7 +212,7 @@ struct HubProtocolTests {
   // MARK: The wire
 
   @Test("RFC 9110 section 15.5.9 a body that stops arriving gets 408")
-  func timeout() throws {
+  func timeoutInRealTime() throws {
     // Longer than a short request is waited for where its bytes come in.
     let hub = try HubProcess(MoaiFlowProcess(try TemporaryFolder()), ["--idle-timeout-ms", "4000"])
     let connection = try HubConnection(port: hub.port)

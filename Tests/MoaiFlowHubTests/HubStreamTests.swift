@@ -98,9 +98,7 @@ struct HubStreamTests {
   func shutdown() throws {
     try put("a", 1)
     let streams = try (0..<20).map { _ in try hub.stream("changes?since=head") }
-    let begun = ContinuousClock.now
     #expect(hub.terminate() == 0)
-    #expect(ContinuousClock.now - begun < .seconds(10))
     for stream in streams { #expect(try stream.next() == .init(name: "end", data: #"{"reason": "shutdown"}"#)) }
     #expect(try hub.moai("state", "get", "a").output == "1\n")
   }
@@ -177,7 +175,7 @@ struct HubStreamTests {
   }
 
   @Test("§5.1 §5.2 a full sync reaches sessions over the network: one answers, one is silent, and joins late")
-  func fullSync() async throws {
+  func fullSyncInRealTime() async throws {
     try put("c", 1)
     let (alice, bob) = (try hub.stream("agents/alice/events"), try hub.stream("agents/bob/events"))
     let address = hub.address

@@ -9,9 +9,13 @@ import Testing
 /// Tasks over HTTP and from clients (rules §4.5, §9.1 to §9.5).
 @Suite("tasks on a hub", .processes, .serialized)
 struct HubTaskTests {
+  let clock: HubClock
   let hub: HubProcess
 
-  init() throws { hub = try HubProcess() }
+  init() throws {
+    clock = try HubClock()
+    hub = try clock.startHub()
+  }
 
   @discardableResult
   private func add(_ body: String) throws -> String {
@@ -65,8 +69,10 @@ struct HubTaskTests {
   @Test("§4.5 §9.3 a stale token is refused everywhere with lease_lost, and so is another's")
   func fencing() throws {
     let id = try add(#"{"payload": 1, "agent_id": "boss"}"#)
-    let stale = try token(try claim(as: "slow", #", "lease_ms": 100"#).first)
-    // Woken when the lease has run out.
+    let stale = try token(try claim(as: "slow", #", "lease_ms": 600000"#).first)
+    try clock.advance(by: .milliseconds(599_999))
+    #expect(try claim(as: "quick").isEmpty)
+    try clock.advance(by: .milliseconds(2))
     let new = try token(try claim(as: "quick", #", "wait_ms": 20000"#).first)
     let bodies = [
       ("POST", "tasks/\(id)/complete", #"{"agent_id": "slow", "token": "\#(stale)"}"#),
@@ -140,14 +146,13 @@ struct HubTaskTests {
   }
 
   @Test("§9.5 a killed hub's leases go on after its restart; a claim repeated under its key gets what it got then")
-  func killed() async throws {
+  func killed() throws {
     let id = try add(#"{"payload": 1, "agent_id": "boss"}"#)
     let key = ["Idempotency-Key": "c1"]
     let body = #"{"agent_id": "w", "lease_ms": 5000}"#
     let first = try hub("POST", "tasks/claim", body, headers: key).json()
     hub.stopAtOnce()
-    let lease = first["tasks"]?.arrayValue?.first?["lease"]
-    try await waitForRealTime(toPass: try #require(lease?["expires_at"]?.stringValue))
+    try clock.advance(by: .seconds(3_600))
     try hub.start()
     #expect(try hub("GET", "tasks/\(id)").json()["state"] == "leased")
     let again = try hub("POST", "tasks/claim", body, headers: key).json()
@@ -168,6 +173,7 @@ struct HubTaskTests {
       try add(#"{"payload": 1, "agent_id": "boss"}"#), try add(#"{"payload": 2, "agent_id": "boss"}"#),
     ]
     let taken = try claim(as: "w", #", "count": 2, "lease_ms": 100"#)
+    try clock.advance(by: .seconds(1))
     #expect(try claim(as: "quick", #", "wait_ms": 20000, "count": 2"#).map { $0["id"]?.stringValue } == ids)
     func told(since id: String) throws -> [HubStream.Event] {
       try hub("PUT", "agents/mark", "{}")
@@ -225,6 +231,7 @@ struct HubTaskTests {
     let lease = try #require(try await claim.value.first)
     #expect(lease.task == id && lease.payload == ["n": 1])
     let end = Task { try await swarm.tasks.status(of: id, waiting: .seconds(20)) }
+    try clock.advance(by: .seconds(1))
     let second = try await worker.tasks.claim(waiting: .seconds(20))
     #expect(second.first?.attempt == 2, "the first lease ran out")
     try await worker.tasks.complete(

@@ -8,7 +8,7 @@ import Testing
 @Suite("SQLite store: reading beside writers")
 struct SharedReadingTests {
   @Test("a folder opens at once while another program reads, however long that takes")
-  func longReader() async throws {
+  func longReaderInRealTime() async throws {
     try await withFolder { folder in
       var store = try await SQLiteStore(folder: folder)
       _ = try await store.open(.default).append([[1]])

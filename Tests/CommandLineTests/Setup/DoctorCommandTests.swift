@@ -25,7 +25,7 @@ import Testing
   }
 
   @Test("before init there is no swarm, after it all is well")
-  func fresh() throws {
+  func freshInRealTime() throws {
     #expect(try problems().first?.contains("run 'moai-flow init'") == true)
     try folder.moai("init", "--yes").expectSuccess()
     #expect(try problems().isEmpty)
@@ -35,7 +35,7 @@ import Testing
   }
 
   @Test("an entry that is missing, broken, changed, of another swarm, or of a program that is not there")
-  func entries() throws {
+  func entriesInRealTime() throws {
     try folder.moai("init", "--yes").expectSuccess()
     let entry = try folder.text(".mcp.json")
     func problem(_ old: String, _ new: String) throws -> String {
@@ -71,7 +71,7 @@ import Testing
   }
 
   @Test("a guard hook that allows an edit of a reserved file is reported")
-  func brokenGuard() throws {
+  func brokenGuardInRealTime() throws {
     try folder.moai("init", "--yes").expectSuccess()
     // The entries are right, but they start another program of this name.
     try folder.write("../other/moai-flow", "#!/bin/sh\n")
@@ -82,7 +82,7 @@ import Testing
   }
 
   @Test("a project that has moved still works, and --undo still knows it")
-  func moved() throws {
+  func movedInRealTime() throws {
     try folder.write(".mcp.json", "{}")
     try folder.moai("init", "--yes").expectSuccess()
     try FileManager.default.moveItem(atPath: folder.path, toPath: folder.path + " 2")
@@ -95,7 +95,7 @@ import Testing
   }
 
   @Test("a hub that keeps its swarms on servers, and does not run: how to start it")
-  func servers() throws {
+  func serversInRealTime() throws {
     try folder.moai("init", "--yes").expectSuccess()
     try folder.write(".moai-flow/servers.json", #"{"servers": "nats://a:4222"}"#)
     let found = try problems()
@@ -104,7 +104,7 @@ import Testing
   }
 
   @Test("a hub that wants a token, one that does not answer, and a variable that names another folder")
-  func hubs() async throws {
+  func hubsInRealTime() async throws {
     try folder.moai("init", "--yes").expectSuccess()
     var moai = folder.moai
     moai.environment["MOAI_FLOW_DATA"] = folder.path + "/.moai-flow"

@@ -297,7 +297,7 @@ import Testing
   }
 
   @Test("what people have put into a file of theirs by hand, as they were told, is no fault any more")
-  func byHand() throws {
+  func byHandInRealTime() throws {
     let folder = try project(with: [:])
     try folder.write("../dotfiles/mcp.json", "{}")
     symlink("../dotfiles/mcp.json", folder.path + "/.mcp.json")

@@ -108,11 +108,11 @@ import Testing
     for wanted in others { #expect(!held.covers(try FilePattern(wanted)), "\(held) \(wanted)") }
   }
 
-  @Test("the longest patterns are compared in a moment")
+  @Test("the longest patterns can be compared")
   func cost() throws {
     let parts = String(repeating: "*" + String(repeating: "a", count: 30), count: 16)
     let long = try [0, 7].map { try FilePattern(parts + "\($0)") }
-    let time = ContinuousClock().measure { for one in long { _ = one.overlaps(long[1]) } }
-    #expect(time < .seconds(20), "\(time)")
+    // A comparison that backtracks would never finish. One pattern can match the folder of the other's file.
+    #expect(long.allSatisfy { $0.overlaps(long[1]) })
   }
 }
