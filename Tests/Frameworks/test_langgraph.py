@@ -6,11 +6,8 @@
 import contextlib
 import datetime
 import json
-import os
 import random
-import subprocess
 import sys
-import tempfile
 import threading
 import types
 import unittest
@@ -24,11 +21,8 @@ from langgraph.store.memory import InMemoryStore
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "clients/python/src"))
 
-from moaiflow import Hub
 from moaiflow.langgraph import SwarmStore
-
-PROGRAM = os.path.abspath(os.environ.get("MOAI_FLOW", ".build/debug/moai-flow"))
-
+from real_hub import RealHub
 
 SPACES = [("a",), ("a", "b"), ("a/b",), ("é", "%2F%25"), ("c", "b")]
 NAMES = ["n", "text", "of", "list", "$odd"]
@@ -74,13 +68,9 @@ def plain(value):
 
 class StoreTests(unittest.TestCase):
     def setUp(self):
-        folder = tempfile.TemporaryDirectory()
-        self.addCleanup(folder.cleanup)
-        hub = subprocess.Popen(
-            [PROGRAM, "serve", "--data", folder.name, "--port", "0"], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
-            text=True)
-        self.addCleanup(lambda: (hub.terminate(), hub.wait(), hub.stdout.close()))
-        client = Hub(hub.stdout.readline().split()[-1])
+        hub = RealHub()
+        self.addCleanup(hub.close)
+        client = hub.client
         self.addCleanup(client.close)
         self.swarm = client.swarm()
         self.store = SwarmStore(self.swarm.join("ann"))

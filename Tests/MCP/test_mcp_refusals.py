@@ -10,8 +10,6 @@ import asyncio
 import contextlib
 import functools
 import os
-import subprocess
-import tempfile
 import unittest
 from collections.abc import AsyncIterator
 from typing import Any
@@ -19,6 +17,7 @@ from typing import Any
 import mcp
 from mcp import ClientSession, StdioServerParameters
 from mcp.client.stdio import stdio_client
+from real_hub import RealHub
 
 PROGRAM = os.path.abspath(os.environ.get("MOAI_FLOW", ".build/debug/moai-flow"))
 #: From version 2 on, which asks for the era of the server.
@@ -52,21 +51,10 @@ async def connected(target: str | StdioServerParameters) -> AsyncIterator[Any]:
 
 class RefusalTests(unittest.IsolatedAsyncioTestCase):
     def setUp(self) -> None:
-        folder = tempfile.TemporaryDirectory()
-        self.addCleanup(folder.cleanup)
-        self.data = folder.name + "/data"
-        self.hub = subprocess.Popen(
-            [PROGRAM, "serve", "--data", self.data, "--port", "0"],
-            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
-        self.addCleanup(self.end)
-        assert self.hub.stdout
-        self.url = self.hub.stdout.readline().split()[-1]
-
-    def end(self) -> None:
-        self.hub.terminate()
-        self.hub.wait()
-        if self.hub.stdout:
-            self.hub.stdout.close()
+        hub = RealHub()
+        self.addCleanup(hub.close)
+        self.data = hub.data
+        self.url = hub.url
 
     async def test_refusals(self) -> None:
         """a call that cannot be read is a tool's error that says what to send instead"""

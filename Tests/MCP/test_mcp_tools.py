@@ -6,13 +6,13 @@
 import json
 import os
 import subprocess
-import tempfile
 import time
 import unittest
 import urllib.request
 
 import pytest
 from mcp_stdio import Server
+from real_hub import RealHub, outlast
 from scratch_folder import ScratchFolder
 from wrong_clock import set_wrong
 
@@ -22,19 +22,22 @@ PROGRAM = os.path.abspath(os.environ.get("MOAI_FLOW", ".build/debug/moai-flow"))
 class ToolTests(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        folder = tempfile.TemporaryDirectory()
-        cls.addClassCleanup(folder.cleanup)
-        cls.data = folder.name + "/data"
-        hub = subprocess.Popen(
-            [PROGRAM, "serve", "--data", cls.data, "--port", "0"], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
-            text=True)
-        cls.addClassCleanup(lambda: (hub.terminate(), hub.wait(), hub.stdout.close()))
-        cls.url = hub.stdout.readline().split()[-1]
+        hub = RealHub()
+        cls.addClassCleanup(hub.close)
+        cls.data = hub.data
+        cls.url = hub.url
         server = Server([PROGRAM, "mcp", "--data", cls.data, "--agent", "ann"])
         tools = server.ask("tools/list")["tools"]
         cls.names = {tool["name"] for tool in tools}
         cls.readers = {tool["name"] for tool in tools if tool["annotations"].get("readOnlyHint")}
         server.end()
+
+    def hold_time(self):
+        """Switches to a new hub whose clock stands still."""
+        hub = RealHub(holds_time=True)
+        self.addCleanup(hub.close)
+        self.data = hub.data
+        return hub
 
     def agent(self, name, *options):
         """The tools of one agent, each in a swarm of its test."""
@@ -266,14 +269,16 @@ class ToolTests(unittest.TestCase):
 
     def test_leases(self):
         """§9.3 §9.4 short leases are held while an agent works; what it forgot it is told; a task is completed once"""
+        hub = self.hold_time()
         ann, bob = self.agent("ann"), self.agent("bob", "--capability", "gpu")
         added = ann("task_add", payload=0, required_capabilities=["gpu", "swift"])
         self.assertIn("may never be claimed", added["warning"])
         self.assertNotIn("warning", ann("task_add", payload=1, required_capabilities=["gpu"]))
         self.assertIn("name in assigned_to", ann("task_add", payload=2, assigned_to="nobody")["warning"])
         self.assertEqual(ann("task_claim")["tasks"], [])
-        token = bob("task_claim", lease_ms=2_000)["tasks"][0]["lease"]["token"]
-        time.sleep(5)
+        task = bob("task_claim", lease_ms=2_000)["tasks"][0]
+        token = task["lease"]["token"]
+        outlast(hub, 2_000, lambda: ann("task_list", task=task["id"])["tasks"][0]["lease"]["expires_at"])
         self.assertEqual(bob("task_claim")["you_hold"][0]["token"], token)
         bob("task_complete", token=token, result="first")
         lost = bob.refused("task_complete", token=token, writes=[{"state_key": "lost", "value": 1}])
@@ -285,6 +290,7 @@ class ToolTests(unittest.TestCase):
         self.assertEqual((news["task"]["result"], news["task"]["agent_id"]), ("first", "bob"))
         self.assertEqual(news["decision"]["decision"], "rejected")
 
+    @pytest.mark.real_time
     def test_slow_clock(self):
         """§9.3 a task is held whatever time the agent's machine shows"""
         ann = self.agent("ann")
@@ -318,6 +324,7 @@ class ToolTests(unittest.TestCase):
         ann.server.end()
         self.assertEqual(self.agent("ann")("state_set", state_key="k", value=2)["agent_id"], "ann")
 
+    @pytest.mark.real_time
     def test_departure(self):
         """who has gone, or has cancelled, takes nothing that it waited for: over standard input and over HTTP"""
         boss = self.agent("boss")
@@ -351,7 +358,7 @@ class ToolTests(unittest.TestCase):
         self.assertEqual(boss("task_list")["tasks"][0]["state"], "ready")
 
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_reader(self):
         """a client that does not read its answers holds up nobody"""
         slow, other = self.agent("slow"), self.agent("other")

@@ -15,6 +15,7 @@ import time
 import unittest
 import urllib.request
 from collections.abc import Callable
+from pathlib import Path
 
 from moaiflow import Hub
 
@@ -69,19 +70,40 @@ def free_ports(count: int) -> list[int]:
 
 
 class RealHub:
-    """A hub process on a folder of its own; it keeps its port when it is started again."""
+    """A hub process with its own folder. It keeps its port across restarts.
 
-    def __init__(self, *options: str) -> None:
+    With `holds_time`, the hub's clock stands still until the test calls `advance`.
+    """
+
+    def __init__(self, *options: str, holds_time: bool = False) -> None:
         self.options = options
         self.folder = tempfile.TemporaryDirectory()
+        self.data = self.folder.name + "/data"
+        self.variables: dict[str, str] = {}
+        if holds_time:
+            self.variables["MOAI_FLOW_TEST_CLOCK"] = self.folder.name + "/clock"
+            self._set_time(time.time_ns() // 1_000_000)
         (self.port,) = free_ports(1)
         self.start()
 
+    def _set_time(self, milliseconds: int) -> None:
+        self._milliseconds = milliseconds
+        draft = Path(self.folder.name, "next-clock")
+        draft.write_text(str(milliseconds))
+        draft.replace(self.variables["MOAI_FLOW_TEST_CLOCK"])
+
+    def advance(self, milliseconds: int) -> None:
+        """Advances the hub's clock. The next write sees the new time, and an idle hub notices it shortly afterwards."""
+        self._set_time(self._milliseconds + milliseconds)
+        # Release builds and hubs on NATS always use real time.
+        if "a test controls the clock" not in self.log:
+            time.sleep(milliseconds / 1000)
+
     def start(self) -> None:
-        command = [os.environ["MOAI_FLOW"], "serve", "--data", self.folder.name + "/data", "--port", str(self.port)]
-        command += self.options
+        command = [os.environ["MOAI_FLOW"], "serve", "--data", self.data, "--port", str(self.port), *self.options]
+        environment = os.environ | self.variables
         with open(f"{self.folder.name}/log", "ab") as log:
-            self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True)
+            self.process = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=log, text=True)
         line = self.process.stdout.readline()
         with open(log.name, errors="replace") as errors:
             assert line.startswith("listening on http://127.0.0.1:"), line + errors.read()[-2000:]
@@ -113,14 +135,26 @@ class RealHub:
         return int(found[1]) if found else 0
 
     @property
+    def url(self) -> str:
+        return f"http://127.0.0.1:{self.port}"
+
+    @property
     def client(self) -> Hub:
-        return Hub(f"http://127.0.0.1:{self.port}", patience=20)
+        return Hub(self.url, patience=20)
 
     def admin(self) -> Hub:
         """Makes a token, so that from now on all need one, and a client that has it."""
         command = [os.environ["MOAI_FLOW"], "token", "create", "--role", "admin", "--data", self.folder.name + "/data"]
         made = subprocess.run(command, capture_output=True, text=True, check=True)
         return Hub(f"http://127.0.0.1:{self.port}", token=made.stdout, patience=20)
+
+
+def outlast(hub: RealHub, lease_ms: int, expiry: Callable[[], str]) -> None:
+    """Advances a hub's clock beyond a lease's first expiry, and waits for a renewal after each step."""
+    for _ in range(3):
+        before = expiry()
+        hub.advance(lease_ms // 2)
+        eventually(lambda before=before: expiry() > before)
 
 
 class HubTests(unittest.TestCase):
@@ -132,7 +166,16 @@ class HubTests(unittest.TestCase):
         return hub
 
     def setUp(self) -> None:
-        self.hub = self.empty_hub()
+        self.connect_to(self.empty_hub())
+
+    def hold_time(self) -> None:
+        """Switches to a new hub whose clock stands still until the test calls `self.hub.advance`."""
+        hub = RealHub(holds_time=True)
+        self.addCleanup(hub.close)
+        self.connect_to(hub)
+
+    def connect_to(self, hub: RealHub) -> None:
+        self.hub = hub
         self.swarm = self.hub.client.swarm()
         self.addCleanup(self.swarm.hub.close)
         self.alice = self.swarm.join("alice")

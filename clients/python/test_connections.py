@@ -67,7 +67,7 @@ def unreachable(member: Member) -> None:
 
 @unittest.skipUnless(hasattr(os, "fork"), "this system forks no processes")
 class ForkTests(HubTests):
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_forked_workers_get_their_own_answers(self) -> None:
         """while the process that they come from, and another thread of it, go on asking"""
         count(self.swarm, "parent", 1)
@@ -103,6 +103,7 @@ class ForkTests(HubTests):
 
     def test_a_child_does_not_end_its_parents_task(self) -> None:
         """§9.3 neither by leaving the block, nor by leaving the program"""
+        self.hold_time()
         self.alice.add_task("long")
         lease = self.bob.claim(lease_ms=900)[0]
 
@@ -145,6 +146,7 @@ class ForkTests(HubTests):
 
     def test_a_child_hears_that_the_lease_is_lost(self) -> None:
         """§9.3 though no thread renews it there"""
+        self.hold_time()
         self.alice.add_task("taken away")
         lease = self.bob.claim(lease_ms=900)[0]
 
@@ -160,6 +162,7 @@ class ForkTests(HubTests):
             forked(notice)()
             eventually(lambda: work.lost)
 
+    @pytest.mark.real_time
     def test_threads_that_beat_are_no_matter_of_a_child(self) -> None:
         """a process forked in the block leaves it at once, though the thread's locks may be held"""
         with self.alice.alive(heartbeat_interval_ms=3000):
@@ -212,6 +215,7 @@ class SlowReaderTests(HubTests):
         self.assertTrue(body.endswith((b"}", b"}\n", b"0\r\n\r\n")))
 
 
+@pytest.mark.real_time
 @pytest.mark.slow
 class RestTests(unittest.TestCase):
     def setUp(self) -> None:
@@ -375,6 +379,7 @@ class HalfAnswerTests(unittest.TestCase):
             self.assertEqual(heard, [["default"]])
 
 
+@pytest.mark.real_time
 class RenewalTests(HubTests):
     def test_a_page_in_the_hubs_place_loses_no_lease(self) -> None:
         """§9.3 only the hub says that it is over"""
@@ -408,6 +413,7 @@ class RenewalTests(HubTests):
 
 
 class EndingTests(unittest.TestCase):
+    @pytest.mark.real_time
     def test_nobody_waits_for_a_hub_that_is_away_to_get_out_of_a_block(self) -> None:
         """whether it refuses connections or says nothing, and however patient the client is"""
         lease = Lease("1", None, "low", 1, "1.1", "", 300)

@@ -15,7 +15,7 @@ import use_package  # noqa: F401
 
 # isort: split
 from moaiflow import Hub, HubError, Lease, LeaseLost, Member, State, Unreachable
-from real_hub import SharedHubTests, eventually, together
+from real_hub import SharedHubTests, eventually, outlast, together
 
 
 class LossyHub(Hub):
@@ -62,8 +62,10 @@ class TaskTests(SharedHubTests):
 
     def expired(self) -> Lease:
         """A lease that has run out."""
+        self.hold_time()
         self.alice.add_task("slow")
         lease = self.claim(self.bob, lease_ms=100)
+        self.hub.advance(200)
         eventually(lambda: self.state(lease.id) == "ready")
         return lease
 
@@ -71,13 +73,14 @@ class TaskTests(SharedHubTests):
 
     def test_locked_files_are_one_agents_until_the_block_ends(self) -> None:
         """§9.8 §9.9 who is refused reads who has it; who waits gets it afterwards"""
+        self.hold_time()
         with self.alice.locked("src/*.py", purpose="the parser", lease_ms=3000) as reservation:
             with self.assertRaises(HubError) as refused:
                 self.bob.lock("src/a.py", lease_ms=1000)
             problem = refused.exception.problem
             self.assertEqual((refused.exception.code, problem["agent_id"]), ("reserved", "alice"))
             self.assertEqual([one["token"] for one in self.swarm.reservations("src/a.py")], [reservation["token"]])
-            time.sleep(3.5)  # It is renewed meanwhile.
+            outlast(self.hub, 3000, lambda: next(self.swarm.reservations())["expires_at"])
             self.assertEqual(len(list(self.swarm.reservations())), 1)
             waiting = threading.Timer(0, lambda: self.bob.lock("src/a.py", lease_ms=60_000, wait_ms=30_000))
             waiting.start()
@@ -254,6 +257,7 @@ class TaskTests(SharedHubTests):
 
     def test_a_renewed_lease_goes_on(self) -> None:
         """§9.3 a lease may be renewed"""
+        self.hold_time()
         self.alice.add_task("long")
         lease = self.claim(self.bob, lease_ms=5000)
         answer = self.bob.renew(lease.token, lease_ms=86_400_000)
@@ -329,6 +333,7 @@ class TaskTests(SharedHubTests):
 
     def test_failing_retrying_and_releasing(self) -> None:
         """§9.3 fail, retried after a while or never; release counts no attempt"""
+        self.hold_time()
         self.alice.add_task("flaky")
         lease = self.claim(self.bob)
         self.assertEqual(self.bob.release(lease.token)["state"], "ready")
@@ -336,6 +341,7 @@ class TaskTests(SharedHubTests):
         self.assertEqual(lease.attempt, 1)
         self.assertEqual(self.bob.fail(lease.token, "busy", after_ms=3000)["state"], "waiting")
         self.assertEqual(self.bob.claim(), [])
+        self.hub.advance(3000)
         lease = self.claim(self.bob, wait_ms=30_000)
         self.assertEqual(lease.attempt, 2)
         self.assertEqual(self.bob.fail(lease.token, "hopeless", retry=False)["state"], "dead")
@@ -399,10 +405,12 @@ class TaskTests(SharedHubTests):
 
     def test_a_hub_killed_between_claim_and_complete(self) -> None:
         """§9.5 leases outlast the hub"""
+        self.hold_time()
         for number in range(3):
             self.alice.add_task(number)
         leases = self.bob.claim(3, lease_ms=5000)
         self.hub.kill()
+        self.hub.advance(6000)
         self.hub.start()
         held = self.bob.leases()
         # They end later by as much as nobody could renew them.
@@ -434,6 +442,7 @@ class TaskTests(SharedHubTests):
 
     def test_who_is_started_anew_finds_what_it_held(self) -> None:
         """§9.5 a new incarnation may resume its predecessor's leases"""
+        self.hold_time()
         self.alice.add_task({"n": 1})
         self.alice.add_task("another's")
         held = self.claim(self.bob, lease_ms=5000)
@@ -443,6 +452,7 @@ class TaskTests(SharedHubTests):
         resumed = again.leases()
         self.assertEqual(resumed, [held])
         with again.working(resumed[0]) as work:
+            self.hub.advance(1000)
             eventually(lambda: self.swarm.task(held.id)["lease"]["expires_at"] > held.expires_at)
             work.complete("resumed")
         self.assertEqual(self.swarm.task(held.id)["result"], "resumed")
@@ -451,13 +461,13 @@ class TaskTests(SharedHubTests):
 
     def test_working_renews_and_completes(self) -> None:
         """§9.3 a lease that is renewed lasts; what the block does not end is completed"""
+        self.hold_time()
         self.alice.add_task("long")
         lease = self.claim(self.bob, lease_ms=3000)
-        ended = time.monotonic() + 4
         with self.bob.working(lease) as work:
-            while time.monotonic() < ended:
-                work.check()
-                self.bob.state.increment("steps", lease=work.token)
+            outlast(self.hub, 3000, lambda: self.swarm.task(lease.id)["lease"]["expires_at"])
+            work.check()
+            self.bob.state.increment("steps", lease=work.token)
         self.assertFalse(work.lost)
         task = self.swarm.task(lease.id)
         self.assertEqual((task["state"], task["attempt"]), ("completed", 1))
@@ -465,14 +475,17 @@ class TaskTests(SharedHubTests):
 
     def test_working_takes_a_task_that_was_added_with_a_lease(self) -> None:
         """§9.3 and renews it from the beginning"""
+        self.hold_time()
         task = self.alice.add_task({"q": 1}, lease_ms=5000)
         with self.alice.working(task) as work:
             self.assertEqual((work.lease.payload, work.token), ({"q": 1}, task["lease"]["token"]))
+            self.hub.advance(1000)
             eventually(lambda: self.swarm.task(task["id"])["lease"]["expires_at"] > task["lease"]["expires_at"])
         self.assertEqual(self.state(task["id"]), "completed")
         with self.assertRaisesRegex(ValueError, "has no lease"), self.alice.working(self.alice.add_task("free")):
             self.fail("there is no lease")
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     def test_working_outlasts_a_hub_that_is_away_for_longer_than_the_lease(self) -> None:
         """§9.5 nobody could renew, so the lease goes on"""
@@ -558,6 +571,7 @@ class TaskTests(SharedHubTests):
 
     def test_a_block_may_end_its_task_by_itself(self) -> None:
         """§9.3 complete, fail, release"""
+        self.hold_time()
         for end, state in (
             (lambda work: work.complete(5), "completed"), (lambda work: work.fail("no", retry=False), "dead"),
             (lambda work: work.release(), "ready"),
@@ -590,6 +604,7 @@ class TaskTests(SharedHubTests):
 
     def test_working_tells_that_the_lease_was_lost(self) -> None:
         """§9.3 a stale token is refused everywhere, and its bearer told"""
+        self.hold_time()
         self.alice.add_task("taken away")
         lease = self.claim(self.bob, lease_ms=3000)
         with self.assertRaises(LeaseLost), self.bob.working(lease) as work:
@@ -613,6 +628,7 @@ class TaskTests(SharedHubTests):
 
     def test_a_lease_that_cannot_be_renewed_is_lost(self) -> None:
         """§9.3 whatever the reason is"""
+        self.hold_time()
         self.swarm.hub.create_swarm("lab")
         bob = self.swarm.hub.swarm("lab").join("bob")
         bob.add_task("in a swarm that goes")
@@ -634,6 +650,7 @@ class TaskTests(SharedHubTests):
 
     def test_a_lost_answer_to_a_completion_is_no_lost_lease(self) -> None:
         """§9.3 repeating an applied complete returns the first answer, while renewals are refused"""
+        self.hold_time()
         self.alice.add_task("done, unheard")
         hub = self.lossy({"/complete": 6})
         bob = hub.swarm().join("bob")

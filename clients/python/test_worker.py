@@ -8,7 +8,6 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 import unittest
 
 import pytest
@@ -17,7 +16,7 @@ import use_package  # noqa: F401
 # isort: split
 from impostor import answer
 from moaiflow import Hub, HubError, Unreachable
-from real_hub import HubTests, eventually, free_ports
+from real_hub import HubTests, eventually, free_ports, outlast
 from relay import Relay
 
 DEADLINE = 90
@@ -112,8 +111,12 @@ class OutcomeTests(WorkerTestCase):
         worker.result(DEADLINE)
 
     def test_a_handler_outlasts_its_lease(self) -> None:
+        def handler(task) -> None:
+            outlast(self.hub, 3000, lambda: self.swarm.task(task.id)["lease"]["expires_at"])
+
+        self.hold_time()
         self.add(1)
-        self.drain(lambda _: time.sleep(4), lease_ms=3000)
+        self.drain(handler, lease_ms=3000)
         self.assertEqual(self.states(), [("completed", 0)])
 
     def test_a_lost_lease_does_not_stop_the_worker(self) -> None:
