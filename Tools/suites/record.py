@@ -1,4 +1,4 @@
-"""Runs one suite, and stores its log, exit status and duration in a folder for report.py.
+"""Runs one suite, and stores its log, exit status, times and fingerprint in a folder for report.py.
 
 usage: record.py FOLDER MINUTES COMMAND...
 
@@ -16,6 +16,7 @@ import sys
 import time
 from pathlib import Path
 
+from fingerprint import fingerprint
 from suite_results import LOG, STATUS
 
 # Seconds that an interrupted suite gets to stop its servers.
@@ -38,6 +39,7 @@ def record(folder: Path, minutes: float, command: list[str]) -> int:
     # A suite must not inherit `-j` or `-k` from the make that runs the suites.
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("MAKE", "MFLAGS"))}
     environment["TEST_RESULTS"] = str(folder.absolute())
+    sources = fingerprint()
     start = time.monotonic()
     with (folder / LOG).open("a") as log:
         process = subprocess.Popen(
@@ -51,7 +53,15 @@ def record(folder: Path, minutes: float, command: list[str]) -> int:
         finally:
             stop(process)
     seconds = time.monotonic() - start
-    (folder / STATUS).write_text(json.dumps({"status": status, "seconds": seconds}))
+    times = os.times()
+    result = {
+        "status": status,
+        "seconds": seconds,
+        "cpu_seconds": times.children_user + times.children_system,
+        # A suite whose sources changed while it ran has tested neither version.
+        "fingerprint": sources if sources == fingerprint() else None,
+    }
+    (folder / STATUS).write_text(json.dumps(result))
     print(f"{seconds:5.0f} s  {folder.name}" + (f" FAILED, see {folder / LOG}" if status else ""))
     if status:
         # The table has more of the log, but CI may stop the run before the table is printed.

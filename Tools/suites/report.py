@@ -33,14 +33,15 @@ def print_table(suites: list[Suite], seconds: float, verdict: Verdict) -> None:
         tests = sum(part.tests for part in parts)
         failures = sum(len(part.failures) for part in parts)
         skips = sum(len(part.skips) for part in parts)
-        return name, verdict.value, duration(seconds), tests or "-", failures, skips
+        cpu_seconds = sum(part.cpu_seconds for part in parts)
+        return name, verdict.value, duration(seconds), duration(cpu_seconds), tests or "-", failures, skips
 
-    rows: list[tuple[object, ...]] = [("SUITE", "RESULT", "TIME", "TESTS", "FAILED", "SKIPPED")]
+    rows: list[tuple[object, ...]] = [("SUITE", "RESULT", "TIME", "CPU", "TESTS", "FAILED", "SKIPPED")]
     rows += [row(suite.name, suite.verdict, suite.seconds, [suite]) for suite in suites]
     rows.append(row("total", verdict, seconds, suites))
     print()
     for cells in rows:
-        print("{:<20} {:<8} {:>6} {:>6} {:>7} {:>8}".format(*cells))
+        print("{:<20} {:<8} {:>6} {:>6} {:>6} {:>7} {:>8}".format(*cells))
 
 
 def print_section(title: str, lines: list[str]) -> None:

@@ -33,6 +33,8 @@ class Suite:
     folder: Path
     verdict: Verdict = Verdict.NOT_RUN
     seconds: float = 0
+    cpu_seconds: float = 0
+    fingerprint: str | None = None
     log: str = ""
     tests: int = 0
     # The command that reruns each failed test.
@@ -54,6 +56,8 @@ def read_suite(folder: Path) -> Suite:
         return suite
     status = json.loads((folder / STATUS).read_text())
     suite.seconds = status["seconds"]
+    suite.cpu_seconds = status.get("cpu_seconds", 0)
+    suite.fingerprint = status.get("fingerprint")
     suite.log = (folder / LOG).read_text(errors="replace")
     suite.skips = [Skip(suite.name, reason) for reason in SKIP_LINE.findall(suite.log)]
     for file in sorted(folder.glob("*.xml")):
