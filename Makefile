@@ -85,16 +85,18 @@ build: setup ## build the debug binaries and the Swift tests
 	@Tools/build $(if $(ONLY_BINARY),--product moai-flow,--build-tests)
 
 .PHONY: test
-test: setup ## run what CI runs: lint, the Swift tests, the released-data checks and each area's quick tests
-	@Tools/test $(FIRST_TIER)
+test: setup ## run what CI runs: lint, all quick and essential tests, and one SHARE=1 to 5 of the slow tests
+	$(if $(filter $(SHARE),$(SHARE_NUMBERS)),,$(error SHARE must be a number from 1 to 5, not '$(SHARE)'))
+	@echo "This run has share $(SHARE) of the slow tests. To repeat it, run 'make test SHARE=$(SHARE)'."
+	@$(SHORTER_SEARCHES) Tools/test $(call first-tier,-$(SHARE))
 
 .PHONY: test-core
 test-core: setup ## build and test only MoaiCRDT, MoaiMerge and MoaiFlow, without the server
 	@Tools/test-core
 
 .PHONY: test-all
-test-all: setup ## run make test, then each of the parts below; takes hours and needs root
-	@$(SHORTER_SEARCHES) Tools/test $(FIRST_TIER) $(SECOND_TIER)
+test-all: setup ## run make test and the parts below, except those that have passed; takes hours and needs root
+	@$(SHORTER_SEARCHES) Tools/test --resume $(FIRST_TIER) $(SECOND_TIER)
 
 .PHONY: check
 check: setup ## run all tests of an area, or one suite or part, such as T=runner or T=fuzz
@@ -262,6 +264,10 @@ bench-queues: setup ## compare the Python worker with BullMQ, and the LangGraph 
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/peers/queues .build/release/moai-flow
 
+.PHONY: bench-speed
+bench-speed: build test-tools ## check the speed of failover, of three hubs and of the guard; needs an idle machine and root
+	Tools/pytest --capture no -m benchmark
+
 .PHONY: runner-chaos
 runner-chaos: build ## land 50 tasks with real git while runners are killed 100 times (RUNNER_SEED=1)
 	RUNNER_TASKS=50 RUNNER_KILLS=100 Tools/pytest Tests/Runner -k test_random_kills --timeout 3600
@@ -290,7 +296,7 @@ test-clients: build ## test a hub with the latest MCP SDKs, LangGraph and schema
 	@Tools/test-clients $(CASES_EACH)
 
 .PHONY: cluster
-cluster: quick-cluster slow-cluster ## test hubs on NATS under partitions, full disks and crashes; some tests need root
+cluster: python-cluster ## test hubs on NATS under partitions, full disks and crashes; some tests need root
 
 .PHONY: fuzz
 fuzz: setup ## fuzz each decoder for FUZZ_SECONDS, or only TARGET=name

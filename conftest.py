@@ -24,7 +24,7 @@ os.environ["PYTHONPATH"] = os.pathsep.join(
 sys.path += map(str, ROOT.glob(".build-coding-agents/lib/python*/site-packages"))
 
 # Variables that change what a test does, so that a rerun needs them too.
-SETTINGS = ("TEST_PYTHON", "MOAI_FLOW_THOROUGH", "RUNNER_TASKS", "RUNNER_KILLS", "RUNNER_SEED")
+SETTINGS = ("TEST_PYTHON", "RUNNER_TASKS", "RUNNER_KILLS", "RUNNER_SEED")
 
 
 def pytest_itemcollected(item):

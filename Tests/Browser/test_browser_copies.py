@@ -93,7 +93,7 @@ class BrowserCopyTests(BrowserClientTestCase):
         self.browser.save_screenshot(f"{os.environ['PAGE_PICTURES']}/browser.png")
         self.assertEqual(self.texts("#todos li:has(:checked)")[0], "Pricing page")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_an_observer_follows_the_page_in_two_tabs_but_cannot_type(self) -> None:
         self.open_example({"notes": "Ship"})
         token = self.token(None)
@@ -111,7 +111,7 @@ class BrowserCopyTests(BrowserClientTestCase):
         self.assertEqual(self.swarm.state.sync("plan", all=True)["responders"], ["kim"])
         self.nothingWentWrong()
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_conflict_is_shown_and_can_be_settled(self) -> None:
         todos = [{"id": "a", "text": "Write the announcement", "status": "done"}]
         self.open_example({"title": "Draft", "todos": todos, "notes": "Done: Write the announcement\n"})
@@ -124,7 +124,7 @@ class BrowserCopyTests(BrowserClientTestCase):
         self.press("Use mine")
         eventually(lambda: self.value_of("#title") == "Launch on Friday" and not self.texts("#conflicts li"))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_the_page_outlasts_a_restart_and_closes_its_copy_when_it_is_reloaded(self) -> None:
         self.open_example({"title": "Draft"})
         self.hub.kill()

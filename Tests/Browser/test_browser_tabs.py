@@ -47,6 +47,7 @@ class TabTests(BrowserClientTestCase):
     def test_ten_tabs_edit_one_document(self) -> None:
         self.edit_in_tabs(10)
 
+    @pytest.mark.essential
     def test_edits_count_once_when_the_tab_with_the_stream_closes(self) -> None:
         first, *others = [self.open_tab() for _ in range(3)]
         for number, tab in enumerate(others):
@@ -57,6 +58,7 @@ class TabTests(BrowserClientTestCase):
             self.assertEqual(self.evaluate_in(tab, "release();" + FLUSH), list(range(number + 1)))
         self.assertEqual(self.swarm.state.value("board"), {"log": [0, 1]})
 
+    @pytest.mark.real_time
     def test_a_tab_takes_over_if_the_tab_with_the_stream_stops_responding(self) -> None:
         # The hub's own silence would take ten minutes to notice.
         first, second = [self.open_tab(timeoutMs=600_000, patienceMs=100_000) for _ in range(2)]
@@ -64,6 +66,7 @@ class TabTests(BrowserClientTestCase):
         self.assertEqual(self.evaluate_in(second, APPEND + FLUSH, "second"), ["second"])
         self.assertEqual(self.evaluate_in(first, APPEND + FLUSH, "first"), ["second", "first"])
 
+    @pytest.mark.real_time
     def test_a_frozen_tab_hands_over_the_stream_and_catches_up_later(self) -> None:
         first, second = [self.open_tab() for _ in range(2)]
         self.browser.switch_to.window(first)

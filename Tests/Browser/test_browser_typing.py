@@ -141,7 +141,7 @@ class SharedParagraphTests(TypingTestCase):
             self.assertEqual(self.evaluate("return [overlaps > 0, warnings];"), [True, []])
         self.nothingWentWrong("favicon")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_two_pages_and_an_agent_write_at_the_same_place(self) -> None:
         self.type_beside_an_agent(PLAIN, [6, 6])
 
@@ -182,7 +182,7 @@ class SharedParagraphTests(TypingTestCase):
         self.assertEqual([self.stored(), self.evaluate("return field.value;")], ["Wait 60 s."] * 2)
         self.assertEqual(len(list(self.agent.conflicts())), 1)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_60_and_90_over_one_selection_give_one_conflict(self) -> None:
         self.replace_in_two_pages(5, 7)
 
@@ -209,7 +209,7 @@ class BoundFieldTests(TypingTestCase):
         self.start({"text": text})
         self.open_page(tag=tag)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_composition_survives_changes_on_both_sides(self) -> None:
         self.open_text("one two")
         self.select(4)
@@ -237,7 +237,7 @@ class BoundFieldTests(TypingTestCase):
         self.assertEqual(self.shown(), f"zero, one +[two]+ three and four\n{lines}")
         self.assertEqual(self.evaluate("return [field.selectionDirection, field.scrollTop];"), ["backward", 300])
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_undo_takes_back_only_the_own_typing_and_pasting(self) -> None:
         self.open_text("ab")
         self.select(0, 2)
@@ -252,7 +252,7 @@ class BoundFieldTests(TypingTestCase):
             self.shortcut(key)
             self.assertEqual([self.shown(), self.stored()], [expected, expected.replace("|", "")])
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_stored_line_ends_stay(self) -> None:
         self.open_text("a\r\nb\r\nc")
         self.select(3)

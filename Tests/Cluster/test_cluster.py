@@ -21,6 +21,8 @@ from moaiflow import Answer, Hub, HubError
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, free_ports, together
 
+pytestmark = pytest.mark.real_time
+
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")
 class ClusterTests(unittest.TestCase):
@@ -380,7 +382,7 @@ class TwoHubs(ClusterTests):
         self.assertEqual(held, ["after the fault"])
         self.hubs[0].start()
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_swarms_move_there_and_back(self) -> None:
         """With their history; what was there stays"""
         folder = tempfile.TemporaryDirectory()
@@ -400,7 +402,7 @@ class TwoHubs(ClusterTests):
             history = run("state", "history", "k", "--json", "--data", f"{folder.name}/{place}")
             self.assertEqual(len(json.loads(history)["changes"]), 3, history)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_moved_swarms_keep_their_protection(self) -> None:
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
@@ -445,7 +447,7 @@ class TwoHubs(ClusterTests):
             self.assertIn("default changed during the move", errors.read().strip())
         self.assertEqual(process.returncode, 1)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_hub_saves_what_all_have_written(self) -> None:
         """A backup is a file like any other, made while the other hub writes, and goes back to servers"""
         ann = self.swarms[0].join("ann")
@@ -542,7 +544,7 @@ class TwoHubs(ClusterTests):
 
         together(check, lambda: write(0), lambda: write(1))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_token_that_comes_first_and_the_way_back(self) -> None:
         """One is made before the first hub has a folder, all take it from there, and all can come to need none again"""
         folder = tempfile.TemporaryDirectory()
@@ -609,7 +611,7 @@ class TwoHubs(ClusterTests):
             times.append(time.monotonic() - began)
         self.assertLess(min(times), 1)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_tokens_come_along_to_other_servers(self) -> None:
         """A hub whose swarms were moved starts there on the same folder, and lets the same callers in"""
         hub, others = self.hubs[0], Servers()
@@ -672,6 +674,7 @@ class TwoHubs(ClusterTests):
 class ThreeServers(ClusterTests):
     servers_count = 3
 
+    @pytest.mark.essential
     def test_servers_that_are_killed_lose_nothing(self) -> None:
         """Each of three in turn, while both hubs write: every increment is there once"""
         agents = [swarm.join(f"agent-{index}") for index, swarm in enumerate(self.swarms)]

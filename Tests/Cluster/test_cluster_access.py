@@ -23,7 +23,7 @@ from nats_credentials import accounts
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.real_time, pytest.mark.essential]
 
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")

@@ -3,16 +3,15 @@ r"""The clients' own tests, released ones too, against hubs whose swarms are on 
     Tools/pytest Tests/Cluster/test_cluster_clients.py
 """
 
+import contextlib
 import os
 import pathlib
-import tempfile
-import unittest
 
 import pytest
 from nats_servers import PROGRAM, Servers
 from nested_tests import run_nested
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 HERE = pathlib.Path(__file__).resolve().parent
 RELEASED = sorted(HERE.parent.glob("Released/*/test_moaiflow.py"))
@@ -23,22 +22,14 @@ ACCOUNTS = "".join(
     for number in range(150))
 
 
-@unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")
-class Clients(unittest.TestCase):
-    def test_clients_notice_no_difference(self) -> None:
-        """That of today, and each that was released, unchanged"""
-        for file in [*RELEASED, *NOW]:
-            with self.subTest(str(file)), tempfile.TemporaryDirectory() as folder:
-                servers = Servers(accounts=f"accounts {{\n{ACCOUNTS}}}")
-                self.addCleanup(servers.close)
-                taken = pathlib.Path(folder, "accounts")
-                taken.write_text("0")
-                program = os.path.abspath(os.environ["MOAI_FLOW"])
-                run_nested(
-                    "-m", "unittest", "-v", file.stem, folder=file.parent, MOAI_FLOW=str(HERE / "hub_on_nats.py"),
-                    REAL=program, ENGINE=servers.url, ACCOUNTS=str(taken))
-                self.assertGreater(int(taken.read_text()), 0, "no hub was started")
-
-
-if __name__ == "__main__":
-    unittest.main()
+@pytest.mark.skipif(not PROGRAM, reason="SKIPPED: there is no nats-server")
+@pytest.mark.parametrize("file", [*RELEASED, *NOW], ids=lambda file: f"{file.parent.name}/{file.stem}")
+def test_a_client_notices_no_difference(file, tmp_path):
+    taken = tmp_path / "accounts"
+    taken.write_text("0")
+    program = os.path.abspath(os.environ["MOAI_FLOW"])
+    with contextlib.closing(Servers(accounts=f"accounts {{\n{ACCOUNTS}}}")) as servers:
+        run_nested(
+            "-m", "unittest", "-v", file.stem, folder=file.parent, MOAI_FLOW=str(HERE / "hub_on_nats.py"),
+            REAL=program, ENGINE=servers.url, ACCOUNTS=str(taken))
+    assert int(taken.read_text()) > 0, "no hub was started"

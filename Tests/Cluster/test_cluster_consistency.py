@@ -20,6 +20,8 @@ from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually
 from wire import Wire
 
+pytestmark = pytest.mark.real_time
+
 # The failover target is 5 s. The tests allow for a busy machine, and still fail for the 26 to 30 s of a timeout.
 FAILOVER_SECONDS = 10
 

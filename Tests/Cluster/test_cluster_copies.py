@@ -11,6 +11,8 @@ from moaiflow import Edit, HubError
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually
 
+pytestmark = pytest.mark.real_time
+
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")
 class TwoHubs(CopySyncs, unittest.TestCase):

@@ -19,6 +19,8 @@ from moaiflow import Edit, Hub, HubError, Member, MergeConflict
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, together
 
+pytestmark = pytest.mark.real_time
+
 FAIRNESS_SECONDS = 10
 
 
@@ -76,7 +78,7 @@ class ClusterDocuments(unittest.TestCase):
             *(functools.partial(self.resend, writer, range(20), first) for writer in writers[1::2]))
         self.assert_log_has({writer.agent: 20 for writer in writers})
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_updates_at_all_hubs_count_exactly(self) -> None:
         def count(writer: Member) -> None:
             for _ in range(5):
@@ -128,7 +130,7 @@ class ClusterDocuments(unittest.TestCase):
         self.assertEqual(self.stored(), {"title": "ann", "log": ["renamed"]})
         self.assertIsNone(self.join("reader", self.hubs[0], consistency="linearizable").state.conflict(conflict))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_writers_fail_over_when_their_hub_is_killed(self) -> None:
         orders = [self.hubs[index:] + self.hubs[:index] for index in range(3)] * 2
         writers = [self.join(f"writer-{number}", *hubs) for number, hubs in enumerate(orders)]

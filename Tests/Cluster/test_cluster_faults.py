@@ -15,7 +15,7 @@ from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, together
 from wire import Wire
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")
@@ -46,6 +46,7 @@ class ClusterFaults(unittest.TestCase):
 
         return [lambda index=index: write(index) for index in range(len(writers))]
 
+    @pytest.mark.essential
     def test_all_servers_at_once(self) -> None:
         """Nothing that was acknowledged is lost, and writes go on when a majority is back"""
         swarms = [self.swarm(self.hub(self.servers.url)) for _ in range(2)]

@@ -15,7 +15,7 @@ from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from processor_share import ProcessorShare
 from real_hub import RealHub, together
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.benchmark
 
 # Hundredths of one core for each hub: so little that neither servers nor writers are what a hub waits for.
 SHARE = 10

@@ -16,7 +16,7 @@ import pytest
 from nats_servers import PROGRAM
 from real_hub import free_ports
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 GUIDE = (pathlib.Path(__file__).parents[2] / "docs/Cluster.md").read_text()
 

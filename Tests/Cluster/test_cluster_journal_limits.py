@@ -8,7 +8,7 @@ from limit_requests import GROUPS, cases
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub
 
-pytestmark = pytest.mark.skipif(not PROGRAM, reason="SKIPPED: there is no nats-server")
+pytestmark = [pytest.mark.skipif(not PROGRAM, reason="SKIPPED: there is no nats-server"), pytest.mark.real_time]
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from moaiflow.langgraph import SwarmSaver
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")

@@ -16,7 +16,7 @@ from moaiflow import Swarm
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, together
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 ENTRIES = int(os.environ.get("ENTRIES", "100000"))
 WRITERS = 50

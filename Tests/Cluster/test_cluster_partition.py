@@ -15,7 +15,7 @@ from namespaces import Cable, Namespace
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, together
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 # Longer than a hub tries an append, so that its clients get an error and send their writes again.
 CUT_SECONDS = 25
@@ -59,6 +59,7 @@ class ClusterPartition(unittest.TestCase):
             time.sleep(0.05)
         return max(waits)
 
+    @pytest.mark.essential
     def test_a_hub_that_is_cut_off_while_agents_on_both_sides_write(self) -> None:
         """It acknowledges nothing, and stays awake. Each write counts once; a task and a lock have one holder"""
         ann, cat, counts = self.here.join("ann"), self.there.join("cat"), self.counts

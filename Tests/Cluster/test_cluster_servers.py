@@ -15,7 +15,7 @@ from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, together
 from wrong_clock import set_wrong
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")
@@ -72,6 +72,7 @@ class ClusterServers(unittest.TestCase):
         for swarm in swarms:
             eventually(lambda swarm=swarm: swarm.state.read("n").value == sum(counts))
 
+    @pytest.mark.benchmark
     def test_how_long_writers_wait(self) -> None:
         """While the server that leads is killed, and while a hub is: they go on at the next, with the same write"""
         hubs = [self.hub() for _ in range(2)]

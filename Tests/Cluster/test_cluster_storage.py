@@ -20,7 +20,7 @@ from moaiflow import Hub, HubError, Unreachable
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub, eventually, together
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")
@@ -213,6 +213,7 @@ class ClusterStorage(unittest.TestCase):
             servers.start(0)
             eventually(lambda news=news: re.search(news, hub.log), 120)
 
+    @pytest.mark.essential
     def test_a_full_disk(self) -> None:
         """Writes are refused with the reason, reads go on, and when there is room again nothing is missing"""
         servers = self.servers(disk="24m")

@@ -1,4 +1,4 @@
-"""The quick scenarios, which `make test` runs. `make test-all` runs the other files too."""
+"""The main scenarios of a swarm of real coding agents."""
 
 import json
 import re

@@ -14,6 +14,7 @@ class EditTests(Scenario):
         self.machine.shell("git add -A && git commit -qm setup && git worktree add -q ../tree")
         return self.machine.root / "tree"
 
+    @pytest.mark.essential
     def test_two_codex_windows_cannot_edit_each_others_files(self):
         """All windows share one daemon, so their servers and hooks have the same parent process."""
         self.set_up_project()
@@ -74,6 +75,7 @@ class ShellTests(Scenario):
                     self.assertEqual(file.read_text(), "x = 2\n")
             session.finish()
 
+    @pytest.mark.essential
     def test_git_stash_is_refused_over_another_agents_work(self):
         self.set_up_project()
         owner = self.headless(Claude)

@@ -79,6 +79,7 @@ class EndingTests(Scenario):
         session.claim()
         return session
 
+    @pytest.mark.real_time
     def test_a_client_that_exits_releases_at_once(self):
         self.set_up_project()
         for client in CLIENTS:
@@ -86,6 +87,7 @@ class EndingTests(Scenario):
                 self.working_session(client).finish()
                 self.assert_released(timeout=5)
 
+    @pytest.mark.real_time
     def test_a_killed_client_releases_within_half_a_minute(self):
         self.set_up_project()
         for client in CLIENTS:
@@ -123,6 +125,7 @@ class LeaseTests(Scenario):
             file.write_text(file.read_text().replace('["mcp"', arguments.removesuffix("]")))
         self.trust_codex()
 
+    @pytest.mark.real_time
     def test_edits_and_shell_commands_keep_a_task(self):
         self.set_up_project_with_short_think_time()
         activities = {

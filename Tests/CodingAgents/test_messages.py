@@ -26,6 +26,7 @@ class MessageTests(Scenario):
                 self.assert_not_told(session, BODY)
                 self.assertIn("waiting", session.tool("task_list"))
 
+    @pytest.mark.real_time
     def test_the_longest_wait_ends_before_the_clients_time_out(self):
         self.set_up_project()
         sessions = [self.headless(client) for client in CLIENTS]
@@ -45,6 +46,7 @@ class MessageTests(Scenario):
         self.send(agent)
         self.assertIn('["message"]', session.model.result(call, timeout=5))
 
+    @pytest.mark.essential
     def test_a_message_wakes_an_idle_window_without_showing_its_text(self):
         self.set_up_project("--wake")
         for client, file in zip(CLIENTS, ("src/a.py", "src/b.py"), strict=True):

@@ -182,6 +182,7 @@ class RunnerScenarios(RunnerSupport):
         self.finish()
         self.assertIn("echo 'x = 3'", self.machine.moai("runs", "log", "1").replace("'\"'\"'", "'"))
 
+    @pytest.mark.essential
     def test_an_interrupted_agent_keeps_its_work_and_reports_its_cost(self):
         one = self.start_task("--budget", "8")
         self.shell(one, "echo 'x = 2' > src/a.py")
@@ -228,6 +229,7 @@ class RunnerScenarios(RunnerSupport):
         self.wait_for("no files were changed; --permissions denied:")
         self.assertIn("python3", self.runs()[-1]["denied"][0])
 
+    @pytest.mark.essential
     def test_the_agent_sees_no_unrelated_secret_and_its_key_is_redacted(self):
         self.machine.environment["DEPLOY_TOKEN"] = "not-for-agents"
         one = self.start_task()
@@ -285,7 +287,7 @@ class ClaudeRunnerTests(RunnerScenarios, Scenario):
         self.finish()
         self.assertEqual(self.landed("src/a.py"), "x = 2")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_the_sandbox_confines_commands(self):
         if not all(shutil.which(program) for program in ("bwrap", "socat")):
             self.skipTest("Claude Code's sandbox needs bubblewrap and socat")
@@ -328,7 +330,7 @@ class CodexRunnerTests(RunnerScenarios, Scenario):
     def test_an_editing_agent_can_read(self):
         self.assertIn("x = 1", self.shell(self.start_task("--permissions", "edit"), "cat src/a.py"))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_reviewer_gets_no_swarm_tools(self):
         self.machine.moai("init", "--yes")
         self.machine.shell("git add -A && git commit -qm 'Add the tools'")
@@ -338,7 +340,7 @@ class CodexRunnerTests(RunnerScenarios, Scenario):
         reviewer.end_turn("APPROVE")
         self.finish()
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_the_sandbox_confines_commands_and_the_users_configuration_is_unchanged(self):
         configuration = (self.machine.home / ".codex/config.toml").read_text()
         (self.project / "AGENTS.md").write_text("Always say howdy.\n")

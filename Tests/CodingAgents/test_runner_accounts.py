@@ -65,6 +65,7 @@ class AccountScenarios(test_runner.RunnerSupport):
         while call in model.request().text:
             model.respond(self.reject())
 
+    @pytest.mark.essential
     def test_only_allowed_mcp_servers_start_and_a_reviewer_gets_none(self):
         self.add_servers("mail", "docs")
         one = self.start_task("--sandbox", "--allow-mcp", "docs", "--review", self.options[1])
@@ -75,6 +76,7 @@ class AccountScenarios(test_runner.RunnerSupport):
         one.end_turn("APPROVE")
         self.finish()
 
+    @pytest.mark.essential
     def test_mcp_servers_are_off_without_the_sandbox_too(self):
         self.add_servers("mail", "docs")
         one = self.start_task("--permissions", "all", "--allow-mcp", "docs")
@@ -113,6 +115,7 @@ class AccountScenarios(test_runner.RunnerSupport):
         self.assertEqual(accounts.refreshes, ["refresh-0", "refresh-1"])
         self.assertIn('"refresh-2"', login.read_text())
 
+    @pytest.mark.essential
     def test_a_sandboxed_reviewer_can_run_git_diff_but_cannot_write(self):
         self.options = ("--command", "touch new", "--review", self.options[1], "--env", "MOCK_KEY", "--sandbox")
         reviewer = self.start_task()
@@ -216,6 +219,7 @@ class ClaudeAccountTests(AccountScenarios, Scenario):
         self.finish(status=1)
         self.assertEqual(self.machine.tasks()[0][1:4], ["ready", "medium", "0/3"])
 
+    @pytest.mark.essential
     def test_the_users_allow_rules_do_not_let_a_reviewer_write(self):
         self.save_settings(permissions={"allow": ["Bash", "Write"]})
         self.options = ("--command", "touch new", "--review", "claude")
@@ -246,6 +250,7 @@ class CodexAccountTests(AccountScenarios, Scenario):
         accounts.log_in_codex(is_expired=True)
         return self.machine.home / ".codex/auth.json"
 
+    @pytest.mark.essential
     def test_connected_apps_are_off_unless_they_are_allowed(self):
         accounts = Accounts(self.machine)
         accounts.log_in_codex()
@@ -266,12 +271,14 @@ class CodexAccountTests(AccountScenarios, Scenario):
         self.finish()
         self.assertEqual(self.machine.tasks()[0][3], "1/3")
 
+    @pytest.mark.essential
     def test_the_sandbox_hides_the_users_conversations_and_settings(self):
         self.machine.run("codex", "exec", "My private zebra")
         self.add_servers("zebra")
         one = self.start_task("--sandbox")
         self.assertIn("0 files", self.shell(one, "echo $(grep -rl 'zeb[r]a' ~/.codex | wc -l) files"))
 
+    @pytest.mark.essential
     def test_an_editing_agents_command_is_not_approved_by_its_summary(self):
         one = self.start_task("--sandbox", "--permissions", "edit")
         self.assertIn("x = 1", self.shell(one, "sed -n '1,5p' src/a.py | head -n 1"))

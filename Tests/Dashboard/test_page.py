@@ -137,6 +137,7 @@ class PageTests(PageTestCase):
         self.press("Revert…")
         self.sees("Reverting changes 1 key")
 
+    @pytest.mark.real_time
     @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")
     @pytest.mark.slow
     def test_the_places_of_several_hubs(self) -> None:
@@ -157,7 +158,7 @@ class PageTests(PageTestCase):
         if folder := os.environ.get("PAGE_PICTURES"):
             self.browser.save_screenshot(f"{folder}/hubs.png")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_texts_of_agents_stay_texts(self) -> None:
         """In names, keys, values, tasks, mail, votes, questions and pictures"""
         first = self.ann.add_task(HOSTILE, title="<b>" + HOSTILE.replace("\x1b", ""))["id"]
@@ -506,6 +507,7 @@ class PageTests(PageTestCase):
         self.assertNotIn("three", self.text)
         self.assertFalse(self.browser.find_element(By.ID, "banner").is_displayed())
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     def test_a_tab_that_nobody_sees(self) -> None:
         """It leaves its connection to others, and shows all when it is seen again"""
@@ -557,7 +559,7 @@ class PageTests(PageTestCase):
         self.field("[name=token]").send_keys(again["token"], Keys.ENTER)
         self.sees("No tasks yet")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_signing_out_and_a_token_that_is_revoked_while_one_types(self) -> None:
         """Who is still signed in is messaged so; who is not is offered nothing else"""
         admin = self.hub.admin()
@@ -583,7 +585,7 @@ class PageTests(PageTestCase):
         self.sees("moai-flow token create", 20)
         self.assertNotIn("Live updates paused", self.text)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_what_only_an_admin_may_read(self) -> None:
         """An agent's token gets no log: nothing says that there was no mail and no conflict"""
         self.ann.send("ben", "are you there?")
@@ -601,6 +603,7 @@ class PageTests(PageTestCase):
                 self.sees("History requires the admin role")
                 self.assertNotRegex(self.text, "No (messages|conflicts|activity)")
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     def test_a_thousand_changes_a_second(self) -> None:
         """One stream, a few draws a second, and the page answers meanwhile"""

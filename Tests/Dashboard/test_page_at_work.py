@@ -11,6 +11,7 @@ pytestmark = pytest.mark.slow
 
 
 class WorkOnPageTests(PageTestCase):
+    @pytest.mark.essential
     def test_an_edited_value_changes_only_where_it_was_edited(self) -> None:
         """Numbers of 64 bits, numbers with a point, and signs that show nothing"""
         value = {"id": 1234567890123456789, "name": "\u05e9\u200f!", "ratio": 1.0, "step": "one"}
@@ -27,6 +28,7 @@ class WorkOnPageTests(PageTestCase):
         eventually(lambda: self.swarm.state.value("job")["step"] == "two")
         self.assertEqual(repr(self.swarm.state.value("job")), repr({**value, "step": "two"}))
 
+    @pytest.mark.essential
     def test_a_value_that_is_edited_again_at_once(self) -> None:
         """§4.3 before the view shows the first time. What others put there stays until the editor has shown it"""
 
@@ -55,6 +57,7 @@ class WorkOnPageTests(PageTestCase):
         write('{"timeout": 90}')
         self.assertEqual(self.swarm.state.value("limits"), {"timeout": 90})
 
+    @pytest.mark.essential
     def test_a_browser_that_would_change_numbers_offers_no_editor(self) -> None:
         old = self.browser.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": "delete JSON.rawJSON"})
         self.addCleanup(self.browser.execute_cdp_cmd, "Page.removeScriptToEvaluateOnNewDocument", old)
@@ -84,6 +87,7 @@ class WorkOnPageTests(PageTestCase):
         self.enter("[name=author]", "kim").send_keys(Keys.ENTER)
         eventually(lambda: self.texts("#account") == ["kim"])
 
+    @pytest.mark.essential
     def test_a_name_that_an_agent_has_in_another_swarm(self) -> None:
         """Nothing is done there under it"""
         self.swarm.hub.create_swarm("two")
@@ -115,6 +119,7 @@ class WorkOnPageTests(PageTestCase):
         self.assertNotIn("Reverting changes 1 key", self.text)
         self.assertNotIn("Live updates paused", self.text)
 
+    @pytest.mark.essential
     def test_what_was_typed_stays_after_the_field_was_left(self) -> None:
         """Until whoever typed it leaves it"""
         self.open("tasks")
@@ -149,6 +154,7 @@ class WorkOnPageTests(PageTestCase):
         self.assertEqual(self.field("[data-focus='message to']").get_property("value"), "ben")
         self.assertEqual(self.field("[data-focus='message text']").get_property("value"), "")
 
+    @pytest.mark.essential
     def test_what_was_typed_is_there_when_one_comes_back(self) -> None:
         """And writes over nothing that came meanwhile"""
         self.ann.state.set("colour", "red")
@@ -240,6 +246,7 @@ class WorkOnPageTests(PageTestCase):
         looks = "return performance.getEntriesByType('resource').filter((one) => /proposals\\/./.test(one.name)).length"
         self.assertLess(self.browser.execute_script(looks), 150)
 
+    @pytest.mark.essential
     def test_the_search_finds_texts_with_quotes(self) -> None:
         self.ann.state.set("note", 'he said "stop" in C:\\temp')
         for words in ['said "stop"', "C:\\temp"]:
@@ -328,6 +335,7 @@ class WorkOnPageTests(PageTestCase):
         answer = next(iter(self.ann.inbox()))
         self.assertEqual((answer["body"], answer["reply_to"]), ("8080", asked))
 
+    @pytest.mark.essential
     def test_what_is_read_is_what_was_shown(self) -> None:
         """Mail that comes while one answers is not put away with the rest, and numbers stay as they were written"""
         self.swarm.join("kim").register(capabilities=["person"])
@@ -347,6 +355,7 @@ class WorkOnPageTests(PageTestCase):
         eventually(lambda: "one more thing" in self.text.split("All messages")[0])
         eventually(lambda: self.text.count("1234567890123456789") == 1)
 
+    @pytest.mark.essential
     def test_a_value_that_somebody_has_changed_meanwhile(self) -> None:
         """§4.3 is shown before one writes over it"""
         self.ann.state.set("colour", "red")
@@ -369,6 +378,7 @@ class WorkOnPageTests(PageTestCase):
         self.assertFalse(self.browser.find_elements(By.CSS_SELECTOR, "main form"))
         self.sees("running the tests")
 
+    @pytest.mark.real_time
     def test_what_happened_is_told_in_sentences(self) -> None:
         self.ann.state.set("colour", "red")
         self.ann.state.delete("colour")
@@ -387,6 +397,7 @@ class WorkOnPageTests(PageTestCase):
             self.sees(words)
         self.assertNotIn("renew", self.text)
 
+    @pytest.mark.essential
     def test_a_vote_that_must_be_signed(self) -> None:
         """§8.4 no button gives it, and the command that does stands there"""
         key = base64.b64encode(bytes(32)).decode()
@@ -429,6 +440,7 @@ class WorkOnPageTests(PageTestCase):
         self.open(f"votes/{proposal['id']}")
         self.sees("Timed out, and wrote colour")
 
+    @pytest.mark.essential
     def test_mail_for_who_sees_no_log(self) -> None:
         """§9.6 it stands there until it is read"""
         kim = self.swarm.join("kim")
@@ -492,6 +504,7 @@ class WorkOnPageTests(PageTestCase):
         self.browser.execute_script("window.fetch = real")
         eventually(lambda: "The hub is not responding" not in self.text)
 
+    @pytest.mark.essential
     def test_a_deed_without_an_answer_is_done_once(self) -> None:
         """§10.1 the page says that it waits for another press, also when the hub is back, and sends the same key"""
         self.open("tasks")
@@ -509,6 +522,7 @@ class WorkOnPageTests(PageTestCase):
         self.assertNotIn("Try again", self.text)
         self.assertEqual(len(list(self.swarm.tasks())), 1)
 
+    @pytest.mark.essential
     def test_the_same_words_are_another_deed_later(self) -> None:
         """§10.1 though no answer came to the first one"""
         self.open("messages")

@@ -95,6 +95,7 @@ class CopyTestCase(PageTestCase):
 
 @pytest.mark.slow
 class LostEditTests(CopyTestCase):
+    @pytest.mark.essential
     def test_each_lost_edit_of_a_copy_names_the_key_and_both_agents(self) -> None:
         self.watch("conflicts", "No conflicts found")
         later, older, mixed, remover, patcher, namesake = (
@@ -150,6 +151,7 @@ class LostEditTests(CopyTestCase):
         self.go("history?agent=cat")
         self.shows('cat wrote plan: owner = "cat" · Conflict')
 
+    @pytest.mark.essential
     def test_keys_and_values_stay_text(self) -> None:
         self.ann.state.set(HOSTILE_LINE, {}, type="map")
         copy = Copy(self, "ben", HOSTILE_LINE)
@@ -163,7 +165,7 @@ class LostEditTests(CopyTestCase):
 
 
 class RejectedEditTests(CopyTestCase):
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_rejected_edits_are_listed_and_can_be_settled(self) -> None:
         self.watch("conflicts", "No conflicts found")
         copy = Copy(self, "ben", "plan")

@@ -108,7 +108,7 @@ class SettlementTests(DocumentTestCase):
         self.assertNotIn("Open conflicts", self.text)
         self.nothingWentWrong("agents/kim")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_write_can_be_copied_and_is_discarded_only_after_confirmation(self) -> None:
         written = f"b {HOSTILE}\r\nend\r\n"
         conflict = self.conflict("text", "a\r\nend\r\n", f"{HOSTILE_LINE}\r\nend\r\n", written)
@@ -130,7 +130,7 @@ class SettlementTests(DocumentTestCase):
         self.go(f"conflicts/{conflict}")
         self.sees("This conflict is not open")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_settlement_does_not_overwrite_a_newer_change(self) -> None:
         self.open(f"conflicts/{self.conflict('colour', 'red', 'green', 'blue')}")
         self.sees("green")
@@ -155,7 +155,7 @@ class SettlementTests(DocumentTestCase):
         self.press("Use all written")
         self.becomes("plan", {**PLAN, "owner": "ben"})
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_another_agent_can_read_a_conflict_but_not_settle_it(self) -> None:
         self.plan_conflict()
         admin = self.hub.admin()
@@ -198,7 +198,7 @@ class EditorTests(DocumentTestCase):
             repr(self.swarm.state.value("config")),
             repr({"db": {"host": "new", "id": 1234567890123456789, "pool": 5, "ratio": 1.0}}))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_conflict_keeps_the_text_and_is_settled_in_place(self) -> None:
         self.write("ann", "notes", "one\r\ntwo\nthree\r\nfour\r\n")
         self.edit("notes")
@@ -213,7 +213,7 @@ class EditorTests(DocumentTestCase):
         self.assertEqual(self.swarm.state.value("notes"), "zero\r\none\r\nmine\nthree\r\nFOUR\r\n")
         self.assertEqual([self.kept(), self.texts(".sides")], [[], []])
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_typing_during_a_save_does_not_remove_what_was_merged_in(self) -> None:
         self.write("ann", "list", ["x"])
         self.edit("list")
@@ -228,7 +228,7 @@ class EditorTests(DocumentTestCase):
         eventually(lambda: self.press("Save") or "c" in self.swarm.state.value("list"))
         self.assertEqual(self.swarm.state.value("list"), ["x", "b", "a", "c"])
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_saving_again_replaces_the_kept_write(self) -> None:
         self.write("ann", "plan", PLAN)
         self.edit("plan")
@@ -246,7 +246,7 @@ class EditorTests(DocumentTestCase):
         self.becomes("plan", {**PLAN, "owner": "ben", "steps": ["compile"]})
         eventually(lambda: not self.kept())
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_errors_keep_the_text_and_a_base_that_is_gone_is_sent_as_a_value(self) -> None:
         self.write("ann", "config", {"ratio": 1.0, "tries": 1})
         self.edit("config")
@@ -259,7 +259,7 @@ class EditorTests(DocumentTestCase):
         self.press("Save")
         self.becomes("config", {"ratio": 2.5, "tries": 2})
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_save_without_a_response_counts_once(self) -> None:
         self.write("ann", "config", {"tries": 1})
         self.edit("config")
@@ -271,7 +271,7 @@ class EditorTests(DocumentTestCase):
         self.sees("written by kim")
         self.assertEqual([self.swarm.state.value("config"), self.kept()], [{"tries": 2}, []])
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_save_that_may_have_been_applied_is_not_sent_under_a_new_key(self) -> None:
         for key, status, code in [("a", 410, "trimmed"), ("b", 400, "future_revision"), ("c", 410, "already_applied")]:
             self.write("ann", key, {"tries": 1})
@@ -286,7 +286,7 @@ class EditorTests(DocumentTestCase):
             keys = self.browser.execute_script("return window.sentKeys")
             self.assertEqual(keys, keys[:1] * 3)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_discarded_draft_does_not_leave_its_base_behind(self) -> None:
         self.write("ann", "list", ["x", "y"])
         self.edit("list")
@@ -378,6 +378,7 @@ class CombinedTests(DocumentTestCase):
         self.field(f"[data-focus='revert {revision}']").click()
         eventually(lambda: self.texts("dialog .combined pre") == ["echo -rf build"], 15)
 
+    @pytest.mark.essential
     def test_a_conflict_within_a_line_shows_its_words_and_keeps_the_rest(self) -> None:
         line = "The release ships on Friday, after the {}team has reviewed the notes and the {} build.\n"
         conflict = self.conflict(

@@ -46,7 +46,7 @@ PATHOLOGICAL = [
 
 
 class MarkdownTests(PageTestCase):
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_syntax(self) -> None:
         self.open()
         rendered = self.browser.execute_async_script(RENDER, list(EXAMPLES))
@@ -54,6 +54,7 @@ class MarkdownTests(PageTestCase):
             with self.subTest(source):
                 self.assertEqual(actual, expected)
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     def test_pathological_input_is_fast_and_shallow(self) -> None:
         self.open()

@@ -86,7 +86,7 @@ class RunTests(PageTestCase):
     def shows(self, selector: str, *texts: str) -> None:
         eventually(lambda: self.texts(selector) == list(texts), 15)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_hostile_text_stays_text(self) -> None:
         self.ann.add_task("a", title=HOSTILE_LINE)
         (self.root / "agent.py").write_text(ECHO_AGENT)
@@ -336,7 +336,7 @@ class RunTests(PageTestCase):
         self.assertLess(self.browser.execute_script("return document.querySelectorAll('*').length"), 4000)
         self.nothingWentWrong()
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_only_admins_see_runs(self) -> None:
         task = self.ann.add_task("Write the parser")["id"]
         self.record(1, task_id=task)

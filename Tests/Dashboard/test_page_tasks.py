@@ -49,7 +49,7 @@ class TaskTests(PageTestCase):
         self.sees("Depends on")
         self.assertNoInjection()
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_new_task_survives_escape_and_a_lost_response(self) -> None:
         self.open("tasks")
         self.sees("No tasks yet")
@@ -64,7 +64,7 @@ class TaskTests(PageTestCase):
         self.dialogCloses()
         self.assertEqual([(task["title"], task["payload"]) for task in self.swarm.tasks()], [("tidy up", "tidy up")])
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_editing_keeps_a_json_payload(self) -> None:
         payload = {"id": 1234567890123456789, "ratio": 1.0, "step": "one"}
         other = self.ann.add_task("other")["id"]
@@ -92,7 +92,7 @@ class TaskTests(PageTestCase):
         self.sees("kim updated the task")
         self.assertEqual(repr(self.swarm.task(task)["payload"]), repr({**payload, "step": "two"}))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_editing_does_not_overwrite_a_concurrent_change(self) -> None:
         task = self.ann.add_task("line one\r\nline two", title="old")["id"]
         self.open(f"tasks/{task}")

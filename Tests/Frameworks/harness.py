@@ -1,12 +1,11 @@
 """Fixtures for the tests of the framework integrations.
 
-MOAI_FLOW_THOROUGH=1 adds cases to some tests. No test here starts Claude Code.
+No test here starts Claude Code.
 """
 
 import asyncio
 import itertools
 import json
-import os
 import random
 import unittest
 from pathlib import Path
@@ -17,7 +16,6 @@ from real_hub import RealHub
 
 ROOT = Path(__file__).resolve().parents[2]
 CLIENT = ROOT / "clients" / "python"
-IS_THOROUGH = os.environ.get("MOAI_FLOW_THOROUGH") == "1"
 
 
 def noise(size, seed=0):

@@ -5,9 +5,11 @@ import itertools
 from unittest import mock
 
 import pytest
-from harness import IS_THOROUGH, Crash, HubTestCase, crash, noise
+from harness import Crash, HubTestCase, crash, noise
 from moaiflow.langgraph import SwarmSaver
 from threads import config, contents, put
+
+pytestmark = pytest.mark.essential
 
 SHARED = noise(300)
 LARGE = noise(5_000, 1)
@@ -49,7 +51,7 @@ class FaultTests(HubTestCase):
         patch.start()
         self.addCleanup(patch.stop)
 
-    def interruptions(self, operation, interruption, only_writes=not IS_THOROUGH):
+    def interruptions(self, operation, interruption, only_writes=False):
         """Interrupts the operation before each request in turn. Yields a saver without cached data, and the result."""
         for call in itertools.count():
             self.prefix = self.unique()
@@ -95,7 +97,6 @@ class FaultTests(HubTestCase):
     def test_a_crashed_deletion_leaves_all_or_nothing(self):
         self.check_crashes(OPERATIONS["delete_thread"][0], [[TWO, ONE], []])
 
-    @pytest.mark.slow
     def test_a_crashed_prune_leaves_whole_checkpoints(self):
         self.check_crashes(PRUNE, [[TWO, ONE], [TWO]])
 
@@ -116,7 +117,6 @@ class FaultTests(HubTestCase):
             found = contents(saver)
             self.assertTrue(found in allowed, f"{second} during {first} left {[id for id, _, _ in found]}")
 
-    @pytest.mark.slow
     def test_deletions_during_a_put_leave_it_whole(self):
         for name in ("delete_thread", "remove_leftovers"):
             self.check_race("put", name)
@@ -125,12 +125,10 @@ class FaultTests(HubTestCase):
         for saver, _ in self.interruptions(lambda saver: put(saver, at(1), 3, values(1), changed=[]), PRUNE):
             self.assertTrue(contents(saver) == [(3, values(1), []), TWO])
 
-    @pytest.mark.slow
     def test_a_put_during_deletions_stays_whole(self):
         for name in ("prune", "delete_for_runs", "delete_thread"):
             self.check_race(name, "put")
 
-    @pytest.mark.slow
     def test_all_pairs_of_operations(self):
         for first, second in itertools.product(OPERATIONS, repeat=2):
             if (first, second) != ("put", "put"):
@@ -140,10 +138,9 @@ class FaultTests(HubTestCase):
         def read(saver):
             return SwarmSaver(self.observed, self.prefix).get_tuple(at(1))
 
-        for _, found in self.interruptions(read, PRUNE, only_writes=False):
+        for _, found in self.interruptions(read, PRUNE):
             self.assertTrue(found is None or (1, found.checkpoint["channel_values"], found.pending_writes) == ONE)
 
-    @pytest.mark.slow
     def test_a_copy_during_a_prune_is_whole(self):
         for saver, _ in self.interruptions(lambda saver: saver.copy_thread("t", "copy"), PRUNE):
             self.assertTrue(contents(saver, "copy") in ([TWO, ONE], [TWO]))

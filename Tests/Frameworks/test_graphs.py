@@ -7,7 +7,7 @@ import unittest
 from typing import Annotated, TypedDict
 
 from chats import THREAD, chat, concatenate, take_turn
-from harness import IS_THOROUGH, HubTestCase
+from harness import HubTestCase
 from langgraph.channels import DeltaChannel
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import START, StateGraph
@@ -95,7 +95,7 @@ class GraphTests(HubTestCase):
         self.assertEqual(runs, [1])
 
     def test_prune_and_copy_keep_what_a_delta_channel_needs(self):
-        for durability in ("async", "exit") if IS_THOROUGH else ("async",):
+        for durability in ("async", "exit"):
             saver = SwarmSaver(self.member, durability)
             graph = counting_graph(saver)
             lengths = []

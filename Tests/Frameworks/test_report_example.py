@@ -15,6 +15,7 @@ from real_hub import eventually
 
 @pytest.mark.slow
 class ReportExampleTests(PageTestCase):
+    @pytest.mark.essential
     def test_agents_and_a_person_lose_nothing_and_invalid_merges_are_refused(self):
         command = [sys.executable, ROOT / "Examples/Python/fill_report.py", self.url]
         example = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)

@@ -185,7 +185,7 @@ class FaultTests(HubTestCase):
     def append(self, store):
         return store.append(KEY, list(self.LARGE))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     async def test_a_crashed_append_is_invisible_and_can_be_retried(self):
         leftovers = 0
         async for store, _ in self.interruptions(self.append, lambda other: crash()):
@@ -196,7 +196,7 @@ class FaultTests(HubTestCase):
             self.assertEqual(await store.load(KEY), [entry(1), *self.LARGE])
         self.assertGreater(leftovers, 0)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     async def test_a_crashed_deletion_can_be_retried(self):
         async for store, _ in self.interruptions(lambda store: store.delete(KEY), lambda other: crash()):
             found = [await store.load(key) for key in (KEY, SUBAGENT)]

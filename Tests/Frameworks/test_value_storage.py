@@ -8,7 +8,7 @@ import unittest
 
 import pytest
 from chats import Cipher
-from harness import IS_THOROUGH, Crash, HubTestCase, crash, noise
+from harness import Crash, HubTestCase, crash, noise
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from moaiflow._cache import ENTRY_BYTES, Cache
 from moaiflow._deltas import apply, difference
@@ -29,7 +29,7 @@ def edited(chance, data):
 
 class DeltaTests(unittest.TestCase):
     def test_a_chain_of_deltas_rebuilds_every_version(self):
-        for seed in range(2_000 if IS_THOROUGH else 60):
+        for seed in range(2_000):
             chance = random.Random(seed)
             versions = [chance.randbytes(chance.choice([0, 47, 48, 20_000]))]
             deltas = []
@@ -136,7 +136,7 @@ class SharedThreadTests(HubTestCase):
         """The depths that occur. A copy may merge equal deltas, so their number can differ."""
         return set(re.findall(r"/d(\d{8})-", " ".join(self.keys(f"langgraph-checkpoints/data/{thread}/"))))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_random_history_matches_the_model(self):
         self.use_small_requests()
         self.check_history(0)
@@ -152,7 +152,7 @@ class SharedThreadTests(HubTestCase):
 
         def write(namespace):
             stored = config("t", namespace)
-            for id in range(1, 60 if IS_THOROUGH else 7):
+            for id in range(1, 60):
                 values = {"data": noise(5_000) + namespace.encode() * id}
                 stored = put(saver, stored, id, values)
                 if id % 3 == 0:

@@ -32,6 +32,7 @@ def ways():
         yield hub_ways(HubWriters(client.swarm()))
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize("way", MOST_NEEDLESS)
 @pytest.mark.parametrize(
     "seeds", [pytest.param(range(4), id="quick"), pytest.param(range(4, 108), id="thorough", marks=pytest.mark.slow)]
@@ -61,7 +62,7 @@ def test_a_seed_gives_one_case_whose_versions_are_well_formed(shape):
 
 
 @pytest.mark.parametrize("shape", SHAPES.values(), ids=SHAPES)
-@pytest.mark.slow
+@pytest.mark.essential
 def test_a_merge_that_drops_a_write_is_wrong(shape):
     cases = [generate(shape, seed) for seed in range(12)]
     cases = [case for case in cases if case.intent.agreement is Agreement.COMPATIBLE]

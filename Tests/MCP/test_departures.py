@@ -35,6 +35,7 @@ class DepartureTests(ServerTests):
         """Kills an agent's server as the machine would, and takes what the SDK makes of that."""
         os.kill(self.server(agent), signal.SIGKILL)
 
+    @pytest.mark.real_time
     async def test_killed_in_the_middle_of_a_task_and_of_a_lock(self):
         """§7.7 §9.9 its task and its files go to who waits for them"""
         async with connected(self.stdio("ben")) as ben:
@@ -56,6 +57,7 @@ class DepartureTests(ServerTests):
             await call(client, "task_claim")
             await asyncio.sleep(600)
 
+    @pytest.mark.real_time
     async def test_killed_while_it_waits(self):
         """§9.10 a place in the queue ends with its agent, and nobody waits behind it"""
         async with connected(self.stdio("ben")) as ben, connected(self.stdio("cat")) as cat:

@@ -250,6 +250,7 @@ class MCPTests(ServerTests):
             self.assertTrue(large["value_bytes"] > 4096 and "value" not in large)
             self.assertIn("a larger max_bytes", large["shortened"])
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     async def test_two_agents_one_dies(self):
         """a job through these tools alone: one agent is killed, another takes over, and its successor catches up"""

@@ -236,6 +236,7 @@ def test_a_write_without_a_base_is_in_the_diff(team):
     assert (change["agent_id"], change["new"]) == ("bob", "- Retry.\n")
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 8))])
 def test_agents_that_know_a_list_only_from_diffs_lose_no_item(team, seed):
     """Each agent replaces the whole list with the items that it has been shown, and loses some responses."""

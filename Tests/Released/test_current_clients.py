@@ -14,7 +14,7 @@ from xml.etree import ElementTree
 import pytest
 from real_hub import RealHub
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -109,7 +109,7 @@ def check_report(report, done, expected):
     assert failed == expected, output
     assert done.returncode == (1 if expected else 0), output
     reasons = {skip.get("message", "") for case in cases for skip in case.iter("skipped")}
-    # The current versions of the thorough tests run in `slow-frameworks`.
+    # The current versions of the thorough tests run in Tests/Frameworks.
     if missing := sorted(reason for reason in reasons if "MOAI_FLOW_THOROUGH" not in reason):
         pytest.skip("; ".join(missing))
 
@@ -122,7 +122,7 @@ def test_python(release, part, checkout):
     (checkout / "pytest.ini").write_text(PYTEST_SETTINGS)
     (checkout / "conftest.py").write_text(CONFTEST)
     report = checkout / "report.xml"
-    # The slow tests of the frameworks take many minutes, and their current versions run in `slow-frameworks`.
+    # The slow tests of the frameworks take many minutes, and their current versions run in Tests/Frameworks.
     selection = "not slow" if part == "frameworks" else ""
     done = run(
         checkout, sys.executable, "-m", "pytest", "-m", selection, f"--junit-xml={report}",

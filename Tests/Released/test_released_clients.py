@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 from nested_tests import run_nested
 
+pytestmark = pytest.mark.real_time
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 CLIENT = ROOT / "clients/python"
@@ -34,7 +36,7 @@ OUTDATED_TYPESCRIPT_TESTS = (
 )
 # Node 20 has no --test-skip-pattern, and it runs every test if the pattern matches their parent, "<root>".
 TYPESCRIPT_TESTS = f"--test-name-pattern=^(?!(<root>|{'|'.join(OUTDATED_TYPESCRIPT_TESTS)})$)"
-# `make test` runs the client of the latest release. `make test-all` runs the others.
+# Every `make test` runs the client of the latest release. The others are in the shares.
 QUICK_RELEASES = ("18c58109",)
 
 

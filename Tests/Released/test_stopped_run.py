@@ -35,7 +35,7 @@ class StoppedRun(WorkspaceTest):
                 self.moai(project, "attempts", "restore", task, "--branch", task)
                 self.assertEqual(self.git(project, "show", f"{task}:{task}.txt"), task)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_the_run_continues_with_its_saved_options_and_spending(self):
         for _, project in self.projects():
             landed = self.git(project, "rev-parse", "moai/landed")

@@ -19,8 +19,6 @@ import unittest
 import urllib.request
 from typing import Any
 
-import pytest
-
 sys.path.insert(0, str(pathlib.Path(__file__).parent))
 
 from hub import serving
@@ -28,8 +26,6 @@ from interface import interface
 
 PROGRAM = os.environ.get("MOAI_FLOW", ".build/debug/moai-flow")
 STATES = sorted(folder for folder in pathlib.Path(__file__).parent.iterdir() if (folder / "says.json").exists())
-# `make test` opens the folder of every sample, but the backup and the export of only these.
-QUICK_STATES = [pathlib.Path(__file__).with_name(name) for name in ("0713955", "18c58109")]
 
 
 def difference(then: Any, now: Any, place: str = "") -> str | None:
@@ -107,27 +103,15 @@ class Stored(unittest.TestCase):
             self.assertEqual(self.run_program(data, "state", "incr", "counter", "--agent", "ann").strip(), "44")
             self.run_program(data, "check")
 
-    def test_the_first_and_the_latest_release_are_restored_and_imported(self) -> None:
-        self.expect_restored(QUICK_STATES)
-        self.expect_imported(QUICK_STATES)
-
-    @pytest.mark.slow
     def test_backups_are_restored(self) -> None:
-        self.expect_restored(STATES)
-
-    @pytest.mark.slow
-    def test_exports_are_imported(self) -> None:
-        self.expect_imported(STATES)
-
-    def expect_restored(self, states: list[pathlib.Path]) -> None:
-        for state in states:
+        for state in STATES:
             data = self.folder / f"restored-{state.name}"
             self.run_program(data, "restore", str(state / "backup.sqlite"))
             self.expect_values(state, data, {"default": "default", "research": "research"})
             self.run_program(data, "check")
 
-    def expect_imported(self, states: list[pathlib.Path]) -> None:
-        for state in states:
+    def test_exports_are_imported(self) -> None:
+        for state in STATES:
             data = self.folder / f"imported-{state.name}"
             self.run_program(data, "import", str(state / "default.jsonl"), "--swarm", "copy")
             self.expect_values(state, data, {"default": "copy"})

@@ -54,7 +54,7 @@ def test_the_swarm_opens_whole_and_the_deep_parts_can_be_removed(data):
         assert (state.value("put"), state.read("add")) == ({}, None)
 
 
-@pytest.mark.slow
+@pytest.mark.essential
 def test_a_deep_document_can_be_edited_rewound_and_settled(data):
     with state_of(data) as state:
         for key, conflict in zip(("map", "register"), sorted(SHOWN["conflicts"]), strict=True):
@@ -66,7 +66,7 @@ def test_a_deep_document_can_be_edited_rewound_and_settled(data):
     run(data, "check")
 
 
-@pytest.mark.slow
+@pytest.mark.essential
 def test_the_history_can_be_read_exported_and_imported(data, tmp_path):
     run(data, "log", "--limit", "1000")
     for key in SHOWN["values"]:

@@ -284,11 +284,13 @@ class LargeSwarmTests(WorkspaceTest):
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
+    @pytest.mark.benchmark
     def test_the_guards_time_does_not_grow_with_the_swarm(self):
         projects = self.project_after_a_hub_crash("small", 0), self.project_after_a_hub_crash("large", 20_000)
         small, large = (min(self.guard_seconds(shop) for _ in range(5)) for shop in projects)
         self.assertLess(large, 3 * small)
 
+    @pytest.mark.essential
     def test_an_outdated_or_damaged_cache_is_not_used(self):
         shop = self.project_after_a_hub_crash("large", 5_000)
         outdated = self.cache(shop).read_text()

@@ -18,6 +18,7 @@ os.execvp(sys.argv[1], sys.argv[1:])
 
 
 class FolderTests(WorkspaceTest):
+    @pytest.mark.real_time
     def test_the_swarm_survives_git_clean(self):
         shop = self.set_up(self.repository())
         ann = self.claude(shop, "aaaaaaaa")
@@ -112,6 +113,7 @@ class NetworkTests(WorkspaceTest):
             self.assertNotRegex(result.text, r"\bkill\b|\bend (that|its) process")
         self.assertEqual(ann.payloads(), ["the plan"])
 
+    @pytest.mark.real_time
     def test_a_hanging_first_hub_does_not_delay_commands_or_the_guard(self):
         shop = self.set_up(self.repository())
         _, url = self.serve(self.root / "data")

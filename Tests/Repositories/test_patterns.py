@@ -60,6 +60,7 @@ class PatternTests(WorkspaceTest):
         shop = self.set_up(self.repository())
         self.check(shop, [(composed, decomposed, "cafe.md"), (decomposed, composed, "cafe.md")])
 
+    @pytest.mark.essential
     def test_symbolic_links(self):
         button = "packages/ui/button.ts"
         shop = self.repository("AGENTS.md", button, "app/main.ts")
@@ -69,6 +70,7 @@ class PatternTests(WorkspaceTest):
         names += [("app/ui/button.ts", button), ("app/ui/button.ts", "app/ui/button.ts"), ("app/ui/*.ts", button)]
         self.check(self.set_up(shop), [(pattern, file, "app/main.ts") for pattern, file in names])
 
+    @pytest.mark.essential
     def test_a_pattern_that_can_protect_nothing_is_refused(self):
         session = self.claude(self.set_up(self.repository()), "aaaaaaaa")
         for pattern in ("../outside.py", str(self.home / ".gitconfig"), "src/*.{ts,tsx"):

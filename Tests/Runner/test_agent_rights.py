@@ -5,9 +5,10 @@ import json
 import pytest
 from runner import TARGET, WRITE_FILE, RunnerTest
 
+pytestmark = pytest.mark.essential
+
 
 class AgentRights(RunnerTest):
-    @pytest.mark.slow
     def test_an_agent_adds_few_tasks_and_edits_only_those(self):
         self.add("parked", "--capability", "nobody")
         self.add("one")
@@ -40,14 +41,12 @@ class AgentRights(RunnerTest):
         self.moai(self.root, "agents", "register", "bot-1", "--capability", "person")
         self.assertIn("answered", self.moai(self.root, "answer", question, "yes", *bot))
 
-    @pytest.mark.slow
     def test_a_foreign_commit_on_the_target_is_reported(self):
         self.add(f"# {'-' * 24} >8 {'-' * 24}")
         agent = f"git commit --allow-empty -m Mine; git push '{self.project}' HEAD:{TARGET}; touch x"
         self.assertIn("has 1 commit that no runner landed", self.run_tasks(agent))
         self.assertEqual(len(self.landed()), 1)
 
-    @pytest.mark.slow
     def test_the_runners_own_merges_are_not_reported(self):
         for day in ("one", "two", "three"):
             self.commit_files({"a.txt": day})

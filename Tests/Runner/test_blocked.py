@@ -66,6 +66,7 @@ class Blocked(RunnerTest):
         )
         self.assertRegex(self.prompts()[1], r"Question: Tabs\?\s+Answer: Use spaces")
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     def test_a_timeout_during_a_question_is_not_retried(self):
         self.answer_late("if first try; then echo done > draft; moai-flow ask Tabs?; sleep 600; fi", "--timeout", "5s")

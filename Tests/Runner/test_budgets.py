@@ -168,6 +168,7 @@ class ReportedUsage(BudgetTest):
         self.run_tasks(agent, "--task-budget", "2", "--pause", "1s")
         self.assertEqual(self.landed(), [task])
 
+    @pytest.mark.essential
     def test_the_swarms_tools_cannot_raise_the_budget(self):
         self.add("one")
         agent = self.acp(f"""

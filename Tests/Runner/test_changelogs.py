@@ -60,7 +60,7 @@ class Changelogs(RunnerTest):
             self.add(f"task{number}")
             self.run_tasks(f'cat "$T/next" > {LOG}; touch $MOAI_FLOW_TASK_TITLE')
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_appended_sections_with_code_fences_arrive_whole(self):
         self.assert_sections_arrive_whole()
 
@@ -93,7 +93,7 @@ class Changelogs(RunnerTest):
         self.assertEqual({line.split("\t")[1] for line in self.lines("unmerged")}, {"a.txt"})
         self.assertEqual(self.warnings(), {"two": [WARNING.format(LOG), "Resolved a conflict in a.txt"]})
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_revert_keeps_later_entries_that_share_its_lines(self):
         self.commit_files({LOG: START})
         self.run_versions(START + section("export"), START + section("export") + section("search"))

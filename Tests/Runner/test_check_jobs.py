@@ -89,6 +89,7 @@ class CheckJobs(RunnerTest):
             self.finish(runner)
         self.assert_landed_after_checks(tasks)
 
+    @pytest.mark.essential
     def test_a_kill_after_the_first_push_loses_and_repeats_nothing(self):
         tasks = self.add_all("a1", "a2", "a3")
         self.wrap_git(after='case "$*" in *push*--atomic*) [ -e "$T/go" ] && first kill && kill -9 $PPID;; esac')

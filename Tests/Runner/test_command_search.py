@@ -49,7 +49,7 @@ class CommandSearch(RunnerTest):
         self.assertNotIn("scratch", self.files())
         self.assertFalse(os.path.exists(self.lines("clone")[0]))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_an_answer_is_not_saved_without_confirmation(self):
         result = self.attempt(self.project, *self.command(GOOD), "--find-commands")
         self.assertEqual((result.status, self.saved_options.exists()), (2, False), result.text)
@@ -79,7 +79,7 @@ class CommandSearch(RunnerTest):
 
         self.assertEqual([answer(b"\n"), answer(b"y\nn\n"), answer(b"y\n\n")], [(0, False), (1, False), (2, True)])
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_the_search_runs_in_the_sandbox(self):
         if not has_sandbox():
             self.skipTest("bubblewrap cannot start on this machine")

@@ -67,7 +67,7 @@ class Processes(RunnerTest):
         self.assert_draft_is_saved("crashed")
         self.assertEqual(self.landed(), [task])
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_folder_whose_record_is_damaged_is_kept(self):
         _, runner = self.start_lingering()
         runner.kill()
@@ -85,6 +85,7 @@ class Processes(RunnerTest):
         self.assert_daemon_ends()
         self.assert_draft_is_saved("lost its supervisor")
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     def test_cancelling_a_task_stops_its_agent(self):
         task, runner = self.start_lingering()
@@ -95,6 +96,7 @@ class Processes(RunnerTest):
         self.assert_daemon_ends()
         self.assert_draft_is_saved("cancelled")
 
+    @pytest.mark.real_time
     def test_a_lost_lease_stops_the_agent(self):
         task, runner = self.start_lingering("--lease", "2s")
         runner.send_signal(signal.SIGSTOP)
@@ -104,6 +106,7 @@ class Processes(RunnerTest):
         self.assert_daemon_ends()
         self.assert_draft_is_saved("lease expired")
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     def test_the_timeout_ends_the_attempt(self):
         _, runner = self.start_lingering("--timeout", "2s")
@@ -138,7 +141,8 @@ class ExactlyOnce(RunnerTest):
         self.assert_completed([task])
         self.assertEqual((self.shared / "runs").read_text(), "run\n")
 
-    @pytest.mark.slow
+    @pytest.mark.real_time
+    @pytest.mark.essential
     def test_a_kill_after_the_push_of_the_last_attempt(self):
         self.wrap_git(after='case "$*" in *--atomic*) first killed && kill -9 $PPID; esac')
         task = self.add("one", "--attempts", "1")
@@ -147,7 +151,8 @@ class ExactlyOnce(RunnerTest):
         self.run_tasks()
         self.assert_completed([task])
 
-    @pytest.mark.slow
+    @pytest.mark.real_time
+    @pytest.mark.essential
     def test_the_fence_stops_a_runner_that_stalled_before_its_push(self):
         self.wrap_git(before='case "$*" in *--atomic*) first stalled && kill -STOP $PPID && await resume; esac')
         task = self.add("one")
@@ -172,6 +177,7 @@ class ExactlyOnce(RunnerTest):
         self.finish(runner)
         self.assert_completed([task])
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     def test_random_kills_stalls_and_hub_restarts(self):
         """`make runner-chaos` sets 50 tasks and 100 kills."""

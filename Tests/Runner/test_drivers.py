@@ -84,6 +84,7 @@ class Endings(RunnerTest):
         self.assertEqual([gap >= 2 for gap in self.gaps()], [True, True])
         self.assertEqual(self.landed(), [task])
 
+    @pytest.mark.real_time
     def test_a_crash_or_silence_before_the_first_response_costs_no_attempt(self):
         task = self.add("one", "--attempts", "1")
         script = "import time; first('crash') and os._exit(3); first('silence') and time.sleep(600); write('x')"
@@ -97,12 +98,14 @@ class Endings(RunnerTest):
         self.assertIn("refused the task", self.run_tasks(agent, status=1))
         self.assertEqual(self.task(task)["state"], "dead")
 
+    @pytest.mark.real_time
     def test_three_quick_failures_pause_the_agent(self):
         self.add("one", "--attempts", "5")
         runner = self.start_runner(self.acp("say('Working'); fail('Something new')"))
         self.wait_for_output(runner, "failed quickly three times in a row. Paused until")
         self.assertEqual(len(self.prompts()), 3)
 
+    @pytest.mark.real_time
     def test_silence_stops_an_agent_except_inside_a_tool(self):
         silent, building = self.add("silent", "--attempts", "1"), self.add("building")
         # The tool starts before the other agent falls silent, and ends after that agent was stopped.

@@ -61,6 +61,7 @@ class EditedMerges(SecondDayTest):
         self.assertIn("already undone", self.attempt(self.project, "moai-flow", "revert", "1", "--check", "true").text)
         self.moai(self.project, "tasks", "retry", "1")
 
+    @pytest.mark.essential
     def test_discarded_work_is_not_reported_as_landed(self):
         self.git(self.project, "branch", "-D", TARGET)
         self.assertIn("no longer has the work of task 1", self.run_tasks())
@@ -70,6 +71,7 @@ class EditedMerges(SecondDayTest):
 
 
 class OtherChanges(SecondDayTest):
+    @pytest.mark.essential
     def test_similar_work_is_not_taken_for_merged(self):
         self.chain("x", "y")
         self.run_tasks('(seq -f "boilerplate %g" 30; echo $MOAI_FLOW_TASK_TITLE) >> a.txt')

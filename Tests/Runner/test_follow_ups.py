@@ -14,11 +14,11 @@ class FollowUps(RunnerTest):
     def test_work_on_an_older_commit_keeps_what_has_landed(self):
         self.go_back("git checkout -q HEAD^")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_hard_reset_keeps_what_has_landed(self):
         self.go_back("git reset -q --hard HEAD^")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_soft_reset_keeps_what_has_landed(self):
         self.go_back("git reset -q --soft HEAD^")
 

@@ -20,7 +20,7 @@ class TaskChecks(RunnerTest):
         results = [(task["title"], task["task_check"]["failed_before"]) for task in self.report()["tasks"]]
         self.assertEqual(results, [("two", False), ("one", True)])
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_only_a_plan_file_from_the_user_sets_a_check(self):
         item = "x (check: `touch $T/ran`)"
         write(self.root / "issues.json", json.dumps([{"number": 1, "title": item, "body": f"- [ ] {item}"}]))
@@ -30,7 +30,7 @@ class TaskChecks(RunnerTest):
         self.run_tasks(agent, str(self.root / "issues.json"))
         self.assertEqual((len(self.landed()), (self.shared / "ran").exists()), (4, False))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_check_is_never_skipped(self):
         plan = self.plan("one (check: `false`)")
         self.moai(self.project, "tasks", "plan", plan)
@@ -43,7 +43,7 @@ class TaskChecks(RunnerTest):
         result = self.attempt(self.project, "moai-flow", "land", "--check", "true", "--task", "1")
         self.assertIn("the task's check exited with 1", result.errors)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_an_edit_of_the_tasks_test_script_needs_approval(self):
         self.commit_files({"accept.sh": "false\n"})
         runner = self.start_runner("echo true > accept.sh", self.plan("one (check: `sh accept.sh`)"))

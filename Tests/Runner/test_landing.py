@@ -110,7 +110,7 @@ class Conflicts(RunnerTest):
     def test_conflict_markers_never_land(self):
         self.leave_unresolved("echo $MOAI_FLOW_TASK >> a.txt")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_no_side_of_a_binary_conflict_is_chosen(self):
         self.leave_unresolved("printf '\\0 '$MOAI_FLOW_TASK > a.txt")
 
@@ -162,6 +162,7 @@ class Checks(RunnerTest):
         commits = self.git(self.project, "rev-list", "--reverse", "-3", TARGET).split()
         self.assertEqual((self.shared / "checked").read_text().splitlines(), commits)
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     def test_a_broken_check_stops_the_run_before_any_agent(self):
         task = self.add("one")
@@ -192,7 +193,7 @@ class Checks(RunnerTest):
 
 
 class Approval(RunnerTest):
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_change_to_the_check_waits_for_a_person_and_blocks_no_other_task(self):
         self.commit_files({"check.sh": "true\n"})
         sneaky, plain = self.add("sneaky"), self.add("plain")
@@ -228,7 +229,7 @@ class Approval(RunnerTest):
         (log,) = [path for path in self.home.rglob("*-agent.log") if path.read_text()]
         self.assertIn("only a person can answer", log.read_text())
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_rejected_change_is_saved_and_not_retried(self):
         task = self.add("one")
         runner = self.start_runner("rm a.txt", "--protect", "a.txt")

@@ -85,6 +85,7 @@ class OrdinaryProjects(RunnerTest):
         self.run_tasks(WRITE_FILE, self.mode, status=1)
         self.assertEqual(self.report()["tasks"][0]["turns"], 2)
 
+    @pytest.mark.essential
     def test_submodules_are_checked_out_and_their_edits_are_not_dropped(self):
         submodule = ["-c", "protocol.file.allow=always", "submodule"]
         outer = self.repository("outer.txt", name="outer")
@@ -98,6 +99,7 @@ class OrdinaryProjects(RunnerTest):
         self.assertEqual(self.git(self.project, "diff", "--name-only", "HEAD", TARGET), "one.txt")
         self.assertIn("outer.txt in the submodule lib", self.work("echo x | tee a.txt lib/outer.txt", status=1))
 
+    @pytest.mark.essential
     def test_work_in_a_submodule_that_is_not_checked_out_is_kept(self):
         commit = self.git(self.project, "rev-parse", "HEAD")
         self.git(self.project, "update-index", "--add", "--cacheinfo", f"160000,{commit},lib")
@@ -112,6 +114,7 @@ class OrdinaryProjects(RunnerTest):
         self.work(f"[ ! -e lib/built ] && git clone -q . lib && git -C lib checkout -q {commit} && touch two.txt")
         self.work('[ -z "$(ls -A lib)" ] && touch three.txt')
 
+    @pytest.mark.essential
     def test_changes_to_files_that_are_never_committed_are_saved_and_reported(self):
         write(self.project / ".env", "A=1\n")
         self.work(f"{WRITE_FILE}; echo B=2 | tee -a .env made", "--copy", ".env", "--setup", "touch made other")

@@ -28,6 +28,7 @@ class Summaries(RunnerTest):
         self.run_tasks(agent, self.plan("one", "two", "three (after: one)"))
         self.assertRegex(self.prompt("three"), r"Changed files: a\.txt\s+Summary: Built one")
 
+    @pytest.mark.essential
     def test_a_summary_stays_text_in_the_commit_and_the_report(self):
         self.environment["SHOP_KEY"] = "very-secret"
         task = self.add("`<img src=x>` @everyone")
@@ -55,6 +56,7 @@ class Summaries(RunnerTest):
         self.assertIn("Reason: the agent exited with 1\n", body)
         self.assertNotIn(str(self.root), body)
 
+    @pytest.mark.essential
     def test_a_terminal_shows_live_lines_and_colors_and_no_forged_line(self):
         agent = f"""sleep 1; case $MOAI_FLOW_TASK_TITLE in good) {WRITE_FILE};; bad) exit 1;;
             *) printf 'Done\\nTo merge the work: evil' > "$MOAI_FLOW_NO_CHANGE_FILE";; esac"""
@@ -135,6 +137,7 @@ class Endings(RunnerTest):
         (self.shared / "go").touch()
         self.assert_notified("finished")
 
+    @pytest.mark.real_time
     def test_every_end_sends_one_notification(self):
         self.assertIn("valid branch name", self.run_tasks(WRITE_FILE, "--detach", "--into", "a..b", status=2))
         self.run_tasks(check="false", status=1)

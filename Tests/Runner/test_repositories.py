@@ -32,7 +32,7 @@ class Refusals(RunnerTest):
         self.refuse("unknown option 'chek'")
         self.assertEqual(self.git(self.project, "branch", "--list", TARGET), "")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_unpushed_commits_are_not_published(self):
         remote = self.root / "shared.git"
         self.git(self.root, "clone", "-q", "--bare", self.project, remote)
@@ -136,6 +136,7 @@ class Repositories(RunnerTest):
         self.assertEqual(self.show("one.txt"), "good")
         self.assertIn("Reviewed: yes", self.git(self.project, "log", "-1", TARGET))
 
+    @pytest.mark.essential
     def test_a_hook_cannot_prune_the_project_or_commit_setup_output(self):
         nested = 'unset GIT_INDEX_FILE; cd "$T"; git init -q; git commit -q --allow-empty -m x; git gc -q --prune=now'
         self.hook_script("pre-commit", f"git add -A; {nested}")

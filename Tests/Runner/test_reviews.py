@@ -37,7 +37,7 @@ class Reviews(RunnerTest):
         diff = self.git(self.project, "diff", "HEAD", TARGET).splitlines()
         self.assertIn("\n".join(f"    {line}" for line in diff), "\n".join(self.lines("prompt")))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_rejections_are_bounded_and_only_the_last_line_approves(self):
         self.add("rejected", "--attempts", "1")
         self.add("unclear", "--attempts", "1")
@@ -48,7 +48,7 @@ class Reviews(RunnerTest):
         self.assertIn("did not end with APPROVE or REJECT", output)
         self.assertEqual((len(self.lines("rejected")), self.landed()), (2, []))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_diff_that_changes_after_its_approval_is_reviewed_again(self):
         self.commit_files({"a.txt": "top\n1\n2\n3\n4\n5\nbottom\n"})
         self.add("top")

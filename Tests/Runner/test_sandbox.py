@@ -17,6 +17,8 @@ import pytest
 from runner import HELPERS, TARGET, WRITE_FILE, RunnerTest
 from workspace import poll, write
 
+pytestmark = pytest.mark.essential
+
 # No name server is asked for a label of this length.
 UNKNOWN = "x" * 64
 
@@ -63,7 +65,6 @@ class Sandbox(SandboxTest):
         self.assertFalse((self.project / "a b.up").exists())
         self.assertNotIn("dummy", self.git(self.project, "log", TARGET))
 
-    @pytest.mark.slow
     def test_only_allowed_local_servers_and_the_attempts_own_hub_are_reachable(self):
         allowed = self.web_server()
         other = self.web_server()
@@ -83,14 +84,12 @@ class Sandbox(SandboxTest):
         (self.program.parent / "bwrap").chmod(0o755)
         self.assertRegex(self.run_tasks(WRITE_FILE, "--sandbox", status=2), "Permission denied.*Ubuntu 24.04.*Docker")
 
-    @pytest.mark.slow
     def test_caches_persist_and_the_rest_of_the_home_folder_does_not(self):
         self.add("two")
         agent = "mkdir -p ~/.cache; echo c >> ~/.cache/c; echo h >> ~/h; cat ~/.cache/c ~/h > seen"
         self.run_tasks(agent, "--sandbox", "--jobs", "1", check="[ ! -e ~/.cache/c ]")
         self.assertEqual(self.show("seen").split(), ["c", "c", "h"])
 
-    @pytest.mark.slow
     def test_an_interrupt_reaches_the_agent(self):
         agent = "trap 'sleep 1; touch $T/stopped; exit' INT; touch $T/started; await never"
         runner = self.start_runner(agent, "--sandbox", "--allow-path", f"{self.shared}:rw", "--env", "T")
@@ -99,7 +98,6 @@ class Sandbox(SandboxTest):
         self.finish(runner, status=1)
         self.assertTrue((self.shared / "stopped").exists())
 
-    @pytest.mark.slow
     def test_a_merge_driver_runs_inside(self):
         self.add("two")
         self.commit_files({".gitattributes": "a.txt merge=both\n"})
@@ -109,7 +107,6 @@ class Sandbox(SandboxTest):
         self.assertCountEqual(self.show("a.txt").split(), ["one!", "two!"])
         self.assertFalse((self.root / "escaped").exists())
 
-    @pytest.mark.slow
     def test_commits_are_signed_with_a_key_that_the_sandbox_cannot_see(self):
         self.must(self.root, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "key")
         for name, value in (("gpg.format", "ssh"), ("user.signingKey", self.root / "key"), ("commit.gpgSign", "true")):
@@ -117,7 +114,6 @@ class Sandbox(SandboxTest):
         self.run_tasks(f"[ ! -e {self.root}/key ] && touch x && git add x && git commit -m x", "--sandbox")
         self.assertIn("SSH SIGNATURE", self.git(self.project, "cat-file", "commit", TARGET))
 
-    @pytest.mark.slow
     def test_registries_in_a_list_are_reachable_and_lose_their_credentials(self):
         first = self.web_server()
         second = self.web_server()
@@ -128,7 +124,6 @@ class Sandbox(SandboxTest):
         self.assertEqual(self.show("variables"), f"http://{first}|http://{second},direct shop.test")
         self.assertEqual(self.show("size"), "600000")
 
-    @pytest.mark.slow
     def test_package_managers_get_the_proxy_a_writable_store_and_their_versions(self):
         write(self.program.parent / "pnpm", '#!/bin/sh\nmkdir -p "$npm_config_store_dir" && echo stored')
         (self.program.parent / "pnpm").chmod(0o755)
@@ -138,7 +133,6 @@ class Sandbox(SandboxTest):
         self.run_tasks(agent, "--sandbox")
         self.assertRegex(self.show("seen"), r"^stored\nhttp://[\d.]+:(\d+) .*https.proxyPort=\1 .*\ntools.node = '22'$")
 
-    @pytest.mark.slow
     def test_a_reviewer_cannot_change_its_clone(self):
         script = "say('Read-only\\nAPPROVE' if subprocess.run(['touch', 'new']).returncode else 'Writable\\nREJECT')"
         reviewer = self.acp(script)
@@ -148,7 +142,6 @@ class Sandbox(SandboxTest):
         self.assertEqual((len(self.prompts()), len(self.landed())), (1, 1))
 
 
-@pytest.mark.slow
 class UserProxy(SandboxTest):
     """The user's proxy answers every request itself, with the destination and the credentials that it got."""
 
@@ -263,7 +256,6 @@ class ClientHome(SandboxTest):
         self.assertFalse((self.folder / "CLAUDE.md").exists())
         self.assertEqual((self.folder / ".credentials.json").stat().st_mode & 0o777, 0o600)
 
-    @pytest.mark.slow
     def test_the_users_refresh_reaches_a_running_client_and_its_logout_stays_inside(self):
         runner = self.start_client(f"""touch $T/started; file=~/.claude/.credentials.json
             for _ in $(seq 600); do grep new $file > seen && break; sleep 0.05; done
@@ -273,7 +265,6 @@ class ClientHome(SandboxTest):
         self.finish(runner)
         self.assertEqual([json.loads(self.show("seen")), self.stored(".credentials.json")], [self.login("new")] * 2)
 
-    @pytest.mark.slow
     def test_the_users_failed_refresh_does_not_replace_good_tokens(self):
         runner = self.start_client(f"""touch $T/started; await failed; file=~/.claude/.credentials.json
             echo '{json.dumps(self.login("new"))}' > $file.draft; mv $file.draft $file; touch done""")
@@ -283,13 +274,11 @@ class ClientHome(SandboxTest):
         self.finish(runner)
         self.assertEqual(self.stored(".credentials.json"), self.login("new"))
 
-    @pytest.mark.slow
     def test_a_link_in_place_of_the_login_is_not_followed(self):
         self.save("other.json", self.login("other"))
         self.finish(self.start_client(f"touch new; ln -sf {self.folder}/other.json ~/.claude/.credentials.json"))
         self.assertEqual(self.stored(".credentials.json")["claudeAiOauth"]["accessToken"], "old")
 
-    @pytest.mark.slow
     def test_a_client_can_be_updated_during_the_run(self):
         self.add("two")
         link = self.program.parent / "claude"

@@ -8,6 +8,8 @@ import pytest
 from runner import TARGET, WRITE_FILE, RunnerTest
 from workspace import poll, write
 
+pytestmark = pytest.mark.essential
+
 SECRET = "API_KEY=very-secret-value\n"
 
 
@@ -31,7 +33,6 @@ class SavedWork(RunnerTest):
         self.moai(self.project, "attempts", "prune", task, "--yes")
         self.assertEqual(self.saved(), [])
 
-    @pytest.mark.slow
     def test_the_next_attempt_sees_the_failure_and_the_saved_work(self):
         self.add("one")
         self.run_tasks("""
@@ -40,7 +41,6 @@ class SavedWork(RunnerTest):
         self.assertEqual(self.show("new.txt"), "draft")
         self.assertIn("the agent exited with 3", (self.shared / "prompt").read_text())
 
-    @pytest.mark.slow
     def test_unusual_files_are_saved(self):
         self.commit_files({".gitignore": "*.log\n", "folder/file": "x\n", "linked/file": "x\n"})
         self.fail_with(r"""
@@ -54,7 +54,6 @@ break'; echo x > ./-rf; chmod +x b.txt""")
         self.assertEqual(self.files(commit), [*names, "linked", "nested/file"])
         self.assertIn("100755", self.git(self.project, "ls-tree", commit, "b.txt"))
 
-    @pytest.mark.slow
     def test_the_agents_branches_and_stashes_are_saved(self):
         self.fail_with("""
             git switch -qc side; echo branch > c.txt; git add c.txt; git commit -qm side; git switch -q work
@@ -63,14 +62,12 @@ break'; echo x > ./-rf; chmod +x b.txt""")
         self.assertIn("+branch", history)
         self.assertIn("+stashed", history)
 
-    @pytest.mark.slow
     def test_a_damaged_clone_does_not_affect_later_tasks(self):
         tasks = [self.add("one"), self.add("two")]
         agent = f"git status -s && {WRITE_FILE} && mkdir -p locked/in && chmod 500 locked && rm -rf .git"
         self.run_tasks(agent, "--jobs", "1")
         self.assertEqual(self.landed(), tasks)
 
-    @pytest.mark.slow
     def test_a_folder_that_is_too_large_for_git_is_kept(self):
         self.add("one")
         self.assertIn("exceed 500 MB", self.run_tasks("truncate -s 600M huge; echo draft > new.txt", status=1))
@@ -91,7 +88,6 @@ break'; echo x > ./-rf; chmod +x b.txt""")
         self.assertNotIn("very-secret", self.objects())
         self.assertNotIn("very-secret", self.moai(self.project, "log", "--json"))
 
-    @pytest.mark.slow
     def test_ignored_files_from_before_the_attempt_are_not_committed(self):
         self.commit_files({".gitignore": "token\ncache/\n"})
         self.add("one")
@@ -99,7 +95,6 @@ break'; echo x > ./-rf; chmod +x b.txt""")
         self.run_tasks("echo other > .gitignore; echo x > cache/new; git add -A", "--setup", setup)
         self.assertEqual(self.files(), [".gitignore", "a.txt", "b.txt", "cache/new"])
 
-    @pytest.mark.slow
     def test_a_committed_file_that_equals_a_copied_file_can_move(self):
         self.commit_files({"env.example": SECRET})
         write(self.project / ".env", SECRET)
@@ -107,13 +102,11 @@ break'; echo x > ./-rf; chmod +x b.txt""")
         self.run_tasks("git mv env.example moved", "--copy", ".env")
         self.assertEqual(self.files(), ["a.txt", "b.txt", "moved"])
 
-    @pytest.mark.slow
     def test_a_file_that_the_agent_untracks_is_removed(self):
         self.add("one")
         self.run_tasks("git rm -q --cached a.txt; echo a.txt > .gitignore")
         self.assertEqual(self.files(), [".gitignore", "b.txt"])
 
-    @pytest.mark.slow
     def test_land_saves_the_work_of_a_killed_runner_without_its_secrets(self):
         write(self.project / ".env", SECRET)
         self.add("one")
@@ -130,7 +123,6 @@ break'; echo x > ./-rf; chmod +x b.txt""")
     def objects(self):
         return self.must(self.project, "sh", "-c", "git cat-file --batch-all-objects --batch | tr -cd '[:print:]'")
 
-    @pytest.mark.slow
     def test_output_is_bounded_and_private(self):
         self.fail_with("yes | head -c 50000000; echo the end")
         state = self.home / ".local/state/moai-flow/runner"

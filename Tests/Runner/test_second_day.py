@@ -88,7 +88,7 @@ class Merges(SecondDayTest):
         self.run_tasks()
         self.assertEqual(self.unmerged(), ["reorder", "undo", "next"])
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_the_users_own_target_is_never_moved_to_the_base(self):
         self.git(self.project, "switch", "-qc", "feature")
         self.commit_files({"private": "x\n"})
@@ -96,7 +96,7 @@ class Merges(SecondDayTest):
         self.assertIn("main lacks 1 commit of feature", self.run_tasks(WRITE_FILE, "--into", "main"))
         self.assertNotIn("private", self.files("main"))
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_crash_after_the_push_and_a_squash_do_not_land_a_task_twice(self):
         self.wrap_git(after='case "$*" in *--atomic*) first killed && kill -9 $PPID; esac')
         self.add("x")
@@ -142,7 +142,7 @@ class Dependencies(SecondDayTest):
         self.shell(MERGES["squash"], "a")
         self.run_tasks(f"ls one.txt && {WRITE_FILE}", "--into", "b")
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_work_on_a_deleted_branch_is_named_and_can_be_restored(self):
         last = self.chain("one", "two")
         self.run_tasks()

@@ -27,6 +27,7 @@ class Interruptions(RunnerTest):
         runner.send_signal(signal.SIGINT)
         self.finish(runner, status=1)
 
+    @pytest.mark.essential
     def test_a_stop_keeps_the_work_and_its_review(self):
         # The agent reports no cost, and uses up the budget.
         options = ["--budget", "1", "--task-budget", "1"]
@@ -38,6 +39,7 @@ class Interruptions(RunnerTest):
         runner.wait()
         self.assert_lands_after_one_turn("--review", "me", *options)
 
+    @pytest.mark.real_time
     def test_a_crash_in_the_last_attempt(self):
         runner = self.start_runner(AGENT, "--lease", "2s", check=SLOW_CHECK)
         self.wait_for("checking")
@@ -45,6 +47,7 @@ class Interruptions(RunnerTest):
         self.assertTrue(poll(lambda: self.task(self.one)["state"] == "dead"))
         self.assert_lands_after_one_turn()
 
+    @pytest.mark.real_time
     def test_a_crash_while_the_hub_is_frozen(self):
         runner = self.start_runner(f"{AGENT}; kill -STOP {self.hub.pid}", "--budget", "9")
         is_stored = poll(lambda: self.git(self.project, "for-each-ref", "refs/moai/submissions"))
@@ -111,19 +114,23 @@ class Conflicts(RunnerTest):
         agent = f'{MEET} {WRITE_FILE}; if first $MOAI_FLOW_TASK; then {edit}; else cp a.txt "$T"; git add a.txt; fi'
         return self.run_tasks(agent, "--rounds", "1", status=status)
 
+    @pytest.mark.essential
     def test_a_missing_merge_driver_loses_no_edit(self):
         output = self.run_with_driver("no-such-driver %A", "sed -i s/$MOAI_FLOW_TASK_TITLE/new/ a.txt", status=0)
         self.assertRegex(output, "a merge driver failed: .*no-such-driver")
         self.assertEqual(self.show("a.txt").count("new"), 2)
 
+    @pytest.mark.essential
     def test_a_driver_that_empties_the_file_leaves_both_sides_labelled(self):
         self.run_with_driver("echo oops; : > %A; false", "echo $MOAI_FLOW_TASK_TITLE! > a.txt", status=1)
         self.assertRegex("\n".join(self.lines("a.txt")), r"<<< landed .*\n\w+!\n=+\n\w+!\n>+ yours")
 
+    @pytest.mark.essential
     def test_a_silent_driver_loses_no_binary_edit(self):
         self.run_with_driver("false", "printf '\\0 '$MOAI_FLOW_TASK > a.txt", status=1)
         self.assertEqual(len(self.saved()), 1)
 
+    @pytest.mark.essential
     def test_a_dropped_edit_is_reported_and_kept(self):
         agent = f"{MEET} {WRITE_FILE}; echo $MOAI_FLOW_TASK > a.txt; first $MOAI_FLOW_TASK || git checkout --ours a.txt"
         self.assertIn("Dropped its own edit in a conflict: a.txt", self.run_tasks(agent, self.plan("one", "two")))

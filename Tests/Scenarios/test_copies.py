@@ -230,6 +230,7 @@ class Run:
         subprocess.run([os.environ["MOAI_FLOW"], *command], check=True)
 
 
+@pytest.mark.real_time
 @pytest.mark.parametrize(
     ("seed", "rounds", "cluster"),
     [(1, 1, False), *(pytest.param(seed, 3, seed > 6, marks=pytest.mark.slow) for seed in range(2, 10))],

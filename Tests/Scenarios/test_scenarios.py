@@ -65,7 +65,8 @@ class Scenarios:
                 def test(self, scenario=scenario):
                     self.play(**scenario)
 
-                setattr(cls, name, test if scenario.pop("quick", False) else pytest.mark.slow(test))
+                needs_real_time = scenario.keys() & {"cluster", "patience_ms", "timeout_ms"}
+                setattr(cls, name, pytest.mark.real_time(test) if needs_real_time else test)
 
     def play(self, steps, addresses=("proxy 0",), cluster=False, patience_ms=PATIENCE_MS, timeout_ms=PATIENCE_MS):
         with contextlib.ExitStack() as stack:

@@ -18,6 +18,8 @@ bad: ; @echo the cause; false
 skipping: ; @echo 'SKIPPED: there is no browser'
 crashing: ; @echo '<testsuites>' >$(TEST_RESULTS)/cut.xml
 python: ; @Tools/pytest test_sample.py
+counted: ; @echo >>.build/count
+editing: ; @echo >>source
 """
 SAMPLE = """
 import unittest
@@ -27,6 +29,33 @@ class Sample(unittest.TestCase):
     def test_fails(self):
         with self.subTest("first"): self.fail()
 """
+MARKED = """
+import pytest
+
+@pytest.fixture(autouse=True)
+def note(request):
+    with open("ran", "a") as file:
+        print(request.node.name, file=file)
+
+def test_quick(): pass
+@pytest.mark.real_time
+def test_timed(): pass
+@pytest.mark.slow
+@pytest.mark.essential
+def test_essential(): pass
+@pytest.mark.slow
+@pytest.mark.benchmark
+def test_speed(): pass
+@pytest.mark.slow
+@pytest.mark.parametrize("row", range(5))
+def test_slow(row): pass
+@pytest.mark.slow
+@pytest.mark.real_time
+@pytest.mark.parametrize("row", range(5))
+def test_slow_and_timed(row): pass
+"""
+GIT = "git -c user.name=ann -c user.email=ann@example.com"
+REPOSITORY = "git init --quiet; printf '.build*\\n__pycache__\\n' >.gitignore"
 
 
 @pytest.fixture
@@ -85,6 +114,60 @@ def test_the_printed_command_reruns_the_failed_test(run):
     command = run("Tools/test python").stdout.splitlines()[-1]
     assert command.endswith("Tools/pytest test_sample.py::Sample::test_fails")
     assert "1 failed" in run(command).stdout
+
+
+def test_five_shares_run_each_slow_test_once(run, tmp_path):
+    (tmp_path / "Tests/test_marked.py").write_text(MARKED)
+
+    def tests_of(suite):
+        result = run(f": >ran; WORKERS=0 REAL_TIME_WORKERS=0 Tools/test {suite}")
+        assert result.returncode == 0, result.stdout
+        return (tmp_path / "ran").read_text().split()
+
+    assert tests_of("python-process") == ["test_quick", "test_essential"]
+    assert tests_of("python-real-time") == ["test_timed"]
+    shares = [tests_of(f"share-{number}") for number in range(1, 6)]
+    assert sorted(shares) == [[f"test_slow[{row}]", f"test_slow_and_timed[{row}]"] for row in range(5)]
+    assert tests_of("python-process-2") == ["test_quick", "test_essential", shares[1][0]]
+    assert tests_of("python-real-time-2") == ["test_timed", shares[1][1]]
+
+
+@pytest.mark.parametrize("marker", ["slow", "real_time"])
+def test_a_failure_of_either_kind_fails_its_area(run, tmp_path, marker):
+    (tmp_path / "Tests/Hub").mkdir()
+    (tmp_path / "Tests/Hub/test_bad.py").write_text(f"import pytest\n@pytest.mark.{marker}\ndef test_bad(): assert 0")
+    assert run("make --old-file=test-tools python-hub WORKERS=0 REAL_TIME_WORKERS=0").returncode == 2
+
+
+def test_the_commit_chooses_the_share(run):
+    share = "python3 Tools/suites/shares.py"
+    assert run(share).stdout == "1\n"
+    commit = f"{GIT} commit --quiet --allow-empty --message next"
+    dates = "export GIT_AUTHOR_DATE=2020-01-01T00:00Z GIT_COMMITTER_DATE=2020-01-01T00:00Z"
+    shares = run(f"{REPOSITORY}; {dates}; for _ in $(seq 20); do {commit}; {share}; done").stdout.split()
+    assert set(shares) == set("12345")
+    assert run(share).stdout.strip() == shares[-1]
+
+
+def test_resuming_skips_only_suites_that_passed_with_the_same_sources(run, tmp_path):
+    def count(before=""):
+        result = run(f"{before} Tools/test --resume build 'counted bad'")
+        assert verdicts(result) == {"build": "passed", "counted": "passed", "bad": "FAILED", "total": "FAILED"}
+        assert "Running build" in result.stdout and re.search("Running.* bad", result.stdout)
+        return len((tmp_path / ".build/count").read_text())
+
+    assert [count(), count()] == [1, 2], "without git, the sources are unknown"
+    assert [count(f"{REPOSITORY};"), count()] == [3, 3]
+    assert count(f"git add .; {GIT} commit --quiet --message first;") == 3
+    assert [count("echo new >source;"), count()] == [4, 4]
+    assert count("rm test_sample.py;") == 5
+    assert count("SEEDS=7") == 6
+
+
+@pytest.mark.parametrize("suite", ["skipping", "editing"])
+def test_resuming_repeats_a_suite_that_skipped_a_test_or_whose_sources_changed(run, suite):
+    assert run(f"{REPOSITORY}; : >source; Tools/test {suite}").returncode == 0
+    assert f"Running {suite}" in run(f": >source; Tools/test --resume {suite}").stdout
 
 
 def test_a_suite_that_hangs_is_stopped(run):

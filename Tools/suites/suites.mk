@@ -40,32 +40,45 @@ other.typescript := typescript
 swift.workspace := MoaiFlowWorkspaceTests
 python.workspace := Tests/Repositories
 
-# $(call suites,LANGUAGE,PREFIX,AREAS): the suite PREFIX-AREA for each area that has tests in that language.
-suites = $(foreach area,$3,$(if $($1.$(area)),$2-$(area)))
-quick-suites = $(foreach one,$1,$(call suites,python,quick,$(one)) $(other.$(one)))
-SWIFT_SUITES := $(call suites,swift,swift,$(AREAS))
-QUICK_SUITES := $(call suites,python,quick,$(AREAS))
-SLOW_SUITES := $(call suites,python,slow,$(AREAS))
+# $(call suites,LANGUAGE,AREAS): the suite LANGUAGE-AREA for each area that has tests in that language.
+suites = $(foreach area,$2,$(if $($1.$(area)),$1-$(area)))
+SWIFT_SUITES := $(call suites,swift,$(AREAS))
+PYTHON_SUITES := $(call suites,python,$(AREAS))
 
-# The stages of `make test`. The Swift tests keep all cores busy, so they run alone. AREAS lists the slowest first.
-FIRST_TIER := 'build test-tools lint-swift' swift-tests '$(call quick-suites,$(AREAS)) lint-python lint-other'
+# These Swift targets need no process. They run apart from the others, whose clients would wait for their threads.
+PURE_TARGETS := MoaiCRDTTests MoaiMergeTests MoaiFlowTests MoaiFlowRunnerTests ReleasedProgramTests FuzzTests \
+  SimulationTests
+SHARE_NUMBERS := 1 2 3 4 5
+SHARES := $(SHARE_NUMBERS:%=share-%)
+# The share of the slow Python tests that `make test` runs.
+SHARE ?= $(shell python3 -B Tools/suites/shares.py)
+
+# $(call first-tier,SUFFIX): the stages of `make test`. A suffix such as -3 adds that share to the Python suites.
+# The tests that need real time come last, when the suites that keep all cores busy have ended.
+OTHER_SUITES := $(filter-out typescript python-versions,$(foreach area,$(AREAS),$(other.$(area))))
+first-tier = 'build test-tools lint-swift' 'swift-pure swift-process' \
+  'python-process$1 $(OTHER_SUITES) lint-python lint-other rules' \
+  'swift-real-time typescript python-versions' python-real-time$1
+FIRST_TIER := $(call first-tier)
 # The parts that `make test-all` adds, one at a time.
-SECOND_TIER := rules macos-link swift-thorough $(SLOW_SUITES) test-clients runner-chaos docs model crash simulate \
-  bugs power sanitize fuzz dist
-# Alone, `make fuzz` and `make simulate` search for hours.
+SECOND_TIER := $(SHARES) macos-link swift-thorough bench-speed test-clients runner-chaos docs \
+  model crash simulate bugs power sanitize fuzz dist
+# Alone, `make fuzz` and `make simulate` search for hours. `make test` sets these too, so that `make test-all` can use
+# its results.
 SHORTER_SEARCHES = FUZZ_SECONDS=$${FUZZ_SECONDS:-10} SEEDS=$${SEEDS:-5000}
 
 # The stages of `make check`. Unit tests come first, because they give the quickest result.
 CHECKED_AREAS = $(filter $(AREAS),$(T))
-CHECKED = 'build test-tools' $(call suites,swift,swift,$(CHECKED_AREAS)) '$(call quick-suites,$(CHECKED_AREAS))' \
-  $(call suites,python,slow,$(CHECKED_AREAS)) $(filter-out $(AREAS) build test-tools,$(T))
+CHECKED = 'build test-tools' $(call suites,swift,$(CHECKED_AREAS)) $(call suites,python,$(CHECKED_AREAS)) \
+  $(foreach area,$(CHECKED_AREAS),$(other.$(area))) $(filter-out $(AREAS) build test-tools,$(T))
 # The tests of these areas need only `moai-flow`, so `make check` does not build the Swift tests for them.
 BINARY_AREAS := agents dashboard frameworks mcp python tools typescript
-UNKNOWN = $(filter-out $(AREAS) $(subst ',,$(FIRST_TIER)) $(SECOND_TIER) $(SWIFT_SUITES),$(T))
+UNKNOWN = $(filter-out $(AREAS) $(subst ',,$(FIRST_TIER)) $(SECOND_TIER) $(SWIFT_SUITES) $(PYTHON_SUITES) \
+  $(SHARE_NUMBERS:%=python-process-%) $(SHARE_NUMBERS:%=python-real-time-%),$(T))
 
 # Runs one suite for Tools/test, with a time limit in minutes. The first stage has made its prerequisites.
 record-%:
-	@python3 -B Tools/suites/record.py $(RESULTS)/$* $(if $(filter $*,$(SECOND_TIER)),300,60) \
+	@python3 -B Tools/suites/record.py $(RESULTS)/$* $(if $(filter $*,$(filter-out $(SHARES),$(SECOND_TIER))),300,60) \
 	  make $(addprefix --old-file=,$(filter-out $*,setup build test-tools)) $*
 
 .PHONY: test-tools
@@ -74,46 +87,61 @@ test-tools:
 	@Tools/test-programs.sh
 	@Tools/test-packages.sh
 	@Tools/coding-agents.sh
+	@Tools/acp-agent.sh
 
-.PHONY: swift-tests swift-thorough hub-router $(SWIFT_SUITES)
-swift-tests: build test-tools
-	Tools/swift-tests
+.PHONY: swift-pure swift-process swift-real-time swift-thorough hub-router $(SWIFT_SUITES)
+# $(call targets,OPTION,TARGETS): the arguments that select or skip whole Swift targets.
+targets = $(patsubst %,$1 '^%\.',$2)
+# The manual's examples use the system's clock and the default timeouts, as a reader's program does.
+REAL_TIME := 'InRealTime\(|^DocumentationTests\.'
+
+swift-pure: build test-tools
+	Tools/swift-tests $(call targets,--filter,$(PURE_TARGETS)) --skip $(REAL_TIME)
+
+swift-process: build test-tools
+	Tools/swift-tests $(call targets,--skip,$(PURE_TARGETS)) --skip $(REAL_TIME)
+
+swift-real-time: build test-tools
+	Tools/swift-tests --filter $(REAL_TIME)
 
 swift-thorough: build test-tools
 	MOAI_FLOW_THOROUGH=1 Tools/swift-tests
 
 $(SWIFT_SUITES): swift-%: build test-tools
-	MOAI_FLOW_THOROUGH=1 Tools/swift-tests $(patsubst %,--filter '^%\.',$(swift.$*))
+	MOAI_FLOW_THOROUGH=1 Tools/swift-tests $(call targets,--filter,$(swift.$*))
 
 # All other tests use the HTTP fast path.
 hub-router: build
 	MOAI_FLOW_SHORT_WAY=off Tools/swift-tests --filter 'HubProtocol|HubRefusal|HubState'
 
-# The number of pytest processes of one suite. The tests mostly wait, so it can exceed the number of cores.
-WORKERS ?= 2
-PYTEST = Tools/pytest --numprocesses $(WORKERS) --dist worksteal $(python.$*)
+# The numbers of pytest processes. The tests often wait, so these can exceed the number of cores.
+WORKERS ?= 4
+REAL_TIME_WORKERS ?= 4
+# $(call pytest,WORKERS,MARKERS,PATHS). pytest exits with 5 if it selects no test.
+pytest = { Tools/pytest --numprocesses $1 --dist worksteal --durations 20 -m '$2' $3 || [ $$? = 5 ]; }
+process-tests = $(call pytest,$(WORKERS),$1 and not real_time,$2)
+real-time-tests = $(call pytest,$(REAL_TIME_WORKERS),$1 and real_time,$2)
+# Runs the second kind even if the first has failed.
+both-kinds = $(process-tests); status=$$?; $(real-time-tests) && exit $$status
 
-.PHONY: $(QUICK_SUITES) $(SLOW_SUITES) agent-tools
-$(QUICK_SUITES): quick-%: build test-tools
-	$(PYTEST) -m 'not slow'
+.PHONY: python-process python-real-time $(SHARES) $(PYTHON_SUITES)
+python-process: build test-tools
+	$(call process-tests,not share and not benchmark)
 
-# pytest exits with 5 if the area has no slow tests.
-$(SLOW_SUITES): WORKERS = 4
-$(SLOW_SUITES): slow-%: build test-tools
-	MOAI_FLOW_THOROUGH=1 $(PYTEST) -m $(SELECTION) || [ $$? = 5 ]
+python-real-time: build test-tools
+	$(call real-time-tests,not share and not benchmark)
 
-# MOAI_FLOW_THOROUGH adds cases to the quick tests of the frameworks, so those run again.
-SELECTION = slow
-slow-frameworks: SELECTION = ''
+python-process-%: build test-tools
+	$(call process-tests,(not share or share(number=$*)) and not benchmark)
 
-# These tests measure times and throughput.
-slow-cluster: WORKERS = 1
-slow-agents: WORKERS = 2
-slow-agents: agent-tools
+python-real-time-%: build test-tools
+	$(call real-time-tests,(not share or share(number=$*)) and not benchmark)
 
-agent-tools:
-	@Tools/acp-agent.sh
-	@command -v bwrap >/dev/null && command -v socat >/dev/null || Tools/apt-install.sh bubblewrap socat
+$(SHARES): share-%: build test-tools
+	$(call both-kinds,share(number=$*))
+
+$(PYTHON_SUITES): python-%: build test-tools
+	$(call both-kinds,not benchmark,$(python.$*))
 
 .PHONY: python-versions typescript mcp-faults model-sample simulator-sample picture
 python-versions: build

@@ -14,6 +14,7 @@ import zlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import pytest
 import use_package  # noqa: F401
 
 # isort: split
@@ -79,6 +80,7 @@ DATABASE = (b"SQLite format 3\0\x10\0".ljust(28, b"\1") + b"\0\0\0\x02").ljust(8
 
 
 class SignsOfLifeTests(unittest.TestCase):
+    @pytest.mark.real_time
     def test_an_answer_that_does_not_come_keeps_no_sign_of_life_back(self) -> None:
         """§7.2 and the first one comes at once: it says how often they are wanted"""
         ended = threading.Event()
@@ -164,6 +166,7 @@ class OthersAnswerTests(unittest.TestCase):
             with self.subTest(text):
                 self.assertEqual(_parse_retry_after(text, now), seconds)
 
+    @pytest.mark.real_time
     def test_a_proxy_whose_hub_stays_away_is_told(self) -> None:
         with impostor(in_turn(away(Retry_After="3600"))) as server:
             begun = time.monotonic()
@@ -284,6 +287,7 @@ class StreamTests(unittest.TestCase):
         with impostor(in_turn(away(502))) as server, self.assertRaisesRegex(Unreachable, "502 Bad Gateway"):
             next(hub(self, server.url, patience=0.2).swarm().state.follow())
 
+    @pytest.mark.real_time
     def test_a_stream_begins_as_soon_as_any_answer_must(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as silent:
             begun = time.monotonic()
@@ -362,6 +366,7 @@ class SeveralHubsTests(unittest.TestCase):
                 hub(self, f"{first.url}, {second.url}", patience=0).swarms()
             self.assertEqual((len(first.asked), len(second.asked)), (2, 2))
 
+    @pytest.mark.real_time
     def test_one_that_asks_for_patience_holds_up_no_other(self) -> None:
         """which restarts meanwhile"""
         later = answer(503, {"code": "engine_failed", "detail": "no server answers"}, Retry_After="10")
@@ -486,6 +491,7 @@ class ValueTests(unittest.TestCase):
 
 
 class WaitTests(unittest.TestCase):
+    @pytest.mark.real_time
     def test_what_is_asked_to_wait_may_wait(self) -> None:
         """on top of the time that any answer may take"""
         lease = {"token": "1.1", "expires_at": "", "lease_ms": 1}

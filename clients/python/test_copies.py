@@ -210,7 +210,7 @@ class CopyTests(SharedHubTests):
         for call in (orphan.flush, lambda: orphan.value, lambda: add(orphan, 1)):
             self.assertRaisesRegex(HubError, "unknown_swarm", call)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_concurrent_edits_count_once_across_lost_responses_and_restarts(self) -> None:
         copies = [self.swarm.join(name).state.copy("n", "counter") for name in "abc"]
         chance = random.Random(61)
@@ -246,6 +246,7 @@ class OwnHubTests(HubTests):
         report = self.swarm.state.sync("n", timeout_ms=30_000)
         self.assertEqual((report["asked"], [copy.value for copy in copies]), (2, [1, 1]))
 
+    @pytest.mark.essential
     def test_a_revoked_token_stops_an_idle_copy(self) -> None:
         admin = self.hub.admin()
         token = admin.create_token("agent", agent="alice", swarm="default")
@@ -313,7 +314,7 @@ class ExitTests(SharedHubTests):
         self.assertEqual(self.run_program(f"{child}; asyncio.run(awaiting()); blocking()"), "")
         self.assertEqual(self.swarm.state.value("n"), 3)
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_a_program_that_cannot_deliver_says_so_and_ends(self) -> None:
         for line in (
             "blocking(kill)", "asyncio.run(awaiting(kill))",

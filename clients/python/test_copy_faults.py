@@ -31,6 +31,7 @@ class NetworkTests(SharedHubTests):
         self.addCleanup(client.close)
         return client.swarm().join("remote").state
 
+    @pytest.mark.real_time
     def test_a_sync_lists_a_disconnected_copy_until_it_is_back(self) -> None:
         near = self.alice.state.copy("k")
         far = self.remote().copy("k")
@@ -221,6 +222,7 @@ class RestartTests(HubTests):
         subprocess.run([os.environ["MOAI_FLOW"], "restore", backup, "--data", data], check=True, capture_output=True)
         self.hub.start()
 
+    @pytest.mark.essential
     def test_a_document_continues_after_a_crash(self) -> None:
         copies = [member.state.copy("k") for member in (self.alice, self.bob)]
         append(copies[0], "before")
@@ -233,6 +235,7 @@ class RestartTests(HubTests):
         self.assertEqual(copies[0].value, copies[1].value)
         self.assertEqual(sorted(copies[0].value["log"]), ["before", "during", "offline"])
 
+    @pytest.mark.essential
     def test_an_unsent_edit_of_a_document_applies_after_a_restore(self) -> None:
         self.alice.state.merge("k", {"log": [1]}, base=0)
         copy = self.alice.state.copy("k")
@@ -240,6 +243,7 @@ class RestartTests(HubTests):
         copy.flush()
         self.assertEqual([copy.value, self.swarm.state.value("k")], [{"log": [1, 2]}] * 2)
 
+    @pytest.mark.essential
     def test_an_unsent_removal_applies_or_is_reported_after_a_restore(self) -> None:
         def remove() -> None:
             with copy.edit() as draft:

@@ -2,6 +2,7 @@
 
 from datetime import datetime, timedelta, timezone
 
+import pytest
 import use_package  # noqa: F401
 
 # isort: split
@@ -74,6 +75,7 @@ class CoreExampleTests(SharedHubTests):
             self.bob.send("alice", "The summary is ready")
         self.assertEqual([message["from"] for message in self.alice.receive()], ["bob"])
 
+    @pytest.mark.real_time
     def test_vote_time_out_resolve_sync(self) -> None:
         revision = self.alice.state.set("config", {"timeout": 60, "retries": 5}, type="map").revision
         copy = self.bob.state.copy("config", "map")

@@ -75,7 +75,7 @@ class DocumentCopyTests(SharedHubTests):
         self.assertRaisesRegex(EditRejected, "1 more", copy.flush)
         self.assertEqual(copy.value, {"busy": 1})
 
-    @pytest.mark.slow
+    @pytest.mark.essential
     def test_flush_counts_every_rejection_and_lists_the_first_ones(self) -> None:
         self.swarm.set_policy({"pattern": "log", "schema": {"additionalProperties": False}})
         self.alice.state.merge("log", {}, base=0)

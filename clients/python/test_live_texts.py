@@ -150,6 +150,7 @@ class LiveTextTests(SharedHubTests):
         self.assertEqual((error.code, error.patch[0]["path"]), ("value_too_large", "/text"))
         self.assertEqual(len(state.value("doc")["text"]), 221 * 4)
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     def test_a_document_grows_to_8_mib_and_opens_again(self) -> None:
         writer, watcher = self.copies("", is_typed=False)

@@ -11,6 +11,7 @@ import time
 import unittest
 import urllib.request
 
+import pytest
 from impostor import answer, impostor
 from moaiflow import Answer, Batch, Hub, HubError, Unreachable
 from real_hub import HubTests, eventually, together
@@ -70,6 +71,7 @@ class ClientTests(HubTests):
         self.assertTrue(admin.revoke_token(token["id"]))
         self.assertFalse(admin.revoke_token(token["id"]))
 
+    @pytest.mark.real_time
     def test_agents_register_live_fail_and_recover(self) -> None:
         self.assertEqual(self.bob.register(heartbeat_interval_ms=60_000), 1)
         session = self.bob.session()
@@ -320,6 +322,7 @@ class ClientTests(HubTests):
         together(kill, *(functools.partial(write, number) for number in range(3)))
         self.assertEqual(self.swarm.state.value("total", 0), sum(counts))
 
+    @pytest.mark.real_time
     def test_full_sync_with_a_session(self) -> None:
         ready = threading.Event()
 
@@ -335,6 +338,7 @@ class ClientTests(HubTests):
         self.assertTrue(ready.is_set())
         self.assertEqual(self.swarm.state.value("tags"), ["from-bob"])
 
+    @pytest.mark.real_time
     def test_what_is_optional_may_be_left_out(self) -> None:
         version = {"state_key": "n", "value": 1, "version": 1, "timestamp": "2026-01-01T00:00:00Z", "agent_id": "a"}
         later = version | {"timestamp": "2026-01-02T00:00:00Z", "value": 2}

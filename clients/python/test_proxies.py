@@ -226,11 +226,13 @@ class NginxTests(ProxyTests):
         self.check_ended_waits()
         self.check_certificates()
 
+    @pytest.mark.real_time
     def test_the_hub_restarts_behind_nginx(self) -> None:
         self.started("nginx")
         self.check_restarts()
 
 
+    @pytest.mark.real_time
     def test_waits_go_on_behind_a_proxy_that_waits_less(self) -> None:
         """it answers 504, and the same question is asked again"""
         self.started("nginx")
@@ -261,6 +263,7 @@ class CaddyTests(ProxyTests):
         self.check_ended_waits()
         self.check_certificates()
 
+    @pytest.mark.real_time
     def test_the_hub_restarts_behind_caddy(self) -> None:
         self.started("caddy")
         self.check_restarts()

@@ -5,6 +5,7 @@ import pickle
 import time
 import unittest
 
+import pytest
 import use_package  # noqa: F401
 
 # isort: split
@@ -58,6 +59,7 @@ class RetryTests(WorkerTestCase):
         self.stop.set()
         worker.result(DEADLINE)
 
+    @pytest.mark.real_time
     def test_until_empty_returns_if_the_retry_never_comes(self) -> None:
         def cancel_after_failure(path, _body, forward):
             response = forward()

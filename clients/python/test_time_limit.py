@@ -2,6 +2,7 @@
 
 import unittest
 
+import pytest
 import use_package  # noqa: F401
 
 # isort: split
@@ -10,6 +11,7 @@ from test_worker import DEADLINE, WorkerTestCase
 
 
 class TimeLimitTests(WorkerTestCase):
+    @pytest.mark.real_time
     def test_a_hung_handler_fails_its_attempt_and_frees_its_slot(self) -> None:
         self.add(2, max_attempts=1)
         with self.assertLogs("moaiflow", "WARNING") as logged:

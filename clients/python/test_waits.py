@@ -10,6 +10,7 @@ import threading
 import time
 import unittest
 
+import pytest
 import use_package  # noqa: F401
 
 # isort: split
@@ -43,6 +44,7 @@ class WaitTests(HubTests):
         """Waits until the hub has so many requests that it does not answer."""
         eventually(lambda: self.hub.metric('http_server_active_requests{http_request_method="POST"}') == posts)
 
+    @pytest.mark.real_time
     def test_every_wait_ends_and_nothing_else_does(self) -> None:
         """§9.2 who was let go gets no task; §9.3 a lease is renewed on, and its task completed"""
         self.alice.register()
@@ -135,6 +137,7 @@ class LastAnswerTests(unittest.TestCase):
             with self.assertRaises(WaitEnded):
                 next(log)
 
+    @pytest.mark.real_time
     def test_what_was_taken_at_that_moment_is_returned(self) -> None:
         """§9.3 under the same key a hub gives the same, though the first answer never came"""
         lease = {"token": "1.1", "expires_at": "", "lease_ms": 1}

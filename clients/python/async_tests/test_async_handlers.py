@@ -9,6 +9,7 @@ import threading
 import types
 import unittest
 
+import pytest
 from support import CLIENT, DEADLINE, AsyncHubTests, soon
 
 # isort: split
@@ -71,6 +72,7 @@ class AsyncHandlerTests(AsyncHubTests):
             await soon(self.bob.work(lambda _: database.execute("SELECT 7").fetchone()[0], until_empty=True))
         self.assertEqual(await self.swarm.result(1), 7)
 
+    @pytest.mark.real_time
     async def test_the_time_limit_cancels_a_coroutine_and_discards_its_result(self) -> None:
         cancelled = []
 

@@ -4,11 +4,14 @@ import asyncio
 import unittest
 from unittest import mock
 
+import pytest
 from support import DEADLINE, AsyncHubTests, soon
 
 # isort: split
 from moaiflow import Lease
 from real_hub import eventually
+
+pytestmark = pytest.mark.real_time
 
 LEASE_MS = 6000
 

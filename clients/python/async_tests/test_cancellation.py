@@ -181,6 +181,7 @@ class GrantedTests(AsyncHubTests):
 
 
 class BlockTests(AsyncHubTests):
+    @pytest.mark.real_time
     async def test_a_cancelled_block_releases_its_task_and_lock_even_if_cancelled_again(self) -> None:
         await self.alice.add_task(1)
         entered = asyncio.Event()

@@ -13,15 +13,20 @@ class SharedTests(unittest.TestCase):
     def check(self, module: str, *excluded: str) -> None:
         run_nested(Path(__file__).with_name("blocking.py"), module, *excluded)
 
+    @pytest.mark.real_time
     def test_responses_retries_and_failover(self) -> None:
         self.check("test_answers")
 
+    @pytest.mark.essential
     def test_copies(self) -> None:
         self.check("test_copies", "ExitTests")
 
+    @pytest.mark.essential
+    @pytest.mark.real_time
     def test_copy_faults(self) -> None:
         self.check("test_copy_faults")
 
+    @pytest.mark.essential
     def test_document_copies(self) -> None:
         # These tests would block the event loop, or need a thread for callbacks.
         self.check(
@@ -38,25 +43,31 @@ class SharedTests(unittest.TestCase):
     def test_live_texts(self) -> None:
         self.check("test_live_texts")
 
+    @pytest.mark.real_time
     def test_mail_and_votes(self) -> None:
         self.check("test_mail_and_votes")
 
+    @pytest.mark.real_time
     def test_proxies(self) -> None:
         self.check("test_proxies")
 
+    @pytest.mark.real_time
     def test_state(self) -> None:
         # This test makes a blocking call from within the client.
         self.check("test_moaiflow", "test_following_from_the_head_misses_nothing_before_the_stream_is_there")
 
+    @pytest.mark.real_time
     def test_tasks(self) -> None:
         # One test forks, and the other raises KeyboardInterrupt within the client, which stops an event loop.
         self.check(
             "test_tasks", "test_a_block_whose_task_another_process_completes_ends_quietly",
             "test_who_is_stopped_while_a_completion_is_answered_leaves_it")
 
+    @pytest.mark.real_time
     def test_waits(self) -> None:
         self.check("test_waits")
 
+    @pytest.mark.real_time
     def test_worker(self) -> None:
         self.check("test_worker", "SignalTests", "SyncOnlyTests")
 

@@ -60,6 +60,7 @@ class FailoverTests(AsyncHubTests):
         hub.process.send_signal(signal.SIGSTOP)
         self.addCleanup(hub.process.send_signal, signal.SIGCONT)
 
+    @pytest.mark.real_time
     @pytest.mark.slow
     async def test_waits_writes_and_queued_calls_leave_a_frozen_hub(self) -> None:
         first = RealHub()
