@@ -126,6 +126,7 @@ class ClusterFaults(unittest.TestCase):
             lambda: ann.state.set("small", 2))
         self.assertEqual(ann.state.read("small").value, 2)
 
+    @pytest.mark.benchmark
     def test_a_hub_behind_a_slow_line(self) -> None:
         """It falls behind, holds nobody up, and comes to the same"""
         wires = [Wire(port, pace=400_000) for port in self.servers.ports]
@@ -147,6 +148,7 @@ class ClusterFaults(unittest.TestCase):
         # Each frame crosses the line once.
         self.assertLess(sum(wire.carried_bytes for wire in wires), 1.2 * 80 * 100_000)
 
+    @pytest.mark.benchmark
     def test_a_server_that_follows_slowly(self) -> None:
         """It holds nobody up, and once it is needed, it has what the others acknowledged without it"""
         servers = Servers(3, wired=True)

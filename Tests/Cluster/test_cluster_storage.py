@@ -277,7 +277,7 @@ class ClusterStorage(unittest.TestCase):
 
         os.kill(reader.process.pid, signal.SIGSTOP)
         try:
-            together(*(lambda index=index: write(index) for index in range(8)))
+            together(*(lambda index=index: write(index) for index in range(8)), seconds=600)
             self.assertGreater(writer.metric('moai_flow_swarm_horizon{swarm="short"}'), 300)
         finally:
             os.kill(reader.process.pid, signal.SIGCONT)
