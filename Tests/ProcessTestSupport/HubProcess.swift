@@ -209,12 +209,21 @@ final class HubConnection {
 
   deinit { close(socket) }
 
+  /// Repeats a system call that a signal has interrupted, such as SIGCHLD from another test's process.
+  private static func uninterrupted(_ call: () -> Int) -> Int {
+    for _ in 0..<1_000 {
+      let result = call()
+      if result >= 0 || errno != EINTR { return result }
+    }
+    return -1
+  }
+
   func send(_ text: String) throws { try send(Array(text.utf8)) }
 
   func send(_ bytes: [UInt8]) throws {
     var rest = bytes[...]
     while !rest.isEmpty {
-      let count = rest.withUnsafeBytes { write(socket, $0.baseAddress, $0.count) }
+      let count = Self.uninterrupted { rest.withUnsafeBytes { write(socket, $0.baseAddress, $0.count) } }
       guard count > 0 else { throw ConnectionLost() }
       rest = rest.dropFirst(count)
     }
@@ -226,7 +235,7 @@ final class HubConnection {
   /// What comes next; empty at the end.
   func read() throws -> [UInt8] {
     var buffer = [UInt8](repeating: 0, count: 65_536)
-    let count = recv(socket, &buffer, buffer.count, 0)
+    let count = Self.uninterrupted { recv(socket, &buffer, buffer.count, 0) }
     guard count >= 0 else { throw ConnectionLost() }
     return Array(buffer.prefix(count))
   }
