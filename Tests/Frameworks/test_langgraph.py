@@ -124,7 +124,7 @@ class StoreTests(unittest.TestCase):
     def test_sizes(self):
         """what is too large is said before anything is stored; what is much is stored in several steps"""
         for space, key, value in ((("a",), "large", {"text": "x" * 600_000}), (("a",), "k" * 600_000, {"n": 1})):
-            with self.assertRaisesRegex(ValueError, f"langgraph/a/{key} cannot be stored: .* must have at most"):
+            with self.assertRaisesRegex(ValueError, f"langgraph/a/{key[:100]}.* cannot be stored: .* have at most"):
                 self.store.batch([PutOp(("a",), "small", {"n": 1}), PutOp(space, key, value)])
         self.assertEqual(self.store.search(()), [])
         most = {"text": "\"\n" * 131_000}

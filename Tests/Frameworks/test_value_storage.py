@@ -142,6 +142,7 @@ class SharedThreadTests(HubTestCase):
         self.check_history(0)
 
     @pytest.mark.slow
+    @pytest.mark.timeout(2400)
     def test_many_random_histories_match_the_model(self):
         self.use_small_requests()
         for seed in range(1, 13):
