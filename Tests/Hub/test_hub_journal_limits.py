@@ -27,7 +27,6 @@ def assert_readable(hub, scratch):
     run("check", "--data", scratch / "restored")
 
 
-@pytest.mark.essential
 @pytest.mark.parametrize(
     "groups", [("edits", "documents", "writes"), ("values", "lengths", "counts")], ids="+".join)
 def test_the_swarm_is_readable_after_a_group_of_requests(groups, tmp_path):
@@ -37,7 +36,7 @@ def test_the_swarm_is_readable_after_a_group_of_requests(groups, tmp_path):
     assert list(filter(None, faults)) == []
 
 
-@pytest.mark.essential
+@pytest.mark.slow
 @pytest.mark.parametrize("group", GROUPS)
 def test_the_swarm_is_readable_after_each_request(group, tmp_path):
     for case in cases([group], seed=2):
