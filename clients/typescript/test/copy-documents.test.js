@@ -36,7 +36,9 @@ test("two agents edit the fields, a list and a text of one document at once", as
     value.steps.push("test");
   });
   const {result} = await swarm.state.sync("plan", {all: true});
-  const merged = {meta: {owner: "bob", title: "Launch"}, notes: "1\ntwo\n3\n", steps: ["design", "build", "test"]};
+  // Either edit can arrive first.
+  const steps = result.value.steps[1] === "build" ? ["design", "build", "test"] : ["design", "test", "build"];
+  const merged = {meta: {owner: "bob", title: "Launch"}, notes: "1\ntwo\n3\n", steps};
   assert.deepEqual([first.value, second.value, result.value, warnings], [merged, merged, merged, []]);
 });
 
