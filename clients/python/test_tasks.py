@@ -61,12 +61,13 @@ class TaskTests(SharedHubTests):
         return leases[0]
 
     def expired(self) -> Lease:
-        """A lease that has run out."""
+        """Returns a lease that has expired by the hub's clock and by the client's."""
         self.hold_time()
         self.alice.add_task("slow")
         lease = self.claim(self.bob, lease_ms=100)
+        claimed_at = time.monotonic()
         self.hub.advance(200)
-        eventually(lambda: self.state(lease.id) == "ready")
+        eventually(lambda: self.state(lease.id) == "ready" and time.monotonic() > claimed_at + 0.1)
         return lease
 
     # Reservations
