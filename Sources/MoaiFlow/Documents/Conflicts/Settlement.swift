@@ -78,15 +78,15 @@ extension Swarm {
       let first = ReadOperation { $0.core.outcome(of: id, by: request.author, requestHash: request.hash()) }
       return try await drive(first) ?? Outcome(revision: 0, result: .refused(.document(.unknownConflict(conflict))))
     }
-    var job = DocumentJob(writes: [], command: nil)
+    var job = DocumentJob(writes: [], command: nil, origin: .settlement(.init(id: conflict)))
     if settlement != .discard {
       let kept = try record.decodedRequest()
       // A lease fences only its holder. Another agent settles with its own authority.
       let lease = request.author == record.author ? kept.lease : nil
-      job = DocumentJob(writes: kept.writes, command: lease.map { .write($0, []) }, sights: kept.sights)
-      job.choices = try settlement.choices(for: kept.conflicts)
+      let settling = DocumentJob.Settling(
+        id: conflict, sights: kept.sights, choices: try settlement.choices(for: kept.conflicts))
+      job = DocumentJob(writes: kept.writes, command: lease.map { .write($0, []) }, origin: .settlement(settling))
     }
-    job.settles = conflict
     return try await perform(job, for: request, id: id, readsBack: false).outcome
   }
 }

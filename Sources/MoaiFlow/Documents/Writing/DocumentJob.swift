@@ -1,24 +1,71 @@
 import MoaiCRDT
 
-/// The writes of a request with documents or schemas, or of the kept request that a settlement repeats.
+/// Writes that the swarm must merge or validate before they become an entry.
 struct DocumentJob: Sendable {
+  /// Where the writes come from.
+  enum Origin: Sendable {
+    case request
+    case settlement(Settling)
+    /// The only write is the edit of a copy.
+    case copyEdit(CopyRun)
+  }
+
+  struct Settling: Sendable {
+    /// The kept write that the settlement ends.
+    let id: Revision
+    /// What the first author had seen.
+    var sights: [StateKey: DocumentSight] = [:]
+    /// The side that wins each conflict that was shown. Any other conflict refuses the write again.
+    var choices: [MergeConflict: MergeConflict.Side] = [:]
+  }
+
+  struct CopyRun: Sendable {
+    let stamp: CopyEditStamp
+    /// Has the value that the edit began with.
+    let sight: DocumentSight
+    /// The revision at which the key had that value, if it is known.
+    let base: Revision?
+    /// The kept write that a conflict of this edit replaces, because the edit includes it.
+    let supersedes: Revision?
+  }
+
   let writes: [WriteRequest]
   /// The completion or leased write that carries the writes, if any.
   let command: TaskCommand?
-  /// In a settlement, the kept write that it ends.
-  var settles: Revision?
-  /// In a settlement, what the first author had seen.
-  var sights: [StateKey: DocumentSight] = [:]
-  /// In a settlement, the side that wins each conflict that was shown. Any other conflict refuses it again.
-  var choices: [MergeConflict: MergeConflict.Side] = [:]
-  /// Set if the only write is the edit of a copy. ``sights`` then has the value that the edit began with.
-  var copyEdit: CopyEditStamp?
-  /// The revision at which the key had the value that a copy's run of typing began with, if that is known.
-  var runBase: Revision?
-  /// The kept write that a conflict of this job replaces, because the job includes it.
-  var supersedes: Revision?
-  /// Whether a conflict ends the job without an entry, so that its caller can try smaller parts.
-  var isTentative = false
+  var origin: Origin
+
+  /// What the author had seen of a key, if the job has that in place of a base.
+  func sight(of key: StateKey) -> DocumentSight? {
+    switch origin {
+    case .request: nil
+    case .settlement(let settling): settling.sights[key]
+    case .copyEdit(let run): run.sight
+    }
+  }
+
+  var choices: [MergeConflict: MergeConflict.Side] {
+    if case .settlement(let settling) = origin { settling.choices } else { [:] }
+  }
+
+  /// The terms that the origin gives the job's entry.
+  var terms: WriteTerms {
+    switch origin {
+    case .request: WriteTerms()
+    case .settlement(let settling): WriteTerms(settles: settling.id)
+    case .copyEdit(let run): WriteTerms(copyEdit: run.stamp)
+    }
+  }
+
+  /// The kept write that a conflict of this job replaces.
+  var supersedes: Revision? { if case .copyEdit(let run) = origin { run.supersedes } else { terms.settles } }
+
+  /// Whether a conflict becomes an entry. Several edits of a copy are instead tried again in smaller parts.
+  var recordsConflicts: Bool {
+    switch origin {
+    case .request, .settlement: true
+    case .copyEdit(let run): run.stamp.count == 1 || run.sight.run != nil
+    }
+  }
 
   /// The keys whose writers take turns, in the order in which they wait: the documents, or all keys if there are none.
   var keys: [StateKey] {
@@ -67,7 +114,7 @@ struct DocumentJob: Sendable {
 extension DocumentJob {
   init(_ request: Request) {
     let command: TaskCommand? = if case .task(let command, _) = request.body { command } else { nil }
-    self.init(writes: request.immediateWrites, command: command)
+    self.init(writes: request.immediateWrites, command: command, origin: .request)
   }
 }
 

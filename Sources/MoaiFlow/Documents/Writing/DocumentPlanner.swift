@@ -57,7 +57,7 @@ struct DocumentPlanner: Sendable {
         if isSafe { sight.certain = nil }
       }
       var evaluation = try await evaluate(seeing: sight)
-      if evaluation.needsEarlierWrite, job.sights[write.key] == nil {
+      if evaluation.needsEarlierWrite, job.sight(of: write.key) == nil {
         sight.earlierWrite = try await versions.lastValue(sentBy: author, since: base.token?.revision)
         if sight.earlierWrite != nil { evaluation = try await evaluate(seeing: sight) }
       }
@@ -66,7 +66,7 @@ struct DocumentPlanner: Sendable {
       conflicts += evaluation.conflicts.map(authors.naming)
       conflictCount += evaluation.conflictCount
       // A settlement and a copy's edit have their own sight, and are never repetitions.
-      if job.sights[write.key] == nil {
+      if job.sight(of: write.key) == nil {
         let repeated = try await versions.repeatedSums(in: document, from: base, by: author)
         conflicts += repeated
         conflictCount += repeated.count
@@ -85,32 +85,32 @@ struct DocumentPlanner: Sendable {
       if patch.sent?.recipe != nil { sent[write.key] = evaluation.sent }
       writes[index].change = .planned(KeyWrite(key: write.key, patch, at: versions.snapshot.revision))
     }
-    if conflictCount > 0, !job.choices.isEmpty {
+    if conflictCount > 0, case .settlement(var settling) = job.origin, !settling.choices.isEmpty {
       // The next settlement starts without these choices, so it must see every conflict.
+      settling.choices = [:]
       var undecided = job
-      undecided.choices = [:]
+      undecided.origin = .settlement(settling)
       return try await DocumentPlanner(author: author, job: undecided, versions: versions, fits: fits).plan()
     }
-    if conflictCount > 0, job.isTentative {
+    if conflictCount > 0, !job.recordsConflicts {
       throw .refused(.document(.conflict(RefusedMerge(id: nil, conflicts: [], conflictCount: conflictCount))))
     }
     guard conflictCount == 0 else { return await refusal(conflicts, count: conflictCount, sights) }
-    let terms = WriteTerms(settles: job.settles, copyEdit: job.copyEdit)
-    return Plan(body: job.body(with: writes), stage: .planned(terms), sent: sent)
+    return Plan(body: job.body(with: writes), stage: .planned(job.terms), sent: sent)
   }
 
   /// Nil unless the job is a copy's edit.
   private func placement(ofRunIn versions: DocumentVersions) async throws(SwarmError) -> Result<
     DocumentPatch, UnplacedRun
   >? {
-    guard job.copyEdit != nil, let sight = job.sights[versions.snapshot.key] else { return nil }
-    return try await versions.place(sight, from: job.runBase)
+    guard case .copyEdit(let run) = job.origin else { return nil }
+    return try await versions.place(run.sight, from: run.base)
   }
 
   private func base(of write: DocumentWrite, _ versions: DocumentVersions, stored: StateValue?) async throws(SwarmError)
     -> ResolvedBase
   {
-    if let sight = job.sights[versions.snapshot.key] { return ResolvedBase(sight: sight, token: nil) }
+    if let sight = job.sight(of: versions.snapshot.key) { return ResolvedBase(sight: sight, token: nil) }
     return try await versions.resolve(write.base, of: author, current: stored)
   }
 
@@ -133,7 +133,7 @@ struct DocumentPlanner: Sendable {
         field: field, "one write can change at most \(StatePlanner.operationLimit) top-level fields; split it")
     }
     // A copy needs no base for its next edit.
-    guard job.copyEdit == nil, let sent = evaluation.sent, let value = evaluation.value else { return patch }
+    guard job.terms.copyEdit == nil, let sent = evaluation.sent, let value = evaluation.value else { return patch }
     patch.report.isMerged = sent != value
     // The next base stays ambiguous, which the swarm can tell only through the origin of a recipe.
     let isAmbiguous = evaluation.scope == DocumentBase.Token.ambiguousScope
@@ -160,7 +160,7 @@ struct DocumentPlanner: Sendable {
     let size = versions.values.reduce(0) { $0 + $1.snapshot.size }
     var refusal = await MergeLane.run(bytes: size) { [job, fits] in
       let summary = conflicts.prefix(DocumentResult.conflictLimit).map(\.shortened)
-      var refusal = RecordedConflict(checks: checks, conflicts: summary, count: count, copyEdit: job.copyEdit)
+      var refusal = RecordedConflict(checks: checks, conflicts: summary, count: count, copyEdit: job.terms.copyEdit)
       var room = ConflictTable.recordByteLimit
       let areSmall = conflicts.allSatisfy { conflict in
         room -= [conflict.base, conflict.stored, conflict.written].reduce(0) { $0 + ($1?.encodedSize ?? 0) }
@@ -175,7 +175,7 @@ struct DocumentPlanner: Sendable {
       return refusal
     }
     // A settlement that is refused and not kept must leave the first write in place.
-    if refusal.kept != nil { refusal.replaces = job.settles ?? job.supersedes }
+    if refusal.kept != nil { refusal.replaces = job.supersedes }
     return Plan(body: .write(checks.map { WriteRequest($0.key, change: .planned($0)) }), stage: .conflicted(refusal))
   }
 }

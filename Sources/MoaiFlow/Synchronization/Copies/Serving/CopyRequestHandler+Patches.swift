@@ -105,16 +105,13 @@ extension CopyRequestHandler {
       let merge = DocumentMerge(
         prefer: run.firstEdit.overwrites ? .written : nil,
         sameChange: run.firstEdit.hasNumericStrings ? .numericStrings : .standard)
-      var job = DocumentJob(
-        writes: [WriteRequest(record.key, document: DocumentWrite(.value(written), merge: merge))], command: nil)
       var sight = DocumentSight(
         value: seen, isFromCopy: true, followsRejected: run.firstEdit.followsRejected, run: run.typing,
         rules: run.firstEdit.rules)
-      job.supersedes = try await takeOverKeptRun(before: run, &sight)
-      job.sights[record.key] = sight
-      job.copyEdit = stamp
-      job.runBase = base
-      job.isTentative = stamp.count > 1 && sight.run == nil
+      let supersedes = try await takeOverKeptRun(before: run, &sight)
+      let job = DocumentJob(
+        writes: [WriteRequest(record.key, document: DocumentWrite(.value(written), merge: merge))], command: nil,
+        origin: .copyEdit(.init(stamp: stamp, sight: sight, base: base, supersedes: supersedes)))
       let request = Request(author: record.owner, via: via, body: .write([]))
       let outcome = try await swarm.perform(job, for: request, id: swarm.options.makeCommandID(), readsBack: false)
         .outcome
