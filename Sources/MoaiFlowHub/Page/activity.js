@@ -9,7 +9,7 @@ import {revertButton} from "./rewind.js";
 import {briefReason, hasGivenUp, isRunner} from "./runner-records.js";
 import {taskLink, taskTitle} from "./task-labels.js";
 import {isLongRun} from "./text-runs.js";
-import {describeCopyEdit, describeDecision, describeMergeConflict, describeRejectedEdit, describeSettlement, describeTextRun, describeWrites, runExcerpt} from "./writes.js";
+import {describeChecks, describeCopyEdit, describeDecision, describeFailedCheck, describeMergeConflict, describeRejectedEdit, describeSettlement, describeTextRun, describeWrites, runExcerpt} from "./writes.js";
 
 /** @type {Record<string, string>} */
 const agentEvents = {
@@ -131,6 +131,7 @@ function describeAction(entry, context) {
   if (reservation?.conflict) return ["was denied ", describeDenial(reservation.conflict)];
   const refusal = refusalOf(entry);
   if (refusal?.code === "merge_conflict") return describeMergeConflict(entry);
+  if (refusal?.code === "check_failed") return describeFailedCheck(refusal);
   if (refusal && (entry.copy_id || entry.replica?.delta)) return describeRejectedEdit(entry);
   if (refusal) return ["had a request refused: ", inline(refusal.detail, 160)];
   if (entry.settles !== undefined) return describeSettlement(entry);
@@ -184,7 +185,8 @@ export function activityList(entries, context, settings = {}) {
     const parts = combinedPartsOf(entry);
     // The list is drawn once, so that it stays expanded.
     const combined = parts.length > 0 && context.memo(`combined ${entry.revision}`, () => combinedParts(parts));
-    const text = sentence(describeEntry(entry, context), combined);
+    const checks = entry.checks?.length > 0 && !refusalOf(entry) && [" · ", describeChecks(entry.checks)];
+    const text = sentence(describeEntry(entry, context), checks, combined);
     return [avatar(subjectOf(entry)), text, revert, time(entry.appended_at)];
   });
   return items.length > 0 && rows(items);

@@ -9,7 +9,7 @@ import {agentLink, keyLink, link, url} from "./links.js";
 import {feedFooter, filterForm, loadFeed} from "./log-controls.js";
 import {refusalOf, verdictOf, writtenKeys} from "./log-entries.js";
 import {describeLostEdits} from "./lost-edits.js";
-import {describeDecision, describeMergeConflict, describeRejectedEdit, describeSettlement} from "./writes.js";
+import {describeDecision, describeFailedCheck, describeMergeConflict, describeRejectedEdit, describeSettlement} from "./writes.js";
 
 /**
  * Returns a badge and a sentence, or null if the entry is listed only for its lost edits.
@@ -38,7 +38,9 @@ function describeConflict(entry) {
  * @param {Json} entry
  * @param {Json} refusal
  */
-function describeRefusal(entry, {code, detail}) {
+function describeRefusal(entry, refusal) {
+  const {code, detail} = refusal;
+  if (code === "check_failed") return [" ", describeFailedCheck(refusal)];
   if (code === "merge_conflict") return [" ", describeMergeConflict(entry)];
   return entry.copy_id || entry.replica?.delta ? [" ", describeRejectedEdit(entry)] : [": ", inline(detail, 300)];
 }

@@ -3,7 +3,7 @@ import {growingList} from "./components.js";
 import {h} from "./dom.js";
 import {ending, inline, joined} from "./format.js";
 import {textOfRun} from "./text-runs.js";
-import {isText, valueText, wholeValueButton} from "./value-display.js";
+import {exactText, isText, valueText, wholeValueButton} from "./value-display.js";
 import {compareWords} from "./word-diff.js";
 
 /** The longest JSON of a value that is shown within a line. */
@@ -71,12 +71,12 @@ function stepRow(step) {
   const [before, after] = sides.map((side) => {
     return step.index === undefined ? JSON.stringify(side) : JSON.stringify(side)?.slice(1, -1);
   });
-  const name = h("span", {class: "path"}, inline(placeOf(step)));
+  const name = h("span", {class: "path"}, exactText(placeOf(step)));
   if (step.line !== undefined || sides.some(isText) || [before, after].some((json) => json?.length > inlineLimit)) {
     const [removed, added] = sides.map((side) => side === undefined ? side : valueText(side));
     return h("li", {}, name, textChange(removed, added));
   }
-  const [removed, added] = [before && h("del", {}, inline(before)), after && h("ins", {}, inline(after))];
+  const [removed, added] = [before && h("del", {}, exactText(before)), after && h("ins", {}, exactText(after))];
   return h("li", {}, name, ": ", joined([removed, added], " → "), !added && " (removed)", !removed && " (added)");
 }
 

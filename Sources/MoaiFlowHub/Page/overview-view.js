@@ -9,13 +9,15 @@ import {inline, plural, relativeTime} from "./format.js";
 import {icon} from "./icons.js";
 import {agentLink, link, url, withFilters} from "./links.js";
 import {feedFooter} from "./log-controls.js";
-import {questionCard} from "./questions.js";
+import {proposalPreview, proposedWrites} from "./proposal-view.js";
+import {appliedAnswerNotice, questionCard, questionPreview} from "./questions.js";
 import {reservationList} from "./reservations.js";
 import {loadReport, reportHeader} from "./run-report.js";
 import {briefReason, isRunner} from "./runner-records.js";
 import {retryButton} from "./task-actions.js";
 import {openTaskForm} from "./task-form.js";
 import {describeBlockers, shownCounts, shownState, stateLabels, taskLink} from "./task-labels.js";
+import {castVotes} from "./votes-view.js";
 
 /** The number of items that each section shows. */
 const limits = {
@@ -24,6 +26,7 @@ const limits = {
   tasks: 10,
   next: 5,
   plans: 6,
+  diffs: 10,
   activity: 20
 };
 
@@ -55,6 +58,21 @@ async function pendingVotes({swarm, userName}, expected) {
   return found;
 }
 
+/**
+ * Loads the diffs of the first questions and proposals that have writes, and returns the others.
+ * @param {Json[]} questions
+ * @param {Proposal[]} proposals
+ * @param {Context} context
+ */
+async function loadDiffs(questions, proposals, context) {
+  const all = [
+    ...questions.map((question) => ({item: question, preview: questionPreview(question, context)})),
+    ...proposals.map((proposal) => ({item: proposal, preview: proposalPreview(proposal, context)})),
+  ].filter(({preview}) => preview);
+  await Promise.all(all.slice(0, limits.diffs).map(({preview}) => preview?.load()));
+  return new Set(all.slice(limits.diffs).map(({item}) => item));
+}
+
 /** @param {Context} context */
 async function loadOverview(context) {
   const {swarm, log} = context;
@@ -67,10 +85,12 @@ async function loadOverview(context) {
     context.isAdmin ? loadReport(context) : null,
   ]);
   const proposals = await pendingVotes(context, unread.votes);
+  const questions = overview.questions.filter((question) => isForUser(question, context));
+  const withoutDiff = await loadDiffs(questions, proposals, context);
   const work = {tasks: overview.working, reservations, holdings};
   // The Runs view explains a report that cannot be loaded.
   const run = report instanceof Problem ? null : report;
-  return {overview, unread, proposals, agents, work, run, feed: log.feed({hidesRunner: true})};
+  return {overview, unread, questions, proposals, withoutDiff, agents, work, run, feed: log.feed({hidesRunner: true})};
 }
 
 /** @typedef {Awaited<ReturnType<typeof loadOverview>>} Data */
@@ -100,16 +120,17 @@ function statistics(overview) {
  * @param {Data} data
  * @param {Context} context
  */
-function attention({overview, proposals, unread}, context) {
-  const questions = overview.questions.filter((question) => isForUser(question, context));
+function attention({overview, questions, proposals, withoutDiff, unread}, context) {
   const failed = overview.failed.slice(0, limits.tasks).map((task) => {
     const state = shownState(task);
     const cause = muted(stateLabels[state], task.reason && [": ", inline(briefReason(task.reason))]);
     return [icon(state), grow(taskLink(task), cause), retryButton(task, context)];
   });
-  const votes = proposals.map(({id, body, agent_id: author, deadline}) => {
+  const votes = proposals.map((proposal) => {
+    const {id, body, agent_id: author, deadline} = proposal;
     const details = muted("Vote requested by ", agentLink(author), ", closes ", relativeTime(deadline));
-    return [icon("votes"), grow(link(url("votes", id), inline(body, 200)), details)];
+    const writes = !withoutDiff.has(proposal) && proposedWrites(proposal, context);
+    return [icon("votes"), grow(link(url("votes", id), inline(body, 200)), details, writes, castVotes(proposal))];
   });
   const plans = newlyFinished(overview.plans, context).map((plan) => {
     const text = grow(link(planUrl(plan), inline(plan.name)), muted(`Plan finished: ${planProgress(plan)}`));
@@ -121,7 +142,7 @@ function attention({overview, proposals, unread}, context) {
     return h("div", {class: "callout tone-good"}, icon("completed"), "Nothing needs your attention");
   }
   const content = [
-    questions.map((question) => questionCard(question, context)),
+    questions.map((question) => questionCard(question, context, {isBrief: withoutDiff.has(question)})),
     more(overview.open_questions - overview.questions.length),
     items.length > 0 && rows(items),
     more(
@@ -221,8 +242,8 @@ export const overviewView = {
     const {overview, work, run, feed} = data;
     const create = context.canWrite && button("New task", () => openTaskForm(context), {class: "primary"});
     const primary = [
-      run && reportHeader(run, link(url("runs"), "View report")), attention(data, context),
-      questionsForOthers(overview, context), agentList(data, context)
+      run && reportHeader(run, link(url("runs"), "View report")), appliedAnswerNotice(context),
+      attention(data, context), questionsForOthers(overview, context), agentList(data, context)
     ];
     const secondary = [planList(overview), blockedTasks(overview), nextTasks(overview)].filter(Boolean);
     const aside = secondary.length > 0 && h("aside", {"aria-label": "Progress"}, secondary);

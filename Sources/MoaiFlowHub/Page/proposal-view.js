@@ -1,12 +1,15 @@
 // One proposal: its ballot, its results and its voters.
 import {registerPerson} from "./account.js";
+import {changePreview} from "./change-preview.js";
 import {agentChip, badge, breadcrumb, button, field, grow, muted, progressBar, rows, section, table, viewHeader} from "./components.js";
 import {h} from "./dom.js";
 import {block, capitalize, inline, relativeTime} from "./format.js";
+import {icon} from "./icons.js";
 import {agentLink, url} from "./links.js";
+import {pendingWrites} from "./pending-writes.js";
 import {clearFields} from "./preserve.js";
 import {decisionBadge} from "./votes-view.js";
-import {describeDecision, pendingWrites} from "./writes.js";
+import {describeDecision} from "./writes.js";
 
 /** @type {Record<string, string>} */
 const fallbackLabels = {
@@ -70,21 +73,50 @@ function voterTable({electorate, votes}) {
   return table(["Voter", "Vote", "Reason"], cells);
 }
 
+/**
+ * Returns null unless the proposal is open and has writes.
+ * @param {Proposal} proposal
+ * @param {Context} context
+ */
+export function proposalPreview({id, decision, on_approval: writes}, context) {
+  return !decision && writes?.length ? changePreview("proposals", id, context) : null;
+}
+
+/**
+ * Shows the diff of an open proposal, and the submitted writes of a decided one.
+ * @param {Proposal} proposal
+ * @param {Context} context
+ */
+export function proposedWrites(proposal, context) {
+  const {agent_id: author, on_approval: writes} = proposal;
+  const preview = proposalPreview(proposal, context);
+  if (preview) return preview.panel({title: "An approval makes this change", author, writes});
+  return writes?.length > 0 && [muted("Submitted writes:"), pendingWrites(writes)];
+}
+
+/** @param {Proposal} proposal */
+function status(proposal) {
+  const decision = describeDecision(proposal, Infinity);
+  if (proposal.applied === false) return h("div", {class: "callout tone-warning"}, icon("conflicts"), grow(decision));
+  const strategy = fallbackLabels[proposal.fallback];
+  const fallback = strategy && `. If the vote times out, the proposed values are resolved by ${strategy} and written.`;
+  return muted(decision ?? ["Closes ", relativeTime(proposal.deadline), fallback]);
+}
+
 /** @type {View} */
 export const proposalView = {
   title: "Vote",
-  load: ({swarm, parts}) => swarm.get(`/proposals/${encodeURIComponent(parts[0])}`),
+  async load(context) {
+    const proposal = await context.swarm.get(`/proposals/${encodeURIComponent(context.parts[0])}`);
+    await proposalPreview(proposal, context)?.load();
+    return proposal;
+  },
   /** @param {Proposal} proposal */
   draw(proposal, context) {
     const isVoter = proposal.electorate.some((voter) => voter.agent_id === context.userName());
     const canVote = (isVoter || proposal.late_voters) && !proposal.decision && context.canWrite;
-    const strategy = fallbackLabels[proposal.fallback];
-    const fallback =
-        strategy && `. If the vote times out, the proposed values are resolved by ${strategy} and written.`;
-    const status = muted(describeDecision(proposal) ?? ["Closes ", relativeTime(proposal.deadline), fallback]);
-    const writes = proposal.on_approval?.length > 0 &&
-        [muted("An approval makes these writes:"), pendingWrites(proposal.on_approval)];
-    const body = [block(proposal.body), writes, status, canVote && ballot(proposal, context)];
+    const writes = proposedWrites(proposal, context);
+    const body = [block(proposal.body), writes, status(proposal), canVote && ballot(proposal, context)];
     return [
       breadcrumb(url("votes"), "Votes", "Proposal"),
       viewHeader(["Proposal by ", agentLink(proposal.agent_id)], decisionBadge(proposal)),

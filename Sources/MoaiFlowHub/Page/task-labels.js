@@ -88,11 +88,14 @@ export function priorityBadge(priority) {
  * @returns {Child}
  */
 export function describeBlockers(task, blockers) {
-  if (!blockers.length) return task.reason ?? "Blocked";
-  const causes = blockers.slice(0, 3).map((blocker) => {
+  const others = blockers.filter(({id}) => id !== task.id);
+  const reason = blockers.length ? blockers.find(({id}) => id === task.id)?.reason : task.reason;
+  if (!others.length) return reason ? `Blocked because ${reason}` : "Blocked";
+  const causes = others.slice(0, 3).map((blocker) => {
     const isStopped = blocker.state === "dead" || blocker.state === "cancelled";
-    const cause = isStopped ? stateLabels[shownState(blocker)].toLowerCase() : "not approved";
-    return blocker.id === task.id ? "a proposal that was not approved" : [taskLink(blocker, 60), ` (${cause})`];
+    const cause = isStopped ? stateLabels[shownState(blocker)].toLowerCase() : blocker.reason;
+    return [taskLink(blocker, 60), ` (${cause})`];
   });
-  return ["Blocked by ", joined(causes), blockers.length > 3 && ` and ${blockers.length - 3} more`];
+  const rest = others.length > 3 && ` and ${others.length - 3} more`;
+  return ["Blocked by ", joined(causes), rest, reason && `, and because ${reason}`];
 }

@@ -11,6 +11,8 @@ import {costText, loadRuns, taskRuns} from "./runs.js";
 import {retryButton, taskActions} from "./task-actions.js";
 import {describeBlockers, shownState, stateBadge, stateLabels, taskLink, taskTitle} from "./task-labels.js";
 import {TaskHistory, taskTimeline} from "./task-timeline.js";
+import {castVotes} from "./votes-view.js";
+import {describeDecision} from "./writes.js";
 
 /** The number of waiting and of blocked tasks to search for dependents. */
 const scanLimit = 1000;
@@ -49,12 +51,23 @@ async function markBlocked(tasks, {swarm}) {
 }
 
 /**
+ * Explains the decision on the proposal that a task needs, if that decision blocks the task.
+ * @param {Proposal | null} proposal
+ */
+function refusedApproval(proposal) {
+  if (!proposal?.decision || (proposal.decision === "approved" && proposal.applied !== false)) return null;
+  const name = link(url("votes", proposal.id), inline(proposal.body, 80));
+  return [h("p", {}, name, " · ", describeDecision(proposal, Infinity)), castVotes(proposal)];
+}
+
+/**
  * Explains why a task has stopped, and offers the way to continue.
  * @param {Task} task
  * @param {Json[]} blockers
+ * @param {Proposal | null} proposal the proposal that the task needs
  * @param {Context} context
  */
-function callout(task, blockers, context) {
+function callout(task, blockers, proposal, context) {
   if (task.state === "dead") {
     const reason = task.failures.at(-1)?.reason;
     const state = shownState(task);
@@ -62,9 +75,9 @@ function callout(task, blockers, context) {
     return h("div", {class: `callout tone-${state}`}, icon(state), text);
   }
   return blockers.slice(0, 10).map((blocker) => {
-    const text = grow(
-        h("strong", {}, describeBlockers(task, [blocker])),
-        blocker.id !== task.id && blocker.reason && block(stopDetail(blocker.reason)));
+    const failure = blocker.state === "dead" && blocker.reason && block(stopDetail(blocker.reason));
+    const details = blocker.id === task.id ? refusedApproval(proposal) : failure;
+    const text = grow(h("strong", {}, describeBlockers(task, [blocker])), details);
     const retry = retryButton(blocker, context, blocker.number ? `Retry #${blocker.number}` : "Retry that task");
     return h("div", {class: "callout tone-blocked"}, icon("blocked"), text, retry);
   });
@@ -148,22 +161,23 @@ export const taskView = {
     const task = await swarm.get(`/tasks/${encodeURIComponent(parts[0])}`);
     void history.update(task);
     const mayBeBlocked = task.state === "waiting" || task.state === "blocked";
-    const [blockers, dependents, dependencies, allRuns] = await Promise.all([
+    const [blockers, dependents, dependencies, allRuns, proposal] = await Promise.all([
       mayBeBlocked ? swarm.get(`/tasks/${task.id}/blockers`) : {tasks: []},
       loadDependents(context, task.id),
       Promise.all(task.depends_on.slice(0, relatedLimit).map((id) => swarm.task(id))),
       context.isAdmin ? loadRuns(context) : [],
+      task.state === "blocked" && task.approval ? swarm.find("unknown_proposal", `/proposals/${task.approval}`) : null,
     ]);
     const existing = dependencies.flatMap((dependency) => dependency ?? []);
     if (blockers.tasks.length) await markBlocked([...existing, ...dependents.tasks.slice(0, relatedLimit)], context);
     const runs = allRuns.filter((run) => run.task_id === task.id);
-    return {task, history, blockers: blockers.tasks, dependents, dependencies: existing, runs};
+    return {task, history, blockers: blockers.tasks, dependents, dependencies: existing, runs, proposal};
   },
-  draw({task, history, blockers, dependents, dependencies, runs}, context) {
+  draw({task, history, blockers, dependents, dependencies, runs, proposal}, context) {
     const logLink =
         context.isAdmin && link(withFilters(url("history"), {task: String(task.number ?? task.id)}), "View in History");
     const body = [
-      callout(task, blockers, context),
+      callout(task, blockers, proposal, context),
       description(task),
       task.result !== undefined && task.result !== null && section("Result", content(task.result)),
       runs.length > 0 && section("Attempts", taskRuns(runs), runs.length > 1 && muted(`Total cost: ${costText(runs)}`)),

@@ -6,6 +6,8 @@ import {jsonStart, truncate} from "./format.js";
 
 /** The most characters of a value in a view, which lays them out again after each change. */
 const previewLimit = 20_000;
+/** The most characters of a text that is shown within a line. */
+const exactLimit = 200;
 /** The characters in one piece of a whole value. The browser lays out only the pieces that are in sight. */
 const pieceLength = 10_000;
 /** The characters of JSON above which a value is too slow to edit in a text field, or to explain after each change. */
@@ -77,6 +79,15 @@ export function wholeValueButton(label, title, value) {
     openDialog(title, body, {confirm, submit, dismiss: "Close", isWide: true});
   };
   return button(label, open, {class: "link"});
+}
+
+/**
+ * Unlike `inline`, it keeps whitespace, and a long text opens whole in a dialog.
+ * @param {string} text
+ */
+export function exactText(text) {
+  const whole = text.length > exactLimit && [" ", wholeValueButton("Show all", "Whole text", text)];
+  return [h("span", {class: "isolate exact"}, truncate(text, exactLimit)), whole];
 }
 
 /** @param {any} value */

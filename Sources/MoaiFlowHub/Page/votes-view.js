@@ -1,10 +1,13 @@
 // The Votes view: the newest proposals.
 import {agentChip, badge, emptyState, grow, muted, rows, viewHeader} from "./components.js";
+import {h} from "./dom.js";
 import {inline, plural, relativeTime} from "./format.js";
-import {link, url} from "./links.js";
+import {agentLink, link, url} from "./links.js";
 import {decisionLabels} from "./writes.js";
 
 const listLimit = 100;
+/** The number of votes to show outside the proposal's own view. */
+const voteLimit = 5;
 
 /**
  * The proposal before the newest ones. The API lists the oldest first, so only the first load reads the whole list.
@@ -29,10 +32,24 @@ async function loadNewest(context) {
 }
 
 /** @param {Proposal} proposal */
-export function decisionBadge({decision}) {
+export function decisionBadge({decision, applied}) {
   if (!decision) return badge("info", "Open");
+  if (decision === "approved" && applied === false) return badge("warning", "Approved, not applied");
   const tone = decision === "approved" ? "good" : decision === "rejected" ? "danger" : "neutral";
   return badge(tone, decisionLabels[decision] ?? decision);
+}
+
+/**
+ * Says who voted how and why, in a line for each of the first votes.
+ * @param {Proposal} proposal
+ */
+export function castVotes({id, votes}) {
+  const lines = votes.slice(0, voteLimit).map(({agent_id: voter, vote, option, reason}) => {
+    const choice = option === undefined ? vote : ["for “", inline(option, 60), "”"];
+    const action = vote === "abstain" ? " abstained" : [" voted ", choice];
+    return h("p", {}, agentLink(voter), action, reason && [": ", inline(reason, Infinity)]);
+  });
+  return [lines, votes.length > voteLimit && muted(link(url("votes", id), `and ${votes.length - voteLimit} more`))];
 }
 
 /** @param {Proposal} proposal */

@@ -104,15 +104,22 @@ export function describeSettlement({settles: id, writes, task}) {
 }
 
 /**
- * Lists the writes that an answer or an approval would make. Nothing is shortened, because the user decides on them.
- * @param {Json[]} writes
+ * Names the keys that an entry required to be unchanged.
+ * @param {Json[]} checks
  */
-export function pendingWrites(writes) {
-  const items = writes.map((write) => {
-    const effect = write.delete ? " is deleted" : [": ", operations(write.ops, Infinity)];
-    return h("li", {}, keyLink(write.state_key, Infinity), effect);
-  });
-  return h("ul", {class: "writes"}, items);
+export function describeChecks(checks) {
+  const keys = [...new Set(checks.map((check) => check.state_key))];
+  const rest = keys.length > 3 && ` and ${keys.length - 3} more`;
+  return ["checked ", joined(keys.slice(0, 3).map((key) => keyLink(key, 60))), rest];
+}
+
+/**
+ * Describes a request that a failed check rejected, without its author.
+ * @param {Json} refusal
+ */
+export function describeFailedCheck({state_key: key, path}) {
+  const place = path && [" at ", listPlaces([{path}])];
+  return ["wrote nothing, because ", keyLink(key, 60), " had changed", place, " since it was read"];
 }
 
 /** @type {Record<string, string>} */
@@ -125,8 +132,9 @@ export const decisionLabels = {
 /**
  * Describes the decision on a proposal and what it wrote. Returns null while the proposal is open.
  * @param {Json} verdict
+ * @param {number} [limit] the most characters of the reason
  */
-export function describeDecision({decision, applied, reason, keys}) {
+export function describeDecision({decision, applied, reason, keys}, limit = 300) {
   if (!decision) return null;
   /** @type {Json[]} */
   const written = keys ?? [];
@@ -134,5 +142,5 @@ export function describeDecision({decision, applied, reason, keys}) {
   let effect = /** @type {Child} */ (null);
   if (applied !== undefined) effect = applied ? ", and its writes were applied" : ", but nothing was written";
   if (writes.length) effect = [", and ", describeWrites(writes)];
-  return [decisionLabels[decision] ?? decision, effect, reason && [": ", inline(reason, 300)]];
+  return [decisionLabels[decision] ?? decision, effect, reason && [": ", inline(reason, limit)]];
 }
