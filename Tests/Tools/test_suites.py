@@ -129,6 +129,7 @@ def test_five_shares_run_each_slow_test_once(run, tmp_path):
     shares = [tests_of(f"share-{number}") for number in range(1, 6)]
     assert sorted(shares) == [[f"test_slow[{row}]", f"test_slow_and_timed[{row}]"] for row in range(5)]
     assert tests_of("python-process-2") == ["test_quick", "test_essential", shares[1][0]]
+    assert tests_of("python-real-time-2") == ["test_timed", shares[1][1]]
 
 
 @pytest.mark.parametrize("marker", ["slow", "real_time"])

@@ -53,13 +53,12 @@ SHARES := $(SHARE_NUMBERS:%=share-%)
 # The share of the slow Python tests that `make test` runs.
 SHARE ?= $(shell python3 -B Tools/suites/shares.py)
 
-# $(call first-tier,SUFFIX): the stages of `make test`. A suffix such as -3 adds that share's process tests.
-# The tests that need real time come last, when the suites that keep all cores busy have ended. Those of a share run only
-# in the suite share-N, because they would bring a slow machine too close to CI's time limit.
+# $(call first-tier,SUFFIX): the stages of `make test`. A suffix such as -3 adds that share to the Python suites.
+# The tests that need real time come last, when the suites that keep all cores busy have ended.
 OTHER_SUITES := $(filter-out typescript python-versions,$(foreach area,$(AREAS),$(other.$(area))))
 first-tier = 'build test-tools lint-swift' 'swift-pure swift-process' \
   'python-process$1 $(OTHER_SUITES) lint-python lint-other rules' \
-  'python-real-time swift-real-time typescript python-versions'
+  'python-real-time$1 swift-real-time typescript python-versions'
 FIRST_TIER := $(call first-tier)
 # The parts that `make test-all` adds, one at a time.
 SECOND_TIER := $(SHARES) macos-link swift-thorough bench-speed test-clients runner-chaos docs \
@@ -75,7 +74,7 @@ CHECKED = 'build test-tools' $(call suites,swift,$(CHECKED_AREAS)) $(call suites
 # The tests of these areas need only `moai-flow`, so `make check` does not build the Swift tests for them.
 BINARY_AREAS := agents dashboard frameworks mcp python tools typescript
 UNKNOWN = $(filter-out $(AREAS) $(subst ',,$(FIRST_TIER)) $(SECOND_TIER) $(SWIFT_SUITES) $(PYTHON_SUITES) \
-  $(SHARE_NUMBERS:%=python-process-%),$(T))
+  $(SHARE_NUMBERS:%=python-process-%) $(SHARE_NUMBERS:%=python-real-time-%),$(T))
 
 # Runs one suite for Tools/test, with a time limit in minutes. The first stage has made its prerequisites.
 record-%:
@@ -134,6 +133,9 @@ python-real-time: build test-tools
 
 python-process-%: build test-tools
 	$(call process-tests,(not share or share(number=$*)) and not benchmark)
+
+python-real-time-%: build test-tools
+	$(call real-time-tests,(not share or share(number=$*)) and not benchmark)
 
 $(SHARES): share-%: build test-tools
 	$(call both-kinds,share(number=$*))
