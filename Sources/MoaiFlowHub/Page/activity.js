@@ -74,13 +74,14 @@ function describeTask({agent_id: author, task: command, outcome, summary}, {reco
  * @param {Context} context
  * @returns {Child}
  */
-function describeQuestion({agent_id: author, question: command}, {records}) {
+function describeQuestion({agent_id: author, question: command, approved_writes: writes}, {records}) {
   const {ask, answer, withdraw, settle} = command;
   if (ask) return [agentLink(author), " asked: ", inline(ask.question, 120)];
   const id = answer ?? withdraw ?? settle;
   const question = link(url("questions", id), inline(records.get("questions", id)?.question ?? "a question", 80));
-  if (answer) return [agentLink(author), " answered “", inline(command.with, 80), "” to ", question];
-  return withdraw ? [agentLink(author), " withdrew ", question] : ["Question timed out: ", question];
+  const effect = writes && [" · ", writes.length ? ["The change ", describeWrites(writes)] : "Nothing was written"];
+  if (answer) return [agentLink(author), " answered “", inline(command.with, 80), "” to ", question, effect];
+  return withdraw ? [agentLink(author), " withdrew ", question] : ["Question timed out: ", question, effect];
 }
 
 /**

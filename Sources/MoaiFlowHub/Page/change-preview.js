@@ -11,6 +11,8 @@ import {SlowPart} from "./slow-part.js";
 
 /** The minimum time between two requests for one preview, in milliseconds. The hub computes each diff on request. */
 const minimumInterval = 1000;
+/** The most previews that a list loads. */
+export const previewLimit = 10;
 /** The number of steps of each key's diff to show before the user asks for more. */
 const firstSteps = 20;
 
@@ -20,7 +22,7 @@ const firstSteps = 20;
  */
 
 /** The changes of one open question or proposal. */
-export class ChangePreview {
+class ChangePreview {
   /**
    * @param {string} path the route of the question or the proposal
    * @param {Context} context
@@ -61,7 +63,7 @@ export class ChangePreview {
     for (const {element, submission} of this.panels.values()) replacePreserving(element, this.content(submission));
   }
 
-  /** @param {string | undefined} choice */
+  /** @param {string} [choice] */
   change(choice) { return this.response?.changes.find((change) => change.choice === choice); }
 
   /**
@@ -97,13 +99,14 @@ export class ChangePreview {
       const text = grow(h("strong", {}, "Nothing would be written: "), change.reason);
       const warning = h("div", {class: "callout tone-warning"}, icon("conflicts"), text);
       const submitted = [muted("Submitted writes:"), pendingWrites(writes)];
-      return toNodes([header(badge("warning", "Does not apply")), warning, diffs, submitted]);
+      return toNodes([header(staleBadge()), warning, diffs, submitted]);
     }
+    const unchanged = !keys.length && muted("The stored values would stay the same.");
     const rights = change.needs_person &&
         muted(agentLink(author), " may not make these writes, so your answer makes them with your rights.");
     const summary = h("summary", {"data-focus": `writes ${this.path} ${choice}`}, "Submitted writes");
     const submitted = h("details", {}, summary, pendingWrites(writes));
-    return toNodes([header(badge("good", "Still applies")), diffs, rights, submitted]);
+    return toNodes([header(badge("good", "Still applies")), diffs, unchanged, rights, submitted]);
   }
 
   /**
@@ -118,9 +121,11 @@ export class ChangePreview {
   }
 }
 
+export function staleBadge() { return badge("warning", "Does not apply"); }
+
 /** @param {Json[]} steps */
 function keyEffect([first]) {
-  if (!first) return " stays the same";
+  if (!first) return null;
   if (first.path || "index" in first || "line" in first) return null;
   if (!("old" in first)) return " is created";
   return "new" in first ? null : " is deleted";
@@ -132,7 +137,25 @@ function keyEffect([first]) {
  * @param {string} id
  * @param {Context} context
  */
-export function changePreview(kind, id, context) {
+function changePreview(kind, id, context) {
   const path = `/${kind}/${encodeURIComponent(id)}`;
   return context.memo(`changes ${path}`, () => new ChangePreview(path, context));
+}
+
+/**
+ * Returns null unless the question is open and has writes.
+ * @param {Json} question
+ * @param {Context} context
+ */
+export function questionPreview({id, state, on_answer: writes}, context) {
+  return state === "open" && Object.keys(writes).length ? changePreview("questions", id, context) : null;
+}
+
+/**
+ * Returns null unless the proposal is open and has writes.
+ * @param {Proposal} proposal
+ * @param {Context} context
+ */
+export function proposalPreview({id, decision, on_approval: writes}, context) {
+  return !decision && writes?.length ? changePreview("proposals", id, context) : null;
 }

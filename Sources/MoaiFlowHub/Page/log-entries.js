@@ -3,7 +3,7 @@ import {isRunner, isRunnerKey} from "./runner-records.js";
 import {startRun} from "./text-runs.js";
 
 /** Rejections that decide nothing, because the hub or the copy retries the write, or has already applied it. */
-const retriedCodes = ["changed_since_planned", "edit_skipped", "unknown_copy"];
+const retriedCodes = ["changed_since_planned", "not_validated", "edit_skipped", "unknown_copy"];
 
 /**
  * The messages that an entry sent, on their own or with a task completion.
@@ -65,7 +65,8 @@ export function refusalOf({outcome}) { return outcome?.refusal ?? outcome?.repli
  * @returns {string[]}
  */
 export function keysOf(entry) {
-  return [...writesOf(entry), ...writtenKeys(entry), refusalOf(entry) ?? {}].map((item) => item.state_key);
+  const writes = [...writesOf(entry), ...entry.approved_writes ?? []];
+  return [...writes, ...writtenKeys(entry), refusalOf(entry) ?? {}].map((item) => item.state_key);
 }
 
 /**

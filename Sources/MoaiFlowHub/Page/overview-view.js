@@ -3,14 +3,15 @@ import {activityList} from "./activity.js";
 import {agentCard, sortAgents} from "./agent-card.js";
 import {Problem} from "./api.js";
 import {dismissPlan, isForUser, newlyFinished, planProgress, planUrl, unreadCounts, watchLimit} from "./attention.js";
+import {previewLimit, proposalPreview, questionPreview} from "./change-preview.js";
 import {button, count, emptyState, grow, muted, progressBar, rows, section, viewHeader} from "./components.js";
 import {h} from "./dom.js";
 import {inline, plural, relativeTime} from "./format.js";
 import {icon} from "./icons.js";
 import {agentLink, link, url, withFilters} from "./links.js";
 import {feedFooter} from "./log-controls.js";
-import {proposalPreview, proposedWrites} from "./proposal-view.js";
-import {appliedAnswerNotice, questionCard, questionPreview} from "./questions.js";
+import {proposedWrites} from "./proposal-view.js";
+import {appliedAnswerNotice, questionCard} from "./questions.js";
 import {reservationList} from "./reservations.js";
 import {loadReport, reportHeader} from "./run-report.js";
 import {briefReason, isRunner} from "./runner-records.js";
@@ -26,7 +27,6 @@ const limits = {
   tasks: 10,
   next: 5,
   plans: 6,
-  diffs: 10,
   activity: 20
 };
 
@@ -69,8 +69,8 @@ async function loadDiffs(questions, proposals, context) {
     ...questions.map((question) => ({item: question, preview: questionPreview(question, context)})),
     ...proposals.map((proposal) => ({item: proposal, preview: proposalPreview(proposal, context)})),
   ].filter(({preview}) => preview);
-  await Promise.all(all.slice(0, limits.diffs).map(({preview}) => preview?.load()));
-  return new Set(all.slice(limits.diffs).map(({item}) => item));
+  await Promise.all(all.slice(0, previewLimit).map(({preview}) => preview?.load()));
+  return new Set(all.slice(previewLimit).map(({item}) => item));
 }
 
 /** @param {Context} context */

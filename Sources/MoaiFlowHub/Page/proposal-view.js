@@ -1,6 +1,6 @@
 // One proposal: its ballot, its results and its voters.
 import {registerPerson} from "./account.js";
-import {changePreview} from "./change-preview.js";
+import {proposalPreview} from "./change-preview.js";
 import {agentChip, badge, breadcrumb, button, field, grow, muted, progressBar, rows, section, table, viewHeader} from "./components.js";
 import {h} from "./dom.js";
 import {block, capitalize, inline, relativeTime} from "./format.js";
@@ -71,15 +71,6 @@ function voterTable({electorate, votes}) {
     return [agentChip(name), choice, vote?.reason && inline(vote.reason, Infinity)];
   });
   return table(["Voter", "Vote", "Reason"], cells);
-}
-
-/**
- * Returns null unless the proposal is open and has writes.
- * @param {Proposal} proposal
- * @param {Context} context
- */
-export function proposalPreview({id, decision, on_approval: writes}, context) {
-  return !decision && writes?.length ? changePreview("proposals", id, context) : null;
 }
 
 /**

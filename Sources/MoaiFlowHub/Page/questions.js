@@ -1,20 +1,11 @@
 // Questions from agents, and the controls that answer them.
-import {changePreview} from "./change-preview.js";
+import {questionPreview} from "./change-preview.js";
 import {agentChip, badge, breadcrumb, button, grow, muted, viewHeader} from "./components.js";
 import {h} from "./dom.js";
 import {block, inline, relativeTime} from "./format.js";
 import {icon} from "./icons.js";
 import {agentLink, link, url} from "./links.js";
 import {pendingWrites} from "./pending-writes.js";
-
-/**
- * Returns null unless the question is open and has writes.
- * @param {Json} question
- * @param {Context} context
- */
-export function questionPreview({id, state, on_answer: writes}, context) {
-  return state === "open" && Object.keys(writes).length ? changePreview("questions", id, context) : null;
-}
 
 /**
  * @param {Context} context

@@ -1,4 +1,5 @@
 // The Votes view: the newest proposals.
+import {previewLimit, proposalPreview, staleBadge} from "./change-preview.js";
 import {agentChip, badge, emptyState, grow, muted, rows, viewHeader} from "./components.js";
 import {h} from "./dom.js";
 import {inline, plural, relativeTime} from "./format.js";
@@ -62,12 +63,19 @@ function summary({options, winner, votes_for: inFavor, votes_against: against, m
 /** @type {View} */
 export const votesView = {
   title: "Votes",
-  load: loadNewest,
-  /** @param {Proposal[]} proposals */
-  draw(proposals) {
+  async load(context) {
+    const proposals = await loadNewest(context);
+    const previews = proposals.flatMap((proposal) => proposalPreview(proposal, context) ?? []).slice(0, previewLimit);
+    await Promise.all(previews.map((preview) => preview.load()));
+    return {proposals, previews};
+  },
+  /** @param {{proposals: Proposal[], previews: any[]}} data */
+  draw({proposals, previews}, context) {
     const items = proposals.map((proposal) => {
       const text = grow(link(url("votes", proposal.id), inline(proposal.body, 140)), muted(summary(proposal)));
-      return [text, decisionBadge(proposal), agentChip(proposal.agent_id), relativeTime(proposal.opened_at)];
+      const preview = proposalPreview(proposal, context);
+      const stale = previews.includes(preview) && preview?.change()?.applies === false && staleBadge();
+      return [text, stale, decisionBadge(proposal), agentChip(proposal.agent_id), relativeTime(proposal.opened_at)];
     });
     const empty = emptyState("votes", "No votes yet", "Proposals from agents appear here.");
     return [viewHeader("Votes"), items.length ? rows(items) : empty];
