@@ -1930,6 +1930,8 @@ class EditRejected(_PrintableError):
         # The number of later edits that were also rejected since the previous flush, and the first 100 of them.
         self.other_count: int = 0
         self.others: list[EditRejected] = []
+        # Whether `EditOutcome.wait` has raised it.
+        self._was_awaited = False
 
     @property
     def patch(self) -> list[dict[str, JSON]]:
@@ -5940,10 +5942,171 @@ def _cursor_revision(cursor: str) -> int:
     return int(cursor.rpartition("-")[2])
 
 
-# _live_copy.py: Reports what happens to one copy: to the log, to its waiting callers and to the readers of its changes.
+# _callers.py: Tells apart the threads and asyncio tasks that share an object.
+
+class _Caller:
+    """A thread or a task. Only contexts refer to it, so it disappears with a handler whose thread is reused."""
+
+    def __init__(self, owner: object) -> None:
+        self._owner: weakref.ref[Any] = weakref.ref(owner)
+
+    @staticmethod
+    def current() -> _Caller:
+        owner = _running_task() or threading.current_thread()
+        caller = _CURRENT_CALLER.get(None)
+        if caller is None or caller._owner() is not owner:
+            caller = _Caller(owner)
+            _CURRENT_CALLER.set(caller)
+        return caller
+
+    @staticmethod
+    def inherited() -> _Caller:
+        """Like `current`, but a task counts as the caller that started it, as `asyncio.wait_for` needs."""
+        return _CURRENT_CALLER.get(None) or _Caller.current()
+
+    @property
+    def has_ended(self) -> bool:
+        owner = self._owner()
+        if isinstance(owner, threading.Thread):
+            return not owner.is_alive()
+        return owner is None or bool(owner.done())
+
+
+_CURRENT_CALLER: contextvars.ContextVar[_Caller] = contextvars.ContextVar("moaiflow_caller")
+
+
+def _running_task() -> object:
+    """Does not import asyncio. A program that has a task has imported it already."""
+    current_task = getattr(sys.modules.get("asyncio"), "current_task", None)
+    try:
+        return None if current_task is None else current_task()
+    except RuntimeError:  # This thread has no event loop.
+        return None
+
+
+# _rejections.py: Decides which caller of a copy learns of each rejected edit.
 
 _MAX_OTHER_REJECTIONS = 100
 
+
+@dataclass
+class _Rejections:
+    """The number of some rejected edits, and the oldest of them by their numbers."""
+
+    count: int = 0
+    oldest: dict[int, EditRejected] = field(default_factory=dict)
+
+    def add(self, other: _Rejections) -> None:
+        self.count += other.count
+        self.oldest |= other.oldest
+        for number in sorted(self.oldest)[_MAX_OTHER_REJECTIONS + 1:]:
+            del self.oldest[number]
+
+    def take(self) -> _Rejections:
+        taken = _Rejections(self.count, self.oldest)
+        self.count = 0
+        self.oldest = {}
+        return taken
+
+
+@dataclass(eq=False)
+class _Author:
+    """What one copy knows of one caller."""
+
+    caller: weakref.ref[_Caller]
+    # Whether it has begun an edit since its previous flush.
+    has_edited: bool = False
+    # The number of its calls that wait for the hub.
+    waits: int = 0
+    unreported: _Rejections = field(default_factory=_Rejections)
+    # Those that only another caller has got so far.
+    reported_elsewhere: _Rejections = field(default_factory=_Rejections)
+
+    @property
+    def has_left(self) -> bool:
+        caller = self.caller()
+        return not self.waits and (caller is None or caller.has_ended)
+
+
+class _RejectionRouter:
+    """A flush always gets the rejections of its caller's edits. The caller of these methods locks.
+
+    A rejection must not go unnoticed if its author never flushes. So every flush also gets the rejections whose author
+    has ended without learning of them. A caller that has not edited cannot mistake a rejection for its own, so its
+    flush gets all that no other caller is waiting for.
+    """
+
+    def __init__(self) -> None:
+        self._authors: weakref.WeakKeyDictionary[_Caller, _Author] = weakref.WeakKeyDictionary()
+        self._pending: dict[int, _Author] = {}
+        self._decided = 0
+        # The authors that have unreported rejections.
+        self._rejected: set[_Author] = set()
+        # The rejections of authors that have left, by whether `EditOutcome.wait` had raised them.
+        self._abandoned = _Rejections()
+        self._awaited = _Rejections()
+
+    def author(self, caller: _Caller) -> _Author:
+        return self._authors.get(caller) or self._authors.setdefault(caller, _Author(weakref.ref(caller)))
+
+    def expect(self, number: int, author: _Author) -> None:
+        self._pending[number] = author
+
+    def receive(self, decided: int, rejections: dict[int, EditRejected]) -> None:
+        """Takes the outcomes of the edits up to the number `decided`."""
+        for number in range(self._decided + 1, decided + 1):
+            author = self._pending.pop(number, None)
+            if number in rejections:
+                kept = self._abandoned if author is None else author.unreported
+                kept.add(_Rejections(1, {number: rejections[number]}))
+                self._rejected.update([author] if author else [])
+        self._decided = decided
+        if rejections:
+            self._forget_authors_that_left()
+
+    def take_for_flush(self, author: _Author) -> EditRejected | None:
+        own = author.reported_elsewhere.take()
+        own.add(author.unreported.take())
+        self._rejected.discard(author)
+        self._forget_authors_that_left()
+        others = self._abandoned.take()
+        if not author.has_edited:
+            others.add(self._take_from([each for each in self._rejected if not each.waits]))
+        author.has_edited = False
+        return _combined_rejection(own, others)
+
+    def take_all(self) -> EditRejected | None:
+        rejections = self._abandoned.take()
+        rejections.add(self._take_from(list(self._rejected)))
+        return _combined_rejection(rejections)
+
+    def _take_from(self, authors: Iterable[_Author]) -> _Rejections:
+        rejections = self._awaited.take()
+        for author in authors:
+            self._rejected.remove(author)
+            author.reported_elsewhere.add(author.unreported)
+            rejections.add(author.unreported.take())
+        return rejections
+
+    def _forget_authors_that_left(self) -> None:
+        for author in [each for each in self._rejected if each.has_left]:
+            self._rejected.remove(author)
+            was_awaited = all(rejection._was_awaited for rejection in author.unreported.oldest.values())
+            (self._awaited if was_awaited else self._abandoned).add(author.unreported.take())
+
+
+def _combined_rejection(*groups: _Rejections) -> EditRejected | None:
+    """The oldest rejection of the first group that has one, with the rest as its `others`."""
+    rejections = [group.oldest[number] for group in groups for number in sorted(group.oldest)]
+    if not rejections:
+        return None
+    first = rejections[0]
+    first.others = rejections[1:_MAX_OTHER_REJECTIONS + 1]
+    first.other_count = sum(group.count for group in groups) - 1
+    return first.with_traceback(None)
+
+
+# _live_copy.py: Reports what happens to one copy: to the log, to its waiting callers and to the readers of its changes.
 
 class _LiveCopy:
     """The part of a copy that the program's calls and the background loops share. The caller locks."""
@@ -5966,7 +6129,7 @@ class _LiveCopy:
         self.watchers: set[Callable[[], None]] = set()
         # An iterator that the program has dropped leaves this set.
         self.queues: weakref.WeakSet[_ChangeQueue] = weakref.WeakSet()
-        self._rejection: EditRejected | None = None
+        self.rejections = _RejectionRouter()
 
     @property
     def is_new(self) -> bool:
@@ -5992,22 +6155,9 @@ class _LiveCopy:
         self.state.disconnect()
         self.notify()
 
-    def take_rejection(self) -> EditRejected | None:
-        rejection = self._rejection
-        self._rejection = None
-        return rejection
-
     def notify(self) -> None:
         for watcher in list(self.watchers):
             watcher()
-
-    def _keep_rejection(self, rejection: EditRejected) -> None:
-        if self._rejection is None:
-            self._rejection = rejection
-            return
-        self._rejection.other_count += 1
-        if len(self._rejection.others) < _MAX_OTHER_REJECTIONS:
-            self._rejection.others.append(rejection)
 
     def _report(self, effects: _Effects, shown: JSON, confirmed: JSON, agent: str | None) -> None:
         """`shown` and `confirmed` are the values before the effects."""
@@ -6016,8 +6166,7 @@ class _LiveCopy:
             count = len(effects.rejections)
             edits_name = "an edit" if count == 1 else f"{count} edits"
             _log.warning("the hub rejected %s of %s: %s", edits_name, self.key, first_rejection)
-        for rejection in effects.rejections.values():
-            self._keep_rejection(rejection)
+        self.rejections.receive(self.state.edits.decided, effects.rejections)
         for loss in effects.lost:
             _log.warning("an edit of %s was lost: %s", self.key, loss["detail"])
             self.lost.append(loss)
@@ -8226,7 +8375,7 @@ class EditOutcome:
         """Waits until the hub has accepted the edit. With asyncio, await the result.
 
         Raises:
-            EditRejected: The hub has rejected the edit. The next `flush` or `close` also raises it.
+            EditRejected: The hub has rejected the edit. Its author's next `flush`, or `close`, also raises it.
             TimeoutError: The edit is still pending after `timeout` seconds. The copy keeps it and retries.
             Unreachable: There is no `timeout`, and there was no progress for the client's `patience`.
         """
@@ -9353,6 +9502,7 @@ class SynchronizedCopy(Generic[_Value]):
             raise TimeoutError(f"another thread has been editing {self.key} for {_DRAFT_TIMEOUT} s; keep edits short")
         try:
             with self._lock:
+                self._live.rejections.author(_Caller.current()).has_edited = True
                 return self._edits.begin_draft()
         except BaseException:
             self._draft_lock.release()
@@ -9370,6 +9520,8 @@ class SynchronizedCopy(Generic[_Value]):
                     edit.has_numeric_strings = True
                     edit.rules = quantities.rules
                 self._edits.add(edit, opened, after)
+                rejections = self._live.rejections
+                rejections.expect(edit.number, rejections.author(_Caller.current()))
                 self._link.schedule(self._live)
         return EditOutcome(self, edit)
 
@@ -9386,13 +9538,20 @@ class SynchronizedCopy(Generic[_Value]):
 
         For a read-only copy, it returns at once.
 
+        If several threads or tasks share the copy, each learns of its own rejected edits. A flush raises another
+        caller's rejection only if that caller has ended without learning of it, or if you have not edited since your
+        previous flush. `close` raises any rejection that no flush has raised.
+
         Raises:
-            EditRejected: The hub has rejected an edit since the previous flush.
+            EditRejected: The hub has rejected an edit since your previous flush.
             Unreachable: There was no progress for the client's `patience`. The copy keeps its edits and retries.
         """
         self._check_open()
-        self._synchronize(self._patience)
-        if rejection := self._take_rejection():
+        with self._waiting_author() as author:
+            self._synchronize(self._patience)
+            with self._lock:
+                rejection = self._live.rejections.take_for_flush(author)
+        if rejection:
             raise rejection
 
     def close(self) -> None:
@@ -9510,6 +9669,18 @@ class SynchronizedCopy(Generic[_Value]):
 
     # Waiting
 
+    @contextlib.contextmanager
+    def _waiting_author(self) -> Iterator[_Author]:
+        """Keeps the caller's rejections from other callers during the block."""
+        with self._lock:
+            author = self._live.rejections.author(_Caller.inherited())
+            author.waits += 1
+        try:
+            yield author
+        finally:
+            with self._lock:
+                author.waits -= 1
+
     def _synchronize(self, patience: float) -> None:
         if self._live.is_read_only:
             return
@@ -9536,6 +9707,13 @@ class SynchronizedCopy(Generic[_Value]):
         if edit is None:
             return
         self._check_process()
+        with self._waiting_author():
+            self._wait_for_decision(edit, timeout)
+        if edit.rejection is not None:
+            edit.rejection._was_awaited = True
+            raise edit.rejection.with_traceback(None)
+
+    def _wait_for_decision(self, edit: _PendingEdit, timeout: float | None) -> None:
         with self._lock:
             decided = self._edits.decided
             self._live.state.hurry(edit.number)
@@ -9552,8 +9730,6 @@ class SynchronizedCopy(Generic[_Value]):
                     raise self._unreachable(self._patience)
                 raise TimeoutError(f"the edit of {self.key} is still pending after {timeout:g} s; the copy keeps it")
             decided = self._edits.decided
-        if edit.rejection is not None:
-            raise edit.rejection.with_traceback(None)
 
     def _wait_until(self, condition: Callable[[], bool], timeout: float, waits: _Waits | None = None) -> bool:
         """Returns False if the time is up or `waits` has ended."""
@@ -9584,7 +9760,7 @@ class SynchronizedCopy(Generic[_Value]):
 
     def _take_rejection(self) -> EditRejected | None:
         with self._lock:
-            return self._live.take_rejection()
+            return self._live.rejections.take_all()
 
 
 # _sync/documents.py: Writes maps and registers as documents, and settles their conflicts.

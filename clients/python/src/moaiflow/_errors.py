@@ -130,6 +130,8 @@ class EditRejected(_PrintableError):
         # The number of later edits that were also rejected since the previous flush, and the first 100 of them.
         self.other_count: int = 0
         self.others: list[EditRejected] = []
+        # Whether `EditOutcome.wait` has raised it.
+        self._was_awaited = False
 
     @property
     def patch(self) -> list[dict[str, JSON]]:

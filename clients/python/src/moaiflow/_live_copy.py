@@ -9,12 +9,11 @@ from collections.abc import Callable
 
 from ._copy_changes import _MAX_LOST_EDITS, CopyChange, _ChangeQueue
 from ._copy_state import _CopyState, _EditRequest, _Effects
-from ._errors import EditRejected, HubError, Unreachable, _log
+from ._errors import HubError, Unreachable, _log
 from ._models import JSON
 from ._operations import _CopyKind
 from ._patches import _is_same
-
-_MAX_OTHER_REJECTIONS = 100
+from ._rejections import _RejectionRouter
 
 
 class _LiveCopy:
@@ -38,7 +37,7 @@ class _LiveCopy:
         self.watchers: set[Callable[[], None]] = set()
         # An iterator that the program has dropped leaves this set.
         self.queues: weakref.WeakSet[_ChangeQueue] = weakref.WeakSet()
-        self._rejection: EditRejected | None = None
+        self.rejections = _RejectionRouter()
 
     @property
     def is_new(self) -> bool:
@@ -64,22 +63,9 @@ class _LiveCopy:
         self.state.disconnect()
         self.notify()
 
-    def take_rejection(self) -> EditRejected | None:
-        rejection = self._rejection
-        self._rejection = None
-        return rejection
-
     def notify(self) -> None:
         for watcher in list(self.watchers):
             watcher()
-
-    def _keep_rejection(self, rejection: EditRejected) -> None:
-        if self._rejection is None:
-            self._rejection = rejection
-            return
-        self._rejection.other_count += 1
-        if len(self._rejection.others) < _MAX_OTHER_REJECTIONS:
-            self._rejection.others.append(rejection)
 
     def _report(self, effects: _Effects, shown: JSON, confirmed: JSON, agent: str | None) -> None:
         """`shown` and `confirmed` are the values before the effects."""
@@ -88,8 +74,7 @@ class _LiveCopy:
             count = len(effects.rejections)
             edits_name = "an edit" if count == 1 else f"{count} edits"
             _log.warning("the hub rejected %s of %s: %s", edits_name, self.key, first_rejection)
-        for rejection in effects.rejections.values():
-            self._keep_rejection(rejection)
+        self.rejections.receive(self.state.edits.decided, effects.rejections)
         for loss in effects.lost:
             _log.warning("an edit of %s was lost: %s", self.key, loss["detail"])
             self.lost.append(loss)

@@ -10,6 +10,7 @@ import time
 from collections.abc import AsyncGenerator, Callable, Iterator
 from typing import TYPE_CHECKING, Generic, cast, get_args
 
+from .._callers import _Caller
 from .._copy_changes import CopyChange, _ChangeQueue
 from .._drafts import Draft, _Sealer, _Value
 from .._edit_outcomes import EditOutcome
@@ -25,6 +26,7 @@ from .._operations import _CopyKind
 from .._patches import _patched, _Step, _value_at
 from .._pending_edits import _OpenDraft, _PendingEdit
 from .._quantities import _QuantityChanges
+from .._rejections import _Author
 from .._text_steps import _text_step
 from .._waits import _EXIT_TIMEOUT, _Waits
 from .concurrency import _AsyncExecutor, _AsyncInbox
@@ -177,6 +179,7 @@ class AsyncSynchronizedCopy(Generic[_Value]):
             raise TimeoutError(f"another thread has been editing {self.key} for {_DRAFT_TIMEOUT} s; keep edits short")
         try:
             with self._lock:
+                self._live.rejections.author(_Caller.current()).has_edited = True
                 return self._edits.begin_draft()
         except BaseException:
             self._draft_lock.release()
@@ -194,6 +197,8 @@ class AsyncSynchronizedCopy(Generic[_Value]):
                     edit.has_numeric_strings = True
                     edit.rules = quantities.rules
                 self._edits.add(edit, opened, after)
+                rejections = self._live.rejections
+                rejections.expect(edit.number, rejections.author(_Caller.current()))
                 self._link.schedule(self._live)
         return EditOutcome(self, edit)
 
@@ -210,13 +215,20 @@ class AsyncSynchronizedCopy(Generic[_Value]):
 
         For a read-only copy, it returns at once.
 
+        If several threads or tasks share the copy, each learns of its own rejected edits. A flush raises another
+        caller's rejection only if that caller has ended without learning of it, or if you have not edited since your
+        previous flush. `close` raises any rejection that no flush has raised.
+
         Raises:
-            EditRejected: The hub has rejected an edit since the previous flush.
+            EditRejected: The hub has rejected an edit since your previous flush.
             Unreachable: There was no progress for the client's `patience`. The copy keeps its edits and retries.
         """
         self._check_open()
-        await self._synchronize(self._patience)
-        if rejection := self._take_rejection():
+        with self._waiting_author() as author:
+            await self._synchronize(self._patience)
+            with self._lock:
+                rejection = self._live.rejections.take_for_flush(author)
+        if rejection:
             raise rejection
 
     async def close(self) -> None:
@@ -334,6 +346,18 @@ class AsyncSynchronizedCopy(Generic[_Value]):
 
     # Waiting
 
+    @contextlib.contextmanager
+    def _waiting_author(self) -> Iterator[_Author]:
+        """Keeps the caller's rejections from other callers during the block."""
+        with self._lock:
+            author = self._live.rejections.author(_Caller.inherited())
+            author.waits += 1
+        try:
+            yield author
+        finally:
+            with self._lock:
+                author.waits -= 1
+
     async def _synchronize(self, patience: float) -> None:
         if self._live.is_read_only:
             return
@@ -360,6 +384,13 @@ class AsyncSynchronizedCopy(Generic[_Value]):
         if edit is None:
             return
         self._check_process()
+        with self._waiting_author():
+            await self._wait_for_decision(edit, timeout)
+        if edit.rejection is not None:
+            edit.rejection._was_awaited = True
+            raise edit.rejection.with_traceback(None)
+
+    async def _wait_for_decision(self, edit: _PendingEdit, timeout: float | None) -> None:
         with self._lock:
             decided = self._edits.decided
             self._live.state.hurry(edit.number)
@@ -376,8 +407,6 @@ class AsyncSynchronizedCopy(Generic[_Value]):
                     raise self._unreachable(self._patience)
                 raise TimeoutError(f"the edit of {self.key} is still pending after {timeout:g} s; the copy keeps it")
             decided = self._edits.decided
-        if edit.rejection is not None:
-            raise edit.rejection.with_traceback(None)
 
     async def _wait_until(self, condition: Callable[[], bool], timeout: float, waits: _Waits | None = None) -> bool:
         """Returns False if the time is up or `waits` has ended."""
@@ -408,4 +437,4 @@ class AsyncSynchronizedCopy(Generic[_Value]):
 
     def _take_rejection(self) -> EditRejected | None:
         with self._lock:
-            return self._live.take_rejection()
+            return self._live.rejections.take_all()
