@@ -2452,6 +2452,7 @@ class _ModelField:
     written_names: tuple[str, ...] = ()
     # Whether its type names a Decimal, a timedelta or the like, outside nested classes.
     declares_quantity: bool = False
+    annotation: Any = field(default=None, compare=False)
 
     def has_default(self, instance: object) -> bool:
         """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
@@ -2485,7 +2486,7 @@ def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
     return tuple(
         _ModelField(
             each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]),
-            declares_quantity=_names_quantity(hints.get(each.name)))
+            declares_quantity=_names_quantity(hints.get(each.name)), annotation=hints.get(each.name))
         for each in dataclasses.fields(model))
 
 
@@ -2499,7 +2500,8 @@ def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
     return _ModelField(
         name, dumped_name, stored_names, info.default, info.default_factory,
         _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths),
-        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,), _names_quantity(info.annotation))
+        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,), _names_quantity(info.annotation),
+        info.annotation)
 
 
 def _names_quantity(annotation: object) -> bool:
@@ -3283,6 +3285,675 @@ def _round_trip_problem(value: object, write: Callable[[Any], Any], read: Callab
     return None
 
 
+# _paths.py: Follows a path such as "/todos/id=3/title" through a value, as the hub does.
+
+_Path = tuple[str, ...]
+
+_PATH_SYNTAX = re.compile(r"(/([^/~]|~[01])*)*")
+_LIST_INDEX = re.compile("0|[1-9][0-9]*")
+
+
+def _parse_path(text: str) -> _Path:
+    if text == "":
+        return ()
+    if not isinstance(text, str) or not _PATH_SYNTAX.fullmatch(text):
+        raise ValueError(f'{text!r} is not a path such as "/todos/id=3/title"; build one with Edit.path')
+    return tuple(_path_segments(text))
+
+
+def _format_path(path: _Path) -> str:
+    return "".join(f"/{_escape_segment(segment)}" for segment in path)
+
+
+def _is_within(path: _Path, outer: _Path) -> bool:
+    """Whether `path` is at or below `outer`."""
+    return path[:len(outer)] == outer
+
+
+def _selects_by_id(segment: str) -> bool:
+    return segment.startswith("id=")
+
+
+def _has_selected_id(item: JSON, segment: str) -> bool:
+    return isinstance(item, dict) and type(item.get("id")) in (str, int) and f"id={item['id']}" == segment
+
+
+def _list_position(items: list[JSON], segment: str) -> int | None:
+    """The position that a segment selects, which may be the end. None if no item, or more than one, has the ID."""
+    if _selects_by_id(segment):
+        found = [index for index, item in enumerate(items) if _has_selected_id(item, segment)]
+        return found[0] if len(found) == 1 else None
+    if _LIST_INDEX.fullmatch(segment) and int(segment) <= len(items):
+        return int(segment)
+    return len(items) if segment == "-" else None
+
+
+def _part_at(value: JSON, path: _Path) -> JSON:
+    """Returns _ABSENT if the path leads nowhere."""
+    for segment in path:
+        if isinstance(value, dict):
+            value = value.get(segment, _ABSENT)
+        elif isinstance(value, list) and (index := _list_position(value, segment)) is not None and index < len(value):
+            value = value[index]
+        else:
+            return _ABSENT
+    return value
+
+
+# _dataclass_loading.py: Builds dataclasses from JSON and checks their types, with only the standard library.
+
+# Takes a value and its path, and raises ValueError if the value does not fit.
+_Loader = Callable[[JSON, str], Any]
+
+_TEXT_PARSERS: dict[object, Callable[[str], object]] = {
+    # Python 3.10 does not read the suffix Z.
+    datetime.datetime: lambda text: datetime.datetime.fromisoformat(text.replace("Z", "+00:00")),
+    datetime.time: lambda text: datetime.time.fromisoformat(text.replace("Z", "+00:00")),
+    datetime.date: datetime.date.fromisoformat,
+    datetime.timedelta: _parse_duration,
+    decimal.Decimal: _parse_decimal,
+    uuid.UUID: uuid.UUID,
+}
+
+
+class _DataclassLoaders:
+    def __init__(self) -> None:
+        # A dataclass can contain itself.
+        self._classes: dict[type, _Loader] = {}
+
+    def loader(self, hint: Any) -> _Loader:
+        """Raises TypeError if the type is not supported."""
+        kind = typing.get_origin(hint) or hint
+        arguments = get_args(hint)
+        if hint is Any or hint is object:
+            return lambda value, _: deepcopy(value)
+        if isinstance(hint, typing.NewType):
+            return self.loader(hint.__supertype__)
+        if kind is typing.Union or kind is UnionType:
+            return _union_loader([self.loader(argument) for argument in arguments])
+        if kind is Literal or isinstance(hint, enum.EnumMeta):
+            return _choice_loader(arguments or list(hint))
+        if hint in (str, int, float, bool, type(None)) or hint in _TEXT_PARSERS:
+            return lambda value, path: _load_scalar(hint, value, path)
+        if kind is tuple and arguments and arguments[-1] is not Ellipsis:
+            return _tuple_loader([self.loader(argument) for argument in arguments])
+        if kind in (list, tuple, set, frozenset, Sequence):
+            return _items_loader(list if kind is Sequence else kind, self.loader(arguments[0] if arguments else Any))
+        if kind in (dict, Mapping):
+            names, values = arguments or (str, Any)
+            return _dict_loader(self.loader(names), self.loader(values))
+        if isinstance(hint, type) and dataclasses.is_dataclass(hint):
+            return self._classes.get(hint) or self._class_loader(hint)
+        raise TypeError(f"a dataclass in a copy cannot have a field of type {hint!r}; use a pydantic model")
+
+    def _class_loader(self, model: type[Any]) -> _Loader:
+        loaders: dict[str, _Loader] = {}
+        fields = dataclasses.fields(model)
+
+        def load(value: JSON, path: str) -> Any:
+            if not isinstance(value, dict):
+                raise _misfit(value, path, "an object")
+            for each in fields:
+                is_required = each.default is dataclasses.MISSING and each.default_factory is dataclasses.MISSING
+                if each.init and is_required and each.name not in value:
+                    raise ValueError(f"{path}/{each.name}: the field is required")
+            found = {name: each(value[name], f"{path}/{name}") for name, each in loaders.items() if name in value}
+            late = {each.name: found.pop(each.name) for each in fields if not each.init and each.name in found}
+            instance = model(**found)
+            for name, item in late.items():
+                object.__setattr__(instance, name, item)
+            return instance
+
+        self._classes[model] = load
+        try:
+            hints = typing.get_type_hints(model)
+        except NameError as error:
+            raise TypeError(f"the types of {model.__name__} must be defined at module level: {error}") from error
+        loaders.update({each.name: self.loader(hints[each.name]) for each in fields})
+        return load
+
+
+def _load_scalar(kind: type, value: JSON, path: str) -> object:
+    if type(value) is kind:
+        return value
+    if (kind is float and type(value) is int) or (kind is int and type(value) is float and value.is_integer()):
+        return kind(value)
+    if kind is decimal.Decimal and type(value) in (int, float):
+        return decimal.Decimal(str(value))
+    if kind in _TEXT_PARSERS and isinstance(value, str):
+        with contextlib.suppress(ValueError):
+            return _TEXT_PARSERS[kind](value)
+    raise _misfit(value, path, "None" if kind is type(None) else kind.__name__)
+
+
+def _choice_loader(choices: Sequence[Any]) -> _Loader:
+    stored = [choice.value if isinstance(choice, enum.Enum) else choice for choice in choices]
+
+    def load(value: JSON, path: str) -> Any:
+        for choice, each in zip(choices, stored, strict=True):
+            if _is_same(each, value):
+                return choice
+        raise _misfit(value, path, f"one of {stored!r}")
+
+    return load
+
+
+def _union_loader(loaders: list[_Loader]) -> _Loader:
+    def load(value: JSON, path: str) -> Any:
+        fitting = []
+        problems = []
+        for each in loaders:
+            try:
+                fitting.append(each(value, path))
+            except ValueError as error:
+                problems.append(str(error))
+        if not fitting:
+            raise ValueError(", or ".join(problems))
+        return max(fitting, key=lambda loaded: _closeness(loaded, value))
+
+    return load
+
+
+def _closeness(loaded: Any, value: JSON) -> int:
+    """Prefers the dataclass that knows the most fields, and a value that needs no conversion."""
+    if dataclasses.is_dataclass(loaded):
+        return sum(each.name in value for each in dataclasses.fields(loaded))
+    return type(loaded) is type(value)
+
+
+def _items_loader(kind: Callable[[Any], object], item: _Loader) -> _Loader:
+    def load(value: JSON, path: str) -> object:
+        if not isinstance(value, list):
+            raise _misfit(value, path, "a list")
+        return kind(item(each, f"{path}/{index}") for index, each in enumerate(value))
+
+    return load
+
+
+def _tuple_loader(items: list[_Loader]) -> _Loader:
+    def load(value: JSON, path: str) -> object:
+        if not isinstance(value, list) or len(value) != len(items):
+            raise _misfit(value, path, f"a list of {len(items)} items")
+        return tuple(item(value[index], f"{path}/{index}") for index, item in enumerate(items))
+
+    return load
+
+
+def _dict_loader(name_loader: _Loader, item: _Loader) -> _Loader:
+    def load_name(name: str, path: str) -> object:
+        try:
+            return name_loader(name, path)
+        except ValueError:
+            # JSON stores a number as a string when it is a name.
+            with contextlib.suppress(ValueError):
+                return name_loader(json.loads(name), path)
+            raise
+
+    def load(value: JSON, path: str) -> object:
+        if not isinstance(value, dict):
+            raise _misfit(value, path, "an object")
+        paths = {name: f"{path}/{_escape_segment(name)}" for name in value}
+        return {load_name(name, paths[name]): item(each, paths[name]) for name, each in value.items()}
+
+    return load
+
+
+def _misfit(value: JSON, path: str, expected: str) -> ValueError:
+    return ValueError(f"{path or 'the value'}: expected {expected}, but found {value!r:.60}")
+
+
+# _model_parts.py: A snapshot of a model instance, which links each of its objects to that object's JSON.
+
+class _Shape(enum.Enum):
+    SCALAR = enum.auto()
+    # A model or a dataclass, whose stored form can have fields that it does not know.
+    MODEL = enum.auto()
+    DICT = enum.auto()
+    LIST = enum.auto()
+    SET = enum.auto()
+
+
+class _Part:
+    """One value in an instance. Where a custom serializer hides the objects, `instance` is None."""
+
+    __slots__ = (
+        "_defaults", "children", "content", "dumped", "fields", "instance", "item_key", "place", "shape", "stored")
+
+    def __init__(self, instance: Any, dumped: JSON, item_key: str = "id") -> None:
+        while getattr(instance, "__pydantic_root_model__", False):
+            instance = instance.root
+        if hasattr(instance, "get_secret_value") and dumped != instance.get_secret_value():
+            raise TypeError(f"a copy would store a {type(instance).__name__} as asterisks; use a str")
+        self.instance = instance
+        self.dumped = dumped
+        self.item_key = item_key
+        # By their names or indexes in `dumped`.
+        self.children: dict[Any, _Part] = {}
+        self.fields: dict[str, _ModelField] = {}
+        self._defaults: Container[str] = ()
+        # The part of the stored value that this was read from, and its name or index there.
+        self.stored = _ABSENT
+        self.place: Any = None
+        # It is equal for equal values, whatever the order of a set or the spelling of a number.
+        self.content: Hashable
+        self.shape: _Shape
+        if isinstance(dumped, dict):
+            self._add_fields()
+            self.content = frozenset((name, child.content) for name, child in self.children.items())
+        elif isinstance(dumped, list):
+            self._add_items()
+            contents = tuple(child.content for child in self.children.values())
+            self.content = ("set", frozenset(contents)) if self.shape is _Shape.SET else ("list", contents)
+        else:
+            self.shape = _Shape.SCALAR
+            self.content = (isinstance(dumped, bool), dumped)
+
+    @property
+    def is_container(self) -> bool:
+        """Whether the identity of its instance shows where the program has moved it."""
+        return self.shape is _Shape.MODEL or isinstance(self.instance, (dict, list, set))
+
+    def stored_name(self, name: str, stored: Mapping[str, JSON]) -> str:
+        """The name under which the model reads a child from `stored`."""
+        names = self.fields[name].stored_names if name in self.fields else (name,)
+        return next((each for each in (*names, *self.written_names(name)) if each in stored), names[0])
+
+    def written_names(self, name: str) -> tuple[str, ...]:
+        """The names under which a write of the whole model stores a child."""
+        return self.fields[name].written_names if name in self.fields else ()
+
+    def has_default(self, name: str) -> bool:
+        return name in self._defaults
+
+    def descendants(self) -> Iterator[_Part]:
+        yield self
+        for child in self.children.values():
+            yield from child.descendants()
+
+    def _add_fields(self) -> None:
+        model: Any = type(self.instance)
+        fields = _model_fields(model)
+        self.shape = _Shape.DICT if fields is None else _Shape.MODEL
+        self.fields = {each.dumped_name: each for each in fields or ()}
+        for each in (each for each in self.fields.values() if each.has_alias_path):
+            raise TypeError(
+                f"a copy cannot write {model.__name__}.{each.attribute}, because it has an AliasPath; "
+                "use a nested model")
+        self._defaults = {name for name, each in self.fields.items() if each.has_default(self.instance)}
+        objects = {name: getattr(self.instance, each.attribute, None) for name, each in self.fields.items()}
+        if isinstance(self.instance, Mapping) and len(self.instance) == len(self.dumped):
+            objects = dict(zip(self.dumped, self.instance.values(), strict=True))
+        for name, item in self.dumped.items():
+            item_key = self.fields[name].item_key if name in self.fields else self.item_key
+            self.children[name] = _Part(objects.get(name), item, item_key)
+
+    def _add_items(self) -> None:
+        self.shape = _Shape.SET if isinstance(self.instance, (set, frozenset)) else _Shape.LIST
+        is_sequence = self.shape is _Shape.SET or isinstance(self.instance, (list, tuple, collections.deque))
+        objects = self.instance if is_sequence and len(self.instance) == len(self.dumped) else [None] * len(self.dumped)
+        items = [_Part(each, item, self.item_key) for each, item in zip(objects, self.dumped, strict=True)]
+        if self.shape is _Shape.SET:
+            items.sort(key=lambda item: json.dumps(item.dumped, sort_keys=True))
+        self.children = dict(enumerate(items))
+
+
+# _model_sources.py: Finds the part of a stored value that each part of a model instance was read from.
+
+# A field's value that more items share says little about any of them. The limit keeps the pairing linear.
+_MAX_SHARING_ITEMS = 16
+
+
+def _bind_stored(part: _Part, stored: JSON) -> None:
+    """Sets `stored` and `place` in the part and its descendants. A part that came from a default gets neither."""
+    part.stored = stored
+    if isinstance(part.dumped, dict) and isinstance(stored, dict):
+        places: dict[JSON, JSON] = _stored_names(part, stored)
+    elif isinstance(part.dumped, list) and isinstance(stored, list):
+        places = _stored_indexes(part, stored)
+    else:
+        return
+    for name, place in places.items():
+        part.children[name].place = place
+        _bind_stored(part.children[name], stored[place])
+
+
+def _stored_names(part: _Part, stored: dict[str, JSON]) -> dict[str, str]:
+    is_converted = isinstance(part.instance, dict) and any(type(name) is not str for name in part.instance)
+    if is_converted and len(stored) == len(part.children) and stored.keys() != part.children.keys():
+        # A name such as a datetime has several spellings, but a dict keeps its order.
+        return dict(zip(part.children, stored, strict=True))
+    names = {name: part.stored_name(name, stored) for name in part.children}
+    return {name: place for name, place in names.items() if place in stored}
+
+
+def _stored_indexes(part: _Part, stored: list[JSON]) -> dict[int, int]:
+    """A set has no order, and a validator can sort or filter a list."""
+    items = list(part.children.values())
+    is_ordered = part.shape is _Shape.LIST and len(items) == len(stored)
+    if _agrees_with_stored(part, stored):
+        return {index: index for index in part.children}
+    kinds = {type(item.instance) for item in items} & _TEXT_PARSERS.keys()
+    pairs = _pair_by_traits(list(map(_loaded_traits, items)), [_stored_traits(item, kinds) for item in stored])
+    # Items without a rare trait are paired in order.
+    loaded_rest = [index for index in part.children if index not in pairs]
+    stored_rest = sorted(set(range(len(stored))) - set(pairs.values()))
+    if len(loaded_rest) == len(stored_rest) and (is_ordered or len(loaded_rest) == 1):
+        pairs.update(zip(loaded_rest, stored_rest, strict=True))
+    return pairs
+
+
+def _agrees_with_stored(item: _Part, stored: JSON) -> bool:
+    if isinstance(item.dumped, dict) and isinstance(stored, dict):
+        names = _stored_names(item, stored)
+        return all(
+            _agrees_with_stored(child, stored[names[name]]) if name in names else item.has_default(name)
+            for name, child in item.children.items())
+    if isinstance(item.dumped, list) and isinstance(stored, list):
+        return len(item.children) == len(stored) and all(map(_agrees_with_stored, item.children.values(), stored))
+    kinds = {type(item.instance)} & _TEXT_PARSERS.keys()
+    return bool(item.dumped == stored or (kinds and item.instance in _stored_traits(stored, kinds)))
+
+
+def _loaded_traits(item: _Part) -> set[Hashable]:
+    if isinstance(item.dumped, dict):
+        names = (name for name in item.children if not item.has_default(name))
+        return {
+            (place, item.children[name].content) for name in names
+            for place in (item.stored_name(name, {}), *item.written_names(name))}
+    return {item.instance if type(item.instance) in _TEXT_PARSERS else item.content}
+
+
+def _stored_traits(stored: JSON, kinds: set[type]) -> set[Hashable]:
+    traits = _loaded_traits(_Part(None, stored))
+    for kind in kinds if isinstance(stored, str) else ():
+        with contextlib.suppress(ValueError):
+            traits.add(_TEXT_PARSERS[kind](stored))
+    return traits
+
+
+def _pair_by_traits(firsts: Sequence[set[Hashable]], seconds: Sequence[set[Hashable]]) -> dict[int, int]:
+    """Pairs the indexes of items that share a trait. Those that share the most go first, and then the nearest."""
+    owners = collections.defaultdict(list)
+    for index, traits in enumerate(seconds):
+        for trait in traits:
+            owners[trait].append(index)
+    candidates = {
+        (first, second) for first, traits in enumerate(firsts) for trait in traits
+        if len(owners[trait]) <= _MAX_SHARING_ITEMS for second in owners[trait]}
+    pairs: dict[int, int] = {}
+    taken: set[int] = set()
+    ranked = ((-len(firsts[one] & seconds[other]), abs(one - other), one, other) for one, other in candidates)
+    for *_, first, second in sorted(ranked):
+        if first not in pairs and second not in taken:
+            pairs[first] = second
+            taken.add(second)
+    return pairs
+
+
+# _unknown_fields.py: Adds to a model's JSON the fields of an earlier value that the model does not know. It never loads
+# the earlier value into the model, because validators can have side effects.
+
+# The path of a scalar within an item, and its text.
+_Leaf = tuple[tuple[Hashable, ...], str]
+
+
+def _has_model(value: object) -> bool:
+    if isinstance(value, (dict, list, tuple)):
+        items = value.values() if isinstance(value, dict) else value
+        return any(_has_model(item) for item in items if type(item) not in (str, int, float, bool))
+    kind: Any = type(value)
+    return value is not None and _model_fields(kind) is not None
+
+
+def _keep_unknown_fields(source: object, encoded: JSON, earlier: JSON) -> None:
+    """Changes `encoded`, which is the JSON of `source`. The plain dicts in `source` gain nothing."""
+    keeper = _FieldKeeper()
+    keeper.keep(source, encoded, earlier, None)
+    keeper.keep_in_moved_items()
+
+
+@dataclass
+class _Item:
+    source: object
+    encoded: JSON
+    # The field that holds the item's list, if a model has it.
+    field: _ModelField | None
+
+
+class _FieldKeeper:
+    def __init__(self) -> None:
+        # The items that have come to a list and those that have left one, by the name and value of their key.
+        self._added: dict[Hashable, list[_Item]] = collections.defaultdict(list)
+        self._removed: dict[Hashable, list[JSON]] = collections.defaultdict(list)
+
+    def keep(self, source: Any, encoded: JSON, earlier: JSON, field: _ModelField | None) -> None:
+        if not isinstance(encoded, (dict, list)):
+            return
+        while getattr(source, "__pydantic_root_model__", False):
+            source = source.root
+        kind: Any = type(source)
+        if isinstance(encoded, list):
+            if isinstance(source, (list, tuple, collections.deque)) and len(source) == len(encoded):
+                items = [_Item(*pair, field) for pair in zip(source, encoded, strict=True)]
+                self._keep_in_list(items, earlier if isinstance(earlier, list) else [], field)
+            return
+        earlier = earlier if isinstance(earlier, dict) else {}
+        if (fields := _model_fields(kind)) is not None:
+            self._keep_in_model(source, encoded, earlier, fields, field)
+        elif isinstance(source, Mapping) and len(source) == len(encoded):
+            for (name, item), part in zip(encoded.items(), source.values(), strict=True):
+                self.keep(part, item, earlier.get(name if isinstance(name, str) else str(name)), field)
+
+    def keep_in_moved_items(self) -> None:
+        for key, items in list(self._added.items()):
+            earlier = self._removed.get(key, [])
+            # Two lists can use the same IDs for different things, so the items must also be alike.
+            if len(items) == len(earlier) == 1 and _pair_similar({0: items[0].encoded}, {0: earlier[0]}):
+                self.keep(items[0].source, items[0].encoded, earlier[0], items[0].field)
+
+    def _keep_in_model(
+        self, source: object, encoded: dict[str, JSON], earlier: dict[str, JSON], fields: tuple[_ModelField, ...],
+        holder: _ModelField | None,
+    ) -> None:
+        model: Any = type(source)
+        if holder is not None and _is_other_member(model, encoded, earlier, holder):
+            return
+        for each in fields:
+            name = each.dumped_name if each.dumped_name in encoded else each.attribute
+            stored = next((earlier[other] for other in (name, *each.stored_names) if other in earlier), None)
+            self.keep(getattr(source, each.attribute, None), encoded.get(name), stored, each)
+        known = _known_names(model)
+        # A serializer that renames fields hides which stored names the model knows.
+        if _ignores_other_fields(model) and known.issuperset(encoded):
+            encoded.update({name: value for name, value in earlier.items() if name not in known})
+
+    def _keep_in_list(self, items: list[_Item], earlier: list[JSON], field: _ModelField | None) -> None:
+        key = "id" if field is None else field.item_key
+        waiting = collections.defaultdict[Hashable, collections.deque[int]](collections.deque)
+        for index, old in enumerate(earlier):
+            if isinstance(old, (dict, list)):
+                waiting[_identity_of_item(old, key)].append(index)
+        unkeyed = {index: earlier[index] for index in waiting.pop(None, ())}
+        rest: dict[int, JSON] = {}
+        for index, item in enumerate(items):
+            identity = _identity_of_item(item.encoded, key)
+            if waiting.get(identity):
+                self.keep(item.source, item.encoded, earlier[waiting[identity].popleft()], field)
+            elif identity is not None:
+                self._added[identity].append(item)
+            elif isinstance(item.encoded, (dict, list)):
+                rest[index] = item.encoded
+        for index, old_index in _pair_similar(rest, unkeyed).items():
+            self.keep(items[index].source, items[index].encoded, earlier[old_index], field)
+        for identity, indexes in waiting.items():
+            self._removed[identity] += (earlier[index] for index in indexes)
+
+
+@functools.lru_cache(maxsize=1000)
+def _known_names(model: Any) -> frozenset[str]:
+    return frozenset(
+        name for each in _model_fields(model) or ()
+        for name in (each.dumped_name, *each.stored_names, *each.written_names))
+
+
+def _ignores_other_fields(model: Any) -> bool:
+    """A model that allows other fields has them all, and one that forbids them has read none."""
+    config = getattr(model, "model_config", None) or getattr(model, "__pydantic_config__", {})
+    has_alias_path = any(each.has_alias_path for each in _model_fields(model) or ())
+    return config.get("extra") in (None, "ignore") and not has_alias_path
+
+
+def _is_other_member(model: Any, encoded: dict[str, JSON], earlier: dict[str, JSON], holder: _ModelField) -> bool:
+    """Whether the earlier value belongs to another member of the field's union."""
+    rivals = [each for each in _models_in(holder.annotation) if not issubclass(model, each)]
+    if not rivals:
+        return False
+    foreign = earlier.keys() - _known_names(model)
+    tags = [each.dumped_name for each in _model_fields(model) or () if _is_tag(each.annotation)]
+    return any(foreign & _known_names(each) for each in rivals) or any(
+        name in earlier and earlier[name] != encoded.get(name) for name in tags)
+
+
+def _is_tag(annotation: object) -> bool:
+    return typing.get_origin(annotation) is typing.Literal and len(typing.get_args(annotation)) == 1
+
+
+def _models_in(annotation: Any) -> Iterator[type]:
+    if arguments := typing.get_args(annotation):
+        for argument in arguments:
+            yield from _models_in(argument)
+    elif isinstance(annotation, type) and _model_fields(annotation) is not None:
+        yield annotation
+
+
+def _identity_of_item(item: JSON, key: str) -> Hashable:
+    value = item.get(key) if isinstance(item, dict) else None
+    return None if value is None else (key, str(value))
+
+
+def _scalars_of(value: JSON, path: tuple[Hashable, ...] = ()) -> Iterator[_Leaf]:
+    if isinstance(value, (dict, list)):
+        for name, item in value.items() if isinstance(value, dict) else enumerate(value):
+            yield from _scalars_of(item, (*path, name))
+    else:
+        yield path, str(value)
+
+
+def _pair_similar(news: dict[int, JSON], olds: dict[int, JSON]) -> dict[int, int]:
+    """Pairs each item with an earlier one that is equal, or else with one of whose values it keeps at least half."""
+    new_leaves = {index: frozenset(_scalars_of(item)) for index, item in news.items()}
+    known = {path for leaves in new_leaves.values() for path, _ in leaves}
+    old_leaves = {
+        index: frozenset(leaf for leaf in _scalars_of(item) if leaf[0] in known) for index, item in olds.items()}
+    waiting = collections.defaultdict[Hashable, collections.deque[int]](collections.deque)
+    for index, leaves in old_leaves.items():
+        waiting[leaves].append(index)
+    pairs = {index: waiting[leaves].popleft() for index, leaves in new_leaves.items() if waiting.get(leaves)}
+    new_rest = [index for index in news if index not in pairs]
+    old_rest = sorted(olds.keys() - pairs.values())
+    found = _pair_by_traits([set(new_leaves[each]) for each in new_rest], [set(old_leaves[each]) for each in old_rest])
+    candidates = {new_rest[first]: old_rest[second] for first, second in found.items()}
+    # An item without a rare value can still be in its old place.
+    in_place = set(new_rest).intersection(old_rest).difference(candidates, candidates.values())
+    return pairs | {
+        new: old for new, old in (candidates | {index: index for index in in_place}).items()
+        if 2 * len(new_leaves[new] & old_leaves[old]) >= len(old_leaves[old])}
+
+
+# _typed_writes.py: Document writes of models, which keep the fields of their base that the models do not know.
+
+# A base that names a stored value starts with its revision. A cursor or a revision is its own position.
+_STORED_BASE = re.compile(r"r(\d+)-.*|((?:[0-9a-f]{16}-)?\d+)")
+# The limits for the sent values that a process remembers. A base that needs a forgotten one keeps no unknown fields.
+_MAX_SENT_VALUES = 1024
+_MAX_SENT_BYTES = 16 << 20
+
+
+class _TypedWrite(dict[str, JSON]):
+    """A write that has models. It waits for the value of its base, unless the caller had that."""
+
+    # The write before its models were converted. None once the unknown fields are in place.
+    source: Mapping[str, JSON] | None = None
+
+    @property
+    def base_position(self) -> str | None:
+        """The position at which the key had the value of the base. None if the write needs or has no such value."""
+        match = _STORED_BASE.fullmatch(str(self.get("base") or self.get("if_revision") or ""))
+        return None if self.source is None or match is None else match[1] or match[2]
+
+    def keep_unknown_fields(self, base_value: JSON) -> None:
+        if self.source is not None:
+            for source, encoded, earlier in _written_parts(self.source, self, base_value):
+                _keep_unknown_fields(source, encoded, earlier)
+        self.source = None
+
+
+def _typed_write(source: Mapping[str, JSON], fields: dict[str, JSON], base_value: JSON) -> dict[str, JSON]:
+    """`fields` is `source` with its models converted. `base_value` is None if it is not known."""
+    if not any(_has_model(part) for part, _, _ in _written_parts(source, fields, None)):
+        return fields
+    write = _TypedWrite(fields)
+    write.source = source
+    if base_value is None and isinstance(base := fields.get("base"), str):
+        base_value = _SENT_VALUES.get(base)
+    if base_value is not None or write.base_position is None:
+        write.keep_unknown_fields(base_value)
+    return write
+
+
+def _written_parts(
+    source: Mapping[str, JSON], fields: Mapping[str, JSON], base_value: JSON
+) -> Iterator[tuple[object, JSON, JSON]]:
+    """Yields each value that the write stores, its JSON, and the value that it replaces."""
+    for name in ("merge", "written"):
+        if name in source:
+            yield source[name], fields[name], base_value
+    edits = source.get("edits")
+    has_shifted = False
+    for index, edit in enumerate(edits if isinstance(edits, (list, tuple)) else ()):
+        if not isinstance(edit, dict) or not _PATH_SYNTAX.fullmatch(str(edit.get("path"))):
+            continue
+        if edit.get("op") == "set" and "value" in edit:
+            path = _parse_path(edit["path"])
+            is_in_doubt = has_shifted and any(map(str.isdigit, path))
+            encoded = fields["edits"][index]
+            replaced = encoded.get("old", None if is_in_doubt else _part_at(base_value, path))
+            yield edit["value"], encoded["value"], replaced
+        has_shifted = has_shifted or edit.get("op") in ("insert", "move", "remove")
+
+
+class _SentValues:
+    """The values of the latest typed writes, by the bases that the hub has returned. A base has its value's hash."""
+
+    def __init__(self) -> None:
+        self._values: dict[str, bytes] = {}
+        self._bytes = 0
+        self._lock = threading.Lock()
+
+    def get(self, base: str) -> JSON:
+        encoded = self._values.get(base)
+        return None if encoded is None else json.loads(encoded)
+
+    def add(self, writes: Iterable[JSON] | None, outcomes: Iterable[Mapping[str, JSON]]) -> None:
+        typed = {each["state_key"]: each for each in writes or () if isinstance(each, _TypedWrite) and "merge" in each}
+        for outcome in outcomes if typed else ():
+            if outcome["state_key"] in typed and (base := outcome.get("base")):
+                self._add(base, _encode_json(typed[outcome["state_key"]]["merge"]))
+
+    def _add(self, base: str, encoded: bytes) -> None:
+        with self._lock:
+            self._bytes += len(encoded) - len(self._values.pop(base, b""))
+            self._values[base] = encoded
+            while len(self._values) > _MAX_SENT_VALUES or self._bytes > _MAX_SENT_BYTES:
+                self._bytes -= len(self._values.pop(next(iter(self._values))))
+
+
+_SENT_VALUES = _SentValues()
+if hasattr(os, "register_at_fork"):
+    # A fork can copy the lock while another thread holds it.
+    os.register_at_fork(after_in_child=lambda: setattr(_SENT_VALUES, "_lock", threading.Lock()))
+
+
 # _stored_values.py: Converts the models in a value for the shared state, and warns if a typed copy would read another
 # value.
 
@@ -3295,6 +3966,7 @@ class _StateEncoder:
     def __init__(self) -> None:
         # The strings in the JSON that are decimals, durations or the like.
         self.quantities: set[str] = set()
+        self.has_models = False
 
     def encode(self, value: Any) -> JSON:
         try:
@@ -3326,6 +3998,7 @@ class _StateEncoder:
         return value
 
     def _encode_dataclass(self, instance: Any) -> JSON:
+        self.has_models = True
         return {each.name: self._encode(getattr(instance, each.name), True) for each in dataclasses.fields(instance)}
 
     def _dump_model(self, instance: Any) -> JSON:
@@ -3340,6 +4013,7 @@ class _StateEncoder:
 
     def _encode_model(self, instance: Any) -> JSON:
         model: Any = type(instance)
+        self.has_models = True
         stored = self._dump_model(instance)
         self.quantities |= _quantities_in(instance, stored)
         if _can_read_back(model):
@@ -3370,13 +4044,19 @@ def _stored_value(value: Any) -> JSON:
 
 
 def _stored_write(write: Mapping[str, JSON], *, is_merged: bool, base: object = None) -> dict[str, JSON]:
-    """Converts the values in a write. If the hub merges it, changed decimals and durations then count as numbers."""
+    """Converts the values in a write.
+
+    If the hub merges it, changed decimals and durations then count as numbers, and models keep unknown fields.
+    """
     encoder = _StateEncoder()
     fields: dict[str, JSON] = encoder.encode(dict(write))
     if is_merged and encoder.quantities and fields.get("same_change") is None:
         versions = _merged_versions(fields, base)
         is_unchanged = versions is not None and not _QuantityChanges(versions[0], versions[1], encoder.quantities).paths
         fields["same_change"] = _UNCHANGED_QUANTITIES if is_unchanged else _NUMERIC_STRINGS
+    if is_merged and encoder.has_models:
+        base_value = fields.get("base" if "written" in fields else "base_value")
+        return _typed_write(write, fields, _remembered_value(base) if base_value is None else base_value)
     return fields
 
 
@@ -3589,6 +4269,8 @@ def _prepared_write(write: JSON) -> JSON:
         return write
     is_merged = _is_document_write(write)
     base = write.get("base")
+    if isinstance(write, _TypedWrite) and isinstance(base, (str, int, type(None))):
+        return write
     if is_merged and "base" in write and "state_key" in write:
         write = {**write, "base": _base_reference(base, write["state_key"])}
     return _stored_write(write, is_merged=is_merged, base=base)
@@ -8645,356 +9327,6 @@ class _Sealer:
         return _FrozenList(items)
 
 
-# _model_parts.py: A snapshot of a model instance, which links each of its objects to that object's JSON.
-
-class _Shape(enum.Enum):
-    SCALAR = enum.auto()
-    # A model or a dataclass, whose stored form can have fields that it does not know.
-    MODEL = enum.auto()
-    DICT = enum.auto()
-    LIST = enum.auto()
-    SET = enum.auto()
-
-
-class _Part:
-    """One value in an instance. Where a custom serializer hides the objects, `instance` is None."""
-
-    __slots__ = (
-        "_defaults", "children", "content", "dumped", "fields", "instance", "item_key", "place", "shape", "stored")
-
-    def __init__(self, instance: Any, dumped: JSON, item_key: str = "id") -> None:
-        while getattr(instance, "__pydantic_root_model__", False):
-            instance = instance.root
-        if hasattr(instance, "get_secret_value") and dumped != instance.get_secret_value():
-            raise TypeError(f"a copy would store a {type(instance).__name__} as asterisks; use a str")
-        self.instance = instance
-        self.dumped = dumped
-        self.item_key = item_key
-        # By their names or indexes in `dumped`.
-        self.children: dict[Any, _Part] = {}
-        self.fields: dict[str, _ModelField] = {}
-        self._defaults: Container[str] = ()
-        # The part of the stored value that this was read from, and its name or index there.
-        self.stored = _ABSENT
-        self.place: Any = None
-        # It is equal for equal values, whatever the order of a set or the spelling of a number.
-        self.content: Hashable
-        self.shape: _Shape
-        if isinstance(dumped, dict):
-            self._add_fields()
-            self.content = frozenset((name, child.content) for name, child in self.children.items())
-        elif isinstance(dumped, list):
-            self._add_items()
-            contents = tuple(child.content for child in self.children.values())
-            self.content = ("set", frozenset(contents)) if self.shape is _Shape.SET else ("list", contents)
-        else:
-            self.shape = _Shape.SCALAR
-            self.content = (isinstance(dumped, bool), dumped)
-
-    @property
-    def is_container(self) -> bool:
-        """Whether the identity of its instance shows where the program has moved it."""
-        return self.shape is _Shape.MODEL or isinstance(self.instance, (dict, list, set))
-
-    def stored_name(self, name: str, stored: Mapping[str, JSON]) -> str:
-        """The name under which the model reads a child from `stored`."""
-        names = self.fields[name].stored_names if name in self.fields else (name,)
-        return next((each for each in (*names, *self.written_names(name)) if each in stored), names[0])
-
-    def written_names(self, name: str) -> tuple[str, ...]:
-        """The names under which a write of the whole model stores a child."""
-        return self.fields[name].written_names if name in self.fields else ()
-
-    def has_default(self, name: str) -> bool:
-        return name in self._defaults
-
-    def descendants(self) -> Iterator[_Part]:
-        yield self
-        for child in self.children.values():
-            yield from child.descendants()
-
-    def _add_fields(self) -> None:
-        model: Any = type(self.instance)
-        fields = _model_fields(model)
-        self.shape = _Shape.DICT if fields is None else _Shape.MODEL
-        self.fields = {each.dumped_name: each for each in fields or ()}
-        for each in (each for each in self.fields.values() if each.has_alias_path):
-            raise TypeError(
-                f"a copy cannot write {model.__name__}.{each.attribute}, because it has an AliasPath; "
-                "use a nested model")
-        self._defaults = {name for name, each in self.fields.items() if each.has_default(self.instance)}
-        objects = {name: getattr(self.instance, each.attribute, None) for name, each in self.fields.items()}
-        if isinstance(self.instance, Mapping) and len(self.instance) == len(self.dumped):
-            objects = dict(zip(self.dumped, self.instance.values(), strict=True))
-        for name, item in self.dumped.items():
-            item_key = self.fields[name].item_key if name in self.fields else self.item_key
-            self.children[name] = _Part(objects.get(name), item, item_key)
-
-    def _add_items(self) -> None:
-        self.shape = _Shape.SET if isinstance(self.instance, (set, frozenset)) else _Shape.LIST
-        is_sequence = self.shape is _Shape.SET or isinstance(self.instance, (list, tuple, collections.deque))
-        objects = self.instance if is_sequence and len(self.instance) == len(self.dumped) else [None] * len(self.dumped)
-        items = [_Part(each, item, self.item_key) for each, item in zip(objects, self.dumped, strict=True)]
-        if self.shape is _Shape.SET:
-            items.sort(key=lambda item: json.dumps(item.dumped, sort_keys=True))
-        self.children = dict(enumerate(items))
-
-
-# _dataclass_loading.py: Builds dataclasses from JSON and checks their types, with only the standard library.
-
-# Takes a value and its path, and raises ValueError if the value does not fit.
-_Loader = Callable[[JSON, str], Any]
-
-_TEXT_PARSERS: dict[object, Callable[[str], object]] = {
-    # Python 3.10 does not read the suffix Z.
-    datetime.datetime: lambda text: datetime.datetime.fromisoformat(text.replace("Z", "+00:00")),
-    datetime.time: lambda text: datetime.time.fromisoformat(text.replace("Z", "+00:00")),
-    datetime.date: datetime.date.fromisoformat,
-    datetime.timedelta: _parse_duration,
-    decimal.Decimal: _parse_decimal,
-    uuid.UUID: uuid.UUID,
-}
-
-
-class _DataclassLoaders:
-    def __init__(self) -> None:
-        # A dataclass can contain itself.
-        self._classes: dict[type, _Loader] = {}
-
-    def loader(self, hint: Any) -> _Loader:
-        """Raises TypeError if the type is not supported."""
-        kind = typing.get_origin(hint) or hint
-        arguments = get_args(hint)
-        if hint is Any or hint is object:
-            return lambda value, _: deepcopy(value)
-        if isinstance(hint, typing.NewType):
-            return self.loader(hint.__supertype__)
-        if kind is typing.Union or kind is UnionType:
-            return _union_loader([self.loader(argument) for argument in arguments])
-        if kind is Literal or isinstance(hint, enum.EnumMeta):
-            return _choice_loader(arguments or list(hint))
-        if hint in (str, int, float, bool, type(None)) or hint in _TEXT_PARSERS:
-            return lambda value, path: _load_scalar(hint, value, path)
-        if kind is tuple and arguments and arguments[-1] is not Ellipsis:
-            return _tuple_loader([self.loader(argument) for argument in arguments])
-        if kind in (list, tuple, set, frozenset, Sequence):
-            return _items_loader(list if kind is Sequence else kind, self.loader(arguments[0] if arguments else Any))
-        if kind in (dict, Mapping):
-            names, values = arguments or (str, Any)
-            return _dict_loader(self.loader(names), self.loader(values))
-        if isinstance(hint, type) and dataclasses.is_dataclass(hint):
-            return self._classes.get(hint) or self._class_loader(hint)
-        raise TypeError(f"a dataclass in a copy cannot have a field of type {hint!r}; use a pydantic model")
-
-    def _class_loader(self, model: type[Any]) -> _Loader:
-        loaders: dict[str, _Loader] = {}
-        fields = dataclasses.fields(model)
-
-        def load(value: JSON, path: str) -> Any:
-            if not isinstance(value, dict):
-                raise _misfit(value, path, "an object")
-            for each in fields:
-                is_required = each.default is dataclasses.MISSING and each.default_factory is dataclasses.MISSING
-                if each.init and is_required and each.name not in value:
-                    raise ValueError(f"{path}/{each.name}: the field is required")
-            found = {name: each(value[name], f"{path}/{name}") for name, each in loaders.items() if name in value}
-            late = {each.name: found.pop(each.name) for each in fields if not each.init and each.name in found}
-            instance = model(**found)
-            for name, item in late.items():
-                object.__setattr__(instance, name, item)
-            return instance
-
-        self._classes[model] = load
-        try:
-            hints = typing.get_type_hints(model)
-        except NameError as error:
-            raise TypeError(f"the types of {model.__name__} must be defined at module level: {error}") from error
-        loaders.update({each.name: self.loader(hints[each.name]) for each in fields})
-        return load
-
-
-def _load_scalar(kind: type, value: JSON, path: str) -> object:
-    if type(value) is kind:
-        return value
-    if (kind is float and type(value) is int) or (kind is int and type(value) is float and value.is_integer()):
-        return kind(value)
-    if kind is decimal.Decimal and type(value) in (int, float):
-        return decimal.Decimal(str(value))
-    if kind in _TEXT_PARSERS and isinstance(value, str):
-        with contextlib.suppress(ValueError):
-            return _TEXT_PARSERS[kind](value)
-    raise _misfit(value, path, "None" if kind is type(None) else kind.__name__)
-
-
-def _choice_loader(choices: Sequence[Any]) -> _Loader:
-    stored = [choice.value if isinstance(choice, enum.Enum) else choice for choice in choices]
-
-    def load(value: JSON, path: str) -> Any:
-        for choice, each in zip(choices, stored, strict=True):
-            if _is_same(each, value):
-                return choice
-        raise _misfit(value, path, f"one of {stored!r}")
-
-    return load
-
-
-def _union_loader(loaders: list[_Loader]) -> _Loader:
-    def load(value: JSON, path: str) -> Any:
-        fitting = []
-        problems = []
-        for each in loaders:
-            try:
-                fitting.append(each(value, path))
-            except ValueError as error:
-                problems.append(str(error))
-        if not fitting:
-            raise ValueError(", or ".join(problems))
-        return max(fitting, key=lambda loaded: _closeness(loaded, value))
-
-    return load
-
-
-def _closeness(loaded: Any, value: JSON) -> int:
-    """Prefers the dataclass that knows the most fields, and a value that needs no conversion."""
-    if dataclasses.is_dataclass(loaded):
-        return sum(each.name in value for each in dataclasses.fields(loaded))
-    return type(loaded) is type(value)
-
-
-def _items_loader(kind: Callable[[Any], object], item: _Loader) -> _Loader:
-    def load(value: JSON, path: str) -> object:
-        if not isinstance(value, list):
-            raise _misfit(value, path, "a list")
-        return kind(item(each, f"{path}/{index}") for index, each in enumerate(value))
-
-    return load
-
-
-def _tuple_loader(items: list[_Loader]) -> _Loader:
-    def load(value: JSON, path: str) -> object:
-        if not isinstance(value, list) or len(value) != len(items):
-            raise _misfit(value, path, f"a list of {len(items)} items")
-        return tuple(item(value[index], f"{path}/{index}") for index, item in enumerate(items))
-
-    return load
-
-
-def _dict_loader(name_loader: _Loader, item: _Loader) -> _Loader:
-    def load_name(name: str, path: str) -> object:
-        try:
-            return name_loader(name, path)
-        except ValueError:
-            # JSON stores a number as a string when it is a name.
-            with contextlib.suppress(ValueError):
-                return name_loader(json.loads(name), path)
-            raise
-
-    def load(value: JSON, path: str) -> object:
-        if not isinstance(value, dict):
-            raise _misfit(value, path, "an object")
-        paths = {name: f"{path}/{_escape_segment(name)}" for name in value}
-        return {load_name(name, paths[name]): item(each, paths[name]) for name, each in value.items()}
-
-    return load
-
-
-def _misfit(value: JSON, path: str, expected: str) -> ValueError:
-    return ValueError(f"{path or 'the value'}: expected {expected}, but found {value!r:.60}")
-
-
-# _model_sources.py: Finds the part of a stored value that each part of a model instance was read from.
-
-# A field's value that more items share says little about any of them. The limit keeps the pairing linear.
-_MAX_SHARING_ITEMS = 16
-
-
-def _bind_stored(part: _Part, stored: JSON) -> None:
-    """Sets `stored` and `place` in the part and its descendants. A part that came from a default gets neither."""
-    part.stored = stored
-    if isinstance(part.dumped, dict) and isinstance(stored, dict):
-        places: dict[JSON, JSON] = _stored_names(part, stored)
-    elif isinstance(part.dumped, list) and isinstance(stored, list):
-        places = _stored_indexes(part, stored)
-    else:
-        return
-    for name, place in places.items():
-        part.children[name].place = place
-        _bind_stored(part.children[name], stored[place])
-
-
-def _stored_names(part: _Part, stored: dict[str, JSON]) -> dict[str, str]:
-    is_converted = isinstance(part.instance, dict) and any(type(name) is not str for name in part.instance)
-    if is_converted and len(stored) == len(part.children) and stored.keys() != part.children.keys():
-        # A name such as a datetime has several spellings, but a dict keeps its order.
-        return dict(zip(part.children, stored, strict=True))
-    names = {name: part.stored_name(name, stored) for name in part.children}
-    return {name: place for name, place in names.items() if place in stored}
-
-
-def _stored_indexes(part: _Part, stored: list[JSON]) -> dict[int, int]:
-    """A set has no order, and a validator can sort or filter a list."""
-    items = list(part.children.values())
-    is_ordered = part.shape is _Shape.LIST and len(items) == len(stored)
-    if _agrees_with_stored(part, stored):
-        return {index: index for index in part.children}
-    kinds = {type(item.instance) for item in items} & _TEXT_PARSERS.keys()
-    pairs = _pair_by_traits(list(map(_loaded_traits, items)), [_stored_traits(item, kinds) for item in stored])
-    # Items without a rare trait are paired in order.
-    loaded_rest = [index for index in part.children if index not in pairs]
-    stored_rest = sorted(set(range(len(stored))) - set(pairs.values()))
-    if len(loaded_rest) == len(stored_rest) and (is_ordered or len(loaded_rest) == 1):
-        pairs.update(zip(loaded_rest, stored_rest, strict=True))
-    return pairs
-
-
-def _agrees_with_stored(item: _Part, stored: JSON) -> bool:
-    if isinstance(item.dumped, dict) and isinstance(stored, dict):
-        names = _stored_names(item, stored)
-        return all(
-            _agrees_with_stored(child, stored[names[name]]) if name in names else item.has_default(name)
-            for name, child in item.children.items())
-    if isinstance(item.dumped, list) and isinstance(stored, list):
-        return len(item.children) == len(stored) and all(map(_agrees_with_stored, item.children.values(), stored))
-    kinds = {type(item.instance)} & _TEXT_PARSERS.keys()
-    return bool(item.dumped == stored or (kinds and item.instance in _stored_traits(stored, kinds)))
-
-
-def _loaded_traits(item: _Part) -> set[Hashable]:
-    if isinstance(item.dumped, dict):
-        names = (name for name in item.children if not item.has_default(name))
-        return {
-            (place, item.children[name].content) for name in names
-            for place in (item.stored_name(name, {}), *item.written_names(name))}
-    return {item.instance if type(item.instance) in _TEXT_PARSERS else item.content}
-
-
-def _stored_traits(stored: JSON, kinds: set[type]) -> set[Hashable]:
-    traits = _loaded_traits(_Part(None, stored))
-    for kind in kinds if isinstance(stored, str) else ():
-        with contextlib.suppress(ValueError):
-            traits.add(_TEXT_PARSERS[kind](stored))
-    return traits
-
-
-def _pair_by_traits(firsts: Sequence[set[Hashable]], seconds: Sequence[set[Hashable]]) -> dict[int, int]:
-    """Pairs the indexes of items that share a trait. Those that share the most go first, and then the nearest."""
-    owners = collections.defaultdict(list)
-    for index, traits in enumerate(seconds):
-        for trait in traits:
-            owners[trait].append(index)
-    candidates = {
-        (first, second) for first, traits in enumerate(firsts) for trait in traits
-        if len(owners[trait]) <= _MAX_SHARING_ITEMS for second in owners[trait]}
-    pairs: dict[int, int] = {}
-    taken: set[int] = set()
-    ranked = ((-len(firsts[one] & seconds[other]), abs(one - other), one, other) for one, other in candidates)
-    for *_, first, second in sorted(ranked):
-        if first not in pairs and second not in taken:
-            pairs[first] = second
-            taken.add(second)
-    return pairs
-
-
 # _model_types.py: Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass.
 
 _ModelClass = type[Any]
@@ -9811,6 +10143,8 @@ class _DocumentWriter:
     ) -> Merged:
         """Merges a whole value, at any depth, with what other agents have written since its base.
 
+        A model or dataclass in `value` keeps the stored fields that it does not know. A dict removes those it lacks.
+
         Args:
             base: The result of your last read or document write of the key, or the `base` field of that result. Omit it
                 if you have not seen the key.
@@ -9911,15 +10245,19 @@ class _DocumentWriter:
                 "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
 
     def _write_document(self, key: str, write: Write, lease: str | None, id: str | None) -> Merged:
+        self._swarm._keep_unknown_fields([write])
         body = _without_none(agent_id=self.agent, lease=lease) | dict(write)
         path = f"/state/{_quote(key)}/merge"
         del body["state_key"]
-        has_quantities = "merge" in body and isinstance(body.get("same_change"), _AutomaticOption)
-        if has_quantities:
+        is_typed = isinstance(write, _TypedWrite) or isinstance(body.get("same_change"), _AutomaticOption)
+        is_remembered = is_typed and "merge" in body
+        if is_remembered:
             body["merge"] = json.loads(_encode_json(body["merge"]))
         with _needing_documents():
-            merged = Merged._from_json(self._swarm._post_writes(path, body, id, has="merged"))
-        if has_quantities:
+            response = self._swarm._post_writes(path, body, id, has="merged")
+        _SENT_VALUES.add([write], [response])
+        merged = Merged._from_json(response)
+        if is_remembered:
             merged._remember(body["merge"])
         return merged
 
@@ -10232,9 +10570,11 @@ class State(StateReader, _DocumentWriter):
         self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
     ) -> BatchOutcome:
         """Applies several writes atomically. Build document writes with `DocumentWrite`."""
-        body = _without_none(agent_id=self.agent, writes=_prepared_writes(writes), lease=lease)
+        body = _without_none(agent_id=self.agent, writes=self._swarm._sendable_writes(writes), lease=lease)
         with _needing_documents(writes):
-            return self._swarm._post_writes("/batch", body, id, has="keys")
+            outcome: BatchOutcome = self._swarm._post_writes("/batch", body, id, has="keys")
+        _SENT_VALUES.add(body.get("writes"), outcome["keys"])
+        return outcome
 
     def _create(self, key: str, kind: _CopyKind | _ModelClass, initial: JSON) -> None:
         """Stores the initial value of a copy, unless the key exists."""
@@ -10443,9 +10783,11 @@ class _Tasks(_Agent):
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
         `MergeConflict`, you still hold the task.
         """
-        fields = _without_none(result=result, writes=_prepared_writes(writes), messages=messages)
+        fields = _without_none(result=result, writes=self.swarm._sendable_writes(writes), messages=messages)
         with _needing_documents(writes or ()):
-            return self._lease_command(token, "complete", fields, id)
+            outcome: TaskOutcome = self._lease_command(token, "complete", fields, id)
+        _SENT_VALUES.add(fields.get("writes"), outcome.get("keys", ()))
+        return outcome
 
     def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
         """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
@@ -10458,10 +10800,12 @@ class _Tasks(_Agent):
         if not completions:
             return []
         items = [
-            _without_none(**{**completion, "writes": _prepared_writes(completion.get("writes"))})
+            _without_none(**{**completion, "writes": self.swarm._sendable_writes(completion.get("writes"))})
             for completion in completions]
         with _needing_documents(write for item in items for write in item.get("writes", ())):
             response = self._post("/tasks/complete", {"completions": items}, has="results")
+        for item, outcome in zip(items, response["results"], strict=False):
+            _SENT_VALUES.add(item.get("writes"), outcome.get("keys", ()))
         return list(response["results"])
 
     def fail(
@@ -11740,6 +12084,28 @@ class Swarm:
     def _change_settings(self, status: SwarmStatus, **changes: JSON) -> None:
         settings = {name: value for name, value in status.items() if name in _SETTINGS}
         self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
+
+    def _sendable_writes(self, writes: Sequence[JSON] | None) -> list[JSON] | None:
+        prepared = _prepared_writes(writes)
+        self._keep_unknown_fields(prepared or ())
+        return prepared
+
+    def _keep_unknown_fields(self, writes: Iterable[JSON]) -> None:
+        """Reads the value of each typed write's base, if the caller has passed only its name."""
+        for write in writes:
+            if not isinstance(write, _TypedWrite) or (position := write.base_position) is None:
+                continue
+            try:
+                reading = self.state.read(write["state_key"])
+                # Reading the past is expensive, and its history may be trimmed.
+                if reading is None or reading.revision > int(position.rpartition("-")[2]):
+                    reading = self.state.read(write["state_key"], at=position)
+            except HubError as error:
+                if _is_transient(error):
+                    raise
+                # The hub rejects such a base again in its response to the write.
+                continue
+            write.keep_unknown_fields(None if reading is None else reading.value)
 
     def _post_writes(self, path: str, body: dict[str, JSON], id: str | None, *, has: str) -> JSON:
         key = _idempotency_key(id)

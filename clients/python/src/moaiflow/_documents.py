@@ -12,6 +12,7 @@ from ._base_values import _BaseValue
 from ._encoding import _without_none
 from ._models import _OMITTED, JSON, Reading, Written
 from ._stored_values import _stored_write
+from ._typed_writes import _TypedWrite
 from .types import CombinedChange, Conflict, Duplicate, KeyOutcome, Write
 
 _Side = Literal["stored", "written"]
@@ -207,6 +208,8 @@ def _prepared_write(write: JSON) -> JSON:
         return write
     is_merged = _is_document_write(write)
     base = write.get("base")
+    if isinstance(write, _TypedWrite) and isinstance(base, (str, int, type(None))):
+        return write
     if is_merged and "base" in write and "state_key" in write:
         write = {**write, "base": _base_reference(base, write["state_key"])}
     return _stored_write(write, is_merged=is_merged, base=base)

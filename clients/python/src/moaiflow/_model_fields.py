@@ -6,7 +6,7 @@ import dataclasses
 import functools
 import typing
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, get_args
 
 from ._merge_rules import MergeRule
@@ -29,6 +29,7 @@ class _ModelField:
     written_names: tuple[str, ...] = ()
     # Whether its type names a Decimal, a timedelta or the like, outside nested classes.
     declares_quantity: bool = False
+    annotation: Any = field(default=None, compare=False)
 
     def has_default(self, instance: object) -> bool:
         """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
@@ -62,7 +63,7 @@ def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
     return tuple(
         _ModelField(
             each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]),
-            declares_quantity=_names_quantity(hints.get(each.name)))
+            declares_quantity=_names_quantity(hints.get(each.name)), annotation=hints.get(each.name))
         for each in dataclasses.fields(model))
 
 
@@ -76,7 +77,8 @@ def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
     return _ModelField(
         name, dumped_name, stored_names, info.default, info.default_factory,
         _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths),
-        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,), _names_quantity(info.annotation))
+        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,), _names_quantity(info.annotation),
+        info.annotation)
 
 
 def _names_quantity(annotation: object) -> bool:

@@ -18,6 +18,7 @@ from ._models import JSON
 from ._numeric_strings import _NUMERIC_STRING_TYPES, _NUMERIC_STRINGS, _UNCHANGED_QUANTITIES, _format_duration
 from ._quantities import _quantities_in, _QuantityChanges
 from ._round_trips import _warn_of_changed_fields, _warn_of_field
+from ._typed_writes import _typed_write
 from ._values import _to_json
 
 _JSON_SCALARS = frozenset([str, int, float, bool, type(None)])
@@ -29,6 +30,7 @@ class _StateEncoder:
     def __init__(self) -> None:
         # The strings in the JSON that are decimals, durations or the like.
         self.quantities: set[str] = set()
+        self.has_models = False
 
     def encode(self, value: Any) -> JSON:
         try:
@@ -60,6 +62,7 @@ class _StateEncoder:
         return value
 
     def _encode_dataclass(self, instance: Any) -> JSON:
+        self.has_models = True
         return {each.name: self._encode(getattr(instance, each.name), True) for each in dataclasses.fields(instance)}
 
     def _dump_model(self, instance: Any) -> JSON:
@@ -74,6 +77,7 @@ class _StateEncoder:
 
     def _encode_model(self, instance: Any) -> JSON:
         model: Any = type(instance)
+        self.has_models = True
         stored = self._dump_model(instance)
         self.quantities |= _quantities_in(instance, stored)
         if _can_read_back(model):
@@ -104,13 +108,19 @@ def _stored_value(value: Any) -> JSON:
 
 
 def _stored_write(write: Mapping[str, JSON], *, is_merged: bool, base: object = None) -> dict[str, JSON]:
-    """Converts the values in a write. If the hub merges it, changed decimals and durations then count as numbers."""
+    """Converts the values in a write.
+
+    If the hub merges it, changed decimals and durations then count as numbers, and models keep unknown fields.
+    """
     encoder = _StateEncoder()
     fields: dict[str, JSON] = encoder.encode(dict(write))
     if is_merged and encoder.quantities and fields.get("same_change") is None:
         versions = _merged_versions(fields, base)
         is_unchanged = versions is not None and not _QuantityChanges(versions[0], versions[1], encoder.quantities).paths
         fields["same_change"] = _UNCHANGED_QUANTITIES if is_unchanged else _NUMERIC_STRINGS
+    if is_merged and encoder.has_models:
+        base_value = fields.get("base" if "written" in fields else "base_value")
+        return _typed_write(write, fields, _remembered_value(base) if base_value is None else base_value)
     return fields
 
 

@@ -10,12 +10,12 @@ from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._documents import _prepared_writes
 from .._encoding import _idempotency_key, _task_path, _timestamp, _with_timestamps, _without_none
 from .._errors import LeaseLost
 from .._models import JSON, Lease, _clocks, _TaskRef
 from .._older_hubs import _needing_documents
 from .._tracing import _trace_fields
+from .._typed_writes import _SENT_VALUES
 from .._waits import _LongPoll, _Waits
 from ..types import (
     Completion,
@@ -157,9 +157,11 @@ class _AsyncTasks(_AsyncAgent):
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
         `MergeConflict`, you still hold the task.
         """
-        fields = _without_none(result=result, writes=_prepared_writes(writes), messages=messages)
+        fields = _without_none(result=result, writes=await self.swarm._sendable_writes(writes), messages=messages)
         with _needing_documents(writes or ()):
-            return await self._lease_command(token, "complete", fields, id)
+            outcome: TaskOutcome = await self._lease_command(token, "complete", fields, id)
+        _SENT_VALUES.add(fields.get("writes"), outcome.get("keys", ()))
+        return outcome
 
     async def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
         """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
@@ -172,10 +174,12 @@ class _AsyncTasks(_AsyncAgent):
         if not completions:
             return []
         items = [
-            _without_none(**{**completion, "writes": _prepared_writes(completion.get("writes"))})
+            _without_none(**{**completion, "writes": await self.swarm._sendable_writes(completion.get("writes"))})
             for completion in completions]
         with _needing_documents(write for item in items for write in item.get("writes", ())):
             response = await self._post("/tasks/complete", {"completions": items}, has="results")
+        for item, outcome in zip(items, response["results"], strict=False):
+            _SENT_VALUES.add(item.get("writes"), outcome.get("keys", ()))
         return list(response["results"])
 
     async def fail(

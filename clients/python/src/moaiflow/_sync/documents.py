@@ -17,6 +17,7 @@ from .._errors import HubError, MergeConflict
 from .._models import _OMITTED, JSON
 from .._numeric_strings import _AutomaticOption
 from .._older_hubs import _needing_documents
+from .._typed_writes import _SENT_VALUES, _TypedWrite
 from ..types import BatchOutcome, KeptWrite, Write
 from .client import _PAGE_SIZE
 from .concurrency import _Executor
@@ -69,6 +70,8 @@ class _DocumentWriter:
         id: str | None = None,
     ) -> Merged:
         """Merges a whole value, at any depth, with what other agents have written since its base.
+
+        A model or dataclass in `value` keeps the stored fields that it does not know. A dict removes those it lacks.
 
         Args:
             base: The result of your last read or document write of the key, or the `base` field of that result. Omit it
@@ -170,15 +173,19 @@ class _DocumentWriter:
                 "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
 
     def _write_document(self, key: str, write: Write, lease: str | None, id: str | None) -> Merged:
+        self._swarm._keep_unknown_fields([write])
         body = _without_none(agent_id=self.agent, lease=lease) | dict(write)
         path = f"/state/{_quote(key)}/merge"
         del body["state_key"]
-        has_quantities = "merge" in body and isinstance(body.get("same_change"), _AutomaticOption)
-        if has_quantities:
+        is_typed = isinstance(write, _TypedWrite) or isinstance(body.get("same_change"), _AutomaticOption)
+        is_remembered = is_typed and "merge" in body
+        if is_remembered:
             body["merge"] = json.loads(_encode_json(body["merge"]))
         with _needing_documents():
-            merged = Merged._from_json(self._swarm._post_writes(path, body, id, has="merged"))
-        if has_quantities:
+            response = self._swarm._post_writes(path, body, id, has="merged")
+        _SENT_VALUES.add([write], [response])
+        merged = Merged._from_json(response)
+        if is_remembered:
             merged._remember(body["merge"])
         return merged
 

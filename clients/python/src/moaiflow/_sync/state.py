@@ -9,7 +9,6 @@ import inspect
 from collections.abc import Generator, Collection, Sequence
 from typing import TYPE_CHECKING, Literal, cast, overload
 
-from .._documents import _prepared_writes
 from .._drafts import _Value
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
@@ -19,6 +18,7 @@ from .._models import _OMITTED, JSON, Batch, Change, Reading, Written
 from .._older_hubs import _needing_copies, _needing_documents
 from .._operations import _CopyKind
 from .._stored_values import _stored_value
+from .._typed_writes import _SENT_VALUES
 from ..types import (
     BatchOutcome,
     CRDTType,
@@ -327,9 +327,11 @@ class State(StateReader, _DocumentWriter):
         self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
     ) -> BatchOutcome:
         """Applies several writes atomically. Build document writes with `DocumentWrite`."""
-        body = _without_none(agent_id=self.agent, writes=_prepared_writes(writes), lease=lease)
+        body = _without_none(agent_id=self.agent, writes=self._swarm._sendable_writes(writes), lease=lease)
         with _needing_documents(writes):
-            return self._swarm._post_writes("/batch", body, id, has="keys")
+            outcome: BatchOutcome = self._swarm._post_writes("/batch", body, id, has="keys")
+        _SENT_VALUES.add(body.get("writes"), outcome["keys"])
+        return outcome
 
     def _create(self, key: str, kind: _CopyKind | _ModelClass, initial: JSON) -> None:
         """Stores the initial value of a copy, unless the key exists."""

@@ -6,14 +6,16 @@ from __future__ import annotations
 
 import contextlib
 import datetime
-from collections.abc import Generator, Callable
+from collections.abc import Generator, Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Literal, cast
 
+from .._documents import _prepared_writes
 from .._encoding import _idempotency_key, _query_flag, _quote, _task_path, _timestamp, _without_none
-from .._errors import HubError, TaskExpired, TaskNotCompleted, _log
+from .._errors import HubError, TaskExpired, TaskNotCompleted, _is_transient, _log
 from .._models import JSON, _TaskRef
 from .._older_hubs import _for_older_hub, _needing_policy_route
 from .._policies import _warn_of_drops
+from .._typed_writes import _TypedWrite
 from ..types import (
     AgentHistory,
     AgentStatus,
@@ -266,6 +268,28 @@ class Swarm:
     def _change_settings(self, status: SwarmStatus, **changes: JSON) -> None:
         settings = {name: value for name, value in status.items() if name in _SETTINGS}
         self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
+
+    def _sendable_writes(self, writes: Sequence[JSON] | None) -> list[JSON] | None:
+        prepared = _prepared_writes(writes)
+        self._keep_unknown_fields(prepared or ())
+        return prepared
+
+    def _keep_unknown_fields(self, writes: Iterable[JSON]) -> None:
+        """Reads the value of each typed write's base, if the caller has passed only its name."""
+        for write in writes:
+            if not isinstance(write, _TypedWrite) or (position := write.base_position) is None:
+                continue
+            try:
+                reading = self.state.read(write["state_key"])
+                # Reading the past is expensive, and its history may be trimmed.
+                if reading is None or reading.revision > int(position.rpartition("-")[2]):
+                    reading = self.state.read(write["state_key"], at=position)
+            except HubError as error:
+                if _is_transient(error):
+                    raise
+                # The hub rejects such a base again in its response to the write.
+                continue
+            write.keep_unknown_fields(None if reading is None else reading.value)
 
     def _post_writes(self, path: str, body: dict[str, JSON], id: str | None, *, has: str) -> JSON:
         key = _idempotency_key(id)

@@ -11,12 +11,12 @@ from collections.abc import Generator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._documents import _prepared_writes
 from .._encoding import _idempotency_key, _task_path, _timestamp, _with_timestamps, _without_none
 from .._errors import LeaseLost
 from .._models import JSON, Lease, _clocks, _TaskRef
 from .._older_hubs import _needing_documents
 from .._tracing import _trace_fields
+from .._typed_writes import _SENT_VALUES
 from .._waits import _LongPoll, _Waits
 from ..types import (
     Completion,
@@ -158,9 +158,11 @@ class _Tasks(_Agent):
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
         `MergeConflict`, you still hold the task.
         """
-        fields = _without_none(result=result, writes=_prepared_writes(writes), messages=messages)
+        fields = _without_none(result=result, writes=self.swarm._sendable_writes(writes), messages=messages)
         with _needing_documents(writes or ()):
-            return self._lease_command(token, "complete", fields, id)
+            outcome: TaskOutcome = self._lease_command(token, "complete", fields, id)
+        _SENT_VALUES.add(fields.get("writes"), outcome.get("keys", ()))
+        return outcome
 
     def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
         """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
@@ -173,10 +175,12 @@ class _Tasks(_Agent):
         if not completions:
             return []
         items = [
-            _without_none(**{**completion, "writes": _prepared_writes(completion.get("writes"))})
+            _without_none(**{**completion, "writes": self.swarm._sendable_writes(completion.get("writes"))})
             for completion in completions]
         with _needing_documents(write for item in items for write in item.get("writes", ())):
             response = self._post("/tasks/complete", {"completions": items}, has="results")
+        for item, outcome in zip(items, response["results"], strict=False):
+            _SENT_VALUES.add(item.get("writes"), outcome.get("keys", ()))
         return list(response["results"])
 
     def fail(

@@ -1,0 +1,135 @@
+"""A document write of a model keeps the stored fields that the model does not know."""
+
+import dataclasses
+import pickle
+from typing import Annotated, Literal
+
+from moaiflow import DocumentWrite, Edit, MergeRule
+from pydantic import BaseModel, ConfigDict, Field
+from real_hub import SharedHubTests
+
+STORED = {"status": "ok", "region": "north"}
+CHANGED = {"status": "leaking", "region": "north"}
+
+
+class Site(BaseModel):
+    status: str
+
+
+@dataclasses.dataclass
+class PlainSite:
+    status: str
+
+
+class Card(BaseModel):
+    title: str
+    done: bool = False
+
+
+class Note(BaseModel):
+    text: str
+    author: str
+
+
+class Board(BaseModel):
+    todo: Annotated[list[Card], MergeRule(key="title")] = []
+    later: Annotated[list[Card], MergeRule(key="title")] = []
+    notes: list[Note] = []
+    sites: dict[str, Site] = {}
+
+
+class Cat(BaseModel):
+    kind: Literal["cat"] = "cat"
+    lives: int = 9
+
+
+class Dog(BaseModel):
+    kind: Literal["dog"] = "dog"
+
+
+class Home(BaseModel):
+    pet: Cat | Dog
+
+
+class TypedWriteTests(SharedHubTests):
+    def rewritten(self, stored: object, value: object) -> object:
+        self.bob.state.delete("k")
+        self.bob.state.merge("k", stored)
+        self.alice.state.merge("k", value, base=self.alice.state.read("k"))
+        return self.swarm.state.value("k")
+
+    def test_a_model_or_dataclass_keeps_unknown_fields_and_a_dict_removes_them(self) -> None:
+        self.assertEqual(self.rewritten(STORED, Site(status="leaking")), CHANGED)
+        self.assertEqual(self.rewritten(STORED, PlainSite("leaking")), CHANGED)
+        self.assertEqual(self.rewritten(STORED, {"status": "leaking"}), {"status": "leaking"})
+        self.assertEqual(self.rewritten({"a": STORED, "b": 1}, {"a": Site(status="leaking")}), {"a": CHANGED})
+
+    def test_every_form_of_base_keeps_them_and_a_later_change_of_them(self) -> None:
+        forms = [
+            lambda reading: {"base": reading}, lambda reading: {"base": reading.base},
+            lambda reading: {"base": reading.cursor}, lambda reading: {"base": reading.revision},
+            lambda reading: {"base": pickle.loads(pickle.dumps(reading))},
+            lambda reading: {"base_value": reading.value}]
+        for number, form in enumerate(forms):
+            with self.subTest(number):
+                key = f"site-{number}"
+                self.bob.state.merge(key, STORED | {"visits": 1})
+                reading = self.alice.state.read(key)
+                self.bob.state.edit(key, Edit.increment("/visits"))
+                self.alice.state.merge(key, Site(status="leaking"), **form(reading))
+                self.assertEqual(self.swarm.state.value(key), CHANGED | {"visits": 2})
+
+    def test_a_chain_of_writes_keeps_them(self) -> None:
+        state = self.alice.state
+        base = state.merge("k", STORED | {"visits": 0})
+        for status in ("a", "b"):
+            self.bob.state.edit("k", Edit.increment("/visits"))
+            base = state.merge("k", Site(status=status), base=base)
+        for status in ("c", "d"):
+            self.bob.state.edit("k", Edit.increment("/visits"))
+            (base,) = state.batch([DocumentWrite.merge("k", Site(status=status), base=base)])["keys"]
+        self.alice.add_task("inspect")
+        write = {"state_key": "k", "merge": Site(status="leaking"), "base": base}
+        self.alice.complete(self.alice.claim()[0].token, writes=[write])
+        self.assertEqual(self.swarm.state.value("k"), CHANGED | {"visits": 4})
+
+    def test_update_an_edit_and_a_merge_without_a_swarm_keep_them(self) -> None:
+        state = self.alice.state
+        state.merge("whole", STORED)
+        state.update("whole", lambda _: Site(status="leaking"))
+        base = state.merge("part", {"site": STORED})
+        state.edit("part", Edit.set("/site", Site(status="leaking")), base=base)
+        self.assertEqual([state.value("whole"), state.value("part", path="/site")], [CHANGED, CHANGED])
+        self.assertEqual(self.swarm.hub.merge(STORED, Site(status="leaking"), base=STORED)["value"], CHANGED)
+
+    def test_items_keep_their_own_unknown_fields_wherever_they_move(self) -> None:
+        stored = {
+            "todo": [{"title": name, "color": name} for name in "abc"],
+            "notes": [{"text": "one", "author": "ann", "pin": 1}, {"text": "two", "author": "bob", "pin": 2}],
+            "sites": {"kept": STORED, "removed": STORED}}
+        board = Board.model_validate(stored)
+        board.later.append(board.todo.pop(0))
+        board.todo[:] = [Card(title="d"), board.todo[1]]
+        board.notes[:] = [Note(text="three", author="cy"), Note(text="2", author="bob")]
+        del board.sites["removed"]
+        self.assertEqual(self.rewritten(stored, board), {
+            "todo": [{"title": "d", "done": False}, {"title": "c", "color": "c", "done": False}],
+            "later": [{"title": "a", "color": "a", "done": False}],
+            "notes": [{"text": "three", "author": "cy"}, {"text": "2", "author": "bob", "pin": 2}],
+            "sites": {"kept": STORED}})
+
+    def test_another_member_of_a_union_takes_over_no_fields(self) -> None:
+        stored = {"pet": {"kind": "cat", "lives": 9, "name": "Tom"}}
+        self.assertEqual(self.rewritten(stored, Home(pet=Dog())), {"pet": {"kind": "dog"}})
+        self.assertEqual(self.rewritten(stored, Home(pet=Cat(lives=8)))["pet"], stored["pet"] | {"lives": 8})
+
+    def test_a_model_that_knows_a_field_can_remove_it(self) -> None:
+        class OpenSite(Site):
+            model_config = ConfigDict(extra="allow")
+
+        class RenamedSite(BaseModel):
+            model_config = ConfigDict(populate_by_name=True)
+            status: str = Field(alias="state")
+
+        self.assertEqual(self.rewritten(STORED, OpenSite(status="ok")), {"status": "ok"})
+        self.assertEqual(self.rewritten(STORED, RenamedSite(state="ok")), {"state": "ok", "region": "north"})
