@@ -2159,6 +2159,8 @@ _UNCHECKED_KEYWORDS = frozenset([
 _CONSTRAINT_KEYWORDS = {
     "ge": "minimum", "gt": "exclusiveMinimum", "le": "maximum", "lt": "exclusiveMaximum", "multiple_of": "multipleOf"}
 _BOUND_KEYWORDS = frozenset(_CONSTRAINT_KEYWORDS.values())
+# JSON Schema's bounds do not apply to strings, so the hub has this keyword for the bounds of a decimal.
+_DECIMAL_BOUNDS_KEYWORD = "x-decimal-bounds"
 _DECIMAL_PATTERN = r"^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([Ee][+-]?[0-9]+)?$"
 _EXPONENT_PATTERN = r"^-?[0-9]+\.?[0-9]*[Ee][+-]?[0-9]+$"
 
@@ -2259,6 +2261,7 @@ class _PolicySchemas:
         for choice in generated.get("anyOf", ()):
             if choice.get("type") == "string":
                 choice[_QUANTITY_KEYWORD] = True
+                choice.update(_decimal_bounds(schema))
                 # Some versions of pydantic have a pattern that counts digits, but lacks the exponents that they write.
                 own = choice.pop("pattern", None)
                 if not schema.get("allow_inf_nan"):
@@ -2292,6 +2295,8 @@ class _SchemaStandardizer:
         standard: dict[str, JSON] = {}
         for name, part in schema.items():
             standard |= self._keyword(name, part, schema, place)
+        if _has_decimal_choice(schema):
+            standard |= _decimal_bounds(schema)
         for names in schema.get(_EITHER_KEYWORD, ()):
             standard.setdefault("allOf", []).append({"anyOf": [{"required": [name]} for name in names]})
         if _WRITTEN_KEYWORD not in schema:
@@ -2355,6 +2360,23 @@ class _SchemaStandardizer:
                 "the policy does not check the pattern of %s, because the hub cannot match %s as the model does; "
                 "only the model checks it", place, error)
             return None
+
+
+def _has_decimal_choice(schema: dict[str, JSON]) -> bool:
+    """Whether it is a union whose only strings are decimals."""
+    strings = [each for each in schema.get("anyOf", ()) if isinstance(each, dict) and each.get("type") == "string"]
+    return bool(strings) and all(_QUANTITY_KEYWORD in each and "format" not in each for each in strings)
+
+
+def _decimal_bounds(constraints: dict[str, Any]) -> dict[str, JSON]:
+    """Returns the keyword for those of the constraints that are finite bounds, under either of their names."""
+    bounds: dict[str, str] = {}
+    for name, bound in constraints.items():
+        keyword = _CONSTRAINT_KEYWORDS.get(name, name)
+        if keyword in _BOUND_KEYWORDS - {"multipleOf"} and isinstance(bound, (int, float, str, decimal.Decimal)):
+            with contextlib.suppress(ValueError):
+                bounds[keyword] = format(_parse_decimal(str(bound)), "f")
+    return {_DECIMAL_BOUNDS_KEYWORD: bounds} if bounds else {}
 
 
 def _has_keyword(value: JSON, keyword: str) -> bool:
