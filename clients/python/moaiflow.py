@@ -85,9 +85,10 @@ from typing import (
 __all__ = [
     "Answer", "Batch", "Change", "CopyChange", "Discarded", "DocumentWrite", "Draft", "Edit", "EditOutcome",
     "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader",
-    "MergeConflict", "MergeRule", "Merged", "NotTheHub", "Reading", "Resolution", "SchemaViolation", "State",
-    "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
-    "Unreachable", "WaitEnded", "Work", "Written", "ballot", "policy_for",
+    "MergeConflict", "MergeRule", "Merged", "NotTheHub", "PendingChange", "PolicyReport", "PreparedChange", "Reading",
+    "Resolution", "SchemaViolation", "State", "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired",
+    "TaskFailure", "TaskNotCompleted", "Transaction", "Unreachable", "WaitEnded", "Work", "Written", "ballot",
+    "policy_for",
 ]
 
 
@@ -143,6 +144,7 @@ class _WriteBase(TypedDict):
 class Write(_WriteBase, total=False):
     base: int | str
     base_value: Any
+    check: int | str
     crdt_type: CRDTType
     delete: bool
     edits: list[dict[str, Any]]
@@ -150,6 +152,7 @@ class Write(_WriteBase, total=False):
     keep: bool
     merge: Any
     ops: list[Operation]
+    path: str
     prefer: Literal["stored", "written"]
     replace: bool
     same_change: Literal["standard", "accept", "refuse", "numeric_strings"]
@@ -213,6 +216,7 @@ class _CompletionBase(TypedDict):
 
 
 class Completion(_CompletionBase, total=False):
+    checks: list[dict[str, Any]]
     messages: list[NewMessage]
     result: Any
     writes: list[Write]
@@ -786,6 +790,7 @@ class Question(_QuestionBase, total=False):
     person: str
     reason: str
     role: str
+    warning: str
 
 
 class _CastVoteBase(TypedDict):
@@ -835,6 +840,7 @@ class Proposal(_ProposalBase, total=False):
     participation: str | list[int]
     reason: str
     threshold: str | list[int]
+    warning: str
     winner: str
 
 
@@ -982,7 +988,7 @@ class Overview(TypedDict):
     next: list[TaskSummary]
     open_questions: int
     plans: list[PlanProgress]
-    questions: list[Question]
+    questions: list[dict[str, Any]]
     revision: int
     stuck: int
     working: list[TaskSummary]
@@ -1017,6 +1023,9 @@ class _LogEntryBase(TypedDict):
 
 class LogEntry(_LogEntryBase, total=False):
     agent: dict[str, Any]
+    approved_writes: list[dict[str, Any]]
+    changes: list[Any]
+    checks: list[dict[str, Any]]
     consensus: dict[str, Any]
     copies: dict[str, Any]
     copy_id: str
@@ -1881,7 +1890,7 @@ class SchemaViolation(HubError):
 
 
 class InvalidDocument(_PrintableError, ValueError):
-    """The value of a typed copy, or an edit of it, does not fit the copy's type. The copy keeps working."""
+    """The value of a typed copy or transaction, or an edit of it, does not fit its type. A copy keeps working."""
 
     def __init__(self, message: str, key: str, value: JSON) -> None:
         super().__init__(message, key, value)
@@ -3903,11 +3912,19 @@ class _TypedWrite(dict[str, JSON]):
         match = _STORED_BASE.fullmatch(str(self.get("base") or self.get("if_revision") or ""))
         return None if self.source is None or match is None else match[1] or match[2]
 
+    def is_based_on_check(self, checks: Iterable[JSON]) -> bool:
+        """Whether a check of its key stands in for a base, so that the write replaces the stored value."""
+        return self.source is not None and self.get("base") is None and any(
+            isinstance(each, Mapping) and "check" in each and each.get("state_key") == self.get("state_key")
+            for each in checks)
+
     def keep_unknown_fields(self, base_value: JSON) -> None:
+        """Without a base value, only the edits that have an `old` value keep them."""
         if self.source is not None:
             for source, encoded, earlier in _written_parts(self.source, self, base_value):
                 _keep_unknown_fields(source, encoded, earlier)
-        self.source = None
+        if base_value is not None:
+            self.source = None
 
 
 def _typed_write(source: Mapping[str, JSON], fields: dict[str, JSON], base_value: JSON) -> dict[str, JSON]:
@@ -3918,8 +3935,7 @@ def _typed_write(source: Mapping[str, JSON], fields: dict[str, JSON], base_value
     write.source = source
     if base_value is None and isinstance(base := fields.get("base"), str):
         base_value = _SENT_VALUES.get(base)
-    if base_value is not None or write.base_position is None:
-        write.keep_unknown_fields(base_value)
+    write.keep_unknown_fields(base_value)
     return write
 
 
@@ -4465,6 +4481,9 @@ _AUTOMATIC_FIELDS = {
 # The query parameters and the fields of a write that came with documents.
 _DOCUMENT_FIELD = re.compile(r"/(as|path)|.*/writes/\d+/(base_value|edits|keep|merge|prefer|same_change)")
 
+# The fields that came with transactions.
+_CHECK_FIELD = re.compile(r".*/(checks?|change_hash)")
+
 
 def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
     """Returns the body without the field that the hub does not know, or None if the error has another cause."""
@@ -4526,6 +4545,20 @@ def _needing_copies() -> Iterator[None]:
         if not (_is_unknown_route(error) or (error.field in ("/all", "/version") and "no such " in error.detail)):
             raise
         detail = "the hub is too old for this client's synchronized copies; upgrade the hub"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+@contextlib.contextmanager
+def _needing_transactions(*, is_new_route: bool = False) -> Iterator[None]:
+    """Says what to do if the hub does not know checks, or the request's route."""
+    try:
+        yield
+    except HubError as error:
+        is_new_field = _CHECK_FIELD.fullmatch(error.field or "") and "no such " in error.detail
+        lacks_route = _is_unknown_route(error) or (error.status == 405 and not isinstance(error, NotTheHub))
+        if not (is_new_field or (is_new_route and lacks_route)):
+            raise
+        detail = "the hub is too old for transactions and checks; upgrade the hub"
         raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
 
 
@@ -4824,6 +4857,10 @@ _PERMANENT_TLS_ERRORS = {
     "CERTIFICATE_VERIFY_FAILED", "HTTP_REQUEST", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE",
     "WRONG_VERSION_NUMBER",
 }
+# The longest pause of `update` and `transact`, in seconds, after their first attempt and after any attempt. Longer
+# pauses waste fewer attempts on a contended part, but leave the key idle.
+_FIRST_CONFLICT_PAUSE = 0.01
+_MAX_CONFLICT_PAUSE = 0.5
 
 
 class _AttemptFailed(Exception):
@@ -4881,6 +4918,14 @@ class _AttemptFailed(Exception):
             if _might_expect_proxy(endpoint.host):
                 parts.append("the client ignores HTTP_PROXY and HTTPS_PROXY")
         return Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
+
+
+def _conflict_pauses() -> Iterator[float]:
+    """Yields the seconds to wait after each attempt that another write has outdated."""
+    longest = _FIRST_CONFLICT_PAUSE
+    while True:
+        yield random.uniform(0, longest)
+        longest = min(longest * 2, _MAX_CONFLICT_PAUSE)
 
 
 class _Backoff:
@@ -7230,11 +7275,14 @@ class _Consistency:
         # The epoch and revision for each swarm. Only hubs in a cluster report positions.
         self.positions: dict[str, tuple[str, int]] = {}
 
+    @property
+    def level_headers(self) -> dict[str, str]:
+        """The headers of a read."""
+        return {} if self.level == "session" else {"Moai-Consistency": self.level}
+
     def headers(self, method: str, path: str) -> dict[str, str]:
         """The headers that make a hub wait until it has everything that this client has seen."""
-        headers = {}
-        if method == "GET" and self.level != "session":
-            headers["Moai-Consistency"] = self.level
+        headers = self.level_headers if method == "GET" else {}
         if self.positions and (swarm := _SWARM_PATH.match(path)) and (seen := self.positions.get(swarm[1])):
             headers["Moai-Cursor"] = f"{seen[0]}-{seen[1]}"
         return headers
@@ -7976,7 +8024,81 @@ def _close_copies(copies: Sequence[SynchronizedCopy[Any]]) -> None:
         raise errors[0]
 
 
-# _policies.py: Turns a model and the merge rules in its annotations into a key policy.
+# _changes.py: A change is some writes, and the checks of the values that they rely on.
+
+if TYPE_CHECKING:
+    import typing_extensions
+
+    _Result_co = typing_extensions.TypeVar("_Result_co", covariant=True, default=Any)
+else:
+    _Result_co = TypeVar("_Result_co", covariant=True)
+
+# A reading, or a dict with a `state_key`, an optional `path`, and a base, cursor or revision as its `check`.
+_Check = Reading | Mapping[str, JSON]
+
+
+@dataclass(frozen=True)
+class PreparedChange(Generic[_Result_co]):
+    """The effect of a transaction's function, which has not been committed. Get it from `State.prepare`.
+
+    Pass it to `propose` or `ask_person`, or pass its `writes` and `checks` to `State.batch`.
+    """
+
+    writes: list[Write] = field(hash=False)
+    checks: list[dict[str, JSON]] = field(hash=False)
+    # The function's return value.
+    result: _Result_co = field(hash=False)
+
+
+@dataclass(frozen=True)
+class PendingChange:
+    """The writes that wait for a vote or an answer, compared with the values that are stored now."""
+
+    # The answer that applies it. None for a proposal.
+    choice: str | None
+    # Pass it to `answer_question` after the person has seen `diffs`. None for plain writes.
+    hash: str | None
+    # Whether it could be applied now, and otherwise why not.
+    applies: bool
+    reason: str | None
+    # Whether its author may not write a key, so that it needs the rights of the person who answers.
+    needs_person: bool
+    # The steps for each key. Each has a `path`, `old` and `new` unless that side is absent, and in a list or a text
+    # an `index` or a `line`.
+    diffs: dict[str, list[dict[str, JSON]]] = field(hash=False)
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> PendingChange:
+        return PendingChange(
+            body.get("choice"), body.get("hash"), body["applies"], body.get("reason"), body.get("needs_person", False),
+            {key["state_key"]: key["diff"] for key in body["keys"]})
+
+
+# What a vote or an answer applies.
+_Approvable = PreparedChange[Any] | Sequence[Write | _Check]
+
+
+def _sendable_check(check: JSON) -> JSON:
+    """Converts a reading, and returns anything else as it is."""
+    if not isinstance(check, Reading):
+        return check
+    return _without_none(state_key=check.key, path=check.path or None, check=check.base or check.cursor)
+
+
+def _is_transaction_function(result: object) -> bool:
+    """A value that JSON can hold is a result, even if it can be called."""
+    return callable(result) and not (
+        isinstance(result, (dict, list, tuple, str, int, float, enum.Enum, type)) or dataclasses.is_dataclass(result)
+        or _is_pydantic_model(result))
+
+
+def _log_warning_of(subject: str, response: Mapping[str, JSON]) -> None:
+    if warning := response.get("warning"):
+        _log.warning("%s %s: %s", subject, response["id"], warning)
+
+
+# _policies.py: Turns a model and the merge rules in its annotations into a key policy, and reports what setting a
+# policy did.
 
 def policy_for(pattern: str, model: type[Any]) -> Policy:
     """Returns the policy that gives keys the schema and the `MergeRule` annotations of a model. It needs pydantic 2.
@@ -8004,11 +8126,34 @@ def policy_for(pattern: str, model: type[Any]) -> Policy:
     return cast(Policy, {"pattern": pattern, "merge": rules, "schema": standard})
 
 
-def _warn_of_drops(policy: Policy, dropped: list[str]) -> None:
-    if dropped:
-        _log.warning(
-            "the new policy for %s has dropped %s; to prevent this, pass refuse_drops=True", policy["pattern"],
-            ", ".join(dropped))
+class PolicyReport(list[str]):
+    """The list of what a new policy has dropped. Its attributes name the stored documents that do not fit."""
+
+    def __init__(self, dropped: Iterable[str] = ()) -> None:
+        super().__init__(dropped)
+        # The violations of up to 20 documents by their keys, and the number of all such documents.
+        self.misfits: dict[str, list[Violation]] = {}
+        self.misfit_count = 0
+        # Whether the hub's search stopped at its limit, so that there may be more.
+        self.misfits_incomplete = False
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> PolicyReport:
+        report = PolicyReport(body["dropped"])
+        report.misfits = {each["state_key"]: each["violations"] for each in body.get("misfits", ())}
+        report.misfit_count = body.get("misfit_count", 0)
+        report.misfits_incomplete = body.get("misfits_incomplete", False)
+        return report
+
+    def _warn(self, pattern: str) -> None:
+        if self:
+            _log.warning(
+                "the new policy for %s has dropped %s; to prevent this, pass refuse_drops=True", pattern,
+                ", ".join(self))
+        if self.misfit_count:
+            _log.warning(
+                "the new policy for %s does not fit %d of the stored documents (%s); see misfits in the result of "
+                "set_policy", pattern, self.misfit_count, ", ".join(self.misfits))
 
 
 class _RuleFinder:
@@ -8780,24 +8925,37 @@ class _Mail(_Agent):
     def ask_person(
         self, question: str, *, choices: list[str] | None = None, default: str | None = None,
         person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
-        on_answer: dict[str, list[Write]] | None = None, wait_ms: int = 0, id: str | None = None,
+        on_answer: Mapping[str, _Approvable] | None = None, wait_ms: int = 0, id: str | None = None,
     ) -> Question:
         """Asks a person, waits up to `wait_ms` for the `answer`, and returns the question.
 
         Without `choices`, any answer is allowed. `default` applies if there is no answer within `timeout_ms`, which
-        defaults to one day. `on_answer` maps a choice to the writes that are applied atomically with that answer.
+        defaults to one day. `on_answer` maps a choice to what is applied atomically with that answer: a change from
+        `State.prepare`, or a list of writes and checks as in `State.batch`.
         """
+        items = None if on_answer is None else {
+            choice: self.swarm._change_items(change) for choice, change in on_answer.items()}
         fields = _without_none(
             question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
-            on_answer=on_answer)
-        asked: Question = self._post("/questions", fields, id, has="state")
+            on_answer=items)
+        with _needing_transactions():
+            asked: Question = self._post("/questions", fields, id, has="state")
+        _log_warning_of("question", asked)
         if wait_ms <= 0 or asked["state"] != "open":
             return asked
         return self.swarm.question(str(asked["id"]), wait_ms=wait_ms)
 
-    def answer_question(self, question: str, answer: str, *, id: str | None = None) -> Question:
-        """Answers a question, as a person."""
-        return self._post(f"/questions/{_quote(question)}/answer", {"answer": answer}, id, has="state")
+    def answer_question(
+        self, question: str, answer: str, *, change_hash: str | None = None, id: str | None = None
+    ) -> Question:
+        """Answers a question, as a person.
+
+        The answer's change has its author's rights. To give it yours, show its diff from `Swarm.question_changes`
+        to the person, and then pass its `hash` as `change_hash`.
+        """
+        fields = {"answer": answer} | _without_none(change_hash=change_hash)
+        with _needing_transactions():
+            return self._post(f"/questions/{_quote(question)}/answer", fields, id, has="state")
 
     def withdraw_question(self, question: str, *, id: str | None = None) -> None:
         """Withdraws one of this agent's questions."""
@@ -9353,13 +9511,16 @@ class _Sealer:
 
 _ModelClass = type[Any]
 _SHOWN_PROBLEMS = 5
+_REPAIR_IN_COPY = "assign a valid one to draft.value in an edit, or correct the key"
 
 
 class _ModelType:
     """Does not import pydantic. A program that has a model has imported it already."""
 
-    def __init__(self, key: str, model: Any) -> None:
+    def __init__(self, key: str, model: Any, repair: str = _REPAIR_IN_COPY) -> None:
         self._key = key
+        # The advice for a stored value that does not fit.
+        self._repair = repair
         self.model: _ModelClass = model
         self._adapter = None
         self.has_other_names = False
@@ -9369,9 +9530,10 @@ class _ModelType:
             self.has_other_names = self._names.has_other_names
             _warn_once_of_lossy_fields(model)
         elif dataclasses.is_dataclass(model):
-            self._load_dataclass = _DataclassLoaders().loader(model)
+            self._load_dataclass = _dataclass_loader(cast(Any, model))
         else:
-            raise TypeError(f"the type of a copy must be a pydantic 2 model or a dataclass, not {model.__name__}")
+            name = getattr(model, "__name__", repr(model))
+            raise TypeError(f"the type of a document must be a pydantic 2 model or a dataclass, not {name}")
 
     def read(self, stored: JSON) -> Any:
         """Returns a new instance, or raises InvalidDocument."""
@@ -9380,7 +9542,7 @@ class _ModelType:
         except (TypeError, ValueError) as error:
             message = (
                 f"the value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)}); "
-                "assign a valid one to draft.value in an edit, or correct the key")
+                f"{self._repair}")
             raise InvalidDocument(message, self._key, stored) from _printable_cause(error)
 
     def refusal(self, error: Exception, stored: JSON) -> InvalidDocument:
@@ -9417,6 +9579,11 @@ class _ModelType:
             raise TypeError(f"editing a typed copy needs pydantic 2.7 or later, not {version}; upgrade pydantic")
         return self._adapter.dump_python(
             instance, mode="json", by_alias=True, round_trip=True, warnings="error" if checks_types else False)
+
+
+@functools.lru_cache(maxsize=1000)
+def _dataclass_loader(model: Any) -> Callable[[JSON, str], Any]:
+    return _DataclassLoaders().loader(model)
 
 
 def _dump_dataclass(value: Any) -> JSON:
@@ -10119,12 +10286,6 @@ class SynchronizedCopy(Generic[_Value]):
 
 # _sync/documents.py: Writes maps and registers as documents, and settles their conflicts.
 
-# The longest pause of `update`, in seconds, after its first attempt and after any attempt. Longer pauses waste fewer
-# attempts on a contended part, but leave the key idle.
-_FIRST_UPDATE_PAUSE = 0.01
-_MAX_UPDATE_PAUSE = 0.5
-
-
 class _ConflictReader:
     """Reads the document writes that wait to be settled."""
 
@@ -10214,7 +10375,8 @@ class _DocumentWriter:
         """Reads a document, calls `function(value)`, and merges the result.
 
         If another write has changed the same part, even in the same way, it pauses and starts again. So `function` must
-        be safe to call more than once. A change to a part that `function` only reads does not repeat it.
+        be safe to call more than once. A change to a part that `function` only reads does not repeat it. For that,
+        and for several keys, use `transact`.
 
         `function` gets its own copy of the value, or of `default` if the key is absent. It returns the new value, or
         changes a dict or list in place and returns None. This method never writes a None that `function` returns. With
@@ -10229,7 +10391,7 @@ class _DocumentWriter:
         if attempts < 1:
             raise ValueError(f"attempts must be at least 1, not {attempts}")
         call = _Executor.adapt(function)
-        longest_pause = _FIRST_UPDATE_PAUSE
+        pauses = _conflict_pauses()
         while True:
             reading = self._swarm.state.read(key)
             draft = deepcopy(default) if reading is None else reading.value
@@ -10245,9 +10407,8 @@ class _DocumentWriter:
                 is_outdated = error.code in ("merge_conflict", "trimmed", "condition_failed")
                 if not is_outdated or error._may_have_applied or attempts < 1:
                     raise
-                if not self._swarm.hub._runtime.sleep(random.uniform(0, longest_pause)):
+                if not self._swarm.hub._runtime.sleep(next(pauses)):
                     raise
-            longest_pause = min(longest_pause * 2, _MAX_UPDATE_PAUSE)
 
     def settle(
         self, conflict: int | MergeConflict, *, prefer: _Side | None = None, choices: Sequence[_Side] | None = None,
@@ -10267,7 +10428,7 @@ class _DocumentWriter:
                 "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
 
     def _write_document(self, key: str, write: Write, lease: str | None, id: str | None) -> Merged:
-        self._swarm._keep_unknown_fields([write])
+        self._swarm._keep_unknown_fields(write)
         body = _without_none(agent_id=self.agent, lease=lease) | dict(write)
         path = f"/state/{_quote(key)}/merge"
         del body["state_key"]
@@ -10300,6 +10461,621 @@ def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
     raise TypeError(
         f"the function for {key!r} returned None, and cannot have changed a {type(draft).__name__} in place; "
         "return the new value, or use merge to write null")
+
+
+# _draft_edits.py: Changes the plain JSON of a transaction's draft in place, as the hub applies edits at a path.
+
+_PLAIN_ENCODER = json.JSONEncoder(allow_nan=False)
+# The default context would round a sum to 28 digits.
+_EXACT_SUMS = decimal.Context(prec=1000)
+
+
+def _plain_copy(value: object) -> JSON:
+    """Returns the value as the hub would store it. Raises TypeError or ValueError if it is not JSON."""
+    try:
+        return json.loads(_PLAIN_ENCODER.encode(value))
+    except (TypeError, ValueError, RecursionError):
+        return json.loads(_encode_json(_stored_value(value)))
+
+
+def _assign_child(container: JSON, segment: str, value: JSON) -> None:
+    if isinstance(container, dict):
+        container[segment] = value
+    elif not isinstance(container, list):
+        raise TypeError(f"a value of the type {type(container).__name__} cannot have the part {segment!r}")
+    elif (index := _list_position(container, segment)) is not None:
+        container[index:index + 1] = [value]
+    else:
+        _check_new_item(segment, value)
+        _append_item(container, value)
+
+
+def _check_new_item(segment: str, item: JSON) -> None:
+    if not _selects_by_id(segment):
+        raise ValueError(f"the list has no item {segment!r}")
+    if not _has_selected_id(item, segment):
+        raise ValueError(f"the list has no item with {segment}, and a new one must have that id")
+
+
+def _remove_child(container: JSON, segment: str) -> None:
+    if isinstance(container, dict):
+        container.pop(segment, None)
+    elif isinstance(container, list) and (index := _list_position(container, segment)) is not None:
+        del container[index:index + 1]
+
+
+def _after_append(current: JSON, item: JSON) -> JSON:
+    """Extends a list in place."""
+    if isinstance(current, str) and isinstance(item, str):
+        return current + item
+    items = [] if current is _ABSENT else current
+    if not isinstance(items, list):
+        raise TypeError(f"cannot append {item!r:.100} to {current!r:.100}")
+    _append_item(items, item)
+    return items
+
+
+def _append_item(items: list[JSON], item: JSON) -> None:
+    id = item.get("id") if isinstance(item, dict) else None
+    if id is not None and any(isinstance(each, dict) and each.get("id") == id for each in items):
+        raise ValueError(f"the list already has an item with the id {id!r}")
+    items.append(item)
+
+
+def _after_increment(current: JSON, by: float | str) -> JSON:
+    if current is _ABSENT:
+        return by
+    if type(current) in (int, float) and not isinstance(by, str):
+        return current + by
+    if not isinstance(current, str):
+        raise TypeError(f"cannot add {by!r} to {current!r:.100}")
+    if "P" in current:
+        return _format_duration(_parse_duration(current) + _parse_duration(str(by)))
+    return format(_EXACT_SUMS.add(_parse_decimal(current), _parse_decimal(str(by))), "f")
+
+
+# _mutable_drafts.py: The objects that `Transaction.edit` returns, and their place in a key's draft.
+
+class _MutableDraft:
+    """An untyped draft is the dict or list itself. A typed one is an instance, whose changes `save` copies there.
+
+    The container's identity marks the place, because the indexes on its path can change.
+    """
+
+    def __init__(self, container: JSON, path: str, model: _ModelType | None) -> None:
+        self.container = container
+        self.path = path
+        self.model = None if model is None else model.model
+        self._typed: _TypedDraft[object] | None = None if model is None else _TypedDraft(model, _freeze(container))
+        self.value: JSON = container if self._typed is None else self._typed.value
+
+    def save(self) -> None:
+        """Raises InvalidDocument if the instance no longer fits its type."""
+        if self._typed is None:
+            return
+        edited = _plain_copy(self._typed._edited())
+        if isinstance(self.container, list):
+            self.container[:] = edited
+        else:
+            self.container.clear()
+            self.container.update(edited)
+
+
+def _containers_in(value: JSON) -> Iterator[JSON]:
+    """Yields the dicts and lists below the value."""
+    for child in value.values() if isinstance(value, dict) else value if isinstance(value, list) else ():
+        if isinstance(child, (dict, list)):
+            yield child
+            yield from _containers_in(child)
+
+
+# _key_draft.py: What one run of a transaction has read and changed in one key. It has no I/O.
+
+@dataclass(eq=False)
+class _OpenedPart:
+    path: _Path
+    check: JSON
+    # The stored value, or None if it was absent. marshal is the fastest way to copy plain JSON.
+    seen: bytes | None
+    # Has the current value under the name "", so that the part can be set and removed like any field.
+    holder: dict[str, JSON]
+
+    def value_at(self, path: _Path) -> JSON:
+        return _part_at(self.holder, self.route_to(path))
+
+    def route_to(self, path: _Path) -> _Path:
+        return ("", *path[len(self.path):])
+
+
+@dataclass(frozen=True)
+class _Addition:
+    """An append or an increment, which needs no check."""
+
+    op: str
+    path: _Path
+    operand: JSON
+
+    @property
+    def is_counting(self) -> bool:
+        return self.op == "increment" and not self.path and type(self.operand) is int
+
+    def applied_to(self, current: JSON) -> JSON:
+        return (_after_append if self.op == "append" else _after_increment)(current, self.operand)
+
+    def as_edit(self) -> dict[str, JSON]:
+        return {"op": self.op, "path": _format_path(self.path), "value" if self.op == "append" else "by": self.operand}
+
+
+@dataclass(frozen=True)
+class _Placeholder:
+    """Stands in for an absent part, and is not written unless it has changed."""
+
+    path: _Path
+    container: JSON
+    initial: JSON
+
+
+class _KeyDraft:
+    """Holds disjoint opened parts, and the additions outside them. Open a path before you read or change it."""
+
+    def __init__(self, key: str) -> None:
+        self._key = key
+        self._parts: dict[_Path, _OpenedPart] = {}
+        self._unchecked: list[_Addition] = []
+        self._placeholders: list[_Placeholder] = []
+        # By the identity of their containers.
+        self._drafts: dict[int, _MutableDraft] = {}
+        # Whether an increment has created the key, which then becomes a counter.
+        self._is_new_counter = False
+
+    # Opening
+
+    def path_to_fetch(self, path: _Path) -> _Path | None:
+        """Returns None if the path is open."""
+        part = self._part_around(path)
+        if part is not None and part.holder:
+            return None
+        # An unchecked append to a list can add the item that was absent.
+        widened = min((each.path for each in self._unchecked if _is_within(path, each.path)), key=len, default=None)
+        return path if widened is None and part is None else widened
+
+    def open(self, path: _Path, value: JSON, check: JSON) -> None:
+        """Takes a stored part, and repeats in it what the function has changed there."""
+        if self._part_around(path) is not None:
+            return
+        is_absent = value is _ABSENT
+        part = _OpenedPart(path, check, None if is_absent else marshal.dumps(value), {} if is_absent else {"": value})
+        inner = [each for each in self._parts.values() if _is_within(each.path, path)]
+        for each in inner:
+            if each.holder:
+                self._store(part, each.path, each.holder[""])
+            elif each.seen is not None:
+                self._discard(part, each.path)
+        for addition in self._unchecked:
+            if _is_within(addition.path, path):
+                self._apply(part, addition)
+        self._unchecked = [each for each in self._unchecked if not _is_within(each.path, path)]
+        for each in inner:
+            del self._parts[each.path]
+        self._parts[path] = part
+
+    # Reading and changing
+
+    def read(self, path: _Path) -> JSON:
+        """Returns a copy, or _ABSENT."""
+        for draft in self._drafts_around(path) + self._drafts_below(path):
+            draft.save()
+        part = self._opened(path)
+        value = part.holder
+        for segment in part.route_to(path):
+            value = _part_at(value, (segment,))
+            if value is _ABSENT:
+                return _ABSENT
+            if not isinstance(value, (dict, list)):
+                # The function can have put a model or a tuple into a draft.
+                value = _plain_copy(value)
+        return _plain_copy(value)
+
+    def edit(self, path: _Path, model: _ModelType | None, initial: JSON) -> JSON:
+        """Returns a mutable draft, which starts from the plain value `initial` if the part is absent."""
+        part = self._opened(path)
+        value = part.value_at(path)
+        kind = None if model is None else model.model
+        if (known := self._drafts.get(id(value))) and known.model is kind:
+            return known.value
+        for other in self._drafts_around(path) + self._drafts_below(path):
+            if kind is not None or other.model is not None:
+                raise ValueError(
+                    f"cannot edit {self._place(path)}, because it overlaps the draft of {self._key}{other.path}, and "
+                    "one of the two has a type; make both changes in one draft")
+        container = initial if value is _ABSENT else value
+        if not isinstance(container, (dict, list)):
+            raise TypeError(f"{self._place(path)} is {container!r:.100}, which is not mutable; use read and set")
+        draft = _MutableDraft(container, _format_path(path), model)
+        if value is _ABSENT:
+            self._store(part, path, container)
+            self._placeholders.append(_Placeholder(path, container, _plain_copy(container)))
+        self._drafts[id(container)] = draft
+        return draft.value
+
+    def set(self, path: _Path, value: JSON) -> None:
+        self._check_untyped(path, self._drafts_around(path[:-1]) if path else [])
+        self._keep_placeholders_around(path)
+        self._store(self._opened(path), path, value)
+        self._is_new_counter = False
+
+    def remove(self, path: _Path) -> None:
+        self._check_untyped(path, self._drafts_around(path[:-1]) if path else [])
+        self._discard(self._opened(path), path)
+
+    def add(self, addition: _Addition) -> None:
+        part = self._part_around(addition.path)
+        if part is None:
+            self._unchecked.append(addition)
+        else:
+            self._check_untyped(addition.path, self._drafts_around(addition.path))
+            self._apply(part, addition)
+
+    # Committing
+
+    @property
+    def checks(self) -> list[dict[str, JSON]]:
+        return [
+            {"state_key": self._key, "path": _format_path(part.path), "check": part.check} if part.path
+            else {"state_key": self._key, "check": part.check}
+            for part in self._parts.values()]
+
+    def finish(self) -> dict[str, JSON] | None:
+        """Returns the key's one write, or None if nothing has changed."""
+        for draft in self._drafts.values():
+            draft.save()
+        for each in reversed(self._placeholders):
+            part = self._part_around(each.path)
+            if part and part.value_at(each.path) is each.container and _is_same(
+                _plain_copy(each.container), each.initial
+            ):
+                self._discard(part, each.path)
+        changed = {}
+        for part in self._parts.values():
+            value = _plain_copy(part.holder[""]) if part.holder else _ABSENT
+            if not _is_same(value, _ABSENT if part.seen is None else marshal.loads(part.seen)):
+                changed[part.path] = value
+        content = self._whole_write(changed[()]) if () in changed else self._partial_write(changed)
+        return {"state_key": self._key} | content if content else None
+
+    def _whole_write(self, value: JSON) -> dict[str, JSON]:
+        if self._is_new_counter and type(value) is int:
+            return {"ops": [{"op": "increment", "by": value}]}
+        return {"delete": True} if value is _ABSENT else {"merge": value}
+
+    def _partial_write(self, changed: dict[_Path, JSON]) -> dict[str, JSON]:
+        if not changed and all(each.is_counting for each in self._unchecked):
+            ops = [{"op": "increment", "by": each.operand} for each in self._unchecked]
+            return {"ops": ops} if ops else {}
+        edits = [self._edit_of(path, value) for path, value in changed.items()]
+        edits += [each.as_edit() for each in self._unchecked]
+        if any(each.op == "increment" and isinstance(each.operand, str) for each in self._unchecked):
+            return {"edits": edits, "same_change": "numeric_strings"}
+        return {"edits": edits}
+
+    def _edit_of(self, path: _Path, value: JSON) -> dict[str, JSON]:
+        if value is _ABSENT:
+            return {"op": "remove", "path": _format_path(path)}
+        if self._parts[path].seen is None and _selects_by_id(path[-1]):
+            return {"op": "append", "path": _format_path(path[:-1]), "value": value}
+        return {"op": "set", "path": _format_path(path), "value": value}
+
+    # Finding parts and drafts
+
+    def _place(self, path: _Path) -> str:
+        return self._key + _format_path(path)
+
+    def _part_around(self, path: _Path) -> _OpenedPart | None:
+        for length in range(len(path) + 1):
+            if part := self._parts.get(path[:length]):
+                return part
+        return None
+
+    def _opened(self, path: _Path) -> _OpenedPart:
+        part = self._part_around(path)
+        assert part is not None, f"{self._place(path)} is not open"
+        return part
+
+    def _drafts_around(self, path: _Path) -> list[_MutableDraft]:
+        """The drafts at the path and above it."""
+        part = self._part_around(path) if self._drafts else None
+        values = [part.value_at(path[:length]) for length in range(len(part.path), len(path) + 1)] if part else []
+        return [self._drafts[id(value)] for value in values if id(value) in self._drafts]
+
+    def _drafts_below(self, path: _Path) -> list[_MutableDraft]:
+        containers = _containers_in(self._opened(path).value_at(path)) if self._drafts else ()
+        return [self._drafts[id(each)] for each in containers if id(each) in self._drafts]
+
+    def _check_untyped(self, path: _Path, drafts: list[_MutableDraft]) -> None:
+        for draft in drafts:
+            if draft.model is not None:
+                raise ValueError(
+                    f"cannot change {self._place(path)} by its path, because {self._key}{draft.path} is open as a "
+                    f"{draft.model.__name__}; change that draft instead")
+
+    # Changing a part
+
+    def _apply(self, part: _OpenedPart, addition: _Addition) -> None:
+        current = part.value_at(addition.path)
+        is_json = current is _ABSENT or isinstance(current, (dict, list))
+        value = addition.applied_to(current if is_json else _plain_copy(current))
+        self._keep_placeholders_around(addition.path)
+        self._store(part, addition.path, value)
+        if current is _ABSENT and part.seen is None and addition.is_counting:
+            self._is_new_counter = True
+
+    def _keep_placeholders_around(self, path: _Path) -> None:
+        self._placeholders = [each for each in self._placeholders if not _is_within(path, each.path)]
+
+    def _store(self, part: _OpenedPart, path: _Path, value: JSON) -> None:
+        """Creates the missing containers on the way."""
+        route = part.route_to(path)
+        container: JSON = part.holder
+        for depth, segment in enumerate(route):
+            child = _part_at(container, (segment,))
+            if depth == len(route) - 1:
+                child = value
+            elif child is _ABSENT:
+                child = [] if _selects_by_id(route[depth + 1]) else {}
+                self._placeholders.append(_Placeholder(path[:len(part.path) + depth], child, child.copy()))
+            else:
+                container = child
+                continue
+            if depth == 0 and part.seen is None and part.path and _selects_by_id(part.path[-1]):
+                _check_new_item(part.path[-1], child)
+            _assign_child(container, segment, child)
+            container = child
+
+    @staticmethod
+    def _discard(part: _OpenedPart, path: _Path) -> None:
+        route = part.route_to(path)
+        _remove_child(_part_at(part.holder, route[:-1]), route[-1])
+
+
+# _transaction_state.py: Decides which reads of one run of a transaction fit together. It has no I/O.
+
+# With at most this many checks, a read sends them at once. More would cost the hub time for every read of a large
+# transaction, and fewer would cost a second request whenever the key has changed since the first read.
+_MAX_EAGER_CHECKS = 8
+
+
+@dataclass(frozen=True)
+class _ReadRequest:
+    key: str
+    path: _Path
+    body: dict[str, JSON]
+    # The number of accepted reads whose checks the body has, or None if it has left them out.
+    confirms: int | None
+
+
+class _TransactionState:
+    """All accepted reads have the values that the swarm had at one revision."""
+
+    def __init__(self) -> None:
+        self._drafts: dict[str, _KeyDraft] = {}
+        self._reads = 0
+        self._epoch = ""
+        self._revision = 0
+        # The failed check that has ended this run.
+        self.failed_check: HubError | None = None
+        self.has_ended = False
+
+    def check_usable(self) -> None:
+        if self.has_ended:
+            raise RuntimeError("the transaction has ended; use it only until its function returns")
+        if self.failed_check is not None:
+            raise self.failed_check
+
+    def draft(self, key: str) -> _KeyDraft:
+        self.check_usable()
+        if not isinstance(key, str):
+            raise TypeError(f"a key must be a string, not {key!r}")
+        if key not in self._drafts:
+            self._drafts[key] = _KeyDraft(key)
+        return self._drafts[key]
+
+    @property
+    def checks(self) -> list[dict[str, JSON]]:
+        return [check for draft in self._drafts.values() for check in draft.checks]
+
+    def read_request(self, key: str, path: _Path, *, must_confirm: bool) -> _ReadRequest:
+        body: dict[str, JSON] = {"path": _format_path(path)} if path else {}
+        if self._reads > _MAX_EAGER_CHECKS and not must_confirm:
+            return _ReadRequest(key, path, body, None)
+        return _ReadRequest(key, path, body | {"checks": self.checks} if self._reads else body, self._reads)
+
+    def receive(self, request: _ReadRequest, response: dict[str, JSON]) -> bool:
+        """Returns False if the read must be sent again, to confirm the earlier reads."""
+        draft = self.draft(request.key)
+        path = _parse_path(response.get("path", ""))
+        if not _is_within(request.path, path):
+            raise ValueError(f"the hub has read {request.key}{response['path']} instead of {request.body.get('path')}")
+        epoch, _, revision = response["cursor"].rpartition("-")
+        # With asyncio, other reads can have been accepted since this one was sent.
+        if request.confirms == self._reads:
+            self._epoch = epoch
+            self._revision = int(revision)
+        elif not (epoch == self._epoch and response["unchanged_since"] <= self._revision <= int(revision)):
+            return False
+        self._reads += 1
+        draft.open(path, response.get("value", _ABSENT), response["check"])
+        return True
+
+    def finish(self) -> list[dict[str, JSON]]:
+        """Returns the writes."""
+        return [write for draft in self._drafts.values() if (write := draft.finish())]
+
+
+# _sync/transaction.py: Runs a function over several keys, and repeats it until nothing that it has read has changed.
+
+_Returned = TypeVar("_Returned")
+_Default = TypeVar("_Default")
+
+_DEFAULT_ATTEMPTS = 100
+_REPAIR_IN_TRANSACTION = "pass initial if it is absent, or replace it with set"
+
+
+class Transaction:
+    """One run of the function that you pass to `State.transact`. Nothing is written until the function returns.
+
+    The function sees all keys as they were at one moment, with its own changes. Each part that it opens with `read`,
+    `edit`, `set` or `remove` must be unchanged at the commit, even if it was absent. Otherwise the function runs again.
+
+    A `path` works as in `Edit`, and limits that check to a part of the key. A path with an index checks the whole list,
+    and one with "id=" checks only the item. A transaction cannot list keys, so keep an index in a key of its own.
+    """
+
+    def __init__(self, swarm: Swarm, patience: float | None) -> None:
+        self._swarm = swarm
+        self._patience = patience
+        self._state = _TransactionState()
+
+    @overload
+    def read(self, key: str, type: None = None, *, path: str = ..., default: JSON = ...) -> JSON: ...
+
+    @overload
+    def read(self, key: str, type: type[_Value], *, path: str = ...) -> _Value | None: ...
+
+    @overload
+    def read(
+        self, key: str, type: type[_Value], *, path: str = ..., default: _Default
+    ) -> _Value | _Default: ...
+
+    def read(self, key: str, type: _ModelClass | None = None, *, path: str = "", default: JSON = None) -> JSON:
+        """Returns the value or its part at `path`, or `default` if that is absent. Changing the result has no effect.
+
+        Pass a pydantic model or a dataclass as the type to get an instance of it.
+        """
+        model = None if type is None else _ModelType(key + path, type, _REPAIR_IN_TRANSACTION)
+        segments = _parse_path(path)
+        value = (self._open(key, segments)).read(segments)
+        if value is _ABSENT:
+            return default
+        return value if model is None else model.read(value)
+
+    @overload
+    def edit(self, key: str, type: None = None, *, path: str = ..., initial: JSON = ...) -> JSON: ...
+
+    @overload
+    def edit(self, key: str, type: type[_Value], *, path: str = ..., initial: _Value = ...) -> _Value: ...
+
+    def edit(
+        self, key: str, type: _ModelClass | None = None, *, path: str = "", initial: JSON = _OMITTED
+    ) -> JSON:
+        """Returns a draft to change in place: a dict, a list, or an instance of a pydantic model or dataclass.
+
+        An absent part starts as `initial`, or as {}, and is created only if you change it. A typed draft keeps the
+        stored fields that its type does not know.
+
+        Opening a part twice returns the same draft, and the untyped draft of a part is the same object as in the draft
+        of its parent. After `set` or `remove` has replaced a part, its earlier draft has no effect.
+
+        Raises:
+            InvalidDocument: The value does not fit the type.
+            TypeError: The value is a string, number, boolean or None. Use `read` and `set`.
+            ValueError: The part overlaps another draft, and one of the two has a type.
+        """
+        model = None if type is None else _ModelType(key + path, type, _REPAIR_IN_TRANSACTION)
+        if initial is _OMITTED:
+            initial = {}
+        else:
+            initial = _plain_copy(initial if model is None else _initial_document(model, initial))
+        segments = _parse_path(path)
+        return (self._open(key, segments)).edit(segments, model, initial)
+
+    def set(self, key: str, value: JSON, *, path: str = "") -> None:
+        """Replaces the value or its part at `path`. A model keeps the stored fields that it does not know."""
+        plain = _plain_copy(value)
+        segments = _parse_path(path)
+        draft = self._open(key, segments)
+        if _has_model(value):
+            _keep_unknown_fields(value, plain, draft.read(segments))
+        draft.set(segments, plain)
+
+    def remove(self, key: str, *, path: str = "") -> None:
+        """Deletes the key, or removes its part at `path`. It does nothing if that is absent."""
+        segments = _parse_path(path)
+        (self._open(key, segments)).remove(segments)
+
+    def append(self, key: str, value: JSON, *, path: str = "") -> None:
+        """Adds an item to the end of a list, or a string to a text. It checks nothing unless you also open the part."""
+        self._state.draft(key).add(_Addition("append", _parse_path(path), _plain_copy(value)))
+
+    def increment(
+        self, key: str, by: float | decimal.Decimal | datetime.timedelta | str = 1, *, path: str = ""
+    ) -> None:
+        """Adds to a counter, or to the number at `path`. It checks nothing unless you also open the part."""
+        amount = _plain_copy(by)
+        if isinstance(amount, bool) or not isinstance(amount, (int, float, str)):
+            raise TypeError(f"by must be a number, a Decimal or a timedelta, not {by!r}")
+        self._state.draft(key).add(_Addition("increment", _parse_path(path), amount))
+
+    def _open(self, key: str, path: _Path) -> _KeyDraft:
+        """The loop repeats only to confirm the earlier reads, or after a concurrent read of the same function."""
+        draft = self._state.draft(key)
+        must_confirm = False
+        while (missing := draft.path_to_fetch(path)) is not None:
+            request = self._state.read_request(key, missing, must_confirm=must_confirm)
+            try:
+                with _needing_transactions(is_new_route=True):
+                    response = self._swarm._call(
+                        "POST", f"/state/{_quote(key)}/read", request.body, is_read_only=True, has="check",
+                        patience=self._patience, headers=self._swarm.hub._consistency.level_headers)
+            except HubError as error:
+                if error.code == "check_failed":
+                    self._state.failed_check = error
+                raise
+            must_confirm = not self._state.receive(request, response)
+        return draft
+
+    def _run(self, function: Callable[[Transaction], JSON]) -> PreparedChange[JSON] | HubError:
+        """Returns the failed check if a read was stale, even if the function has caught that error."""
+        state = self._state
+        try:
+            result = function(self)
+        except Exception:
+            if state.failed_check is None:
+                raise
+            return state.failed_check
+        finally:
+            state.has_ended = True
+        return state.failed_check or PreparedChange(cast(list[Write], state.finish()), state.checks, result)
+
+
+def _run_transaction(
+    swarm: Swarm, function: Callable[[Transaction], Any],
+    commit: Callable[[PreparedChange[JSON]], _Returned], attempts: int, patience: float | None = None,
+) -> _Returned:
+    """`commit` must use a new idempotency key for each call, because a failed check uses up its key."""
+    if not callable(function):
+        raise TypeError(f"a transaction needs a function, not {function!r}")
+    if attempts < 1:
+        raise ValueError(f"attempts must be at least 1, not {attempts}")
+    call = _Executor.adapt(function)
+    pauses = _conflict_pauses()
+    for attempt in range(1, attempts + 1):
+        outcome = Transaction(swarm, patience)._run(call)
+        if isinstance(outcome, HubError):
+            failure = outcome
+        else:
+            try:
+                return commit(outcome)
+            except HubError as error:
+                # Only this code proves that no resend of the commit was applied, or ever will be.
+                if error.code != "check_failed":
+                    raise
+                failure = error
+        if attempt == attempts or not swarm.hub._runtime.sleep(next(pauses)):
+            break
+    detail = (
+        f"{failure.detail}; the transaction gave up after attempt {attempt}, so open a smaller part with path= instead "
+        "of the whole key, or raise attempts")
+    raise HubError(failure.status, failure.problem | {"detail": detail}, failure.request)
 
 
 # _sync/state.py: Reads and writes the shared state.
@@ -10589,14 +11365,54 @@ class State(StateReader, _DocumentWriter):
         return True
 
     def batch(
-        self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
+        self, writes: Sequence[Write], *, checks: Sequence[_Check] | None = None, lease: str | None = None,
+        id: str | None = None,
     ) -> BatchOutcome:
-        """Applies several writes atomically. Build document writes with `DocumentWrite`."""
-        body = _without_none(agent_id=self.agent, writes=self._swarm._sendable_writes(writes), lease=lease)
-        with _needing_documents(writes):
+        """Applies several writes atomically. Build document writes with `DocumentWrite`.
+
+        `checks` are the readings that the writes rely on. If one of those values has changed, nothing is written, and
+        the call raises `HubError` with the code `check_failed`. That uses up the `id`. For a key that must be absent,
+        pass {"state_key": key, "check": 0}. `transact` builds the checks for you.
+        """
+        body = _without_none(agent_id=self.agent, lease=lease) | self._swarm._change_fields(writes, checks)
+        with _needing_documents(writes), _needing_transactions():
             outcome: BatchOutcome = self._swarm._post_writes("/batch", body, id, has="keys")
         _SENT_VALUES.add(body.get("writes"), outcome["keys"])
         return outcome
+
+    def transact(
+        self, function: Callable[[Transaction], _Returned], *, attempts: int = _DEFAULT_ATTEMPTS,
+        lease: str | None = None,
+    ) -> _Returned:
+        """Calls `function(tx)`, commits its changes of any keys atomically and once, and returns its result.
+
+        If another write has changed a part that the function opened, it pauses and runs the function again. So the
+        function must be safe to call more than once. An exception commits nothing. See `Transaction`.
+
+        Raises:
+            HubError: With the code `check_failed`, all `attempts` were outdated, and nothing was written.
+            Unreachable: The commit may or may not have been applied. Read the keys before you repeat the call.
+        """
+        def commit(change: PreparedChange[_Returned]) -> _Returned:
+            if change.writes:
+                body = _without_none(
+                    agent_id=self.agent, writes=change.writes, checks=change.checks or None, lease=lease)
+                self._swarm._call("POST", "/batch", body, key=_idempotency_key(), has="keys")
+            return change.result
+
+        return _run_transaction(self._swarm, function, commit, attempts)
+
+    def prepare(
+        self, function: Callable[[Transaction], _Returned], *, attempts: int = _DEFAULT_ATTEMPTS
+    ) -> PreparedChange[_Returned]:
+        """Runs a function as `transact` does, but returns its change instead of committing it.
+
+        Pass the change to `propose` or `ask_person`. It applies only while the parts that it opened are unchanged.
+        """
+        def keep(change: PreparedChange[_Returned]) -> PreparedChange[_Returned]:
+            return change
+
+        return _run_transaction(self._swarm, function, keep, attempts)
 
     def _create(self, key: str, kind: _CopyKind | _ModelClass, initial: JSON) -> None:
         """Stores the initial value of a copy, unless the key exists."""
@@ -10630,6 +11446,37 @@ class State(StateReader, _DocumentWriter):
             agent_id=agent, since=since, revision=revision, keys=keys, author=self.agent, partial=partial,
             dry_run=dry_run)
         return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
+
+
+# _own_completions.py: Tells a worker that a handler completes its task itself, through any client in this process.
+
+@dataclass(eq=False)
+class _OwnCompletion:
+    is_in_flight: bool = False
+    has_succeeded: bool = False
+
+    @property
+    def may_have_ended_lease(self) -> bool:
+        return self.is_in_flight or self.has_succeeded
+
+
+# By lease token, for as long as a worker holds the task.
+_OWN_COMPLETIONS: weakref.WeakValueDictionary[str, _OwnCompletion] = weakref.WeakValueDictionary()
+
+
+@contextlib.contextmanager
+def _completing(tokens: Iterable[object]) -> Iterator[set[str]]:
+    """Surrounds a request. Add to the yielded set the tokens whose tasks it has completed."""
+    watched = {token: own for token in tokens if isinstance(token, str) and (own := _OWN_COMPLETIONS.get(token))}
+    completed: set[str] = set()
+    for own in watched.values():
+        own.is_in_flight = True
+    try:
+        yield completed
+    finally:
+        for token, own in watched.items():
+            own.has_succeeded = own.has_succeeded or token in completed
+            own.is_in_flight = False
 
 
 # _tracing.py: Carries a W3C trace context from a task's producer to its handler, if OpenTelemetry's API is installed.
@@ -10798,36 +11645,50 @@ class _Tasks(_Agent):
 
     def complete(
         self, token: str, result: JSON = None, *, writes: Sequence[Write] | None = None,
-        messages: Sequence[NewMessage] | None = None, id: str | None = None,
+        messages: Sequence[NewMessage] | None = None, id: str | None = None, checks: Sequence[_Check] | None = None,
+        attempts: int = _DEFAULT_ATTEMPTS,
     ) -> TaskOutcome:
-        """Completes a task, applies `writes` (as in `State.batch`) and sends `messages`, all atomically.
+        """Completes a task, applies `writes` and sends `messages`, all atomically. See `State.batch` for `checks`.
+
+        `result` can be a function, as for `State.transact`. Its changes are committed with the task, and its
+        return value is the result. It runs up to `attempts` times, so do the task's slow work before this call.
 
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
-        `MergeConflict`, you still hold the task.
+        `MergeConflict` or a failed check, you still hold the task.
         """
-        fields = _without_none(result=result, writes=self.swarm._sendable_writes(writes), messages=messages)
-        with _needing_documents(writes or ()):
-            outcome: TaskOutcome = self._lease_command(token, "complete", fields, id)
+        if _is_transaction_function(result):
+            if writes or checks or id:
+                raise ValueError("a function makes its own writes, checks and ids; do not pass them with it")
+            return self._complete_with(token, result, messages=messages, attempts=attempts)
+        fields = _without_none(result=result, messages=messages) | self.swarm._change_fields(writes, checks)
+        with _needing_documents(writes or ()), _needing_transactions():
+            outcome = self._send_completion(token, fields, id)
         _SENT_VALUES.add(fields.get("writes"), outcome.get("keys", ()))
         return outcome
 
     def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
         """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
 
-        Each item has a `token`, and optionally the `result`, `writes` and `messages` of `complete`. Items succeed or
-        fail independently. A failed item's outcome has an `error` with a `code`, such as `lease_lost`. A malformed item
-        raises `HubError`, and then no task is completed. The call is safe to repeat. It needs a hub of version 0.3.0 or
-        later.
+        Each item has a `token`, and optionally the `result`, `writes`, `checks` and `messages` of `complete`, but no
+        function. Items succeed or fail independently. A failed item's outcome has an `error` with a `code`, such as
+        `lease_lost`. A malformed item raises `HubError`, and then no task is completed. The call is safe to repeat. It
+        needs a hub of version 0.3.0 or later.
         """
         if not completions:
             return []
         items = [
-            _without_none(**{**completion, "writes": self.swarm._sendable_writes(completion.get("writes"))})
+            _without_none(**{**completion, "checks": None})
+            | self.swarm._change_fields(completion.get("writes"), completion.get("checks"))
             for completion in completions]
-        with _needing_documents(write for item in items for write in item.get("writes", ())):
+        with (
+            _needing_documents(write for item in items for write in item.get("writes", ())), _needing_transactions(),
+            _completing(item.get("token") for item in items) as completed,
+        ):
             response = self._post("/tasks/complete", {"completions": items}, has="results")
-        for item, outcome in zip(items, response["results"], strict=False):
-            _SENT_VALUES.add(item.get("writes"), outcome.get("keys", ()))
+            for item, outcome in zip(items, response["results"], strict=False):
+                if "error" not in outcome:
+                    completed.add(item["token"])
+                    _SENT_VALUES.add(item.get("writes"), outcome.get("keys", ()))
         return list(response["results"])
 
     def fail(
@@ -10871,6 +11732,23 @@ class _Tasks(_Agent):
         fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run, dead=dead or None)
         response = self._post("/prune", fields, id, has="tasks")
         return int(response["tasks"])
+
+    def _complete_with(
+        self, token: str, function: Callable[[Transaction], Any], *, messages: Sequence[NewMessage] | None = None,
+        attempts: int = _DEFAULT_ATTEMPTS, patience: float | None = None,
+    ) -> TaskOutcome:
+        def commit(change: PreparedChange[JSON]) -> TaskOutcome:
+            fields = _without_none(
+                result=change.result, writes=change.writes or None, checks=change.checks or None, messages=messages)
+            return self._send_completion(token, fields, None, patience=patience)
+
+        return _run_transaction(self.swarm, function, commit, attempts, patience)
+
+    def _send_completion(self, token: str, fields: dict[str, JSON], id: str | None, **limits: Any) -> TaskOutcome:
+        with _completing([token]) as completed:
+            outcome: TaskOutcome = self._lease_command(token, "complete", fields, id, **limits)
+            completed.add(token)
+        return outcome
 
     def _claim(self, count: int, lease_ms: int, wait_ms: float, id: str | None) -> list[Lease]:
         def attempt(waits: _Waits) -> list[Lease]:
@@ -10917,7 +11795,7 @@ class _Votes(_Agent):
         self, body: JSON, *, algorithm: _Algorithm | None = None, f: int | None = None,
         threshold: _Threshold | None = None, participation: _Threshold | None = None,
         electorate: list[str] | None = None, timeout_ms: int | None = None, about: ProposalSubject | None = None,
-        on_approval: Sequence[Write] | None = None, fallback: Strategy | None = None, id: str | None = None,
+        on_approval: _Approvable | None = None, fallback: Strategy | None = None, id: str | None = None,
         options: list[str] | None = None, late_voters: bool = False,
     ) -> Proposal:
         """Opens a proposal and returns it. Agents vote on it by its `id`.
@@ -10928,18 +11806,23 @@ class _Votes(_Agent):
                 ratio such as [3, 5].
             participation: The share of the electorate that must vote for or against, written like `threshold`.
             about: The key that the proposal is about, as {"state_key": …, "revision": …}.
-            on_approval: Writes as in `State.batch`. They are applied atomically with the approval, unless the key
-                in `about` has changed.
+            on_approval: A change from `State.prepare`, or a list of writes and checks as in `State.batch`.
+                It is applied atomically with the approval, unless a check fails or the key in `about` has changed.
+                Checks and document writes cannot be combined with `fallback` or `options`.
             fallback: lww, vector or crdt. After a timeout, this strategy merges the values proposed for that key.
             options: 2 to 16 named alternatives. The proposal is approved if one option alone reaches the threshold, and
                 `winner` then names it.
             late_voters: Also lets agents vote that register after the proposal has opened.
         """
+        items = None if on_approval is None else self.swarm._change_items(on_approval)
         fields = _without_none(
             algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
-            timeout_ms=timeout_ms, about=about, on_approval=_stored_value(on_approval), fallback=fallback,
-            options=options, late_voters=late_voters or None)
-        return self._post("/proposals", fields | {"body": body}, id, has="decision")
+            timeout_ms=timeout_ms, about=about, on_approval=items, fallback=fallback, options=options,
+            late_voters=late_voters or None)
+        with _needing_transactions():
+            proposal: Proposal = self._post("/proposals", fields | {"body": body}, id, has="decision")
+        _log_warning_of("proposal", proposal)
+        return proposal
 
     def vote(
         self, proposal: str, vote: Vote, *, sign: Callable[[bytes], bytes] | None = None, id: str | None = None,
@@ -10974,6 +11857,8 @@ class Work:
         self._lost: LeaseLost | None = None
         # Whether a request to end the task was sent. From then on, a rejected renewal is expected.
         self._is_ending = False
+        # In a worker, it shows whether the handler has completed the task itself.
+        self._own_completion = _OwnCompletion()
         # The process that renews the lease. Other processes can get this object by a fork or as an argument.
         self._process = os.getpid()
 
@@ -11011,10 +11896,12 @@ class Work:
 
     def complete(
         self, result: JSON = None, *, writes: Sequence[Write] | None = None,
-        messages: Sequence[NewMessage] | None = None,
+        messages: Sequence[NewMessage] | None = None, checks: Sequence[_Check] | None = None,
+        attempts: int = _DEFAULT_ATTEMPTS,
     ) -> TaskOutcome:
-        """Completes the task. See `Member.complete`."""
-        return self._end(lambda: self._member.complete(self.token, result, writes=writes, messages=messages))
+        """Completes the task with a result, or with a transaction's function. See `Member.complete`."""
+        return self._end(lambda: self._member.complete(
+            self.token, result, writes=writes, messages=messages, checks=checks, attempts=attempts))
 
     def fail(self, reason: str, *, retry: bool = True, after_ms: int = 0) -> TaskOutcome:
         """Reports a failed attempt. See `Member.fail`."""
@@ -11079,7 +11966,7 @@ class Work:
             self._renew(**_renewal_limits(self._interval, self._member.swarm.hub.timeout))
             return self._renewal_delay()
         except LeaseLost as error:
-            if not self._is_ending:
+            if not (self._is_ending or self._own_completion.may_have_ended_lease):
                 _log.warning("lost the lease of task %s: %s", self.lease.id, error)
             return None
         except (HubError, Unreachable) as error:
@@ -11262,6 +12149,10 @@ class _Handlers:
                 run.has_started = True
                 with _consumer_span(lease):
                     result = self._handler(lease)
+                    if _is_transaction_function(result):
+                        # Like any other result, it outlasts an outage, until the worker exits.
+                        self._member._complete_with(lease.token, result, patience=math.inf)
+                        result = None
         except (SystemExit, KeyboardInterrupt) as error:
             if _is_interrupt(error) or os.getpid() != self._process:
                 raise
@@ -11649,6 +12540,7 @@ class _Worker:
             # A lease from a repeated claim may be old, so the next scan renews it.
             renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
             task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
+            _OWN_COMPLETIONS[lease.token] = task.work._own_completion
             if self._grace_ends_at is None and not self._is_asked_to_stop():
                 task.cancel = self._handlers.start(
                     lease, claim.enclosure, functools.partial(self._handler_finished, task))
@@ -11679,7 +12571,11 @@ class _Worker:
                 self._release_exited()
             return
         self._fail_exited(self._exits.ended_without_exit())
-        if error is None:
+        if task.work._own_completion.has_succeeded and (error is None or isinstance(error, Exception)):
+            if error is not None:
+                _log.warning("the handler of task %s failed after it had completed the task", lease.id, exc_info=error)
+            self._settled(lease)
+        elif error is None:
             self._reporter.complete(lease, completion)
         elif isinstance(error, (SystemExit, KeyboardInterrupt)):
             self._begin_shutdown(error)
@@ -11752,7 +12648,7 @@ class _Worker:
     def _renewed(self, task: _HeldTask, delay: float | None, error: BaseException | None) -> None:
         if delay is not None or error is not None:
             task.renew_at = time.monotonic() + (delay or 0.0)
-        elif task.cancel is not None:
+        elif task.cancel is not None and not task.work._own_completion.may_have_ended_lease:
             # The lease is lost. The handler keeps its slot until it has ended or timed out.
             task.cancel()
             task.cancel = None
@@ -11850,6 +12746,10 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         The handler's return value becomes the task's result, and an exception fails the attempt. The worker renews
         leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
         cancelled. A sync handler runs in a thread, and continues to its end.
+
+        To change the shared state exactly once for each task, return a function as for `State.transact`. The
+        worker commits its changes with the task, and its return value is the result. After a failed check, only that
+        function runs again. A handler can also call `complete` itself, and its return value is then ignored.
 
         A handler that calls `sys.exit` fails its own attempt. If it exits on every task, the worker releases those
         tasks and raises the `SystemExit`.
@@ -12049,6 +12949,10 @@ class Swarm:
         """
         return self._poll(f"/questions/{_quote(id)}", wait_ms, "state", lambda state: state != "open")
 
+    def question_changes(self, id: str) -> list[PendingChange]:
+        """Returns what each answer to an open question would write, and whether that still applies."""
+        return self._pending_changes(f"/questions/{_quote(id)}/changes")
+
     def proposals(
         self, *, open: bool | None = None, after: str | None = None
     ) -> Generator[ProposalSummary, None, None]:
@@ -12068,6 +12972,10 @@ class Swarm:
                 return None
             raise
 
+    def proposal_changes(self, id: str) -> list[PendingChange]:
+        """Returns what the approval of an open proposal would write, and whether that still applies."""
+        return self._pending_changes(f"/proposals/{_quote(id)}/changes")
+
     def topology(self) -> Topology:
         """Returns the topology's `shape`, and the `agents` with their `links` and health."""
         found: Topology = self._call("GET", "/topology", query={"limit": _PAGE_SIZE}, has="shape")
@@ -12081,11 +12989,12 @@ class Swarm:
         """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
         self._change_settings(self.status(), topology=_without_none(kind=kind, center=center, width=width))
 
-    def set_policy(self, policy: Policy, *, refuse_drops: bool = False, id: str | None = None) -> list[str]:
+    def set_policy(self, policy: Policy, *, refuse_drops: bool = False, id: str | None = None) -> PolicyReport:
         """Adds a key policy, or replaces the one with the same pattern, atomically. Needs the admin role.
 
         The policy goes before any with a broader pattern. Returns what the replaced policy had and this one lacks, such
-        as a merge rule that a newer program has added, and logs that as a warning.
+        as a merge rule that a newer program has added, and logs that as a warning. The result's `misfits` has the
+        stored documents that do not fit the schema, which are logged too. They do not keep the policy from being set.
 
         Raises:
             HubError: With `refuse_drops`, the code is `invalid` if anything would be dropped. Nothing was changed.
@@ -12093,9 +13002,9 @@ class Swarm:
         body = _without_none(policy=policy, refuse_drops=refuse_drops or None)
         with _needing_policy_route():
             response = self._call("PUT", "/policy", body, key=_idempotency_key(id), has="dropped")
-        dropped: list[str] = response["dropped"]
-        _warn_of_drops(policy, dropped)
-        return dropped
+        report = PolicyReport._from_json(response)
+        report._warn(policy["pattern"])
+        return report
 
     def path(self, sender: str, recipient: str) -> list[str] | None:
         """Returns the route from one agent to another along the topology's links, or None if there is no route."""
@@ -12107,27 +13016,46 @@ class Swarm:
         settings = {name: value for name, value in status.items() if name in _SETTINGS}
         self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
 
-    def _sendable_writes(self, writes: Sequence[JSON] | None) -> list[JSON] | None:
-        prepared = _prepared_writes(writes)
-        self._keep_unknown_fields(prepared or ())
-        return prepared
+    def _pending_changes(self, path: str) -> list[PendingChange]:
+        with _needing_transactions(is_new_route=True):
+            response = self._call("GET", path, has="changes")
+        return list(map(PendingChange._from_json, response["changes"]))
 
-    def _keep_unknown_fields(self, writes: Iterable[JSON]) -> None:
-        """Reads the value of each typed write's base, if the caller has passed only its name."""
-        for write in writes:
-            if not isinstance(write, _TypedWrite) or (position := write.base_position) is None:
-                continue
-            try:
-                reading = self.state.read(write["state_key"])
-                # Reading the past is expensive, and its history may be trimmed.
-                if reading is None or reading.revision > int(position.rpartition("-")[2]):
-                    reading = self.state.read(write["state_key"], at=position)
-            except HubError as error:
-                if _is_transient(error):
-                    raise
-                # The hub rejects such a base again in its response to the write.
-                continue
-            write.keep_unknown_fields(None if reading is None else reading.value)
+    def _change_fields(self, writes: Sequence[JSON] | None, checks: Sequence[_Check] | None) -> dict[str, JSON]:
+        """The writes and checks of a batch or a completion."""
+        fields = _without_none(
+            writes=_prepared_writes(writes), checks=list(map(_sendable_check, checks)) if checks else None)
+        for write in fields.get("writes", ()):
+            self._keep_unknown_fields(write, fields.get("checks", ()))
+        return fields
+
+    def _change_items(self, change: _Approvable) -> list[JSON]:
+        """The one list of writes and checks that a vote or an answer applies."""
+        if isinstance(change, PreparedChange):
+            return [*change.writes, *change.checks]
+        items = _prepared_writes(list(map(_sendable_check, change))) or []
+        for item in items:
+            self._keep_unknown_fields(item, items)
+        return items
+
+    def _keep_unknown_fields(self, write: JSON, checks: Sequence[JSON] = ()) -> None:
+        """Reads the value that a typed write replaces, if the caller has passed only a base or a check for it."""
+        if not isinstance(write, _TypedWrite):
+            return
+        position = write.base_position
+        if position is None and not write.is_based_on_check(checks):
+            return
+        try:
+            reading = self.state.read(write["state_key"])
+            # Reading the past is expensive, and its history may be trimmed.
+            if position is not None and (reading is None or reading.revision > int(position.rpartition("-")[2])):
+                reading = self.state.read(write["state_key"], at=position)
+        except HubError as error:
+            if _is_transient(error):
+                raise
+            # The hub rejects such a base again in its response to the write.
+            return
+        write.keep_unknown_fields(None if reading is None else reading.value)
 
     def _post_writes(self, path: str, body: dict[str, JSON], id: str | None, *, has: str) -> JSON:
         key = _idempotency_key(id)

@@ -1,6 +1,7 @@
 """A proxy in front of a real hub, which lets a test replace, delay or lose responses."""
 
 import contextlib
+import functools
 import http.client
 import json
 import unittest
@@ -26,6 +27,11 @@ class Relay:
     def bodies(self, name: str) -> list[dict]:
         return [body for segment, body in self.requests if segment == name]
 
+    def delayed(self, path: str) -> Callable[[], bytes | None]:
+        """Call it within `intercept`. It returns a function with which any thread can forward that POST later."""
+        request = self._server.current
+        return functools.partial(self._send, "POST", path, request.body, request.headers)
+
     def _respond(self, method: str, path: str) -> bytes | None:
         body = json.loads(self._server.current.body or "{}")
         self.requests.append((path.rpartition("/")[2], body))
@@ -33,9 +39,12 @@ class Relay:
 
     def _forward(self, method: str, path: str) -> bytes | None:
         request = self._server.current
+        return self._send(method, path, request.body, request.headers)
+
+    def _send(self, method: str, path: str, body: bytes, headers: dict[str, str]) -> bytes | None:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self._port)) as connection:
             try:
-                connection.request(method, path, request.body, request.headers)
+                connection.request(method, path, body, headers)
                 response = connection.getresponse()
                 return answer(response.status, response.read())
             except (OSError, http.client.HTTPException):

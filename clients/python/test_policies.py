@@ -172,6 +172,16 @@ class PolicyTests(SharedHubTests):
         self.assertIn("/cost", dropped)
         self.assertIn(dropped, logs.output[0])
 
+    def test_the_documents_that_do_not_fit_are_reported_and_a_broken_schema_is_refused(self):
+        self.alice.state.merge("sites/a", {"region": "north"})
+        self.alice.state.merge("sites/b", {"status": "ok"})
+        with self.assertLogs("moaiflow", "WARNING") as logs:
+            report = self.swarm.set_policy({"pattern": "sites/*", "schema": {"required": ["region"]}})
+        self.assertEqual((report, report.misfit_count, list(report.misfits)), ([], 1, ["sites/b"]))
+        self.assertEqual(report.misfits["sites/b"][0]["rule"], "required")
+        self.assertIn("sites/b", logs.output[0])
+        self.assertRaisesRegex(HubError, "422", self.swarm.set_policy, {"pattern": "k", "schema": {"type": "strnig"}})
+
     def test_policies_that_are_set_at_once_all_stay(self):
         together(*(lambda name=name: self.swarm.set_policy({"pattern": name}) for name in "abcdefgh"))
         self.assertCountEqual([each["pattern"] for each in self.swarm.status()["policies"]], "abcdefgh")

@@ -79,6 +79,11 @@ class TypedWriteTests(SharedHubTests):
                 self.alice.state.merge(key, Site(status="leaking"), **form(reading))
                 self.assertEqual(self.swarm.state.value(key), CHANGED | {"visits": 2})
 
+    def test_a_write_that_has_a_check_instead_of_a_base_keeps_them(self) -> None:
+        self.bob.state.merge("k", STORED)
+        self.alice.state.batch([DocumentWrite.merge("k", Site(status="leaking"))], checks=[self.alice.state.read("k")])
+        self.assertEqual(self.swarm.state.value("k"), CHANGED)
+
     def test_a_chain_of_writes_keeps_them(self) -> None:
         state = self.alice.state
         base = state.merge("k", STORED | {"visits": 0})

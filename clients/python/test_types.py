@@ -46,6 +46,13 @@ ann.state.merge("k", 1, base=ann.state.read("k"), prefer=<"stored"|"theirs">)
 ann.state.edit("k", <Edit.increment("/n")|[Edit.increment("/n")]>)
 ann.complete("t", writes=[DocumentWrite.merge("k", 1, base=<ann.state.merge("k", 0)|[0]>)])
 next(swarm.state.conflicts())["conflicts"][0][<"stored"|"theirs">]
+ann.state.transact(lambda tx: tx.edit("k", Note).<text|txt>)
+ann.state.transact(lambda tx: 1) + <1|"1">
+ann.state.prepare(lambda tx: tx.read("k", Note, default=Note(""))).result.<text|txt>
+ann.propose(1, on_approval=ann.state.<prepare|transact>(lambda tx: 1))
+ann.ask_person("?", on_answer={"yes": ann.state.<prepare|transact>(lambda tx: 1)})
+ann.state.batch([], checks=[<{"state_key": "k", "check": 0}|"k">])
+swarm.question_changes("q")[0].<applies|applied>
 ann.state.copy("k", <"set"|"list">)
 ann.state.copy("k", "counter").value + <1|"1">
 ann.state.copy("k", "counter").value <==|=> 1

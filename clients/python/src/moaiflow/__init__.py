@@ -29,7 +29,9 @@ from ._async.member import AsyncMember
 from ._async.memory import AsyncMemory, AsyncMemoryReader
 from ._async.state import AsyncState, AsyncStateReader
 from ._async.swarm import AsyncSwarm
+from ._async.transaction import AsyncTransaction
 from ._async.work import AsyncWork
+from ._changes import PendingChange, PreparedChange
 from ._copy_changes import CopyChange
 from ._documents import DocumentWrite, Edit, Merged
 from ._drafts import Draft
@@ -52,7 +54,7 @@ from ._errors import (
 from ._merge_rules import MergeRule
 from ._models import JSON as JSON
 from ._models import Answer, Batch, Change, Lease, Reading, Written
-from ._policies import policy_for
+from ._policies import PolicyReport, policy_for
 from ._release import __version__ as __version__
 from ._sync.copies import SynchronizedCopy
 from ._sync.hub import Hub
@@ -60,22 +62,24 @@ from ._sync.member import Member
 from ._sync.memory import Memory, MemoryReader
 from ._sync.state import State, StateReader
 from ._sync.swarm import Swarm
+from ._sync.transaction import Transaction
 from ._sync.work import Work
 from ._versions import Discarded, Resolution, StateVersion
 
 __all__ = [
     "Answer", "AsyncHub", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState", "AsyncStateReader",
-    "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncWork", "Batch", "Change", "CopyChange", "Discarded", "DocumentWrite",
-    "Draft", "Edit", "EditOutcome", "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost",
-    "Member", "Memory", "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "Reading", "Resolution",
-    "SchemaViolation", "State", "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired",
-    "TaskFailure", "TaskNotCompleted", "Unreachable", "WaitEnded", "Work", "Written", "ballot", "policy_for",
+    "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncTransaction", "AsyncWork", "Batch", "Change", "CopyChange",
+    "Discarded", "DocumentWrite", "Draft", "Edit", "EditOutcome", "EditRejected", "Hub", "HubError", "InvalidDocument",
+    "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub",
+    "PendingChange", "PolicyReport", "PreparedChange", "Reading", "Resolution", "SchemaViolation", "State",
+    "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
+    "Transaction", "Unreachable", "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
 
 # Tracebacks and pickles use the public names, as they do with the single file.
 for _class in (
     Answer, Batch, Change, CopyChange, Discarded, EditRejected, HubError, InvalidDocument, Lease, LeaseLost,
-    MergeConflict, Merged, MergeRule, NotTheHub, Reading, Resolution, SchemaViolation, StateVersion, TaskExpired,
-    TaskFailure, TaskNotCompleted, Unreachable, WaitEnded, Written,
+    MergeConflict, Merged, MergeRule, NotTheHub, PendingChange, PolicyReport, PreparedChange, Reading, Resolution,
+    SchemaViolation, StateVersion, TaskExpired, TaskFailure, TaskNotCompleted, Unreachable, WaitEnded, Written,
 ):
     _class.__module__ = __name__

@@ -22,11 +22,14 @@ class _Consistency:
         # The epoch and revision for each swarm. Only hubs in a cluster report positions.
         self.positions: dict[str, tuple[str, int]] = {}
 
+    @property
+    def level_headers(self) -> dict[str, str]:
+        """The headers of a read."""
+        return {} if self.level == "session" else {"Moai-Consistency": self.level}
+
     def headers(self, method: str, path: str) -> dict[str, str]:
         """The headers that make a hub wait until it has everything that this client has seen."""
-        headers = {}
-        if method == "GET" and self.level != "session":
-            headers["Moai-Consistency"] = self.level
+        headers = self.level_headers if method == "GET" else {}
         if self.positions and (swarm := _SWARM_PATH.match(path)) and (seen := self.positions.get(swarm[1])):
             headers["Moai-Cursor"] = f"{seen[0]}-{seen[1]}"
         return headers

@@ -81,7 +81,7 @@ class SchemaViolation(HubError):
 
 
 class InvalidDocument(_PrintableError, ValueError):
-    """The value of a typed copy, or an edit of it, does not fit the copy's type. The copy keeps working."""
+    """The value of a typed copy or transaction, or an edit of it, does not fit its type. A copy keeps working."""
 
     def __init__(self, message: str, key: str, value: JSON) -> None:
         super().__init__(message, key, value)

@@ -5,11 +5,12 @@ from __future__ import annotations
 import dataclasses
 import datetime
 import enum
+import functools
 import json
 import re
 import sys
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Callable, Mapping
+from typing import Any, cast
 
 from ._core_schemas import _adapter_for, _is_pydantic_type
 from ._dataclass_loading import _DataclassLoaders
@@ -24,13 +25,16 @@ from ._values import _to_json
 
 _ModelClass = type[Any]
 _SHOWN_PROBLEMS = 5
+_REPAIR_IN_COPY = "assign a valid one to draft.value in an edit, or correct the key"
 
 
 class _ModelType:
     """Does not import pydantic. A program that has a model has imported it already."""
 
-    def __init__(self, key: str, model: Any) -> None:
+    def __init__(self, key: str, model: Any, repair: str = _REPAIR_IN_COPY) -> None:
         self._key = key
+        # The advice for a stored value that does not fit.
+        self._repair = repair
         self.model: _ModelClass = model
         self._adapter = None
         self.has_other_names = False
@@ -40,9 +44,10 @@ class _ModelType:
             self.has_other_names = self._names.has_other_names
             _warn_once_of_lossy_fields(model)
         elif dataclasses.is_dataclass(model):
-            self._load_dataclass = _DataclassLoaders().loader(model)
+            self._load_dataclass = _dataclass_loader(cast(Any, model))
         else:
-            raise TypeError(f"the type of a copy must be a pydantic 2 model or a dataclass, not {model.__name__}")
+            name = getattr(model, "__name__", repr(model))
+            raise TypeError(f"the type of a document must be a pydantic 2 model or a dataclass, not {name}")
 
     def read(self, stored: JSON) -> Any:
         """Returns a new instance, or raises InvalidDocument."""
@@ -51,7 +56,7 @@ class _ModelType:
         except (TypeError, ValueError) as error:
             message = (
                 f"the value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)}); "
-                "assign a valid one to draft.value in an edit, or correct the key")
+                f"{self._repair}")
             raise InvalidDocument(message, self._key, stored) from _printable_cause(error)
 
     def refusal(self, error: Exception, stored: JSON) -> InvalidDocument:
@@ -88,6 +93,11 @@ class _ModelType:
             raise TypeError(f"editing a typed copy needs pydantic 2.7 or later, not {version}; upgrade pydantic")
         return self._adapter.dump_python(
             instance, mode="json", by_alias=True, round_trip=True, warnings="error" if checks_types else False)
+
+
+@functools.lru_cache(maxsize=1000)
+def _dataclass_loader(model: Any) -> Callable[[JSON, str], Any]:
+    return _DataclassLoaders().loader(model)
 
 
 def _dump_dataclass(value: Any) -> JSON:

@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable, Iterator
 
 from ._documents import _is_document_write
-from ._errors import HubError, _log
+from ._errors import HubError, NotTheHub, _log
 from ._models import JSON
 from ._numeric_strings import _AutomaticOption
 
@@ -21,6 +21,9 @@ _AUTOMATIC_FIELDS = {
 }
 # The query parameters and the fields of a write that came with documents.
 _DOCUMENT_FIELD = re.compile(r"/(as|path)|.*/writes/\d+/(base_value|edits|keep|merge|prefer|same_change)")
+
+# The fields that came with transactions.
+_CHECK_FIELD = re.compile(r".*/(checks?|change_hash)")
 
 
 def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
@@ -83,6 +86,20 @@ def _needing_copies() -> Iterator[None]:
         if not (_is_unknown_route(error) or (error.field in ("/all", "/version") and "no such " in error.detail)):
             raise
         detail = "the hub is too old for this client's synchronized copies; upgrade the hub"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+@contextlib.contextmanager
+def _needing_transactions(*, is_new_route: bool = False) -> Iterator[None]:
+    """Says what to do if the hub does not know checks, or the request's route."""
+    try:
+        yield
+    except HubError as error:
+        is_new_field = _CHECK_FIELD.fullmatch(error.field or "") and "no such " in error.detail
+        lacks_route = _is_unknown_route(error) or (error.status == 405 and not isinstance(error, NotTheHub))
+        if not (is_new_field or (is_new_route and lacks_route)):
+            raise
+        detail = "the hub is too old for transactions and checks; upgrade the hub"
         raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
 
 

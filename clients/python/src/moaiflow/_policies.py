@@ -1,9 +1,10 @@
-"""Turns a model and the merge rules in its annotations into a key policy."""
+"""Turns a model and the merge rules in its annotations into a key policy, and reports what setting a policy did."""
 
 from __future__ import annotations
 
 import contextlib
 import importlib
+from collections.abc import Iterable
 from typing import Any, cast
 
 from ._core_schemas import _core_schema
@@ -13,7 +14,7 @@ from ._numeric_strings import _parse_decimal, _parse_duration
 from ._patches import _escape_segment
 from ._policy_schemas import _OTHER_NAME_KEYWORD, _QUANTITY_KEYWORD, _RULE_KEYWORD, _PolicySchemas, _SchemaStandardizer
 from ._round_trips import _warn_of_lossy_fields
-from .types import Policy
+from .types import Policy, Violation
 
 
 def policy_for(pattern: str, model: type[Any]) -> Policy:
@@ -42,11 +43,34 @@ def policy_for(pattern: str, model: type[Any]) -> Policy:
     return cast(Policy, {"pattern": pattern, "merge": rules, "schema": standard})
 
 
-def _warn_of_drops(policy: Policy, dropped: list[str]) -> None:
-    if dropped:
-        _log.warning(
-            "the new policy for %s has dropped %s; to prevent this, pass refuse_drops=True", policy["pattern"],
-            ", ".join(dropped))
+class PolicyReport(list[str]):
+    """The list of what a new policy has dropped. Its attributes name the stored documents that do not fit."""
+
+    def __init__(self, dropped: Iterable[str] = ()) -> None:
+        super().__init__(dropped)
+        # The violations of up to 20 documents by their keys, and the number of all such documents.
+        self.misfits: dict[str, list[Violation]] = {}
+        self.misfit_count = 0
+        # Whether the hub's search stopped at its limit, so that there may be more.
+        self.misfits_incomplete = False
+
+    @staticmethod
+    def _from_json(body: dict[str, JSON]) -> PolicyReport:
+        report = PolicyReport(body["dropped"])
+        report.misfits = {each["state_key"]: each["violations"] for each in body.get("misfits", ())}
+        report.misfit_count = body.get("misfit_count", 0)
+        report.misfits_incomplete = body.get("misfits_incomplete", False)
+        return report
+
+    def _warn(self, pattern: str) -> None:
+        if self:
+            _log.warning(
+                "the new policy for %s has dropped %s; to prevent this, pass refuse_drops=True", pattern,
+                ", ".join(self))
+        if self.misfit_count:
+            _log.warning(
+                "the new policy for %s does not fit %d of the stored documents (%s); see misfits in the result of "
+                "set_policy", pattern, self.misfit_count, ", ".join(self.misfits))
 
 
 class _RuleFinder:

@@ -8,6 +8,7 @@ import os
 import random
 import re
 import time
+from collections.abc import Iterator
 
 from ._endpoint import _Endpoint
 from ._errors import HubError, NotTheHub, Unreachable
@@ -21,6 +22,10 @@ _PERMANENT_TLS_ERRORS = {
     "CERTIFICATE_VERIFY_FAILED", "HTTP_REQUEST", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE",
     "WRONG_VERSION_NUMBER",
 }
+# The longest pause of `update` and `transact`, in seconds, after their first attempt and after any attempt. Longer
+# pauses waste fewer attempts on a contended part, but leave the key idle.
+_FIRST_CONFLICT_PAUSE = 0.01
+_MAX_CONFLICT_PAUSE = 0.5
 
 
 class _AttemptFailed(Exception):
@@ -78,6 +83,14 @@ class _AttemptFailed(Exception):
             if _might_expect_proxy(endpoint.host):
                 parts.append("the client ignores HTTP_PROXY and HTTPS_PROXY")
         return Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
+
+
+def _conflict_pauses() -> Iterator[float]:
+    """Yields the seconds to wait after each attempt that another write has outdated."""
+    longest = _FIRST_CONFLICT_PAUSE
+    while True:
+        yield random.uniform(0, longest)
+        longest = min(longest * 2, _MAX_CONFLICT_PAUSE)
 
 
 class _Backoff:

@@ -32,11 +32,19 @@ class _TypedWrite(dict[str, JSON]):
         match = _STORED_BASE.fullmatch(str(self.get("base") or self.get("if_revision") or ""))
         return None if self.source is None or match is None else match[1] or match[2]
 
+    def is_based_on_check(self, checks: Iterable[JSON]) -> bool:
+        """Whether a check of its key stands in for a base, so that the write replaces the stored value."""
+        return self.source is not None and self.get("base") is None and any(
+            isinstance(each, Mapping) and "check" in each and each.get("state_key") == self.get("state_key")
+            for each in checks)
+
     def keep_unknown_fields(self, base_value: JSON) -> None:
+        """Without a base value, only the edits that have an `old` value keep them."""
         if self.source is not None:
             for source, encoded, earlier in _written_parts(self.source, self, base_value):
                 _keep_unknown_fields(source, encoded, earlier)
-        self.source = None
+        if base_value is not None:
+            self.source = None
 
 
 def _typed_write(source: Mapping[str, JSON], fields: dict[str, JSON], base_value: JSON) -> dict[str, JSON]:
@@ -47,8 +55,7 @@ def _typed_write(source: Mapping[str, JSON], fields: dict[str, JSON], base_value
     write.source = source
     if base_value is None and isinstance(base := fields.get("base"), str):
         base_value = _SENT_VALUES.get(base)
-    if base_value is not None or write.base_position is None:
-        write.keep_unknown_fields(base_value)
+    write.keep_unknown_fields(base_value)
     return write
 
 

@@ -33,6 +33,7 @@ class _WriteBase(TypedDict):
 class Write(_WriteBase, total=False):
     base: int | str
     base_value: Any
+    check: int | str
     crdt_type: CRDTType
     delete: bool
     edits: list[dict[str, Any]]
@@ -40,6 +41,7 @@ class Write(_WriteBase, total=False):
     keep: bool
     merge: Any
     ops: list[Operation]
+    path: str
     prefer: Literal["stored", "written"]
     replace: bool
     same_change: Literal["standard", "accept", "refuse", "numeric_strings"]
@@ -103,6 +105,7 @@ class _CompletionBase(TypedDict):
 
 
 class Completion(_CompletionBase, total=False):
+    checks: list[dict[str, Any]]
     messages: list[NewMessage]
     result: Any
     writes: list[Write]
@@ -676,6 +679,7 @@ class Question(_QuestionBase, total=False):
     person: str
     reason: str
     role: str
+    warning: str
 
 
 class _CastVoteBase(TypedDict):
@@ -725,6 +729,7 @@ class Proposal(_ProposalBase, total=False):
     participation: str | list[int]
     reason: str
     threshold: str | list[int]
+    warning: str
     winner: str
 
 
@@ -872,7 +877,7 @@ class Overview(TypedDict):
     next: list[TaskSummary]
     open_questions: int
     plans: list[PlanProgress]
-    questions: list[Question]
+    questions: list[dict[str, Any]]
     revision: int
     stuck: int
     working: list[TaskSummary]
@@ -907,6 +912,9 @@ class _LogEntryBase(TypedDict):
 
 class LogEntry(_LogEntryBase, total=False):
     agent: dict[str, Any]
+    approved_writes: list[dict[str, Any]]
+    changes: list[Any]
+    checks: list[dict[str, Any]]
     consensus: dict[str, Any]
     copies: dict[str, Any]
     copy_id: str

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import json
 import math
-import random
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from copy import deepcopy
 from typing import TYPE_CHECKING
@@ -16,6 +15,7 @@ from .._errors import HubError, MergeConflict
 from .._models import _OMITTED, JSON
 from .._numeric_strings import _AutomaticOption
 from .._older_hubs import _needing_documents
+from .._retry import _conflict_pauses
 from .._typed_writes import _SENT_VALUES, _TypedWrite
 from ..types import BatchOutcome, KeptWrite, Write
 from .client import _PAGE_SIZE
@@ -23,11 +23,6 @@ from .concurrency import _AsyncExecutor
 
 if TYPE_CHECKING:
     from .swarm import AsyncSwarm
-
-# The longest pause of `update`, in seconds, after its first attempt and after any attempt. Longer pauses waste fewer
-# attempts on a contended part, but leave the key idle.
-_FIRST_UPDATE_PAUSE = 0.01
-_MAX_UPDATE_PAUSE = 0.5
 
 
 class _AsyncConflictReader:
@@ -119,7 +114,8 @@ class _AsyncDocumentWriter:
         """Reads a document, calls `function(value)`, and merges the result.
 
         If another write has changed the same part, even in the same way, it pauses and starts again. So `function` must
-        be safe to call more than once. A change to a part that `function` only reads does not repeat it.
+        be safe to call more than once. A change to a part that `function` only reads does not repeat it. For that,
+        and for several keys, use `transact`.
 
         `function` gets its own copy of the value, or of `default` if the key is absent. It returns the new value, or
         changes a dict or list in place and returns None. This method never writes a None that `function` returns. With
@@ -134,7 +130,7 @@ class _AsyncDocumentWriter:
         if attempts < 1:
             raise ValueError(f"attempts must be at least 1, not {attempts}")
         call = _AsyncExecutor.adapt(function)
-        longest_pause = _FIRST_UPDATE_PAUSE
+        pauses = _conflict_pauses()
         while True:
             reading = await self._swarm.state.read(key)
             draft = deepcopy(default) if reading is None else reading.value
@@ -150,9 +146,8 @@ class _AsyncDocumentWriter:
                 is_outdated = error.code in ("merge_conflict", "trimmed", "condition_failed")
                 if not is_outdated or error._may_have_applied or attempts < 1:
                     raise
-                if not await self._swarm.hub._runtime.sleep(random.uniform(0, longest_pause)):
+                if not await self._swarm.hub._runtime.sleep(next(pauses)):
                     raise
-            longest_pause = min(longest_pause * 2, _MAX_UPDATE_PAUSE)
 
     async def settle(
         self, conflict: int | MergeConflict, *, prefer: _Side | None = None, choices: Sequence[_Side] | None = None,
@@ -172,7 +167,7 @@ class _AsyncDocumentWriter:
                 "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
 
     async def _write_document(self, key: str, write: Write, lease: str | None, id: str | None) -> Merged:
-        await self._swarm._keep_unknown_fields([write])
+        await self._swarm._keep_unknown_fields(write)
         body = _without_none(agent_id=self.agent, lease=lease) | dict(write)
         path = f"/state/{_quote(key)}/merge"
         del body["state_key"]

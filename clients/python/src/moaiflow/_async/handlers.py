@@ -10,6 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from .._changes import _is_transaction_function
 from .._encoding import _encode_json
 from .._errors import HubError, Unreachable, _log
 from .._handler_exits import _HandlerExit
@@ -116,6 +117,10 @@ class _AsyncHandlers:
                 run.has_started = True
                 with _consumer_span(lease):
                     result = await self._handler(lease)
+                    if _is_transaction_function(result):
+                        # Like any other result, it outlasts an outage, until the worker exits.
+                        await self._member._complete_with(lease.token, result, patience=math.inf)
+                        result = None
         except (SystemExit, KeyboardInterrupt) as error:
             if _is_interrupt(error) or os.getpid() != self._process:
                 raise

@@ -79,6 +79,10 @@ class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVo
         leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
         cancelled. A sync handler runs in a thread, and continues to its end.
 
+        To change the shared state exactly once for each task, return a function as for `AsyncState.transact`. The
+        worker commits its changes with the task, and its return value is the result. After a failed check, only that
+        function runs again. A handler can also call `complete` itself, and its return value is then ignored.
+
         A handler that calls `sys.exit` fails its own attempt. If it exits on every task, the worker releases those
         tasks and raises the `SystemExit`.
 

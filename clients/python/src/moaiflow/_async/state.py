@@ -5,16 +5,17 @@ from __future__ import annotations
 
 import contextlib
 import inspect
-from collections.abc import AsyncGenerator, Collection, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Sequence
 from typing import TYPE_CHECKING, Literal, cast, overload
 
+from .._changes import PreparedChange, _Check
 from .._drafts import _Value
 from .._encoding import _idempotency_key, _quote, _without_none
 from .._errors import HubError
 from .._model_edits import _initial_document
 from .._model_types import _ModelClass, _ModelType
 from .._models import _OMITTED, JSON, Batch, Change, Reading, Written
-from .._older_hubs import _needing_copies, _needing_documents
+from .._older_hubs import _needing_copies, _needing_documents, _needing_transactions
 from .._operations import _CopyKind
 from .._stored_values import _stored_value
 from .._typed_writes import _SENT_VALUES
@@ -33,6 +34,7 @@ from ..types import (
 from .client import _PAGE_SIZE
 from .copies import AsyncSynchronizedCopy
 from .documents import _AsyncConflictReader, _AsyncDocumentWriter
+from .transaction import _DEFAULT_ATTEMPTS, AsyncTransaction, _Returned, _run_transaction
 
 if TYPE_CHECKING:
     from .swarm import AsyncSwarm
@@ -323,14 +325,54 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
         return True
 
     async def batch(
-        self, writes: Sequence[Write], *, lease: str | None = None, id: str | None = None
+        self, writes: Sequence[Write], *, checks: Sequence[_Check] | None = None, lease: str | None = None,
+        id: str | None = None,
     ) -> BatchOutcome:
-        """Applies several writes atomically. Build document writes with `DocumentWrite`."""
-        body = _without_none(agent_id=self.agent, writes=await self._swarm._sendable_writes(writes), lease=lease)
-        with _needing_documents(writes):
+        """Applies several writes atomically. Build document writes with `DocumentWrite`.
+
+        `checks` are the readings that the writes rely on. If one of those values has changed, nothing is written, and
+        the call raises `HubError` with the code `check_failed`. That uses up the `id`. For a key that must be absent,
+        pass {"state_key": key, "check": 0}. `transact` builds the checks for you.
+        """
+        body = _without_none(agent_id=self.agent, lease=lease) | await self._swarm._change_fields(writes, checks)
+        with _needing_documents(writes), _needing_transactions():
             outcome: BatchOutcome = await self._swarm._post_writes("/batch", body, id, has="keys")
         _SENT_VALUES.add(body.get("writes"), outcome["keys"])
         return outcome
+
+    async def transact(
+        self, function: Callable[[AsyncTransaction], Awaitable[_Returned]], *, attempts: int = _DEFAULT_ATTEMPTS,
+        lease: str | None = None,
+    ) -> _Returned:
+        """Calls `function(tx)`, commits its changes of any keys atomically and once, and returns its result.
+
+        If another write has changed a part that the function opened, it pauses and runs the function again. So the
+        function must be safe to call more than once. An exception commits nothing. See `AsyncTransaction`.
+
+        Raises:
+            HubError: With the code `check_failed`, all `attempts` were outdated, and nothing was written.
+            Unreachable: The commit may or may not have been applied. Read the keys before you repeat the call.
+        """
+        async def commit(change: PreparedChange[_Returned]) -> _Returned:
+            if change.writes:
+                body = _without_none(
+                    agent_id=self.agent, writes=change.writes, checks=change.checks or None, lease=lease)
+                await self._swarm._call("POST", "/batch", body, key=_idempotency_key(), has="keys")
+            return change.result
+
+        return await _run_transaction(self._swarm, function, commit, attempts)
+
+    async def prepare(
+        self, function: Callable[[AsyncTransaction], Awaitable[_Returned]], *, attempts: int = _DEFAULT_ATTEMPTS
+    ) -> PreparedChange[_Returned]:
+        """Runs a function as `transact` does, but returns its change instead of committing it.
+
+        Pass the change to `propose` or `ask_person`. It applies only while the parts that it opened are unchanged.
+        """
+        async def keep(change: PreparedChange[_Returned]) -> PreparedChange[_Returned]:
+            return change
+
+        return await _run_transaction(self._swarm, function, keep, attempts)
 
     async def _create(self, key: str, kind: _CopyKind | _ModelClass, initial: JSON) -> None:
         """Stores the initial value of a copy, unless the key exists."""

@@ -4,13 +4,14 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Literal
 
+from .._changes import _Approvable, _log_warning_of
 from .._encoding import _quote, _without_none, ballot
 from .._models import JSON
-from .._stored_values import _stored_value
-from ..types import Proposal, ProposalSubject, Strategy, Tally, Vote, Write
+from .._older_hubs import _needing_transactions
+from ..types import Proposal, ProposalSubject, Strategy, Tally, Vote
 from .agent import _AsyncAgent
 
 _Algorithm = Literal["quorum", "weighted", "byzantine"]
@@ -24,7 +25,7 @@ class _AsyncVotes(_AsyncAgent):
         self, body: JSON, *, algorithm: _Algorithm | None = None, f: int | None = None,
         threshold: _Threshold | None = None, participation: _Threshold | None = None,
         electorate: list[str] | None = None, timeout_ms: int | None = None, about: ProposalSubject | None = None,
-        on_approval: Sequence[Write] | None = None, fallback: Strategy | None = None, id: str | None = None,
+        on_approval: _Approvable | None = None, fallback: Strategy | None = None, id: str | None = None,
         options: list[str] | None = None, late_voters: bool = False,
     ) -> Proposal:
         """Opens a proposal and returns it. Agents vote on it by its `id`.
@@ -35,18 +36,23 @@ class _AsyncVotes(_AsyncAgent):
                 ratio such as [3, 5].
             participation: The share of the electorate that must vote for or against, written like `threshold`.
             about: The key that the proposal is about, as {"state_key": …, "revision": …}.
-            on_approval: Writes as in `AsyncState.batch`. They are applied atomically with the approval, unless the key
-                in `about` has changed.
+            on_approval: A change from `AsyncState.prepare`, or a list of writes and checks as in `AsyncState.batch`.
+                It is applied atomically with the approval, unless a check fails or the key in `about` has changed.
+                Checks and document writes cannot be combined with `fallback` or `options`.
             fallback: lww, vector or crdt. After a timeout, this strategy merges the values proposed for that key.
             options: 2 to 16 named alternatives. The proposal is approved if one option alone reaches the threshold, and
                 `winner` then names it.
             late_voters: Also lets agents vote that register after the proposal has opened.
         """
+        items = None if on_approval is None else await self.swarm._change_items(on_approval)
         fields = _without_none(
             algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
-            timeout_ms=timeout_ms, about=about, on_approval=_stored_value(on_approval), fallback=fallback,
-            options=options, late_voters=late_voters or None)
-        return await self._post("/proposals", fields | {"body": body}, id, has="decision")
+            timeout_ms=timeout_ms, about=about, on_approval=items, fallback=fallback, options=options,
+            late_voters=late_voters or None)
+        with _needing_transactions():
+            proposal: Proposal = await self._post("/proposals", fields | {"body": body}, id, has="decision")
+        _log_warning_of("proposal", proposal)
+        return proposal
 
     async def vote(
         self, proposal: str, vote: Vote, *, sign: Callable[[bytes], bytes] | None = None, id: str | None = None,

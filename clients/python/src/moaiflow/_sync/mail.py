@@ -4,12 +4,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator
+from collections.abc import Generator, Mapping
 
+from .._changes import _Approvable, _log_warning_of
 from .._encoding import _quote, _without_none
 from .._models import JSON
+from .._older_hubs import _needing_transactions
 from .._waits import _LongPoll, _Waits
-from ..types import Message, Question, Write
+from ..types import Message, Question
 from .agent import _Agent
 
 
@@ -95,24 +97,37 @@ class _Mail(_Agent):
     def ask_person(
         self, question: str, *, choices: list[str] | None = None, default: str | None = None,
         person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
-        on_answer: dict[str, list[Write]] | None = None, wait_ms: int = 0, id: str | None = None,
+        on_answer: Mapping[str, _Approvable] | None = None, wait_ms: int = 0, id: str | None = None,
     ) -> Question:
         """Asks a person, waits up to `wait_ms` for the `answer`, and returns the question.
 
         Without `choices`, any answer is allowed. `default` applies if there is no answer within `timeout_ms`, which
-        defaults to one day. `on_answer` maps a choice to the writes that are applied atomically with that answer.
+        defaults to one day. `on_answer` maps a choice to what is applied atomically with that answer: a change from
+        `State.prepare`, or a list of writes and checks as in `State.batch`.
         """
+        items = None if on_answer is None else {
+            choice: self.swarm._change_items(change) for choice, change in on_answer.items()}
         fields = _without_none(
             question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
-            on_answer=on_answer)
-        asked: Question = self._post("/questions", fields, id, has="state")
+            on_answer=items)
+        with _needing_transactions():
+            asked: Question = self._post("/questions", fields, id, has="state")
+        _log_warning_of("question", asked)
         if wait_ms <= 0 or asked["state"] != "open":
             return asked
         return self.swarm.question(str(asked["id"]), wait_ms=wait_ms)
 
-    def answer_question(self, question: str, answer: str, *, id: str | None = None) -> Question:
-        """Answers a question, as a person."""
-        return self._post(f"/questions/{_quote(question)}/answer", {"answer": answer}, id, has="state")
+    def answer_question(
+        self, question: str, answer: str, *, change_hash: str | None = None, id: str | None = None
+    ) -> Question:
+        """Answers a question, as a person.
+
+        The answer's change has its author's rights. To give it yours, show its diff from `Swarm.question_changes`
+        to the person, and then pass its `hash` as `change_hash`.
+        """
+        fields = {"answer": answer} | _without_none(change_hash=change_hash)
+        with _needing_transactions():
+            return self._post(f"/questions/{_quote(question)}/answer", fields, id, has="state")
 
     def withdraw_question(self, question: str, *, id: str | None = None) -> None:
         """Withdraws one of this agent's questions."""

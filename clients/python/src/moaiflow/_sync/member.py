@@ -80,6 +80,10 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
         cancelled. A sync handler runs in a thread, and continues to its end.
 
+        To change the shared state exactly once for each task, return a function as for `State.transact`. The
+        worker commits its changes with the task, and its return value is the result. After a failed check, only that
+        function runs again. A handler can also call `complete` itself, and its return value is then ignored.
+
         A handler that calls `sys.exit` fails its own attempt. If it exits on every task, the worker releases those
         tasks and raises the `SystemExit`.
 

@@ -6,15 +6,16 @@ from __future__ import annotations
 
 import contextlib
 import datetime
-from collections.abc import Generator, Callable, Iterable, Sequence
+from collections.abc import Generator, Callable, Sequence
 from typing import TYPE_CHECKING, Any, Literal, cast
 
+from .._changes import PendingChange, PreparedChange, _Approvable, _Check, _sendable_check
 from .._documents import _prepared_writes
 from .._encoding import _idempotency_key, _query_flag, _quote, _task_path, _timestamp, _without_none
 from .._errors import HubError, TaskExpired, TaskNotCompleted, _is_transient, _log
 from .._models import JSON, _TaskRef
-from .._older_hubs import _for_older_hub, _needing_policy_route
-from .._policies import _warn_of_drops
+from .._older_hubs import _for_older_hub, _needing_policy_route, _needing_transactions
+from .._policies import PolicyReport
 from .._typed_writes import _TypedWrite
 from ..types import (
     AgentHistory,
@@ -211,6 +212,10 @@ class Swarm:
         """
         return self._poll(f"/questions/{_quote(id)}", wait_ms, "state", lambda state: state != "open")
 
+    def question_changes(self, id: str) -> list[PendingChange]:
+        """Returns what each answer to an open question would write, and whether that still applies."""
+        return self._pending_changes(f"/questions/{_quote(id)}/changes")
+
     def proposals(
         self, *, open: bool | None = None, after: str | None = None
     ) -> Generator[ProposalSummary, None, None]:
@@ -230,6 +235,10 @@ class Swarm:
                 return None
             raise
 
+    def proposal_changes(self, id: str) -> list[PendingChange]:
+        """Returns what the approval of an open proposal would write, and whether that still applies."""
+        return self._pending_changes(f"/proposals/{_quote(id)}/changes")
+
     def topology(self) -> Topology:
         """Returns the topology's `shape`, and the `agents` with their `links` and health."""
         found: Topology = self._call("GET", "/topology", query={"limit": _PAGE_SIZE}, has="shape")
@@ -243,11 +252,12 @@ class Swarm:
         """Changes the topology to mesh, star, ring, hierarchical or adaptive, and keeps all other settings."""
         self._change_settings(self.status(), topology=_without_none(kind=kind, center=center, width=width))
 
-    def set_policy(self, policy: Policy, *, refuse_drops: bool = False, id: str | None = None) -> list[str]:
+    def set_policy(self, policy: Policy, *, refuse_drops: bool = False, id: str | None = None) -> PolicyReport:
         """Adds a key policy, or replaces the one with the same pattern, atomically. Needs the admin role.
 
         The policy goes before any with a broader pattern. Returns what the replaced policy had and this one lacks, such
-        as a merge rule that a newer program has added, and logs that as a warning.
+        as a merge rule that a newer program has added, and logs that as a warning. The result's `misfits` has the
+        stored documents that do not fit the schema, which are logged too. They do not keep the policy from being set.
 
         Raises:
             HubError: With `refuse_drops`, the code is `invalid` if anything would be dropped. Nothing was changed.
@@ -255,9 +265,9 @@ class Swarm:
         body = _without_none(policy=policy, refuse_drops=refuse_drops or None)
         with _needing_policy_route():
             response = self._call("PUT", "/policy", body, key=_idempotency_key(id), has="dropped")
-        dropped: list[str] = response["dropped"]
-        _warn_of_drops(policy, dropped)
-        return dropped
+        report = PolicyReport._from_json(response)
+        report._warn(policy["pattern"])
+        return report
 
     def path(self, sender: str, recipient: str) -> list[str] | None:
         """Returns the route from one agent to another along the topology's links, or None if there is no route."""
@@ -269,27 +279,46 @@ class Swarm:
         settings = {name: value for name, value in status.items() if name in _SETTINGS}
         self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
 
-    def _sendable_writes(self, writes: Sequence[JSON] | None) -> list[JSON] | None:
-        prepared = _prepared_writes(writes)
-        self._keep_unknown_fields(prepared or ())
-        return prepared
+    def _pending_changes(self, path: str) -> list[PendingChange]:
+        with _needing_transactions(is_new_route=True):
+            response = self._call("GET", path, has="changes")
+        return list(map(PendingChange._from_json, response["changes"]))
 
-    def _keep_unknown_fields(self, writes: Iterable[JSON]) -> None:
-        """Reads the value of each typed write's base, if the caller has passed only its name."""
-        for write in writes:
-            if not isinstance(write, _TypedWrite) or (position := write.base_position) is None:
-                continue
-            try:
-                reading = self.state.read(write["state_key"])
-                # Reading the past is expensive, and its history may be trimmed.
-                if reading is None or reading.revision > int(position.rpartition("-")[2]):
-                    reading = self.state.read(write["state_key"], at=position)
-            except HubError as error:
-                if _is_transient(error):
-                    raise
-                # The hub rejects such a base again in its response to the write.
-                continue
-            write.keep_unknown_fields(None if reading is None else reading.value)
+    def _change_fields(self, writes: Sequence[JSON] | None, checks: Sequence[_Check] | None) -> dict[str, JSON]:
+        """The writes and checks of a batch or a completion."""
+        fields = _without_none(
+            writes=_prepared_writes(writes), checks=list(map(_sendable_check, checks)) if checks else None)
+        for write in fields.get("writes", ()):
+            self._keep_unknown_fields(write, fields.get("checks", ()))
+        return fields
+
+    def _change_items(self, change: _Approvable) -> list[JSON]:
+        """The one list of writes and checks that a vote or an answer applies."""
+        if isinstance(change, PreparedChange):
+            return [*change.writes, *change.checks]
+        items = _prepared_writes(list(map(_sendable_check, change))) or []
+        for item in items:
+            self._keep_unknown_fields(item, items)
+        return items
+
+    def _keep_unknown_fields(self, write: JSON, checks: Sequence[JSON] = ()) -> None:
+        """Reads the value that a typed write replaces, if the caller has passed only a base or a check for it."""
+        if not isinstance(write, _TypedWrite):
+            return
+        position = write.base_position
+        if position is None and not write.is_based_on_check(checks):
+            return
+        try:
+            reading = self.state.read(write["state_key"])
+            # Reading the past is expensive, and its history may be trimmed.
+            if position is not None and (reading is None or reading.revision > int(position.rpartition("-")[2])):
+                reading = self.state.read(write["state_key"], at=position)
+        except HubError as error:
+            if _is_transient(error):
+                raise
+            # The hub rejects such a base again in its response to the write.
+            return
+        write.keep_unknown_fields(None if reading is None else reading.value)
 
     def _post_writes(self, path: str, body: dict[str, JSON], id: str | None, *, has: str) -> JSON:
         key = _idempotency_key(id)

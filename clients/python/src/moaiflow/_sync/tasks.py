@@ -7,14 +7,16 @@ from __future__ import annotations
 import contextlib
 import datetime
 import math
-from collections.abc import Generator, Sequence
+from collections.abc import Generator, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from .._changes import PreparedChange, _Check, _is_transaction_function
 from .._encoding import _idempotency_key, _task_path, _timestamp, _with_timestamps, _without_none
 from .._errors import LeaseLost
 from .._models import JSON, Lease, _clocks, _TaskRef
-from .._older_hubs import _needing_documents
+from .._older_hubs import _needing_documents, _needing_transactions
+from .._own_completions import _completing
 from .._tracing import _trace_fields
 from .._typed_writes import _SENT_VALUES
 from .._waits import _LongPoll, _Waits
@@ -32,6 +34,7 @@ from ..types import (
     Write,
 )
 from .agent import _Agent
+from .transaction import _DEFAULT_ATTEMPTS, Transaction, _run_transaction
 
 
 @dataclass(frozen=True)
@@ -151,36 +154,50 @@ class _Tasks(_Agent):
 
     def complete(
         self, token: str, result: JSON = None, *, writes: Sequence[Write] | None = None,
-        messages: Sequence[NewMessage] | None = None, id: str | None = None,
+        messages: Sequence[NewMessage] | None = None, id: str | None = None, checks: Sequence[_Check] | None = None,
+        attempts: int = _DEFAULT_ATTEMPTS,
     ) -> TaskOutcome:
-        """Completes a task, applies `writes` (as in `State.batch`) and sends `messages`, all atomically.
+        """Completes a task, applies `writes` and sends `messages`, all atomically. See `State.batch` for `checks`.
+
+        `result` can be a function, as for `State.transact`. Its changes are committed with the task, and its
+        return value is the result. It runs up to `attempts` times, so do the task's slow work before this call.
 
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
-        `MergeConflict`, you still hold the task.
+        `MergeConflict` or a failed check, you still hold the task.
         """
-        fields = _without_none(result=result, writes=self.swarm._sendable_writes(writes), messages=messages)
-        with _needing_documents(writes or ()):
-            outcome: TaskOutcome = self._lease_command(token, "complete", fields, id)
+        if _is_transaction_function(result):
+            if writes or checks or id:
+                raise ValueError("a function makes its own writes, checks and ids; do not pass them with it")
+            return self._complete_with(token, result, messages=messages, attempts=attempts)
+        fields = _without_none(result=result, messages=messages) | self.swarm._change_fields(writes, checks)
+        with _needing_documents(writes or ()), _needing_transactions():
+            outcome = self._send_completion(token, fields, id)
         _SENT_VALUES.add(fields.get("writes"), outcome.get("keys", ()))
         return outcome
 
     def complete_many(self, completions: Sequence[Completion]) -> list[CompletionOutcome]:
         """Completes up to 1,000 tasks in one request, and returns an outcome for each, in the same order.
 
-        Each item has a `token`, and optionally the `result`, `writes` and `messages` of `complete`. Items succeed or
-        fail independently. A failed item's outcome has an `error` with a `code`, such as `lease_lost`. A malformed item
-        raises `HubError`, and then no task is completed. The call is safe to repeat. It needs a hub of version 0.3.0 or
-        later.
+        Each item has a `token`, and optionally the `result`, `writes`, `checks` and `messages` of `complete`, but no
+        function. Items succeed or fail independently. A failed item's outcome has an `error` with a `code`, such as
+        `lease_lost`. A malformed item raises `HubError`, and then no task is completed. The call is safe to repeat. It
+        needs a hub of version 0.3.0 or later.
         """
         if not completions:
             return []
         items = [
-            _without_none(**{**completion, "writes": self.swarm._sendable_writes(completion.get("writes"))})
+            _without_none(**{**completion, "checks": None})
+            | self.swarm._change_fields(completion.get("writes"), completion.get("checks"))
             for completion in completions]
-        with _needing_documents(write for item in items for write in item.get("writes", ())):
+        with (
+            _needing_documents(write for item in items for write in item.get("writes", ())), _needing_transactions(),
+            _completing(item.get("token") for item in items) as completed,
+        ):
             response = self._post("/tasks/complete", {"completions": items}, has="results")
-        for item, outcome in zip(items, response["results"], strict=False):
-            _SENT_VALUES.add(item.get("writes"), outcome.get("keys", ()))
+            for item, outcome in zip(items, response["results"], strict=False):
+                if "error" not in outcome:
+                    completed.add(item["token"])
+                    _SENT_VALUES.add(item.get("writes"), outcome.get("keys", ()))
         return list(response["results"])
 
     def fail(
@@ -224,6 +241,23 @@ class _Tasks(_Agent):
         fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run, dead=dead or None)
         response = self._post("/prune", fields, id, has="tasks")
         return int(response["tasks"])
+
+    def _complete_with(
+        self, token: str, function: Callable[[Transaction], Any], *, messages: Sequence[NewMessage] | None = None,
+        attempts: int = _DEFAULT_ATTEMPTS, patience: float | None = None,
+    ) -> TaskOutcome:
+        def commit(change: PreparedChange[JSON]) -> TaskOutcome:
+            fields = _without_none(
+                result=change.result, writes=change.writes or None, checks=change.checks or None, messages=messages)
+            return self._send_completion(token, fields, None, patience=patience)
+
+        return _run_transaction(self.swarm, function, commit, attempts, patience)
+
+    def _send_completion(self, token: str, fields: dict[str, JSON], id: str | None, **limits: Any) -> TaskOutcome:
+        with _completing([token]) as completed:
+            outcome: TaskOutcome = self._lease_command(token, "complete", fields, id, **limits)
+            completed.add(token)
+        return outcome
 
     def _claim(self, count: int, lease_ms: int, wait_ms: float, id: str | None) -> list[Lease]:
         def attempt(waits: _Waits) -> list[Lease]:

@@ -9,12 +9,15 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from .._changes import _Check
 from .._errors import HubError, LeaseLost, Unreachable, _is_transient, _log
 from .._models import JSON, Lease, _clocks
+from .._own_completions import _OwnCompletion
 from .._retry import _cleanup_limits, _renewal_limits
 from .._task_retries import _failure_fields
 from ..types import NewMessage, TaskOutcome, Write
 from .concurrency import _Runtime
+from .transaction import _DEFAULT_ATTEMPTS
 
 if TYPE_CHECKING:
     from .member import Member
@@ -31,6 +34,8 @@ class Work:
         self._lost: LeaseLost | None = None
         # Whether a request to end the task was sent. From then on, a rejected renewal is expected.
         self._is_ending = False
+        # In a worker, it shows whether the handler has completed the task itself.
+        self._own_completion = _OwnCompletion()
         # The process that renews the lease. Other processes can get this object by a fork or as an argument.
         self._process = os.getpid()
 
@@ -68,10 +73,12 @@ class Work:
 
     def complete(
         self, result: JSON = None, *, writes: Sequence[Write] | None = None,
-        messages: Sequence[NewMessage] | None = None,
+        messages: Sequence[NewMessage] | None = None, checks: Sequence[_Check] | None = None,
+        attempts: int = _DEFAULT_ATTEMPTS,
     ) -> TaskOutcome:
-        """Completes the task. See `Member.complete`."""
-        return self._end(lambda: self._member.complete(self.token, result, writes=writes, messages=messages))
+        """Completes the task with a result, or with a transaction's function. See `Member.complete`."""
+        return self._end(lambda: self._member.complete(
+            self.token, result, writes=writes, messages=messages, checks=checks, attempts=attempts))
 
     def fail(self, reason: str, *, retry: bool = True, after_ms: int = 0) -> TaskOutcome:
         """Reports a failed attempt. See `Member.fail`."""
@@ -136,7 +143,7 @@ class Work:
             self._renew(**_renewal_limits(self._interval, self._member.swarm.hub.timeout))
             return self._renewal_delay()
         except LeaseLost as error:
-            if not self._is_ending:
+            if not (self._is_ending or self._own_completion.may_have_ended_lease):
                 _log.warning("lost the lease of task %s: %s", self.lease.id, error)
             return None
         except (HubError, Unreachable) as error:

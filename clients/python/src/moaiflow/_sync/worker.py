@@ -19,6 +19,7 @@ from .._errors import HubError, Unreachable, WaitEnded, _is_transient, _log
 from .._handler_exits import _Exited, _HandlerExit, _HandlerExits
 from .._lease_keeper import _LeaseKeeper
 from .._models import JSON, Lease
+from .._own_completions import _OWN_COMPLETIONS
 from .._scopes import _Scope
 from .._signals import _on_stop_signal
 from .._task_retries import _TaskRetries
@@ -226,6 +227,7 @@ class _Worker:
             # A lease from a repeated claim may be old, so the next scan renews it.
             renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
             task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
+            _OWN_COMPLETIONS[lease.token] = task.work._own_completion
             if self._grace_ends_at is None and not self._is_asked_to_stop():
                 task.cancel = self._handlers.start(
                     lease, claim.enclosure, functools.partial(self._handler_finished, task))
@@ -256,7 +258,11 @@ class _Worker:
                 self._release_exited()
             return
         self._fail_exited(self._exits.ended_without_exit())
-        if error is None:
+        if task.work._own_completion.has_succeeded and (error is None or isinstance(error, Exception)):
+            if error is not None:
+                _log.warning("the handler of task %s failed after it had completed the task", lease.id, exc_info=error)
+            self._settled(lease)
+        elif error is None:
             self._reporter.complete(lease, completion)
         elif isinstance(error, (SystemExit, KeyboardInterrupt)):
             self._begin_shutdown(error)
@@ -329,7 +335,7 @@ class _Worker:
     def _renewed(self, task: _HeldTask, delay: float | None, error: BaseException | None) -> None:
         if delay is not None or error is not None:
             task.renew_at = time.monotonic() + (delay or 0.0)
-        elif task.cancel is not None:
+        elif task.cancel is not None and not task.work._own_completion.may_have_ended_lease:
             # The lease is lost. The handler keeps its slot until it has ended or timed out.
             task.cancel()
             task.cancel = None

@@ -1,0 +1,193 @@
+"""Runs a function over several keys, and repeats it until nothing that it has read has changed."""
+
+from __future__ import annotations
+
+import datetime
+import decimal
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
+
+from .._changes import PreparedChange
+from .._draft_edits import _plain_copy
+from .._drafts import _Value
+from .._encoding import _quote
+from .._errors import HubError
+from .._frozen import _ABSENT
+from .._key_draft import _Addition, _KeyDraft
+from .._model_edits import _initial_document
+from .._model_types import _ModelClass, _ModelType
+from .._models import _OMITTED, JSON
+from .._older_hubs import _needing_transactions
+from .._paths import _parse_path, _Path
+from .._retry import _conflict_pauses
+from .._transaction_state import _TransactionState
+from .._unknown_fields import _has_model, _keep_unknown_fields
+from ..types import Write
+from .concurrency import _AsyncExecutor
+
+if TYPE_CHECKING:
+    from .swarm import AsyncSwarm
+
+_Returned = TypeVar("_Returned")
+_Default = TypeVar("_Default")
+
+_DEFAULT_ATTEMPTS = 100
+_REPAIR_IN_TRANSACTION = "pass initial if it is absent, or replace it with set"
+
+
+class AsyncTransaction:
+    """One run of the function that you pass to `AsyncState.transact`. Nothing is written until the function returns.
+
+    The function sees all keys as they were at one moment, with its own changes. Each part that it opens with `read`,
+    `edit`, `set` or `remove` must be unchanged at the commit, even if it was absent. Otherwise the function runs again.
+
+    A `path` works as in `Edit`, and limits that check to a part of the key. A path with an index checks the whole list,
+    and one with "id=" checks only the item. A transaction cannot list keys, so keep an index in a key of its own.
+    """
+
+    def __init__(self, swarm: AsyncSwarm, patience: float | None) -> None:
+        self._swarm = swarm
+        self._patience = patience
+        self._state = _TransactionState()
+
+    @overload
+    async def read(self, key: str, type: None = None, *, path: str = ..., default: JSON = ...) -> JSON: ...
+
+    @overload
+    async def read(self, key: str, type: type[_Value], *, path: str = ...) -> _Value | None: ...
+
+    @overload
+    async def read(
+        self, key: str, type: type[_Value], *, path: str = ..., default: _Default
+    ) -> _Value | _Default: ...
+
+    async def read(self, key: str, type: _ModelClass | None = None, *, path: str = "", default: JSON = None) -> JSON:
+        """Returns the value or its part at `path`, or `default` if that is absent. Changing the result has no effect.
+
+        Pass a pydantic model or a dataclass as the type to get an instance of it.
+        """
+        model = None if type is None else _ModelType(key + path, type, _REPAIR_IN_TRANSACTION)
+        segments = _parse_path(path)
+        value = (await self._open(key, segments)).read(segments)
+        if value is _ABSENT:
+            return default
+        return value if model is None else model.read(value)
+
+    @overload
+    async def edit(self, key: str, type: None = None, *, path: str = ..., initial: JSON = ...) -> JSON: ...
+
+    @overload
+    async def edit(self, key: str, type: type[_Value], *, path: str = ..., initial: _Value = ...) -> _Value: ...
+
+    async def edit(
+        self, key: str, type: _ModelClass | None = None, *, path: str = "", initial: JSON = _OMITTED
+    ) -> JSON:
+        """Returns a draft to change in place: a dict, a list, or an instance of a pydantic model or dataclass.
+
+        An absent part starts as `initial`, or as {}, and is created only if you change it. A typed draft keeps the
+        stored fields that its type does not know.
+
+        Opening a part twice returns the same draft, and the untyped draft of a part is the same object as in the draft
+        of its parent. After `set` or `remove` has replaced a part, its earlier draft has no effect.
+
+        Raises:
+            InvalidDocument: The value does not fit the type.
+            TypeError: The value is a string, number, boolean or None. Use `read` and `set`.
+            ValueError: The part overlaps another draft, and one of the two has a type.
+        """
+        model = None if type is None else _ModelType(key + path, type, _REPAIR_IN_TRANSACTION)
+        if initial is _OMITTED:
+            initial = {}
+        else:
+            initial = _plain_copy(initial if model is None else _initial_document(model, initial))
+        segments = _parse_path(path)
+        return (await self._open(key, segments)).edit(segments, model, initial)
+
+    async def set(self, key: str, value: JSON, *, path: str = "") -> None:
+        """Replaces the value or its part at `path`. A model keeps the stored fields that it does not know."""
+        plain = _plain_copy(value)
+        segments = _parse_path(path)
+        draft = await self._open(key, segments)
+        if _has_model(value):
+            _keep_unknown_fields(value, plain, draft.read(segments))
+        draft.set(segments, plain)
+
+    async def remove(self, key: str, *, path: str = "") -> None:
+        """Deletes the key, or removes its part at `path`. It does nothing if that is absent."""
+        segments = _parse_path(path)
+        (await self._open(key, segments)).remove(segments)
+
+    async def append(self, key: str, value: JSON, *, path: str = "") -> None:
+        """Adds an item to the end of a list, or a string to a text. It checks nothing unless you also open the part."""
+        self._state.draft(key).add(_Addition("append", _parse_path(path), _plain_copy(value)))
+
+    async def increment(
+        self, key: str, by: float | decimal.Decimal | datetime.timedelta | str = 1, *, path: str = ""
+    ) -> None:
+        """Adds to a counter, or to the number at `path`. It checks nothing unless you also open the part."""
+        amount = _plain_copy(by)
+        if isinstance(amount, bool) or not isinstance(amount, (int, float, str)):
+            raise TypeError(f"by must be a number, a Decimal or a timedelta, not {by!r}")
+        self._state.draft(key).add(_Addition("increment", _parse_path(path), amount))
+
+    async def _open(self, key: str, path: _Path) -> _KeyDraft:
+        """The loop repeats only to confirm the earlier reads, or after a concurrent read of the same function."""
+        draft = self._state.draft(key)
+        must_confirm = False
+        while (missing := draft.path_to_fetch(path)) is not None:
+            request = self._state.read_request(key, missing, must_confirm=must_confirm)
+            try:
+                with _needing_transactions(is_new_route=True):
+                    response = await self._swarm._call(
+                        "POST", f"/state/{_quote(key)}/read", request.body, is_read_only=True, has="check",
+                        patience=self._patience, headers=self._swarm.hub._consistency.level_headers)
+            except HubError as error:
+                if error.code == "check_failed":
+                    self._state.failed_check = error
+                raise
+            must_confirm = not self._state.receive(request, response)
+        return draft
+
+    async def _run(self, function: Callable[[AsyncTransaction], Awaitable[JSON]]) -> PreparedChange[JSON] | HubError:
+        """Returns the failed check if a read was stale, even if the function has caught that error."""
+        state = self._state
+        try:
+            result = await function(self)
+        except Exception:
+            if state.failed_check is None:
+                raise
+            return state.failed_check
+        finally:
+            state.has_ended = True
+        return state.failed_check or PreparedChange(cast(list[Write], state.finish()), state.checks, result)
+
+
+async def _run_transaction(
+    swarm: AsyncSwarm, function: Callable[[AsyncTransaction], Any],
+    commit: Callable[[PreparedChange[JSON]], Awaitable[_Returned]], attempts: int, patience: float | None = None,
+) -> _Returned:
+    """`commit` must use a new idempotency key for each call, because a failed check uses up its key."""
+    if not callable(function):
+        raise TypeError(f"a transaction needs a function, not {function!r}")
+    if attempts < 1:
+        raise ValueError(f"attempts must be at least 1, not {attempts}")
+    call = _AsyncExecutor.adapt(function)
+    pauses = _conflict_pauses()
+    for attempt in range(1, attempts + 1):
+        outcome = await AsyncTransaction(swarm, patience)._run(call)
+        if isinstance(outcome, HubError):
+            failure = outcome
+        else:
+            try:
+                return await commit(outcome)
+            except HubError as error:
+                # Only this code proves that no resend of the commit was applied, or ever will be.
+                if error.code != "check_failed":
+                    raise
+                failure = error
+        if attempt == attempts or not await swarm.hub._runtime.sleep(next(pauses)):
+            break
+    detail = (
+        f"{failure.detail}; the transaction gave up after attempt {attempt}, so open a smaller part with path= instead "
+        "of the whole key, or raise attempts")
+    raise HubError(failure.status, failure.problem | {"detail": detail}, failure.request)

@@ -1,0 +1,44 @@
+"""The objects that `Transaction.edit` returns, and their place in a key's draft."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ._draft_edits import _plain_copy
+from ._frozen import _freeze
+from ._model_edits import _TypedDraft
+from ._model_types import _ModelType
+from ._models import JSON
+
+
+class _MutableDraft:
+    """An untyped draft is the dict or list itself. A typed one is an instance, whose changes `save` copies there.
+
+    The container's identity marks the place, because the indexes on its path can change.
+    """
+
+    def __init__(self, container: JSON, path: str, model: _ModelType | None) -> None:
+        self.container = container
+        self.path = path
+        self.model = None if model is None else model.model
+        self._typed: _TypedDraft[object] | None = None if model is None else _TypedDraft(model, _freeze(container))
+        self.value: JSON = container if self._typed is None else self._typed.value
+
+    def save(self) -> None:
+        """Raises InvalidDocument if the instance no longer fits its type."""
+        if self._typed is None:
+            return
+        edited = _plain_copy(self._typed._edited())
+        if isinstance(self.container, list):
+            self.container[:] = edited
+        else:
+            self.container.clear()
+            self.container.update(edited)
+
+
+def _containers_in(value: JSON) -> Iterator[JSON]:
+    """Yields the dicts and lists below the value."""
+    for child in value.values() if isinstance(value, dict) else value if isinstance(value, list) else ():
+        if isinstance(child, (dict, list)):
+            yield child
+            yield from _containers_in(child)
