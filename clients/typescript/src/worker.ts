@@ -4,11 +4,12 @@ import {CompletionQueue, REPORT} from "./completions.js";
 import {isEditHandle} from "./copy/edit-handles.js";
 import {hasCode, mayRecover, MoaiFlowError} from "./errors.js";
 import {Handler, Job, TaskFailure, WorkOptions, WorkSummary} from "./job.js";
-import {currentEnclosure, newHandlerScope, runInHandlerScope} from "./lock-scope.js";
+import {currentEnclosure, newHandlerScope} from "./lock-scope.js";
 import type {Locks} from "./locks.js";
 import {checkDuration} from "./options.js";
 import {nodeModule} from "./platform/node-modules.js";
 import {Renewal} from "./renewal.js";
+import {runAsHandler} from "./running-handlers.js";
 import {TaskRetries} from "./task-retries.js";
 import type {ClaimedTask, Tasks} from "./tasks.js";
 import {HandlerTimeout, TimeLimit} from "./time-limit.js";
@@ -195,7 +196,7 @@ export class Worker<Payload> {
   }
 
   private async handle(job: Job<Payload>, scope: readonly string[]): Promise<unknown> {
-    const run = () => runInHandlerScope(scope, () => runTraced(job, () => this.handler(job)));
+    const run = () => runAsHandler(scope, () => runTraced(job, () => this.handler(job)));
     return runGuarded(run, cause => {
       this.report(cause, job);
       this.watchdog.failAtExit({...this.failure(job, cause), token: job.lease.token});

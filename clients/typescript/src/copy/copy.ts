@@ -163,6 +163,9 @@ export class SynchronizedCopy<Value = Json> extends ReadOnlyCopy<Value> {
    * Waits until the hub has all earlier edits, and `value` is current. Rejects once with an `EditRejectedError` if the
    * hub has rejected edits. After `patienceMs` without progress, it rejects with an `UnreachableError`, and the copy
    * keeps trying.
+   *
+   * If several callers share the copy, each gets the rejections of its own edits. Outside a worker's handler, an edit
+   * belongs to the next `flush`, so call it before you await anything else, or use the edit's handle.
    */
   override flush({signal}: ReadOptions = {}): Promise<void> {
     return this.session.flush(signal);

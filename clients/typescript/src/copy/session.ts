@@ -7,6 +7,7 @@ import type {Json} from "../json.js";
 import {atExit} from "../platform/at-exit.js";
 import {randomId} from "../platform/random.js";
 import {UnloadWarning} from "../platform/unload-warning.js";
+import {currentHandler} from "../running-handlers.js";
 import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
 import {EditHandle, EditHandles} from "./edit-handles.js";
 import {CopyLink} from "./link/link.js";
@@ -120,6 +121,7 @@ export class CopySession {
   submit(edit: Committed|undefined): EditHandle {
     const handle = this.handles.add(edit?.n);
     if (!edit) return handle;
+    this.rejections.noteEdit(edit.n, currentHandler());
     this.link.wake(this);
     this.updateUnloadWarning();
     this.updateViews(edit.steps);
@@ -127,9 +129,8 @@ export class CopySession {
     return handle;
   }
 
-  async flush(signal: AbortSignal|undefined): Promise<void> {
-    await this.catchUp(signal);
-    this.rejections.report();
+  flush(signal: AbortSignal|undefined): Promise<void> {
+    return this.rejections.reportAfter(currentHandler(), this.state.newest, () => this.catchUp(signal));
   }
 
   /** Only the first call reports an error. */
@@ -187,7 +188,9 @@ export class CopySession {
     this.updateViews(shownSteps, "hub");
     this.updateUnloadWarning();
     const rejection = rejected && this.noteRejection(rejected);
-    this.handles.acceptBefore(state.pending[0]?.n ?? Infinity);
+    const oldestPending = state.pending[0]?.n ?? Infinity;
+    this.handles.acceptBefore(oldestPending);
+    this.rejections.forgetBefore(oldestPending);
     this.noteLosses(lost);
     this.flushes.settle();
     const isOwn = decidedCount > 0;
@@ -212,7 +215,7 @@ export class CopySession {
       await this.leaving;
       for (const cleanup of this.cleanups) cleanup();
     }
-    this.rejections.report();
+    this.rejections.reportAll();
   }
 
   private async catchUp(signal: AbortSignal|undefined): Promise<void> {
@@ -264,7 +267,7 @@ export class CopySession {
     const conflicts = transport.exactFloats ? exact : plain();
     const errors = edits.map(({n, operations}) => {
       const error = new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations);
-      this.rejections.add(error);
+      this.rejections.add(n, error);
       this.handles.reject(n, error);
       return error;
     });
