@@ -1,4 +1,5 @@
 import {Api, CLEANUP, paginate, paginateBack, pathOfLease, split} from "./api.js";
+import {noteCompletion} from "./completion-watch.js";
 import {PreparedWrites} from "./documents/writes.js";
 import {errorFor, hasCode, HubError, TaskExpiredError, TaskNotCompletedError} from "./errors.js";
 import type {Completion, NewTask} from "./generated/requests.js";
@@ -151,7 +152,9 @@ export class Tasks extends TaskReader {
     const [call, fields] = split(options);
     const prepared = new PreparedWrites(this.api, fields.writes);
     const parts = {path: pathOfLease(token), body: {...fields, writes: prepared.writes, token, agentId: this.agentId}};
-    const completed = await this.api.call("POST ~/tasks/{task}/complete", parts, call);
+    const sent = this.api.call("POST ~/tasks/{task}/complete", parts, call);
+    noteCompletion(token, sent.then(() => true));
+    const completed = await sent;
     prepared.remember(completed.keys);
     return completed;
   }
@@ -161,7 +164,9 @@ export class Tasks extends TaskReader {
     const prepared = completions.map(completion => new PreparedWrites(this.api, completion.writes));
     const items = completions.map((completion, index) => ({...completion, writes: prepared[index]?.writes}));
     const body = {completions: items, agentId: this.agentId};
-    const {results} = await this.api.call("POST ~/tasks/complete", {body}, options);
+    const sent = this.api.call("POST ~/tasks/complete", {body}, options);
+    completions.forEach(({token}, index) => noteCompletion(token, sent.then(({results}) => !results[index]?.error)));
+    const {results} = await sent;
     return results.map(({error, ...completed}, index) => {
       prepared[index]?.remember(completed.keys);
       return error ? errorFor(error as Problem, `completing task ${completed.id}`) : completed as TaskCompletion;

@@ -1,5 +1,6 @@
 import {abortable, after, onAbort, Scope, sleep} from "./abort.js";
 import {Api, CLEANUP, MAX_WAIT_MS, pathOfLease} from "./api.js";
+import {CompletionWatch} from "./completion-watch.js";
 import {CompletionQueue, REPORT} from "./completions.js";
 import {isEditHandle} from "./copy/edit-handles.js";
 import {hasCode, mayRecover, MoaiFlowError} from "./errors.js";
@@ -162,13 +163,15 @@ export class Worker<Payload> {
     const renew = (delivery: Delivery) =>
         this.api.call("POST ~/tasks/{task}/renew", {path, body: {...body, leaseMs: this.leaseMs}}, delivery);
     let isHandling = true;
+    const watch = new CompletionWatch(token, () => this.watchdog.drop(token));
     // A renewal that races with the completion is rejected too, but the task is not lost.
-    const renewal = new Renewal(this.api.transport, this.leaseMs, requestedAt, renew, error => {
-      if (isHandling) scope.abort(error);
+    const renewal = new Renewal(this.api.transport, this.leaseMs, requestedAt, renew, async error => {
+      if (!await watch.isCompleted() && isHandling) scope.abort(error);
     });
     try {
       const [handled] = await Promise.allSettled([this.handleInTurn(job, scope)]);
       isHandling = false;
+      if (await watch.isCompleted()) return this.acceptOwnCompletion(job, handled);
       if (scope.signal.reason instanceof HandlerTimeout) return await this.fail(job, scope.signal.reason);
       if (scope.signal.aborted && scope.signal.reason !== this.abandoning.signal.reason) throw scope.signal.reason;
       if (handled.status === "fulfilled") return await this.complete(job, handled.value);
@@ -180,6 +183,7 @@ export class Worker<Payload> {
       return "lost";
     } finally {
       renewal.stop();
+      watch.stop();
       this.watchdog.drop(token);
       scope.dispose();
     }
@@ -201,6 +205,17 @@ export class Worker<Payload> {
       this.report(cause, job);
       this.watchdog.failAtExit({...this.failure(job, cause), token: job.lease.token});
     });
+  }
+
+  /** The handler has completed its task, so only what went wrong afterwards is left to report. */
+  private acceptOwnCompletion(job: Job<Payload>, handled: PromiseSettledResult<unknown>): keyof WorkSummary {
+    if (handled.status === "rejected") {
+      if (handled.reason !== this.abandoning.signal.reason) this.report(handled.reason, job);
+    } else if (job.writes.length > 0 || job.messages.length > 0) {
+      const problem = "job.writes and job.messages were not sent, because the handler has completed the task itself";
+      this.report(new MoaiFlowError(`${problem}; pass them to tasks.complete`), job);
+    }
+    return "completed";
   }
 
   private async complete(job: Job<Payload>, returned: unknown): Promise<keyof WorkSummary> {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {once} from "node:events";
+import {buffer} from "node:stream/consumers";
 
 import {LeaseLostError, TaskFailure} from "../dist/index.js";
 import {collect, deferred, eventually, range, realHub, test} from "./support/fixtures.js";
@@ -99,6 +100,46 @@ test("a lease is renewed, and its loss aborts the handler", async ({swarm, alice
   const summary = await bob.work(handler, {leaseMs: 4500, stopWhenIdle: true, onError: error => errors.push(error)});
   assert.deepEqual(summary, {...NOTHING, lost: 1});
   assert(errors[0] instanceof LeaseLostError);
+});
+
+test("a handler that completes its own task causes no warning", async ({swarm, alice, bob, warnings}) => {
+  const ids = await add(alice, ["alone", "many"]);
+  const handler = async ({payload, lease: {token}}) => {
+    const completion = {result: payload, writes: [COUNT]};
+    await (
+        payload === "alone" ? bob.tasks.complete(token, completion) : bob.tasks.completeMany([{token, ...completion}]));
+  };
+  assert.deepEqual([await bob.work(handler, {stopWhenIdle: true}), warnings], [{...NOTHING, completed: 2}, []]);
+  assert.deepEqual([await swarm.tasks.result(ids[0]), await swarm.state.get("count")], ["alone", 2]);
+});
+
+test("a renewal after a handler's own completion does not abort the handler", async fixture => {
+  const {alice, connect, proxy, warnings} = fixture;
+  await add(alice, [1]);
+  const refused = deferred();
+  const {url} = await proxy(async (request, response, ask) => {
+    if (!request.url.endsWith("/renew")) return false;
+    const reply = await ask();
+    const body = await buffer(reply);
+    return response.writeHead(reply.statusCode).end(body, () => reply.statusCode === 409 && refused.resolve());
+  });
+  const {bob} = connect(url);
+  const handler = async job => {
+    await bob.tasks.complete(job.lease.token);
+    await refused.promise;
+    // The client reads the refusal before the response to a later request.
+    await bob.tasks.get(job.id, {signal: job.signal});
+  };
+  const summary = await bob.work(handler, {leaseMs: 4500, stopWhenIdle: true});
+  assert.deepEqual([summary, warnings], [{...NOTHING, completed: 1}, []]);
+});
+
+test("a worker reports what a handler loses by completing its own task", async ({alice, bob, warnings}) => {
+  await add(alice, [0, 1]);
+  const endings = [job => job.writes.push(COUNT), () => assert.fail("thrown afterwards")];
+  const handler = job => bob.tasks.complete(job.lease.token).then(() => endings[job.payload](job));
+  assert.deepEqual(await bob.work(handler, {stopWhenIdle: true}), {...NOTHING, completed: 2});
+  assert.match(warnings.join("\n"), /^task 1: .*job.writes .* were not sent.*\ntask 2: .*thrown afterwards$/);
 });
 
 test("a shutdown lets handlers finish, and claims nothing more", async ({swarm, alice, bob}) => {
