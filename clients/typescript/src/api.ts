@@ -7,7 +7,7 @@ import {stringify} from "./json.js";
 import {checkDuration, WaitOptions, WriteOptions} from "./options.js";
 import {nodeModule} from "./platform/node-modules.js";
 import {uniqueKey} from "./platform/random.js";
-import type {Delivery, Request, Transport} from "./transport/transport.js";
+import {Delivery, isRead, Request, Transport} from "./transport/transport.js";
 import {fromWire, toWire} from "./wire.js";
 
 type Route = keyof Routes;
@@ -58,7 +58,7 @@ export class Api {
       path: pattern.replace(/\{(\w+)\}/g, (_, name: string) => segment(name, names[name])) + queryString(query ?? {}),
       swarm: this.swarm,
       marker: undefined,
-      headers: method === "GET" ? readHeaders : {"idempotency-key": headerKey(idempotencyKey)},
+      headers: isRead({...delivery, method}) ? readHeaders : {"idempotency-key": headerKey(idempotencyKey)},
       body: body && stringify(body),
     };
   }

@@ -1,3 +1,4 @@
+export {Approval} from "./approvals.js";
 export {BindOptions, TextField} from "./copy/binding/field.js";
 export {CopyChange} from "./copy/changes.js";
 export {Draft, ReadOnlyCopy, SynchronizedCopy} from "./copy/copy.js";
@@ -25,4 +26,5 @@ export {CrdtType, Resolution, StateVersion, Strategy} from "./resolution.js";
 export * from "./state.js";
 export type{SyncAnswer, SyncHandler} from "./sync-session.js";
 export * from "./tasks.js";
+export * from "./transactions/types.js";
 export * from "./votes.js";

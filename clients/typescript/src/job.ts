@@ -13,7 +13,10 @@ export interface Job<Payload = Json> extends ClaimedTask<Payload> {
   readonly messages: OutgoingMessage[];
 }
 
-/** Returns the task's result, or throws to fail the attempt. */
+/**
+ * Returns the task's result, or throws to fail the attempt. To finish with a transaction, return its function, as in
+ * `return async (tx: Transaction) => {…}`. Only that function repeats after a conflict, and it returns the result.
+ */
 export type Handler<Payload = Json> = (job: Job<Payload>) => unknown;
 
 export interface WorkOptions<Payload = Json> {

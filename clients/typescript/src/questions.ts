@@ -1,8 +1,22 @@
 import {Api, paginate, split} from "./api.js";
+import {Approval, approvalItems, logWarning} from "./approvals.js";
 import {unlessMissing} from "./errors.js";
-import type {Question} from "./generated/responses.js";
+import type {ProposedChange, Question} from "./generated/responses.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
-import type {Fields} from "./route-types.js";
+import type {Fields, Result} from "./route-types.js";
+
+export interface AskOptions extends Fields<"POST ~/questions", "question"|"onAnswer"> {
+  /** By choice, what to apply atomically with that answer, unless one of its checks fails by then. */
+  onAnswer?: Record<string, Approval>;
+}
+
+export interface AnswerOptions extends WriteOptions {
+  /**
+   * The `hash` of the chosen answer's change, from `changes`. It lets the change use the person's rights, so pass it
+   * only after you have shown them the diff.
+   */
+  changeHash?: string;
+}
 
 /** Reads the questions that agents ask of people. */
 export class QuestionReader {
@@ -25,6 +39,11 @@ export class QuestionReader {
         page => this.api.call("GET ~/questions", {query: {...page, open}}, {signal}), page => page.questions);
   }
 
+  /** Returns what each choice would change now, and whether it still applies. It is empty after the question ends. */
+  async changes(question: string, {signal}: ReadOptions = {}): Promise<ProposedChange[]> {
+    return (await this.api.call("GET ~/questions/{question}/changes", {path: {question}}, {signal})).changes;
+  }
+
   /** @internal */
   protected wait(question: string, options: WaitOptions): Promise<Question> {
     const {signal} = options;
@@ -42,16 +61,22 @@ export class Questions extends QuestionReader {
   }
 
   /** Asks a person. With `waitMs`, waits for the answer. The question stays open if the wait ends or is aborted. */
-  async ask(question: string, options: Fields<"POST ~/questions", "question"> = {}): Promise<Question> {
+  async ask(question: string, options: AskOptions = {}): Promise<Result<"POST ~/questions">> {
     const [call, {waitMs, ...fields}] = split(options);
-    const asked = await this.api.call("POST ~/questions", {body: {...fields, question, agentId: this.agentId}}, call);
-    return waitMs && asked.state === "open" ? this.wait(asked.id, options) : asked;
+    const itemsOf = ([choice, approval]: [string, Approval]) => [choice, approvalItems(this.api, approval)] as const;
+    const onAnswer = fields.onAnswer && Object.fromEntries(Object.entries(fields.onAnswer).map(itemsOf));
+    const parts = {body: {...fields, onAnswer, question, agentId: this.agentId}};
+    const asked = logWarning(this.api, await this.api.call("POST ~/questions", parts, call));
+    if (!waitMs || asked.state !== "open") return asked;
+    const ended = await this.wait(asked.id, options);
+    return asked.warning ? {...ended, warning: asked.warning} : ended;
   }
 
   /** Answers a question on behalf of a person. */
-  answer(question: string, answer: string, options: WriteOptions = {}): Promise<Question> {
-    const parts = {path: {question}, body: {answer, agentId: this.agentId}};
-    return this.api.call("POST ~/questions/{question}/answer", parts, options);
+  answer(question: string, answer: string, options: AnswerOptions = {}): Promise<Question> {
+    const {changeHash, ...call} = options;
+    const parts = {path: {question}, body: {answer, changeHash, agentId: this.agentId}};
+    return this.api.call("POST ~/questions/{question}/answer", parts, call);
   }
 
   /** Withdraws a question that this agent asked. */

@@ -13,6 +13,8 @@ import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
 import {isNode} from "./platform/node-modules.js";
 import {removalsOf, restoreOperations} from "./plain-writes.js";
 import type {Fields, Result} from "./route-types.js";
+import {runTransaction, unlessEmpty} from "./transactions/transact.js";
+import type {PreparedChange, PrepareOptions, TransactionFunction, TransactOptions} from "./transactions/types.js";
 import {fromWire} from "./wire.js";
 
 // The hub's default.
@@ -270,6 +272,23 @@ export class State extends StateReader {
     return updateDocument(this.api, this.agentId, key, read, value => change(value as T | undefined), options);
   }
 
+  /**
+   * Runs `change` over several keys, and commits its writes atomically and once. If another agent has changed a part
+   * that it opened, it runs again. Returns its result. If it throws, nothing is written.
+   */
+  transact<T>(change: TransactionFunction<T>, options: TransactOptions = {}): Promise<T> {
+    const {lease, signal} = options;
+    return runTransaction(this.api, change, options, async ({writes, checks, result}) => {
+      if (writes.length > 0) await this.batch(writes, {checks: unlessEmpty(checks), lease, signal});
+      return result;
+    });
+  }
+
+  /** Runs `change` like `transact`, but commits nothing. Put the returned change to a vote or to a person. */
+  prepare<T>(change: TransactionFunction<T>, options: PrepareOptions = {}): Promise<PreparedChange<T>> {
+    return runTransaction(this.api, change, options, async prepared => prepared);
+  }
+
   /** Applies or discards a rejected document write. Settling another agent's write requires the admin role. */
   async settle(id: number, settlement: Settlement): Promise<BatchResult> {
     const [call, fields] = split(settlement);
@@ -328,7 +347,10 @@ export class State extends StateReader {
     return this.api.call("POST ~/rewind", {body: {...fields, author: this.agentId}}, call);
   }
 
-  /** Writes several keys atomically. A document write has `merge` or `edits`, and a `base` such as `reading.base`. */
+  /**
+   * Writes several keys atomically. A document write has `merge` or `edits`, and a `base` such as `reading.base`. With
+   * `checks`, it rejects with `check_failed` and writes nothing if one of those parts has changed since you read it.
+   */
   async batch(writes: readonly Write[], options: Fields<"POST ~/batch", "writes"> = {}): Promise<BatchResult> {
     const [call, fields] = split(options);
     const prepared = new PreparedWrites(this.api, writes);

@@ -9,6 +9,8 @@ import type {Json} from "./json.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
 import type {Fields, Result} from "./route-types.js";
 import {currentTraceContext} from "./tracing.js";
+import {runTransaction, unlessEmpty} from "./transactions/transact.js";
+import type {CompleteWithOptions, TransactionFunction} from "./transactions/types.js";
 
 /** A task's id, its number, its name, or "PLAN/NAME". */
 export type TaskReference = string|number;
@@ -146,7 +148,10 @@ export class Tasks extends TaskReader {
     return this.api.call("POST ~/tasks/{task}/renew", parts, {...call, isUrgent: true});
   }
 
-  /** Completes a task. Its `result`, `writes` and `messages` take effect atomically, and only once per token. */
+  /**
+   * Completes a task. Its `result`, `writes` and `messages` take effect atomically, and only once per token. If one of
+   * the `checks` fails, it rejects with `check_failed`, and you still hold the task.
+   */
   async complete(token: string, options: Fields<"POST ~/tasks/{task}/complete", "token"> = {}):
       Promise<TaskCompletion> {
     const [call, fields] = split(options);
@@ -157,6 +162,18 @@ export class Tasks extends TaskReader {
     const completed = await sent;
     prepared.remember(completed.keys);
     return completed;
+  }
+
+  /**
+   * Runs `change` like `state.transact`, and commits its writes with the task's completion. Its return value becomes
+   * the task's result, and is returned. In a worker, the handler can return `change` instead.
+   */
+  completeWith<T>(token: string, change: TransactionFunction<T>, options: CompleteWithOptions = {}): Promise<T> {
+    const {messages, signal} = options;
+    return runTransaction(this.api, change, options, async ({writes, checks, result}) => {
+      await this.complete(token, {result, writes: unlessEmpty(writes), checks: unlessEmpty(checks), messages, signal});
+      return result;
+    });
   }
 
   /** Completes up to 1,000 tasks in one request. Returns the result or the error of each, in order. Needs hub 0.3. */

@@ -1,13 +1,19 @@
 import {Api, paginate, split} from "./api.js";
+import {Approval, approvalItems, logWarning} from "./approvals.js";
 import {unlessMissing} from "./errors.js";
-import type {Proposal, ProposalSummary, Tally} from "./generated/responses.js";
+import type {Proposal, ProposalSummary, ProposedChange, Tally} from "./generated/responses.js";
 import {stringifyCanonical} from "./json.js";
 import type {ReadOptions, WaitOptions} from "./options.js";
 import {nodeModule} from "./platform/node-modules.js";
 import {encodeUtf8} from "./platform/utf8.js";
-import type {Fields} from "./route-types.js";
+import type {Fields, Result} from "./route-types.js";
 
 export type Vote = "for"|"against"|"abstain";
+
+export interface ProposeOptions extends Fields<"POST ~/proposals", "body"|"onApproval"> {
+  /** Applied atomically with an approval, unless one of its checks fails by then. */
+  onApproval?: Approval;
+}
 
 export interface VoteOptions extends Fields<"POST ~/proposals/{proposal}/votes", "vote"|"signature"> {
   /** For a byzantine vote: signs the ballot with the Ed25519 key whose public half this agent has registered. */
@@ -37,6 +43,11 @@ export class VoteReader {
     return paginate(
         page => this.api.call("GET ~/proposals", {query: {...page, open}}, {signal}), page => page.proposals);
   }
+
+  /** Returns what an approval would change now, and whether it still applies. It is empty once the vote has ended. */
+  async changes(proposal: string, {signal}: ReadOptions = {}): Promise<ProposedChange[]> {
+    return (await this.api.call("GET ~/proposals/{proposal}/changes", {path: {proposal}}, {signal})).changes;
+  }
 }
 
 /** Proposes and votes as one agent. */
@@ -46,10 +57,12 @@ export class Votes extends VoteReader {
     super(api);
   }
 
-  /** Opens a vote among the registered agents, or among the `electorate`. */
-  async propose(body: unknown, options: Fields<"POST ~/proposals", "body"> = {}): Promise<Proposal> {
+  /** Opens a vote among the registered agents, or among the `electorate`. A `warning` goes to `onWarning`. */
+  async propose(body: unknown, options: ProposeOptions = {}): Promise<Result<"POST ~/proposals">> {
     const [call, fields] = split(options);
-    return this.api.call("POST ~/proposals", {body: {...fields, body, agentId: this.agentId}}, call);
+    const onApproval = fields.onApproval && approvalItems(this.api, fields.onApproval);
+    const parts = {body: {...fields, onApproval, body, agentId: this.agentId}};
+    return logWarning(this.api, await this.api.call("POST ~/proposals", parts, call));
   }
 
   /** Casts or changes this agent's vote. */

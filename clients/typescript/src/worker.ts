@@ -1,6 +1,6 @@
 import {abortable, after, onAbort, Scope, sleep} from "./abort.js";
 import {Api, CLEANUP, MAX_WAIT_MS, pathOfLease} from "./api.js";
-import {CompletionWatch} from "./completion-watch.js";
+import {CompletionWatch, noteCompletion} from "./completion-watch.js";
 import {CompletionQueue, REPORT} from "./completions.js";
 import {isEditHandle} from "./copy/edit-handles.js";
 import {hasCode, mayRecover, MoaiFlowError} from "./errors.js";
@@ -15,6 +15,8 @@ import {TaskRetries} from "./task-retries.js";
 import type {ClaimedTask, Tasks} from "./tasks.js";
 import {HandlerTimeout, TimeLimit} from "./time-limit.js";
 import {runTraced} from "./tracing.js";
+import {runTransaction, unlessEmpty} from "./transactions/transact.js";
+import type {TransactionFunction} from "./transactions/types.js";
 import type {Delivery} from "./transport/transport.js";
 import {guardExit, runGuarded} from "./watchdog/exit-guard.js";
 import {Watchdog} from "./watchdog/watchdog.js";
@@ -196,14 +198,44 @@ export class Worker<Payload> {
       // Inside a block, the hub keeps handlers apart by their locks, but not by their tasks' files.
       await this.locks.acquire({files, lease: token, scope, waitMs: TASK_FILES_WAIT_MS, signal});
     }
-    return this.timeLimit.enforce(this.handle(job, scope), controller, this.abandoning.signal);
+    return this.timeLimit.enforce(this.handle(job, scope, controller), controller, this.abandoning.signal);
   }
 
-  private async handle(job: Job<Payload>, scope: readonly string[]): Promise<unknown> {
-    const run = () => runAsHandler(scope, () => runTraced(job, () => this.handler(job)));
+  private async handle(job: Job<Payload>, scope: readonly string[], controller: Scope): Promise<unknown> {
+    const finish = async(): Promise<unknown> => {
+      const returned = await this.handler(job);
+      return isTransactionFunction(returned) ? this.completeWith(job, returned, controller) : returned;
+    };
+    const run = () => runAsHandler(scope, () => runTraced(job, finish));
     return runGuarded(run, cause => {
       this.report(cause, job);
       this.watchdog.failAtExit({...this.failure(job, cause), token: job.lease.token});
+    });
+  }
+
+  /** Counts as part of the handler, so that the time limit and a shutdown also end the transaction. */
+  private async completeWith(job: Job<Payload>, change: TransactionFunction, controller: Scope): Promise<void> {
+    const {lease: {token}, signal} = job;
+    const pushed = {writes: job.writes.splice(0), messages: job.messages.splice(0)};
+    const run: TransactionFunction = tx => {
+      // What an earlier run has pushed must not be sent.
+      job.writes.length = 0;
+      job.messages.length = 0;
+      return change(tx);
+    };
+    await runTransaction(this.api, run, {signal}, async ({writes, checks, result}) => {
+      const sent = this.completions.complete({
+        token,
+        result,
+        writes: unlessEmpty([...pushed.writes, ...job.writes.splice(0), ...writes]),
+        checks: unlessEmpty(checks),
+        messages: unlessEmpty([...pushed.messages, ...job.messages.splice(0)]),
+      });
+      noteCompletion(token, sent.then(() => true));
+      await sent.catch((error: unknown) => {
+        if (isLost(error)) controller.abort(error);
+        throw error;
+      });
     });
   }
 
@@ -221,13 +253,13 @@ export class Worker<Payload> {
   private async complete(job: Job<Payload>, returned: unknown): Promise<keyof WorkSummary> {
     // The handler `job => copy.edit(…)` has no result.
     const result = isEditHandle(returned) ? undefined : returned;
-    const writes = job.writes.length ? job.writes : undefined;
-    const messages = job.messages.length ? job.messages : undefined;
+    const writes = unlessEmpty(job.writes);
+    const messages = unlessEmpty(job.messages);
     try {
       await this.completions.complete({token: job.lease.token, result, writes, messages});
       return "completed";
     } catch (error) {
-      if (mayRecover(error) || hasCode(error, "lease_lost", "wrong_state")) throw error;
+      if (isLost(error)) throw error;
       // The result is not JSON, or the hub rejected a write or a message.
       return this.fail(job, error);
     }
@@ -252,6 +284,16 @@ export class Worker<Payload> {
     // A failing callback must not keep the worker from reporting the task to the hub.
     (async () => (this.options.onError ?? warn)(error, job))().catch(warn);
   }
+}
+
+/** A function with `toJSON`, such as an edit's handle, is a result. */
+function isTransactionFunction(returned: unknown): returned is TransactionFunction {
+  return typeof returned === "function" && !("toJSON" in returned);
+}
+
+/** Whether a completion has failed because the lease has ended or the hub did not respond. */
+function isLost(error: unknown): boolean {
+  return mayRecover(error) || hasCode(error, "lease_lost", "wrong_state");
 }
 
 function labelFor(task: ClaimedTask<unknown>): string {

@@ -1,7 +1,7 @@
 // Prepares and sends document writes. The hub does all merging.
 
-import {sleep} from "../abort.js";
 import {Api, split} from "../api.js";
+import {checkAttempts, pauseAfter} from "../attempts.js";
 import {hasCode, mayHaveApplied} from "../errors.js";
 import type {EditFields, Write} from "../generated/requests.js";
 import type {KeyResult, MergeOutcome, Reading} from "../generated/responses.js";
@@ -9,12 +9,6 @@ import type {Json} from "../json.js";
 import {restoreOperations} from "../plain-writes.js";
 import {Original, Originals, partsOf, valueOf} from "./originals.js";
 import type {DocumentBase, DocumentOptions, DocumentResult, MergeOptions, MergeVersions, UpdateOptions} from "./types.js";
-
-const DEFAULT_ATTEMPTS = 100;
-// The pause after a conflict is random, up to a limit that doubles. Longer pauses waste fewer requests on a contended
-// key, but delay the agents that have lost most often.
-const FIRST_PAUSE_MS = 10;
-const MAX_PAUSE_MS = 500;
 
 type Content = Pick<Write, "merge"|"edits">;
 
@@ -92,10 +86,8 @@ export class PreparedWrites<Writes extends readonly Write[]|undefined> {
 export async function updateDocument(
     api: Api, agentId: string, key: string, read: () => Promise<Reading|undefined>,
     change: (value: Json|undefined) => unknown, options: UpdateOptions): Promise<DocumentResult> {
-  const {attempts = DEFAULT_ATTEMPTS, ...fields} = options;
-  if (!Number.isInteger(attempts) || attempts < 1) {
-    throw new RangeError(`attempts must be an integer, at least 1, not ${String(attempts)}`);
-  }
+  const {attempts: given, ...fields} = options;
+  const attempts = checkAttempts(given);
   if ((fields as DocumentOptions).idempotencyKey !== undefined) {
     throw new TypeError("state.update cannot take an idempotencyKey, because its writes differ; use merge or edit");
   }
@@ -116,9 +108,7 @@ export async function updateDocument(
       const isOutdated = hasCode(error, "merge_conflict", "trimmed", "condition_failed");
       if (!isOutdated || mayHaveApplied(error) || attempt === attempts) throw error;
     }
-    const scope = api.transport.scope(options.signal);
-    const pauseMs = Math.random() * Math.min(FIRST_PAUSE_MS * 2 ** (attempt - 1), MAX_PAUSE_MS);
-    await sleep(pauseMs, scope.signal).finally(() => scope.dispose());
+    await pauseAfter(attempt, api.transport, options.signal);
   }
 }
 

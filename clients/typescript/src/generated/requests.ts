@@ -43,6 +43,7 @@ export interface AgentProfile {
 export type Write = {
   base?: number | string;
   baseValue?: unknown;
+  check?: number | string;
   crdtType?: "counter" | "set" | "map" | "register";
   delete?: boolean;
   edits?: ReadonlyArray<EditFields>;
@@ -50,6 +51,7 @@ export type Write = {
   keep?: boolean;
   merge?: unknown;
   ops?: ReadonlyArray<Operation>;
+  path?: string;
   prefer?: "stored" | "written";
   replace?: boolean;
   sameChange?: "standard" | "accept" | "refuse" | "numeric_strings";
@@ -63,7 +65,10 @@ export type Write = {
   | {share: number | bigint}
   | {edits: ReadonlyArray<EditFields>}
   | {value: unknown}
-  | {merge: unknown});
+  | {merge: unknown}
+  | {check: number | string});
+
+export interface Check {check: number | string; path?: string; stateKey: string}
 
 export type Operation = {
   by?: number | bigint;
@@ -125,6 +130,7 @@ export interface OutgoingMessage {
 }
 
 export interface Completion {
+  checks?: ReadonlyArray<Check>;
   messages?: ReadonlyArray<OutgoingMessage>;
   result?: unknown;
   token: string;

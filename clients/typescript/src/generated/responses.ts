@@ -467,6 +467,15 @@ export interface PendingWrite {
   valueOf?: "counter" | "set" | "map" | "register";
 }
 
+export interface ProposedChange {
+  applies: boolean;
+  choice?: string;
+  hash?: string;
+  keys: Array<{diff: Array<DocumentChange>; stateKey: string}>;
+  needsPerson?: boolean;
+  reason?: string;
+}
+
 export interface Tally {
   abstentions: number;
   applied?: boolean;
@@ -678,6 +687,8 @@ export interface RewindReport {
 
 export interface Violation {message: string; path: string; rule: string}
 
+export interface Misfit {stateKey: string; violations: Array<Violation>}
+
 export interface Contribution {
   agentId: string;
   fate: "merged" | "already_there" | "without_base" | "refused" | "failed";
@@ -691,7 +702,10 @@ export interface LogEntry {
   agent?: Record<string, Json>;
   agentId: string;
   appendedAt: string;
+  approvedWrites?: Array<PendingWrite>;
   became: string;
+  changes?: Array<Json>;
+  checks?: Array<{revision: number; stateKey: string}>;
   commandId: string;
   consensus?: Record<string, Json>;
   copies?: Record<string, Json>;
@@ -899,6 +913,7 @@ export type ErrorCode =
   | "bound_exceeded"
   | "busy"
   | "changed_since_planned"
+  | "check_failed"
   | "circular"
   | "clock_ahead"
   | "condition_failed"

@@ -97,7 +97,13 @@ export interface Routes {
       };
       refuseDrops?: boolean;
     };
-    response: {changed: boolean; dropped: Array<string>};
+    response: {
+      changed: boolean;
+      dropped: Array<string>;
+      misfitCount?: number;
+      misfits?: Array<Responses.Misfit>;
+      misfitsIncomplete?: boolean;
+    };
   };
   "DELETE ~": {query: {agentId?: string}; response: {deleted: boolean}};
   "GET ~/agents": {
@@ -182,6 +188,7 @@ export interface Routes {
   "POST ~/batch": {
     body: {
       agentId?: string;
+      checks?: ReadonlyArray<Requests.Check>;
       lease?: string;
       writes: ReadonlyArray<Requests.Write>;
     };
@@ -396,12 +403,67 @@ export interface Routes {
       threshold?: string | ReadonlyArray<number>;
       timeoutMs?: number;
     };
-    response: Responses.Proposal;
+    response: {
+      about?: {revision: number | string; stateKey: string};
+      abstentions: number;
+      agentId: string;
+      algorithm: string;
+      applied?: boolean;
+      body: Json;
+      deadline: string;
+      decidedAt?: string;
+      decidedRevision?: number;
+      decision: "approved" | "rejected" | "timeout" | null;
+      electorate: Array<{agentId: string; publicKey?: string; weight: number}>;
+      equivocations?: Array<{
+        agentId: string;
+        votes: Array<{
+          agentId: string;
+          option?: string;
+          reason?: string;
+          revision: number;
+          signature?: string;
+          vote: "for" | "against" | "abstain";
+        }>;
+      }>;
+      f?: number;
+      fallback?: "lww" | "vector" | "crdt";
+      id: string;
+      keys?: Array<Responses.KeyResult>;
+      lateVoters?: boolean;
+      missing: number;
+      onApproval: Array<Responses.PendingWrite>;
+      openedAt: string;
+      optionVotes?: Array<number>;
+      options?: Array<string>;
+      participants: number;
+      participation?: string | Array<number>;
+      reason?: string;
+      revision: number;
+      threshold?: string | Array<number>;
+      timeoutMs: number;
+      votes: Array<{
+        agentId: string;
+        option?: string;
+        reason?: string;
+        revision: number;
+        signature?: string;
+        vote: "for" | "against" | "abstain";
+      }>;
+      votesAgainst: number;
+      votesFor: number;
+      warning?: string;
+      winner?: string;
+    };
   };
   "GET ~/proposals/{proposal}": {
     path: {proposal: string};
     query: {atLeast?: number | string; waitMs?: number};
     response: Responses.Proposal;
+  };
+  "GET ~/proposals/{proposal}/changes": {
+    path: {proposal: string};
+    response: {changes: Array<Responses.ProposedChange>};
   };
   "POST ~/proposals/{proposal}/votes": {
     path: {proposal: string};
@@ -443,7 +505,27 @@ export interface Routes {
       timeoutMs?: number;
       waitMs?: number;
     };
-    response: Responses.Question;
+    response: {
+      agentId: string;
+      answer: string | null;
+      answeredBy?: string;
+      applied?: boolean;
+      askedAt: string;
+      choices?: Array<string>;
+      deadline: string;
+      default?: string;
+      endedAt?: string;
+      id: string;
+      onAnswer: Record<string, Array<Responses.PendingWrite>>;
+      person?: string;
+      question: string;
+      reason?: string;
+      revision: number;
+      role?: string;
+      state: "open" | "answered" | "expired" | "withdrawn";
+      timeoutMs: number;
+      warning?: string;
+    };
   };
   "GET ~/questions/{question}": {
     path: {question: string};
@@ -452,8 +534,12 @@ export interface Routes {
   };
   "POST ~/questions/{question}/answer": {
     path: {question: string};
-    body: {agentId?: string; answer: string};
+    body: {agentId?: string; answer: string; changeHash?: string};
     response: Responses.Question;
+  };
+  "GET ~/questions/{question}/changes": {
+    path: {question: string};
+    response: {changes: Array<Responses.ProposedChange>};
   };
   "POST ~/questions/{question}/withdraw": {
     path: {question: string};
@@ -612,6 +698,18 @@ export interface Routes {
       strategy?: "lww" | "vector";
     };
     response: Responses.Written;
+  };
+  "POST ~/state/{state_key}/read": {
+    path: {stateKey: string};
+    body: {checks?: ReadonlyArray<Requests.Check>; path?: string};
+    response: {
+      check: string;
+      cursor: string;
+      path: string;
+      stateKey: string;
+      unchangedSince: number;
+      value?: Json;
+    };
   };
   "POST ~/state/{state_key}/sync": {
     path: {stateKey: string};
@@ -856,6 +954,7 @@ export interface Routes {
     path: {task: string};
     body: {
       agentId?: string;
+      checks?: ReadonlyArray<Requests.Check>;
       messages?: ReadonlyArray<Requests.OutgoingMessage>;
       result?: unknown;
       token: string;

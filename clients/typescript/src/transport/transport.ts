@@ -28,6 +28,8 @@ export interface Delivery extends Liveness {
   outlivesPage?: boolean;
   /** After an abort, wait briefly for the response, and return it if it arrives. */
   drains?: boolean;
+  /** For a POST that only reads. Like a GET, it has no idempotency key and no uncertain outcome. */
+  isRead?: boolean;
   exactFloats?: boolean;
   consistency?: HubOptions["consistency"];
   /** Called for each attempt that may have taken effect but got no response. */
@@ -127,7 +129,7 @@ export class Transport {
         } catch (fault) {
           if (mayHaveApplied && fault instanceof HubError) noteLostResponse(fault);
           if (!(fault instanceof Fault)) throw fault;
-          if (fault.isUncertain && request.method !== "GET") {
+          if (fault.isUncertain && !isRead(request)) {
             mayHaveApplied = true;
             request.onUncertain?.();
           }
@@ -156,7 +158,7 @@ export class Transport {
     const {method, path, body, isBackground, outlivesPage, consistency = this.consistency} = request;
     const headers = {...this.headers, ...request.headers};
     if (body !== undefined) headers["content-type"] = "application/json";
-    if (method === "GET" && consistency !== "session") headers["moai-consistency"] = consistency;
+    if (isRead(request) && consistency !== "session") headers["moai-consistency"] = consistency;
     if (endpoint.hubId) headers["moai-hub"] = endpoint.hubId;
     const cursor = this.positions.cursor(request.swarm);
     if (cursor) headers["moai-cursor"] = cursor;
@@ -237,6 +239,10 @@ export class Transport {
       if (!signal.aborted) this.warn(String(error));
     }
   }
+}
+
+export function isRead(request: Pick<Request, "method"|"isRead">): boolean {
+  return request.isRead ?? request.method === "GET";
 }
 
 export function describe(endpoint: Endpoint, request: Request): string {

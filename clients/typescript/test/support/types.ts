@@ -1,6 +1,7 @@
 // Compiled against the installed package, but never run. tsc fails if a line that expects an error has none.
 
 import {DocumentEdit, EditHandle, Hub, HubError, Job, Member, StateVersion, Swarm, TaskState} from "moaiflow";
+import {PreparedChange, Transaction} from "moaiflow";
 
 interface Page {
   url: string;
@@ -87,6 +88,34 @@ export async function useDocuments(member: Member, job: Job, edits: DocumentEdit
   await member.state.update("page", () => {});
   // @ts-expect-error: a settlement must decide something
   await member.state.settle(1, {});
+}
+
+export async function useTransactions(member: Member, token: string): Promise<string[]> {
+  const visit = async (tx: Transaction) => {
+    const page = await tx.edit<Page>("page");
+    const visits = await tx.edit("site", {path: "/visits", initial: 0});
+    visits.value += page.value.url.length;
+    (await tx.edit("untyped")).value.title = "Launch";
+    // @ts-expect-error: a page has no such field
+    page.value.missing = 1;
+    // @ts-expect-error: the initial value must have the draft's type
+    await tx.edit<Page>("page", {initial: {url: 1}});
+    // @ts-expect-error: the key may be absent
+    (await tx.read<Page>("page")).url;
+    // @ts-expect-error: a snapshot is read-only
+    (await tx.read<Page>("page"))!.url = "";
+    // @ts-expect-error: the path is an option
+    await tx.remove("page", "/url");
+    return page.value.url;
+  };
+  const change: PreparedChange<string> = await member.state.prepare(visit);
+  await member.votes.propose("visit", {onApproval: change});
+  const checked = [{stateKey: "page", delete: true}, {stateKey: "site", check: 0}] as const;
+  const {id} = await member.questions.ask("Visit?", {choices: ["yes", "no"], onAnswer: {yes: change, no: checked}});
+  await member.questions.answer(id, "yes", {changeHash: (await member.questions.changes(id))[0]?.hash});
+  await member.state.batch(change.writes, {checks: change.checks});
+  await member.work(() => visit);
+  return [await member.state.transact(visit), await member.tasks.completeWith(token, visit)];
 }
 
 declare function useEffect(effect: () => void|(() => void)): void;

@@ -7,7 +7,8 @@ type FrozenObject<T> = T extends object ? {readonly[Key in keyof T]: Frozen<T[Ke
 interface FrozenArray<Item> extends ReadonlyArray<Frozen<Item>> {}
 
 export function rejectMutation(): never {
-  throw new TypeError("the value of a copy is read-only; change it with copy.edit(draft => { ... })");
+  throw new TypeError(
+      "the value is read-only; change it with copy.edit(draft => { ... }), or with a transaction's edit");
 }
 
 // Object.freeze alone ignores assignments outside strict mode, and its error does not say what to do instead.

@@ -1,0 +1,144 @@
+import type {Api} from "../api.js";
+import type {Draft} from "../copy/copy.js";
+import {Drafting} from "../copy/values/drafting.js";
+import {freeze, Frozen} from "../copy/values/frozen.js";
+import {checkPointer} from "../copy/values/texts.js";
+import {segmentsOf} from "../copy/values/tree.js";
+import {MoaiFlowError} from "../errors.js";
+import type {Check} from "../generated/requests.js";
+import {ConsistentReads} from "./consistent-reads.js";
+import {describePart, KeyDraft} from "./key-draft.js";
+import type {Path} from "./paths.js";
+import type {DraftOptions, IncrementOptions, PartOptions, PreparedChange} from "./types.js";
+import type {Transaction, TransactionFunction} from "./types.js";
+
+/** One call of a transaction's function. Its steps wait for each other, so that each read confirms all earlier ones. */
+export class TransactionRun implements Transaction {
+  /** The error of the first step that has failed. */
+  failure: {error: unknown}|undefined;
+  private readonly drafts = new Map<string, KeyDraft>();
+  /** What `edit` has returned, by key and path. */
+  private readonly handles = new Map<string, Draft<unknown>>();
+  /** All keys share it, so that a part keeps its floats when it moves to another key. */
+  private readonly drafting: Drafting;
+  private readonly reads: ConsistentReads;
+  /** Resolves when all steps so far have ended. It never rejects. */
+  private steps: Promise<unknown> = Promise.resolve();
+  private hasEnded = false;
+
+  constructor(private readonly api: Api, private readonly signal: AbortSignal) {
+    this.drafting = new Drafting(api.transport.exactFloats);
+    this.reads = new ConsistentReads(api, signal);
+  }
+
+  /** Calls the function, waits for the steps that it has not awaited, and returns what it has changed. */
+  async prepare<Result>(change: TransactionFunction<Result>): Promise<PreparedChange<Result>> {
+    let result: Result;
+    try {
+      result = await change(this);
+    } finally {
+      this.hasEnded = true;
+    }
+    await this.steps;
+    if (this.failure) throw this.failure.error;
+    const writes = [...this.drafts.values()].flatMap(draft => draft.write() ?? []);
+    return {writes, checks: this.checks, result};
+  }
+
+  read<T>(key: string, options: PartOptions = {}): Promise<Frozen<T>|undefined> {
+    return this.step(key, options, async (draft, path) => {
+      await this.open(key, draft, path);
+      const value = draft.snapshot(path);
+      return value === undefined ? undefined : freeze(value, this.api.transport.exactFloats) as Frozen<T>;
+    });
+  }
+
+  edit<T>(key: string, options: DraftOptions<T> = {}): Promise<Draft<T>> {
+    return this.step(key, options, async (draft, path) => {
+      await this.open(key, draft, path);
+      if (options.initial !== undefined) draft.initialize(path, options.initial);
+      if (draft.valueAt(path) === undefined) {
+        throw new MoaiFlowError(`cannot edit ${describePart(key, path)}, because it is absent; pass an initial value`);
+      }
+      return this.handleFor(key, draft, path) as Draft<T>;
+    });
+  }
+
+  set(key: string, value: unknown, options: PartOptions = {}): Promise<void> {
+    return this.step(key, options, async (draft, path) => {
+      await this.open(key, draft, path);
+      draft.set(path, value);
+    });
+  }
+
+  remove(key: string, options: PartOptions = {}): Promise<void> {
+    return this.step(key, options, async (draft, path) => {
+      await this.open(key, draft, path);
+      draft.remove(path);
+    });
+  }
+
+  append(key: string, value: unknown, options: PartOptions = {}): Promise<void> {
+    return this.step(key, options, (draft, path) => draft.append(path, value));
+  }
+
+  increment(key: string, options: IncrementOptions = {}): Promise<void> {
+    return this.step(key, options, (draft, path) => draft.increment(path, options.by ?? 1));
+  }
+
+  private get checks(): Check[] {
+    return [...this.drafts.values()].flatMap(draft => draft.checks);
+  }
+
+  private step<T>(key: string, options: PartOptions, action: (draft: KeyDraft, path: Path) => T | Promise<T>):
+      Promise<T> {
+    if (this.hasEnded && !this.failure) return Promise.reject(endedError());
+    const done = this.steps.then(() => {
+      if (this.failure) throw this.failure.error;
+      this.signal.throwIfAborted();
+      return action(this.draftOf(key), pathOf(options));
+    });
+    // This also handles the rejection of a step that the function has not awaited yet. `prepare` reports it.
+    this.steps = done.catch((error: unknown) => this.failure ??= {error});
+    return done;
+  }
+
+  private draftOf(key: string): KeyDraft {
+    if (typeof key !== "string" || key === "") throw new TypeError("the state key must be a string that is not empty");
+    const draft = this.drafts.get(key) ?? new KeyDraft(key, this.drafting);
+    this.drafts.set(key, draft);
+    return draft;
+  }
+
+  private async open(key: string, draft: KeyDraft, path: Path): Promise<void> {
+    const missing = draft.missingFor(path);
+    if (missing) draft.open(await this.reads.fetch(key, missing, this.checks));
+  }
+
+  private handleFor(key: string, draft: KeyDraft, path: Path): Draft<unknown> {
+    const name = JSON.stringify([key, path]);
+    const get = (): unknown => draft.valueAt(path);
+    const set = (value: unknown): void => {
+      if (this.hasEnded) throw endedError();
+      draft.assign(path, value);
+    };
+    const handle =
+        this.handles.get(name) ?? Object.seal(Object.defineProperty({}, "value", {get, set, enumerable: true}));
+    this.handles.set(name, handle as Draft<unknown>);
+    return handle as Draft<unknown>;
+  }
+}
+
+function pathOf(options: PartOptions): Path {
+  // `tx.remove(key, "/part")` would otherwise delete the whole key.
+  if (typeof options !== "object" || options === null) {
+    throw new TypeError(`the last argument must be an object, such as {path: "/steps"}, not ${String(options)}`);
+  }
+  const {path = ""} = options;
+  checkPointer(path);
+  return segmentsOf(path);
+}
+
+function endedError(): MoaiFlowError {
+  return new MoaiFlowError("the transaction has ended; await each of its calls before your function returns");
+}

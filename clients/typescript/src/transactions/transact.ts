@@ -1,0 +1,73 @@
+// Runs a transaction's function until one run is neither stale nor refused for a failed check.
+
+import type {Api} from "../api.js";
+import {checkAttempts, pauseAfter} from "../attempts.js";
+import {extendMessage, hasCode, HubError, mayHaveApplied} from "../errors.js";
+import type {WriteOptions} from "../options.js";
+import {TransactionRun} from "./run.js";
+import type {PreparedChange, PrepareOptions, TransactionFunction} from "./types.js";
+
+type Outcome<T> = {
+  committed: T
+}|{stale: HubError};
+
+/** @param commit Must send each change under a new idempotency key, because a failed check uses up its key. */
+export async function runTransaction<Result, Committed>(
+    api: Api, change: TransactionFunction<Result>, options: PrepareOptions,
+    commit: (prepared: PreparedChange<Result>) => Promise<Committed>): Promise<Committed> {
+  if (typeof change !== "function") throw new TypeError("a transaction needs a function, such as async tx => { ... }");
+  if ((options as WriteOptions).idempotencyKey !== undefined) {
+    throw new TypeError("a transaction cannot take an idempotencyKey, because its runs differ; use batch with checks");
+  }
+  const attempts = checkAttempts(options.attempts);
+  for (let attempt = 1;; attempt++) {
+    const outcome = await attemptOnce(api, change, options.signal, commit);
+    if ("committed" in outcome) return outcome.committed;
+    if (attempt === attempts) throw withAdvice(outcome.stale, attempts);
+    await pauseAfter(attempt, api.transport, options.signal);
+  }
+}
+
+/** A request omits an empty list, so that an older hub does not see a field that it would refuse. */
+export function unlessEmpty<T>(items: readonly T[]): readonly T[]|undefined {
+  return items.length > 0 ? items : undefined;
+}
+
+async function attemptOnce<Result, Committed>(
+    api: Api, change: TransactionFunction<Result>, signal: AbortSignal|undefined,
+    commit: (prepared: PreparedChange<Result>) => Promise<Committed>): Promise<Outcome<Committed>> {
+  const scope = api.transport.scope(signal);
+  const run = new TransactionRun(api, scope.signal);
+  let prepared: PreparedChange<Result>;
+  try {
+    scope.signal.throwIfAborted();
+    prepared = await run.prepare(change);
+    scope.signal.throwIfAborted();
+  } catch (error) {
+    // The function may have wrapped a stale read's error. A failed check of any other request is not this run's.
+    const stale = run.failure?.error;
+    if (isFailedCheck(stale)) return {stale};
+    throw error;
+  } finally {
+    // A function that throws may leave a read behind.
+    scope.abort();
+    scope.dispose();
+  }
+  try {
+    return {committed: await commit(prepared)};
+  } catch (error) {
+    if (isFailedCheck(error) && !mayHaveApplied(error)) return {stale: error};
+    throw error;
+  }
+}
+
+function isFailedCheck(error: unknown): error is HubError {
+  return hasCode(error, "check_failed");
+}
+
+function withAdvice(error: HubError, attempts: number): HubError {
+  const count = attempts === 1 ? "1 attempt" : `${attempts} attempts`;
+  const advice = error.problem.path ? "open a narrower path" : "open a path instead of the whole key";
+  extendMessage(error, `; the transaction gave up after ${count}, so ${advice}`);
+  return error;
+}
