@@ -151,7 +151,7 @@ export class Swarm {
   /**
    * Adds a key policy, or replaces the one with the same pattern, atomically. The policy goes before any with a broader
    * pattern. Returns what the replaced policy had and this one lacks, such as a merge rule that a newer program has
-   * added, and passes that to `onWarning`.
+   * added, and passes that to `onWarning`. Stored documents that do not fit go to `onMisfits`.
    */
   setPolicy<Expected = unknown>(policy: KeyPolicy, options?: SetPolicyOptions): Promise<Ignorable<string[], Expected>>;
   setPolicy(policy: KeyPolicy, options?: SetPolicyOptions): Promise<string[]>;

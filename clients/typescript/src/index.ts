@@ -20,7 +20,7 @@ export * from "./member.js";
 export * from "./memory.js";
 export * from "./messages.js";
 export {HubOptions, ReadOptions, WaitOptions, WriteOptions} from "./options.js";
-export {KeyPolicy, SetPolicyOptions} from "./policies.js";
+export {KeyPolicy, MisfitReport, SetPolicyOptions} from "./policies.js";
 export * from "./questions.js";
 export {CrdtType, Resolution, StateVersion, Strategy} from "./resolution.js";
 export * from "./state.js";

@@ -64,3 +64,32 @@ test("fields that an edit does not name follow their items", async ({swarm, alic
   const steps = [{name: "new"}, {...c, done: true}, {...b, done: true}];
   assert.deepEqual(await swarm.state.get("plan"), {steps, unknown: 1});
 });
+
+test(
+    "a document write keeps the fields that the program does not name, unless it builds a new value", async fixture => {
+      const {swarm, alice} = fixture;
+      const writers = {
+        merge: (key, merge, {base}) => alice.state.merge(key, merge, {base}),
+        batch: (stateKey, merge, {base}) => alice.state.batch([{stateKey, merge, base}]),
+      };
+      for (const [key, write] of Object.entries(writers)) {
+        await alice.state.merge(key, {status: "ok", region: "north"});
+        const reading = await alice.state.read(key);
+        reading.value.status = "leaking";
+        await write(key, reading.value, reading);
+        assert.deepEqual(await swarm.state.get(key), {status: "leaking", region: "north"});
+        await write(key, {status: "new"}, await alice.state.read(key));
+        assert.deepEqual(await swarm.state.get(key), {status: "new"});
+      }
+    });
+
+test("setPolicy reports the stored documents that do not fit", async ({swarm, alice, warnings}) => {
+  await alice.state.merge("plans/good", {tokenCount: 1});
+  await alice.state.merge("plans/bad", {tokenCount: "many"});
+  const reports = [];
+  await swarm.setPolicy(POLICY, {onMisfits: report => reports.push(report)});
+  const [{misfits: [{stateKey, violations}], count}] = reports;
+  assert.deepEqual([stateKey, violations[0].path, count, warnings], ["plans/bad", "/tokenCount", 1, []]);
+  assert.deepEqual(await swarm.setPolicy({...POLICY, schema: {...SCHEMA, maxProperties: 9}}), []);
+  assert.match(String(warnings), /1 stored document does not fit .*"plans\/bad" \(\/tokenCount /);
+});
