@@ -43,6 +43,7 @@ IMPORT_PATH = ["clients/python/src", "clients/python", "Examples/Python", "Tests
 TEST_PATH = [*IMPORT_PATH, "clients/python/async_tests", "Tests/Frameworks", "Tests/Support"]
 PYTEST_SETTINGS = f"""[pytest]
 addopts = --import-mode=importlib --tb=short -q --disable-plugin-autoload -p timeout -p no:warnings -p no:logging
+  -p xdist --dist loadfile
 pythonpath = {" ".join(TEST_PATH)}
 timeout = 200
 """
@@ -124,8 +125,10 @@ def test_python(release, part, checkout):
     report = checkout / "report.xml"
     # The slow tests of the frameworks take many minutes, and their current versions run in Tests/Frameworks.
     selection = "not slow" if part == "frameworks" else ""
+    # In one process, the tests of the blocking client would outlast the rest of their share by many minutes.
+    workers = 2 if part == "blocking" else 0
     done = run(
-        checkout, sys.executable, "-m", "pytest", "-m", selection, f"--junit-xml={report}",
+        checkout, sys.executable, "-m", "pytest", "-m", selection, f"--junit-xml={report}", f"--numprocesses={workers}",
         *(path for path in files if path.name not in NOT_PROGRAMS))
     check_report(report, done, known_differences(release, part))
 
